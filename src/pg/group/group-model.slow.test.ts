@@ -137,8 +137,8 @@ describe('with operators who add, remove and lose machines, load in bulk and res
 });
 
 describe('with zones that are added, and healing', () => {
-  const run = (seed: number, sabotage: readonly Sabotage[] = []) =>
-    new GroupModel(seed, sabotage).run(FAULTS_MS, {
+  const run = (seed: number) =>
+    new GroupModel(seed).run(FAULTS_MS, {
       hasZones: true,
       hasOperators: seed % 2 === 0,
       hasReaders: seed % 3 === 0,
@@ -148,10 +148,6 @@ describe('with zones that are added, and healing', () => {
     const results = Array.from({ length: OPERATOR_SEEDS }, (_, index) => run(index + 1));
     for (const [index, { violations }] of results.entries()) expect(violations, `seed ${index + 1}`).toEqual([]);
     expect(results.reduce((sum, { revisions }) => sum + revisions, 0)).toBeGreaterThan(8 * OPERATOR_SEEDS);
-  });
-
-  test('the mistake frees-on-an-old-record is noticed', () => {
-    expect(isNoticed(1, (seed) => run(seed, ['frees-on-an-old-record']), /an election could miss/)).toBe(true);
   });
 });
 

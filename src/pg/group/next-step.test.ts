@@ -101,10 +101,30 @@ test.each<[string, boolean, Partial<FenceView>]>([
   ['a standby in a retry loop', true, { symptom: 'retry-loop' }],
   ['a stalled primary', false, { self: 1, primary: { epoch: 7, holdsLease: () => true }, symptom: 'stall' }],
   ['a copy of an earlier primary', true, { running: { step: { do: 'rebuild', by: 'clone' }, epoch: 4 } }],
+  ['a copy that was called off', true, { self: 4, running: { step: { do: 'rebuild', by: 'clone' }, epoch: 7 } }],
+  ['a copy of a member', false, { running: { step: { do: 'rebuild', by: 'clone' }, epoch: 7 } }],
   ['a start that follows nobody', false, { running: { step: { do: 'start', as: '' }, epoch: 4 } }],
 ])('%s is fenced at once: %s', (_what, isFenced, changes) => {
   const why = whyFenceNow({ self: 3, record: SERVING, primary: null, running: null, symptom: null, ...changes });
   expect(why !== '').toBe(isFenced);
+});
+
+test.each<[string, string, Parameters<typeof view>[0]]>([
+  ['that was replaced', 'free', {}],
+  ['whose copy was called off', 'free', { server: { is: 'absent' }, state: { rebuild: { epoch: 7, by: 'clone' } } }],
+  ['without data', 'nothing', { server: { is: 'absent' } }],
+  ['whose record may be old', 'nothing', { isRecordCurrent: false }],
+  ['during an election', 'nothing', { record: { ...SERVING, phase: 'recruiting', primary: 0 } }],
+  ['of a group that has shrunk', 'nothing', { record: { ...SERVING, voters: VOTERS.slice(0, 2) } }],
+  [
+    'that was given up',
+    'nothing',
+    { record: { ...SERVING, overrides: [{ at_ms: 0, epoch: 5, node: 1, pledged: [1] }] } },
+  ],
+  ['with another database', 'nothing', { state: { systemIdentifier: '7' } }],
+  ['that remembers nothing of its data', 'nothing', { state: NEW_MEMBER }],
+])('a server outside the group %s: %s', (_which, step, changes) => {
+  expect(nextStep(view({ self: 4, server: { is: 'stopped' }, ...changes })).do).toBe(step);
 });
 
 test('a standby starts again after one retry loop, and is copied after two', () => {

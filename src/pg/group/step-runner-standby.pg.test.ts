@@ -29,6 +29,7 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       (before, request) => changeGroup(before, request, 0) as GroupRecord,
       null,
     ) as GroupRecord;
+    const catalog = { known: record, newest: record };
     const server = await rig.server('two');
     const member = await StepRunner.open({
       activity: new Activity(new RealClock()),
@@ -39,9 +40,12 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       socketFolder: primary.socketFolder,
       connectToPrimary: () => connect(primary.socketPath),
       self: () => 2,
-      record: () => record,
+      record: () => catalog.known,
       isRecordCurrent: () => true,
-      catchUp: async () => true,
+      catchUp: async () => {
+        catalog.known = catalog.newest;
+        return true;
+      },
       history: () => ({ clusterId: 'a', origin: 'a', rolledBack: 0 }),
       isServed: () => false,
       supports: () => true,
@@ -62,8 +66,27 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       await primary.query("SELECT pg_logical_emit_message(true, 'test', '')");
       return member.report().role === 'standby';
     });
-    return { primary, server, member };
+    return { primary, server, member, catalog };
   }
+
+  test('deletes its data when it has been replaced, but not on an old record', async () => {
+    const { server, member, catalog } = await following();
+    const voters = [1, 3, 4].map((node) => ({ node, name: `node${node}` }));
+    const states = new Set<string>();
+    server.watch(() => states.add(server.state));
+    try {
+      catalog.newest = { ...catalog.known, revision: 2 };
+      catalog.known = { ...catalog.known, voters, revision: 1 };
+      await until(() => catalog.known === catalog.newest && member.follows(1));
+      expect(states).not.toContain('absent');
+      catalog.newest = { ...catalog.known, voters, revision: 3 };
+      catalog.known = catalog.newest;
+      await until(() => states.has('absent'));
+      expect(await server.exists()).toBe(false);
+    } finally {
+      await member.stop();
+    }
+  });
 
   test('is cut while the primary is out of reach, knows whether its log ends in a record, and follows again', async () => {
     const { primary, server, member } = await following();

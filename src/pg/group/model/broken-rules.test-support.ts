@@ -29,7 +29,6 @@ export type Sabotage =
   | 'keeps-the-lease-of-the-old-voters'
   | 'takes-late-changes'
   | 'leaves-as-a-voter'
-  | 'frees-on-an-old-record'
   | 'removes-any-node'
   | 'trusts-a-stalled-server'
   | 'trusts-a-node-without-a-server'

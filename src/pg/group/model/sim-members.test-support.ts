@@ -225,7 +225,7 @@ export class SimMembers {
         server.empty('absent');
         return;
       case 'free':
-        if (record !== this.#options.metadata.record && !rules.has('frees-on-an-old-record')) return;
+        if (record !== this.#options.metadata.record) return;
         server.empty('absent');
         node.state = { ...node.state, rebuild: null };
         return;
