@@ -71,7 +71,7 @@ function Health() {
       {findings.length > 0 && (
         <ul class="findings">
           {findings.slice(0, showsAll ? undefined : FINDINGS_AT_FIRST).map((finding) => (
-            <FindingItem key={`${finding.code} ${finding.node}`} finding={finding} />
+            <FindingItem key={`${finding.code} ${finding.problem}`} finding={finding} />
           ))}
         </ul>
       )}

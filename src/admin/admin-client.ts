@@ -9,6 +9,7 @@ import type { ReshapeProgress } from '../cluster/reshape/reshaper.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
+import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 import { BINARY_TYPE } from './route.ts';
 import { isWithinMachine, plainAddress } from './socket-owner.ts';
 
@@ -82,6 +83,30 @@ export class AdminClient {
 
   async moves(): Promise<readonly MoveStatus[]> {
     return (await this.call('GET', '/api/moves')) as MoveStatus[];
+  }
+
+  /** What is due, or what the proposal would lead to. Rejects as the real request would. */
+  async plan(proposal?: Proposal): Promise<PlanReport> {
+    if (proposal === undefined) return (await this.#dryRun('')) as PlanReport;
+    const path =
+      proposal.type === 'removeNode'
+        ? `/remove/${proposal.node}?giveUpPostgres=${proposal.isForced}`
+        : `/replication-factor/${proposal.factor}`;
+    return (await this.#dryRun(path)) as PlanReport;
+  }
+
+  async planDrain(): Promise<DrainReport> {
+    return (await this.#dryRun('/drain')) as DrainReport;
+  }
+
+  async #dryRun(path: string): Promise<unknown> {
+    try {
+      return await this.call('GET', `/api/plan${path}`);
+    } catch (error) {
+      if (!(error instanceof FolkmootError) || !error.message.startsWith('there is no /api/plan')) throw error;
+      const text = `the node at ${this.#address.host} runs a release without dry runs`;
+      throw new FolkmootError('WRONG_VERSION', text, 'Nothing was changed. Upgrade it first.', { cause: error });
+    }
   }
 
   async store(): Promise<StoreStatus> {

@@ -44,6 +44,7 @@ let status: ClusterStatus = STATUS;
 
 const source: AdminSource = {
   console: {} as AdminSource['console'],
+  plans: {} as AdminSource['plans'],
   moves: async () => [],
   reshaper: { split: async () => ({ tablets: [] }), merge: async () => ({ tablets: [] }) },
   store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },

@@ -8,6 +8,7 @@ import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { ConsoleSource } from './console-api.ts';
 import type { Checkup, PostgresCheckup } from './doctor/checkup.ts';
+import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 
 /** Whom a cluster begins with. */
 export interface FirstAccess {
@@ -35,7 +36,14 @@ export interface StoreAdmin {
   compact(): void;
 }
 
+/** What the cluster is going to do, or would do. Both reject as the real request would, and change nothing. */
+export interface Plans {
+  preview(proposal?: Proposal): Promise<PlanReport>;
+  previewDrain(): DrainReport;
+}
+
 export interface AdminSource {
+  readonly plans: Plans;
   readonly store: StoreAdmin;
   readonly console: ConsoleSource;
   status(): ClusterStatus;

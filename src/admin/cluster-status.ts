@@ -13,7 +13,7 @@ export interface ClusterStatus {
   readonly nodes: readonly NodeStatus[];
   /** In order of slots. */
   readonly tablets: readonly TabletStatus[];
-  /** Tablets that have fewer living and whole replicas than the replication factor asks for and the nodes allow. */
+  /** Tablets that have fewer living and current voters than the replication factor asks for and the nodes allow. */
   readonly underReplicated: number;
   /** Tablets whose replicas share a zone or a machine although the nodes allow better. Left out before 0.3. */
   readonly misplaced?: readonly TabletId[] | undefined;
@@ -54,6 +54,8 @@ export interface PostgresStatus {
   /** 0 while there is none. */
   readonly primary: NodeId;
   readonly servers: readonly PostgresServerStatus[];
+  /** The servers that commits and elections count on. Left out before 0.4. */
+  readonly voters?: readonly NodeId[];
   /** How many readers were asked for; those that there are, are among `servers`. */
   readonly readersWanted?: number;
   /** The primary's logical replication slots. */

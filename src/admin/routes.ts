@@ -1,13 +1,13 @@
 /** The paths of the admin port as a table. What comes in is checked here; what it does is the source's. */
 
 import { FolkmootError } from '../base/errors.ts';
-import { isReplicationFactor } from '../cluster/placement/replication-factor.ts';
 import type { AdminSource, FirstAccess, SqlGroupAdmin } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
 import { CONSOLE_ROUTES } from './console-routes.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
+import { checkedFactor, PLAN_ROUTES } from './plan-routes.ts';
 import { planned } from './planned-request.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
 import { RESHAPE_ROUTES } from './reshape-routes.ts';
@@ -187,14 +187,13 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/replication-factor',
     summary: '`{"factor": 3}`: changes the number of replicas of each tablet; they are copied or given up afterwards.',
-    answer: async (source, { body: { factor } }) => {
-      if (!isReplicationFactor(factor)) {
-        throw new FolkmootError('BAD_REQUEST', 'the factor is not a whole number from 1 to 7', 'Give one that is.');
-      }
+    answer: async (source, { body }) => {
+      const factor = checkedFactor(body['factor']);
       await source.setReplicationFactor(factor);
       return json(202, { replicationFactor: factor });
     },
   },
+  ...PLAN_ROUTES,
   ...RESHAPE_ROUTES,
   ...STORE_ROUTES,
   ...USER_ROUTES,

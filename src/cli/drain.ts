@@ -1,12 +1,15 @@
 /** `folkmoot drain NODE`: takes the leadership away from a node, before its machine is worked on. */
+import { FolkmootError } from '../base/errors.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
+import { drainLines } from './dry-run.ts';
 
 export const drainCommand: Command = {
   name: 'drain',
   summary: 'hand the leadership of a node over',
   details: `Makes other nodes lead what NODE leads, without a gap, and keeps it so until you undo that or start NODE again; clients may stay connected to it. Refuses, and changes nothing, when no other node can lead. SIGTERM does the same before it ends a node.
 
+  folkmoot drain node-2 --dry-run
   folkmoot drain node-2
   folkmoot drain node-2 --undo`,
   argument: { name: 'node', description: 'id, name or host of the node' },
@@ -16,6 +19,11 @@ export const drainCommand: Command = {
     const node = findNode(status, argument);
     // Where the node was asked, it can be reached; the announced address may be one for the other side of a port mapping.
     const target = node.id === status.self ? client : adminClientOf(options, node);
+    if (options['dry-run']) {
+      if (options.undo) throw new FolkmootError('OPTION_INVALID', '--undo has no dry run', 'Leave one of them out.');
+      for (const line of drainLines(status, node.name, await target.planDrain())) print(line);
+      return ExitCode.ok;
+    }
     const { leads } = await target.drain(options.undo);
     if (options.undo) {
       print(`${node.name} leads again what it is to lead, as soon as it has caught up`);

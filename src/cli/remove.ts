@@ -1,11 +1,14 @@
 /** `folkmoot remove NODE`: takes a node out of the cluster, dead or alive. */
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminClient } from '../admin/admin-client.ts';
 import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
-import { FolkmootError } from '../base/errors.ts';
+import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
+import { describeError, FolkmootError } from '../base/errors.ts';
 import type { OptionValues } from '../base/options.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
+import { planLines } from './dry-run.ts';
 import { MoveProgress } from './move-progress.ts';
 
 const POLL_MS = 100;
@@ -14,8 +17,9 @@ const PROGRESS_MS = 3_000;
 export const removeCommand: Command = {
   name: 'remove',
   summary: 'take a node out of the cluster',
-  details: `Moves the replicas of NODE to other nodes, or gives them up where no other node is free, and takes NODE off the list. A node that runs hands over first and ends by itself; one that is dead is refused when it comes back. Refuses when tablets or the group of PostgreSQL servers would lose their majority. Waits until it is done, shows the bytes and time left, and gives up waiting after --timeout-ms without progress.
+  details: `Moves the replicas of NODE to other nodes, or gives them up where no other node is free, and takes NODE off the list. A node that runs hands over first and ends by itself; one that is dead is refused when it comes back. Refuses when tablets or the group of PostgreSQL servers would lose their majority, or when the replicas fit nowhere. Waits until it is done and the voters of the metadata are right, shows the bytes and time left or what it waits for, and gives up waiting after --timeout-ms without progress.
 
+  folkmoot remove node-2 --dry-run
   folkmoot remove node-2`,
   argument: { name: 'node', description: 'id, name or host of the node' },
   async run({ options, argument, print }) {
@@ -23,30 +27,88 @@ export const removeCommand: Command = {
     const status = await client.status();
     const node = findNode(status, argument);
     const asked = status.self === node.id ? otherThan(status, node, options) : client;
-    await asked.removeNode(node.id, options['give-up-postgres']);
-    const progress = new MoveProgress(performance.now());
-    let shownAt_ms = performance.now();
-    for (;;) {
-      const now = await asked.status();
-      if (!now.nodes.some(({ id }) => id === node.id)) {
-        print(`${node.name} is removed; ${now.underReplicated} of ${now.tablets.length} tablets are under-replicated`);
-        return ExitCode.ok;
-      }
-      if (performance.now() - shownAt_ms >= PROGRESS_MS) {
-        shownAt_ms = performance.now();
-        // Nodes before 0.3 do not tell.
-        const moves = (await asked.moves().catch(() => [])).filter(({ from }) => from.includes(node.id));
-        if (moves.length > 0) process.stderr.write(`${node.name}: ${progress.note(moves, shownAt_ms)}\n`);
-      }
-      if (performance.now() - progress.advancedAt_ms > options['timeout-ms']) throw stillBeingRemoved(now, node);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    const isForced = options['give-up-postgres'];
+    if (options['dry-run']) {
+      const plan = await asked.plan({ type: 'removeNode', node: node.id, isForced });
+      for (const line of planLines(status, plan)) print(line);
+      return ExitCode.ok;
     }
+    await asked.removeNode(node.id, isForced);
+    const { underReplicated, tablets } = await untilRemoved(asked, node, options['timeout-ms']);
+    await untilVotersAreRight(asked, node, options['timeout-ms']);
+    print(`${node.name} is removed; ${underReplicated} of ${tablets.length} tablets are under-replicated`);
+    return ExitCode.ok;
   },
 };
 
-function stillBeingRemoved(status: ClusterStatus, node: NodeStatus): FolkmootError {
+async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: number): Promise<ClusterStatus> {
+  const progress = new MoveProgress(performance.now());
+  const told = new Set<string>();
+  let shownAt_ms = performance.now();
+  for (;;) {
+    const status = await client.status();
+    if (!status.nodes.some(({ id }) => id === node.id)) return status;
+    if (performance.now() - shownAt_ms >= PROGRESS_MS) {
+      shownAt_ms = performance.now();
+      // Nodes before 0.3 do not tell.
+      const moves = (await client.moves().catch(() => [])).filter(({ from }) => from.includes(node.id));
+      if (moves.length > 0) process.stderr.write(`${node.name}: ${progress.note(moves, shownAt_ms)}\n`);
+      for (const { problem, cure } of await waitsOf(client, status, node)) {
+        if (!told.has(problem)) process.stderr.write(`${node.name} waits: ${problem}. ${cure}\n`);
+        told.add(problem);
+      }
+    }
+    if (performance.now() - progress.advancedAt_ms > timeout_ms)
+      throw stillBeingRemoved(status, node, await waitsOf(client, status, node));
+    await sleep(POLL_MS);
+  }
+}
+
+/** Who goes on to stop another node must find the metadata as safe as it can be. */
+async function untilVotersAreRight(client: AdminClient, node: NodeStatus, timeout_ms: number): Promise<void> {
+  const end_ms = performance.now() + timeout_ms;
+  for (;;) {
+    const { from = [], to = [] } = (await planOf(client))?.metadata ?? {};
+    if (from.length + to.length === 0) return;
+    if (performance.now() > end_ms) {
+      const text = `${node.name} is removed, but the voters of the metadata are still being changed`;
+      throw new FolkmootError(
+        'TIMED_OUT',
+        text,
+        'It goes on by itself. Stop no node until folkmoot status shows no risk.',
+      );
+    }
+    await sleep(POLL_MS);
+  }
+}
+
+/** Null from a node before 0.4. */
+function planOf(client: AdminClient): Promise<PlanReport | null> {
+  return client.plan().catch((error: unknown) => {
+    if (describeError(error).code === 'WRONG_VERSION') return null;
+    throw error;
+  });
+}
+
+/** Of the tablets and groups that the node is still in. */
+async function waitsOf(client: AdminClient, status: ClusterStatus, { id }: NodeStatus): Promise<WaitReport[]> {
+  const held = new Set(status.tablets.filter(({ replicas }) => replicas.includes(id)).map((tablet) => tablet.id));
+  const served = postgresGroupsOf(status).filter(({ servers }) => servers.some(({ node }) => node === id));
+  return ((await planOf(client))?.waits ?? []).filter(
+    ({ tablets, group }) => tablets.some((tablet) => held.has(tablet)) || served.some((each) => each.id === group),
+  );
+}
+
+function stillBeingRemoved(status: ClusterStatus, node: NodeStatus, waits: readonly WaitReport[]): FolkmootError {
   const timedOut = (cause: string, cure: string): FolkmootError =>
     new FolkmootError('TIMED_OUT', `${node.name} is still being removed: ${cause}`, cure);
+  if (waits.length > 0) {
+    const cures = new Set(waits.map(({ cure }) => cure));
+    return timedOut(
+      waits.map(({ problem }) => problem).join('; '),
+      `${[...cures].join(' ')} It then goes on by itself.`,
+    );
+  }
   const left = status.tablets.filter(({ replicas, leaving = [] }) => [...replicas, ...leaving].includes(node.id));
   if (
     left.length === 0 &&

@@ -2,6 +2,7 @@
 import { FolkmootError } from '../base/errors.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
+import { planLines } from './dry-run.ts';
 import { replicationLine } from './status.ts';
 
 export const replicationFactorCommand: Command = {
@@ -9,6 +10,7 @@ export const replicationFactorCommand: Command = {
   summary: 'change the number of replicas of each tablet',
   details: `Stores the new factor and returns; replicas are copied or given up in the background, while the cluster serves. A factor above the number of nodes is reached as nodes join. Lowering it needs all nodes alive. "folkmoot status" shows the factor and the progress.
 
+  folkmoot replication-factor 3 --dry-run
   folkmoot replication-factor 3`,
   argument: { name: 'factor', description: 'replicas of each tablet, 1 to 7' },
   async run({ options, argument, print }) {
@@ -17,6 +19,11 @@ export const replicationFactorCommand: Command = {
     }
     const client = adminClient(options);
     const replicationFactor = Number(argument);
+    if (options['dry-run']) {
+      const plan = await client.plan({ type: 'setReplicationFactor', factor: replicationFactor });
+      for (const line of planLines(await client.status(), plan)) print(line);
+      return ExitCode.ok;
+    }
     await client.setReplicationFactor(replicationFactor);
     print(replicationLine({ ...(await client.status()), replicationFactor }));
     return ExitCode.ok;

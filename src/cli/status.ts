@@ -1,5 +1,7 @@
 /** `folkmoot status`: the cluster as one of its nodes sees it. */
 import type { ClusterStatus } from '../admin/cluster-status.ts';
+import type { WaitReport } from '../admin/plan-report.ts';
+import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../admin/risks.ts';
 import { count } from '../base/count.ts';
 import { portList } from '../base/ports.ts';
 import { adminClient } from './admin-host.ts';
@@ -12,16 +14,23 @@ const SURVIVING_FACTOR = 3;
 export const statusCommand: Command = {
   name: 'status',
   summary: 'show the nodes of a cluster',
-  details: 'Shows the nodes of a cluster, as the node on --host sees them.',
+  details:
+    'Shows the nodes of a cluster, as the node on --host sees them, which loss of a node or zone it would not survive, and which repairs or moves wait.',
   async run({ options, print }) {
-    const status = await adminClient(options).status();
-    if (options.json) print(JSON.stringify(status, undefined, 2));
-    else for (const line of statusLines(status)) print(line);
+    const client = adminClient(options);
+    const status = await client.status();
+    if (options.json) {
+      print(JSON.stringify(status, undefined, 2));
+      return ExitCode.ok;
+    }
+    // Nodes before 0.4 do not tell.
+    const plan = await client.plan().catch(() => null);
+    for (const line of statusLines(status, plan?.waits)) print(line);
     return ExitCode.ok;
   },
 };
 
-export function statusLines(status: ClusterStatus): string[] {
+export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] = []): string[] {
   const alive = status.nodes.filter((node) => node.alive).length;
   const shown = portList.filter(([, { column }]) => column !== undefined);
   const rows = status.nodes.map(({ id, name, host, zone, alive, leaving, drained, diskFull, catalogBehind, ports }) => [
@@ -50,6 +59,8 @@ export function statusLines(status: ClusterStatus): string[] {
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
+  for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
+  for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
   if (status.clusterVersionHeld)
     summary.push(`cluster version ${status.clusterVersion} is held by --hold-cluster-version`);
@@ -67,11 +78,7 @@ function recoveryLines({ recoveries = [], nodes, tablets }: ClusterStatus): stri
     const lost = emptied.length > 0 ? `; tablets ${emptied.join(', ')} began empty` : '';
     return `recovered ${new Date(at_ms).toISOString()} from nodes ${survivors.join(', ')} alone${lost}`;
   });
-  const alive = new Set(nodes.filter((node) => node.alive).map(({ id }) => id));
-  const hasMajority = tablets.every(
-    ({ replicas }) => replicas.filter((id) => alive.has(id)).length * 2 > replicas.length,
-  );
-  if (!hasMajority)
+  if (stoppedTablets({ nodes, tablets }) > 0)
     lines.push('NO MAJORITY: start the dead nodes; if they are lost for good, see "folkmoot recover --help"');
   return lines;
 }
@@ -99,7 +106,7 @@ export function tabletSummary(status: ClusterStatus): string {
   const misplaced = status.misplaced?.length ?? 0;
   if (misplaced > 0) notes.push(`${count(misplaced)} with replicas in one zone or machine`);
   if (status.underReplicated > 0) notes.push(`${count(status.underReplicated)} under-replicated`);
-  else if (misplaced === 0) notes.push('all replicas in place');
+  else if (misplaced + rebuilding === 0) notes.push('all replicas in place');
   if (status.restoring !== undefined) notes.push(`the restore of ${status.restoring} is NOT COMPLETE`);
   return notes.join(', ');
 }

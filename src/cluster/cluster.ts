@@ -332,6 +332,10 @@ export class Cluster implements Router, Tunnels {
     return this.#replicas.duties.leadNothing(timeout_ms);
   }
 
+  refuseDrainWithoutHeirs(): void {
+    this.#replicas.duties.refuseWithoutHeirs();
+  }
+
   leadAgain(): void {
     this.#replicas.duties.leadAgain();
   }

@@ -92,7 +92,13 @@ export class LiveView {
     const now_ms = cluster.clock.wall_ms();
     const lastSeal_ms = cluster.backup.lastSeal?.time_ms ?? null;
     const status = this.#node.status();
-    const findings = findingsOf({ now_ms, status, vitals: checkup?.vitals ?? [], lastSeal_ms });
+    const findings = findingsOf({
+      now_ms,
+      status,
+      vitals: checkup?.vitals ?? [],
+      waits: checkup?.waits ?? [],
+      lastSeal_ms,
+    });
     const backup = {
       lastBackup_ms: lastSeal_ms,
       lastFullBackup: cluster.backup.lastSeal?.chain ?? null,

@@ -4,8 +4,8 @@ import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import { VERSION } from '../base/package.ts';
 import { openRestore } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { METADATA_TABLET, type TabletRecord } from '../cluster/metadata/metadata.ts';
-import { rebuildingNodes } from '../cluster/metadata/tablet-record.ts';
+import { METADATA_TABLET, type Metadata, type TabletRecord } from '../cluster/metadata/metadata.ts';
+import { awaitingNodes, incoming, rebuildingNodes } from '../cluster/metadata/tablet-record.ts';
 import { misplacedTablets } from '../cluster/placement/balance.ts';
 import { replicasWanted } from '../cluster/placement/replication-factor.ts';
 import type { NodeId } from '../cluster/view.ts';
@@ -18,11 +18,9 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
   let underReplicated = 0;
   const tablets = view.tablets.map((tablet) => {
     const leadership = cluster.leaders.get(tablet.id);
-    const whole = tablet.replicas.filter((node) => !tablet.rebuilding.includes(node));
-    const living = whole.filter((node) => alive.has(node)).length;
     const record = metadata.tablets.get(tablet.id);
-    const wanted = record === undefined ? 0 : replicasWanted(metadata, record);
-    if (living < wanted || (leadership?.behind ?? 0) > 0) underReplicated += 1;
+    if (record !== undefined && isUnderReplicated(metadata, record, alive, leadership?.behind ?? 0))
+      underReplicated += 1;
     // A leader that is gone is nobody's leader, even before another one is elected.
     const leader = alive.has(tablet.leader) ? tablet.leader : 0;
     const leaving = record === undefined ? [] : leavingNodes(record);
@@ -72,6 +70,14 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,
   };
+}
+
+/** By the voters that it has, whatever it is to have. `behind`: how many followers its leader finds behind, copies under way among them. */
+function isUnderReplicated(state: Metadata, record: TabletRecord, alive: ReadonlySet<NodeId>, behind: number): boolean {
+  const lost = awaitingNodes(record);
+  const sound = record.confirmed.map(nodeOf).filter((node) => alive.has(node) && !lost.includes(node)).length;
+  const others = record.confirmed.length - sound + incoming(record).length;
+  return sound < replicasWanted(state, record) || behind > others;
 }
 
 export async function movesOf(cluster: Cluster): Promise<MoveStatus[]> {

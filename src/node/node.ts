@@ -24,7 +24,6 @@ import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
-import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
@@ -63,6 +62,7 @@ import {
 } from './node-metrics.ts';
 import { openStore, sparesIn, storeThreadCode } from './open-store.ts';
 import { untilNameResolves } from './own-name.ts';
+import { NodePlans, refuseFactorBeforeUpgrade } from './plans.ts';
 import { LocalServers } from './postgres.ts';
 import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS, successorsOf, untilServing } from './postgres-groups.ts';
@@ -122,6 +122,7 @@ export class Node implements NodeApi, AdminSource {
   #stopped = false;
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
+  readonly plans: AdminSource['plans'];
   #draining = false;
   #doorsClosed: Promise<unknown> | null = null;
   #hasIdentity = false;
@@ -238,6 +239,7 @@ export class Node implements NodeApi, AdminSource {
     );
     this.#groups.gateway = this.#postgres;
     this.#cluster.administration.guardRemoval(GROUP_SECTION, groupsRemovalGuard);
+    this.plans = new NodePlans(this.#cluster, this.#groups, () => this.status());
     this.store = storeAdmin(() => this.#cluster.storage?.store, logger);
     this.console = new ConsoleService({
       cluster: this.#cluster,
@@ -391,8 +393,9 @@ export class Node implements NodeApi, AdminSource {
     return this.#admin.port;
   }
 
-  checkup(): Promise<Checkup> {
-    return gatherCheckup(this.#cluster, this.status());
+  async checkup(): Promise<Checkup> {
+    const [checkup, { waits }] = await Promise.all([gatherCheckup(this.#cluster, this.status()), this.plans.preview()]);
+    return { ...checkup, waits };
   }
 
   postgresCheckups(): Promise<readonly PostgresCheckup[]> {
@@ -460,8 +463,7 @@ export class Node implements NodeApi, AdminSource {
   }
 
   async setReplicationFactor(factor: number): Promise<void> {
-    const obstacle = versionObstacle(this.#cluster.view(), ClusterVersion.v0_3, 'folkmoot replication-factor');
-    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
+    refuseFactorBeforeUpgrade(this.#cluster);
     await this.#cluster.administration.request({ type: 'setReplicationFactor', factor });
   }
 

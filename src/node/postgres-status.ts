@@ -73,6 +73,10 @@ export function groupStatus(group: PostgresGroup): PostgresStatus | null {
       note,
       ...repeatedCopies(group.reportOf(node)?.copiesInARow),
     })),
+    // With k = 0 the others are still on their way in.
+    voters: record.voters
+      .map(({ node }) => node)
+      .filter((node) => record.k > 0 || record.primary === 0 || node === record.primary),
     readersWanted: record.readersWanted ?? 0,
     slots: group.slots.map(({ isActive, isInvalid, ...slot }) => ({ ...slot, active: isActive, invalid: isInvalid })),
     lostSlots: (record.lostSlots ?? []).filter(({ at_ms }) => Date.now() - at_ms < LOST_SLOT_MS),

@@ -265,6 +265,7 @@ export async function untilReplicated(cluster: Cluster, timeout_ms = 30_000): Pr
       return views.every(
         (view) =>
           view.underReplicated === 0 &&
+          view.tablets.every(({ rebuilding = [] }) => rebuilding.length === 0) &&
           view.nodes.every(({ alive }) => alive) &&
           view.tablets.every(({ leader, lag }) => leader !== 0 && (leader !== view.self || lag === 0)),
       );

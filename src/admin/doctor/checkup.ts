@@ -1,6 +1,7 @@
 /** What `folkmoot doctor` goes by, and what it finds. The JSON of `/api/doctor`: fields may be added, none is renamed or removed. */
 import type { NodeId, Slot } from '../../cluster/view.ts';
 import type { ClusterStatus } from '../cluster-status.ts';
+import type { WaitReport } from '../plan-report.ts';
 
 /** The cluster as one node has gathered it. That needs no quorum. */
 export interface Checkup {
@@ -11,6 +12,8 @@ export interface Checkup {
   readonly vitals: readonly NodeVitals[];
   /** The newest restore point of a backup; null before the first. */
   readonly lastSeal_ms: number | null;
+  /** What the planner cannot do now. */
+  readonly waits?: readonly WaitReport[];
   /** Left out by the console, which asks again and again. */
   readonly postgres?: readonly PostgresCheckup[];
 }
@@ -64,7 +67,9 @@ export type FindingCode =
   | 'replica-lag'
   | 'no-redundancy'
   | 'misplaced-replicas'
+  | 'node-majority'
   | 'zone-majority'
+  | 'placement-waits'
   | 'disk-full'
   | 'disk-low'
   | 'clock-skew'

@@ -22,6 +22,7 @@ const POSTGRES: PostgresStatus = {
   epoch: 1,
   primary: 1,
   servers: [],
+  voters: [1, 2, 3],
   settings: {},
   overrides: [],
 };
@@ -66,6 +67,14 @@ test.each<[string, Checkup]>([
   ['warning no-redundancy', checkup({ replicationFactor: 1 })],
   ['advice no-redundancy', checkup({ nodes: nodesIn('a', 'b') })],
   ['warning misplaced-replicas', checkup({ misplaced: [2] })],
+  [
+    'warning node-majority',
+    checkup({ postgres: { ...POSTGRES, servers: [{ ...STANDBY, role: 'primary' }], voters: [2] } }),
+  ],
+  [
+    'warning placement-waits',
+    { ...checkup({}), waits: [{ cause: 'down', tablets: [2], nodes: [4], problem: '', cure: '' }] },
+  ],
   ['warning zone-majority', checkup({ nodes: nodesIn('a', 'a', 'b') })],
   [
     'error catalog-behind',

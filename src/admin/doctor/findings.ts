@@ -3,7 +3,8 @@
 import type { Checkup, Finding, Severity } from './checkup.ts';
 import { backupFindings, postgresFindings } from './data-findings.ts';
 import { machineFindings, memberFindings, versionFindings } from './node-findings.ts';
-import { hotSlotFindings, placementFindings, tabletFindings } from './tablet-findings.ts';
+import { placementFindings } from './placement-findings.ts';
+import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
 
 const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   tabletFindings,

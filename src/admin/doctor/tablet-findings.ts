@@ -1,21 +1,18 @@
-/** Findings about tablets: their leaders, replicas, places and load. */
+/** Findings about tablets: their leaders, replicas and load. */
 import { count } from '../../base/count.ts';
-import type { TabletStatus } from '../cluster-status.ts';
+import { stoppedTablets } from '../risks.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
 const LAG_ENTRIES_MAX = 10_000;
-/** The fewest replicas, or zones, of which a majority is left without one. */
-const SURVIVING = 3;
 const HOT_REQUESTS_MIN = 5_000;
 const HOT_SHARE_MIN = 0.5;
 
 export function* tabletFindings({ status: { nodes, tablets, underReplicated } }: Checkup): Iterable<Finding> {
   const alive = new Set(nodes.filter((node) => node.alive).map(({ id }) => id));
-  const hasMajority = ({ replicas }: TabletStatus): boolean =>
-    2 * replicas.filter((id) => alive.has(id)).length > replicas.length;
   const share = (some: number): string => `${count(some)} of ${count(tablets.length)} tablets`;
-  const lost = tablets.filter((tablet) => !hasMajority(tablet)).length;
-  const leaderless = tablets.filter((tablet) => tablet.leader === 0 && hasMajority(tablet)).length;
+  const lost = stoppedTablets({ nodes, tablets });
+  const unled = tablets.filter(({ leader }) => leader === 0);
+  const leaderless = unled.length - stoppedTablets({ nodes, tablets: unled });
   const lagging = tablets.filter(({ lag }) => (lag ?? 0) > LAG_ENTRIES_MAX).length;
   if (lost > 0) {
     yield {
@@ -54,52 +51,6 @@ export function* tabletFindings({ status: { nodes, tablets, underReplicated } }:
       problem: `${share(lagging)} have a replica that is over ${count(LAG_ENTRIES_MAX)} entries behind`,
       effect: 'If another replica fails, writes wait until it has caught up.',
       cure: 'Run "folkmoot tablets", and check the disk and network of their nodes.',
-    };
-  }
-}
-
-export function* placementFindings({
-  status: { nodes, tablets, replicationFactor = SURVIVING, misplaced = [] },
-}: Checkup): Iterable<Finding> {
-  if (nodes.length < SURVIVING || replicationFactor < SURVIVING) {
-    const hasNodes = nodes.length >= SURVIVING;
-    yield {
-      code: 'no-redundancy',
-      severity: hasNodes ? 'warning' : 'advice',
-      problem: hasNodes
-        ? `the replication factor is ${replicationFactor}`
-        : `the cluster has fewer than ${SURVIVING} nodes`,
-      effect: 'It does not survive the loss of a node.',
-      cure: hasNodes ? `Run "folkmoot replication-factor ${SURVIVING}".` : 'Start more nodes with --join.',
-    };
-    return;
-  }
-  if (misplaced.length > 0) {
-    yield {
-      code: 'misplaced-replicas',
-      severity: 'warning',
-      problem: `${count(misplaced.length)} of ${count(tablets.length)} tablets have replicas that share a zone or a machine, and need not`,
-      effect: 'One failure takes several of their replicas.',
-      cure: 'Balancing moves them once all nodes are alive and none is drained; "folkmoot tablets" shows where they are.',
-    };
-    return;
-  }
-  const zoneOf = new Map(nodes.map(({ id, zone = '' }) => [id, zone]));
-  const zones = new Set(zoneOf.values());
-  for (const zone of zones.size > 1 ? zones : []) {
-    const bound = tablets.filter(
-      ({ replicas }) => 2 * replicas.filter((id) => zoneOf.get(id) === zone).length >= replicas.length,
-    );
-    if (bound.length === 0) continue;
-    yield {
-      code: 'zone-majority',
-      severity: 'warning',
-      problem: `${count(bound.length)} of ${count(tablets.length)} tablets have no majority without the zone "${zone}"`,
-      effect: 'They stop when that zone fails.',
-      cure:
-        zones.size < SURVIVING
-          ? `Run nodes in ${SURVIVING} zones, each with its --zone.`
-          : 'Add nodes to the other zones; "folkmoot tablets" shows where replicas are.',
     };
   }
 }

@@ -99,11 +99,11 @@ export const BACKUP_OPTIONS = {
   },
   'dry-run': {
     ...RESTORE,
-    commands: ['restore', 'recover'],
+    commands: ['restore', 'recover', 'remove', 'drain', 'replication-factor'],
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'Show what would be restored or given up, and change nothing.',
+    description: 'Show what would be restored, moved or given up, and change nothing.',
   },
   'without-sql': {
     ...RESTORE,

@@ -155,8 +155,7 @@ export class TabletDuties {
    * before.
    */
   async leadNothing(timeout_ms: number): Promise<void> {
-    const stuck = this.#led().filter((tablet) => !this.#hasHeir(tablet));
-    if (stuck.length > 0) throw this.#noHeir(stuck.length);
+    this.refuseWithoutHeirs();
     await this.#handAllOver(timeout_ms);
     const left = this.#led().length;
     if (left === 0) return;
@@ -166,6 +165,12 @@ export class TabletDuties {
       `${left} tablets could not be handed over within ${timeout_ms} ms; the node leads again`,
       'See folkmoot tablets: another replica has to be alive and have caught up. Then try again.',
     );
+  }
+
+  /** Throws when no other node could lead something that this one leads. */
+  refuseWithoutHeirs(): void {
+    const stuck = this.#led().filter((tablet) => !this.#hasHeir(tablet));
+    if (stuck.length > 0) throw this.#noHeir(stuck.length);
   }
 
   /** The node takes part as any other. What it is the preferred leader of comes back to it, unless it is about to stop. */
