@@ -1,7 +1,7 @@
 /** Fills and frees the small disk of a node, which is mounted in the namespace of its process. */
-import { rmSync } from 'node:fs';
+import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { ClusterNode } from 'folkmoot/testing';
 
 /** The node's disk as its process sees it. */
@@ -19,6 +19,11 @@ export async function fill(node: ClusterNode): Promise<void> {
   } finally {
     await file.close();
   }
+}
+
+export function leaveFree(node: ClusterNode, bytes: number): void {
+  const { bavail, bsize } = statfsSync(dirname(ballastOf(node)));
+  writeFileSync(ballastOf(node), Buffer.alloc(bavail * bsize - bytes, 1));
 }
 
 export function free(node: ClusterNode): void {

@@ -1,0 +1,57 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
+import { command, warningsOf } from './support/asking.ts';
+import { groupOf, isWhole, PostgresWriters, untilGroup } from './support/postgres-load.ts';
+
+const WAIT_MS = 90_000;
+const POLL = { timeout: WAIT_MS, interval: 250 };
+
+test.skipIf(!hasPostgres)(
+  `the server of a dead node is replaced once there is room, and its data is freed when it returns${needsPostgres}`,
+  async () => {
+    const options = { postgres: 'on', 'heal-after-ms': 2_000, 'balance-after-ms': 0 };
+    const cluster = await createCluster({ nodes: 4, tablets: 2, options, startTimeout_ms: WAIT_MS });
+    onTestFinished(() => cluster.close());
+    const primary = await untilGroup(cluster, 'a whole group', isWhole);
+    const { voters = [] } = await groupOf(cluster);
+    const spare = cluster.nodes.find(({ id }) => !voters.includes(id)) as ClusterNode;
+    const writers = await PostgresWriters.start(cluster, 1);
+    onTestFinished(() => writers.stop());
+
+    const { stdout } = await command(spare, 'drain', primary.name, '--dry-run');
+    expect(stdout).toMatch(/the primary of PostgreSQL group 1 would move to node-\d\n/);
+    expect((await groupOf(cluster)).primary).toBe(primary.id);
+
+    await cluster.setDiskFull(spare, true);
+    await cluster.kill(primary);
+    await expect
+      .poll(async () => (await warningsOf(spare))['placement-waits'], POLL)
+      .toMatch(new RegExp(`^PostgreSQL needs a new server.*no room on ${spare.name}$`));
+    expect((await groupOf(cluster)).servers.map(({ node }) => node)).toEqual(voters);
+
+    await cluster.setDiskFull(spare, false);
+    await untilGroup(
+      cluster,
+      'a group without the dead node',
+      (group) => isWhole(group) && group.voters?.includes(primary.id) === false,
+    );
+    const data = join(primary.dataFolder, 'postgres', 'data');
+    expect(existsSync(data)).toBe(true);
+    await cluster.start(primary);
+    await expect.poll(() => existsSync(data), POLL).toBe(false);
+
+    // It is a spare like any other now.
+    await cluster.kill(spare);
+    await untilGroup(
+      cluster,
+      'a group with the node that returned',
+      (group) => isWhole(group) && group.voters?.join() === voters.join(),
+    );
+    await writers.more(10);
+    expect(await writers.lost(primary)).toEqual([]);
+  },
+  4 * WAIT_MS,
+);
