@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { command, warningsOf } from './support/asking.ts';
@@ -28,8 +28,11 @@ test.skipIf(!hasPostgres)(
     await cluster.setDiskFull(spare, true);
     await cluster.kill(primary);
     await expect
-      .poll(async () => (await warningsOf(spare))['placement-waits'], POLL)
-      .toMatch(new RegExp(`^PostgreSQL needs a new server.*no room on ${spare.name}$`));
+      .poll(async () => warningsOf(spare), POLL)
+      .toHaveProperty(
+        'placement-waits',
+        expect.stringMatching(`^PostgreSQL needs a new server.*no room on ${spare.name}$`),
+      );
     expect((await groupOf(cluster)).servers.map(({ node }) => node)).toEqual(voters);
 
     await cluster.setDiskFull(spare, false);
@@ -52,6 +55,18 @@ test.skipIf(!hasPostgres)(
     );
     await writers.more(10);
     expect(await writers.lost(primary)).toEqual([]);
+
+    const isHealed = ({ tablets, metadata }: ClusterStatus): boolean =>
+      [metadata?.voters ?? [], ...tablets.map(({ replicas, leaving = [] }) => [...replicas, ...leaving])].every(
+        (nodes) => !nodes.includes(spare.id),
+      );
+    await expect.poll(async () => isHealed(await cluster.status(primary)), POLL).toBe(true);
+    const other = cluster.nodes.find((node) => node.running && node !== primary) as ClusterNode;
+    const reason = `PostgreSQL needs a new server on a node that does not answer: ${spare.name}`;
+    expect((await command(other, 'remove', primary.name, '--dry-run')).stdout).toContain(`WOULD WAIT: ${reason}`);
+    const { stderr } = await command(other, 'remove', primary.name, '--timeout-ms=4000');
+    expect(stderr).toMatch(new RegExp(`is still being removed: 2 tablets need a new replica .*; ${reason}`));
+    expect((await command(other, 'status')).stdout).toContain(`WAITING: ${reason}`);
   },
   4 * WAIT_MS,
 );

@@ -21,9 +21,10 @@ export function planLines(status: ClusterStatus, { tablets, postgres, metadata, 
     ...(metadata.from.length + metadata.to.length > 0 ? [row('metadata voters', metadata, 0)] : []),
   ];
   const bytes = [...tablets, ...postgres].reduce((sum, move) => sum + move.bytes, 0);
+  const copied = [...tablets, ...postgres].some(({ to }) => to.length > 0) ? `about ${bytesText(bytes)}` : 'nothing';
   const moves = [...table([left('what'), left('from'), left('to'), right('copied')], rows), ''];
   return [
-    ...(rows.length === 0 ? ['nothing would move'] : [...moves, `about ${bytesText(bytes)} would be copied`]),
+    ...(rows.length === 0 ? ['nothing would move'] : [...moves, `${copied} would be copied`]),
     ...waits.map(({ problem, cure }) => `WOULD WAIT: ${problem}. ${cure}`),
     ...riskLines(status, risks),
     UNCHANGED,

@@ -128,7 +128,7 @@ describe('with operators who add, remove and lose machines, load in bulk and res
     ['completes-without-the-barrier', 7, /an election could miss/],
     ['completes-under-the-old-rule', 2, /an election could miss/],
     ['keeps-the-lease-of-the-old-voters', 183, /serves without the support/],
-    ['takes-late-changes', 389, /an election could miss|does not serve/],
+    ['takes-late-changes', 686, /an election could miss|does not serve/],
     ['leaves-as-a-voter', 4, /does not serve/],
     ['removes-any-node', 1, /does not serve/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
@@ -189,7 +189,7 @@ describe('with operators who also change settings and upgrade', () => {
     ['resets-only-with-a-primary', 1, /cannot be reset/],
     ['keeps-bad-settings', 86, /keeps failing/],
     ['ignores-the-control-file', 3, /keeps failing/],
-    ['forgets-what-the-failed-start-had', 178, /keeps failing/],
+    ['forgets-what-the-failed-start-had', 471, /keeps failing/],
     ['never-lowers', 1, /more than users have set/],
     ['lowers-again-and-again', 87, /keeps failing/],
     ['upgrades-without-asking', 65, /keeps failing/],
