@@ -97,7 +97,8 @@ const forbidden = [
     severity: 'error',
     from: {
       path: '^src/(raft|tablet|storage|cluster)/',
-      pathNot: '(\\.test|test-support|liveness/worker|storage/(lmdb-|node-store|unchecked-starts|free-space|volume-space))',
+      pathNot:
+        '(\\.test|test-support|liveness/worker|storage/(lmdb-|node-store|unchecked-starts|free-space|volume-space))',
     },
     to: { path: '^(node:)?(fs|net|dgram|child_process|timers|worker_threads)' },
   },
