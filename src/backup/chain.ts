@@ -9,7 +9,7 @@ import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { sectionsOf, type TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
 import type { ClusterLink } from './cluster-link.ts';
-import { highestId, joinSections } from './followed-tablets.ts';
+import { canLeadTo, isSame, joinSections } from './followed-tablets.ts';
 import type { Pace } from './pace.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
@@ -68,13 +68,14 @@ export class Chain {
     const detail = (parent === undefined ? saved : tabletsPartOf(parent))?.detail;
     const now = options.link.tablets;
     const followed = detail === undefined ? now : joinSections(detail.tablets);
+    const tablets = canLeadTo(followed, now) ? followed : now;
+    const foreign = new Set(followed.filter((old) => !tablets.some((each) => isSame(old, each))).map(({ id }) => id));
     this.#capture = new Capture({
       cluster: options.link,
       name,
-      // A cluster whose disks were all put back may never have had them.
-      tablets: highestId(followed) <= highestId(now) ? followed : now,
+      tablets,
       findTablets: () => options.link.refresh().then(() => options.link.tablets),
-      positions: detail?.positions ?? [],
+      positions: detail?.positions.filter(({ log }) => !foreign.has(log.tablet)) ?? [],
       write: (records) => this.#write(records),
       fellBehind: (tablet) => this.#fellBehind(tablet),
     });

@@ -25,8 +25,22 @@ export function replaceLost(
 }
 
 /** Ids ascend, so of two lists for the same slots the later one has the higher. */
-export function highestId(tablets: readonly TabletSpan[]): TabletId {
+function highestId(tablets: readonly TabletSpan[]): TabletId {
   return Math.max(...tablets.map(({ id }) => id));
+}
+
+/**
+ * Whether splits and merges can have made `now` of `saved`. A cluster whose disks were all put back may never have had those
+ * tablets, and may have given their ids to others.
+ */
+export function canLeadTo(saved: readonly TabletSpan[], now: readonly TabletSpan[]): boolean {
+  const isRelated = (a: TabletSpan, b: TabletSpan): boolean =>
+    a.id === b.id || (a.slotFirst <= b.slotLast && b.slotFirst <= a.slotLast);
+  return saved.every((old) => now.every((each) => each.id > old.id || isSame(old, each) || !isRelated(old, each)));
+}
+
+export function isSame(a: TabletSpan, b: TabletSpan): boolean {
+  return a.id === b.id && a.slotFirst === b.slotFirst && a.slotLast === b.slotLast;
 }
 
 /** Undoes `sectionsOf`. */
