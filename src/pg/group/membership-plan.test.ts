@@ -159,3 +159,9 @@ test('no reader is copied to a node without room', () => {
   const request = plan({ ...THREE, readersWanted: 2 }, FIVE, {}, { hasRoom: (node) => node === 5 });
   expect(request).toMatchObject({ readers: [{ node: 5 }] });
 });
+
+test('a copy goes on while the other newcomer becomes a voter', () => {
+  const zones = { zones: 'aaabc' };
+  const joint = planned(planned(THREE, FIVE, COPYING, zones), FIVE, { 5: { role: 'down' } }, zones);
+  expect([votersOf(completed(joint)), learning(joint)]).toEqual([[1, 2, 4], [5]]);
+});

@@ -10,7 +10,15 @@ import { crowding } from '../../cluster/placement/spread.ts';
 import { bestSurvival } from '../../cluster/placement/survival.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { MemberReport } from './group-calls.ts';
-import { afterChange, type GroupRecord, hasNode, learnersOf, readersOf, VOTERS_MAX } from './group-record.ts';
+import {
+  afterChange,
+  type GroupRecord,
+  hasNode,
+  learnersOf,
+  readersOf,
+  VOTERS_MAX,
+  type Voter,
+} from './group-record.ts';
 
 export interface ServerSite extends Site {
   readonly name: string;
@@ -49,7 +57,8 @@ const LAG_BYTES_MAX = 64n * 1024n * 1024n;
 
 export function wantedVoters(input: PlanInput): WantedVoters {
   const { record, report, hasRoom, mayBalance } = input;
-  const { members, outsiders, count, best, isAsked } = standingOf(input);
+  // An open change counts as complete: the voters that it drops are no surplus that further copies would have to wait for.
+  const { members, outsiders, count, best, isAsked } = standingOf(input, afterChange(record).voters);
   const isRepair = isAsked || members.some(({ isLost }) => isLost);
   const mayBegin = isRepair || (mayBalance && members.every(({ isAlive }) => isAlive));
   const isLearner = ({ id }: Site): boolean => hasNode(learnersOf(record), id);
@@ -82,18 +91,18 @@ export function wantedVoters(input: PlanInput): WantedVoters {
 
 /** The voters that the group can have at once, with the newcomers that have caught up. */
 export function nextVoters(input: PlanInput, newcomers: readonly ServerSite[]): readonly ServerSite[] {
-  const { members, count, best, isAsked } = standingOf(input);
+  const { members, count, best, isAsked } = standingOf(input, input.record.voters);
   const candidates = newcomers.filter(({ id }) => isFit(input, id));
   const maySeparate = !isAsked && members.every(({ isAlive }) => isAlive);
   return chooseMembers({ members, count, candidates, best, maySeparate });
 }
 
 /** The voters, the nodes that could become one, and what is possible with both. */
-function standingOf(input: PlanInput) {
+function standingOf(input: PlanInput, voters: readonly Voter[]) {
   const { record, sites, report } = input;
   const planned = afterChange(record).voters;
   const rank = ({ id }: Site): number => (id === record.primary ? 0 : hasNode(planned, id) ? 1 : 2);
-  const members = record.voters.map(({ node }) => memberAt(input, node)).sort((a, b) => rank(a) - rank(b));
+  const members = voters.map(({ node }) => memberAt(input, node)).sort((a, b) => rank(a) - rank(b));
   const outsiders = sites
     .filter(({ id, isLeaving, hasPostgres }) => hasPostgres && !isLeaving && !hasNode(record.voters, id))
     .filter(({ id }) => report(id) === null || report(id)?.mayJoin === true)
