@@ -165,3 +165,9 @@ test('a copy goes on while the other newcomer becomes a voter', () => {
   const joint = planned(planned(THREE, FIVE, COPYING, zones), FIVE, { 5: { role: 'down' } }, zones);
   expect([votersOf(completed(joint)), learning(joint)]).toEqual([[1, 2, 4], [5]]);
 });
+
+test('after an abandoned change, a voter that does not follow yet stays rather than a dead one', () => {
+  const zones = { zones: 'aaabc' };
+  const abandoned = { ...planned(THREE, FIVE, {}, zones), primary: 2, change: null };
+  expect(plan(abandoned, FIVE, { ...COPYING, 1: null }, zones)).toMatchObject({ voters: [2, 3, 4] });
+});

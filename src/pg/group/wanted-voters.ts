@@ -101,7 +101,8 @@ export function nextVoters(input: PlanInput, newcomers: readonly ServerSite[]): 
 function standingOf(input: PlanInput, voters: readonly Voter[]) {
   const { record, sites, report } = input;
   const planned = afterChange(record).voters;
-  const rank = ({ id }: Site): number => (id === record.primary ? 0 : hasNode(planned, id) ? 1 : 2);
+  const rank = ({ id }: Site): number =>
+    id === record.primary ? 0 : report(id) === null ? 3 : hasNode(planned, id) ? 1 : 2;
   const members = voters.map(({ node }) => memberAt(input, node)).sort((a, b) => rank(a) - rank(b));
   const outsiders = sites
     .filter(({ id, isLeaving, hasPostgres }) => hasPostgres && !isLeaving && !hasNode(record.voters, id))
