@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminClient } from '../admin/admin-client.ts';
 import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
-import { describeError, FolkmootError } from '../base/errors.ts';
+import { FolkmootError } from '../base/errors.ts';
 import type { OptionValues } from '../base/options.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
@@ -64,30 +64,28 @@ async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: n
   }
 }
 
-/** Who goes on to stop another node must find the metadata as safe as it can be. */
+/**
+ * Who goes on to stop another node should find the metadata as safe as it can be. The planned voters may never come: a leader on
+ * 0.3 chooses others, and none promotes a node that does not catch up.
+ */
 async function untilVotersAreRight(client: AdminClient, node: NodeStatus, timeout_ms: number): Promise<void> {
   const end_ms = performance.now() + timeout_ms;
   for (;;) {
     const { from = [], to = [] } = (await planOf(client))?.metadata ?? {};
     if (from.length + to.length === 0) return;
     if (performance.now() > end_ms) {
-      const text = `${node.name} is removed, but the voters of the metadata are still being changed`;
-      throw new FolkmootError(
-        'TIMED_OUT',
-        text,
-        'It goes on by itself. Stop no node until folkmoot status shows no risk.',
-      );
+      const text =
+        'the voters of the metadata are not yet as planned. Stop no node until folkmoot status shows no risk.';
+      process.stderr.write(`${node.name} is gone, but ${text}\n`);
+      return;
     }
     await sleep(POLL_MS);
   }
 }
 
-/** Null from a node before 0.4. */
+/** Null from a node before 0.4, or without an answer: the removal does not depend on it. */
 function planOf(client: AdminClient): Promise<PlanReport | null> {
-  return client.plan().catch((error: unknown) => {
-    if (describeError(error).code === 'WRONG_VERSION') return null;
-    throw error;
-  });
+  return client.plan().catch(() => null);
 }
 
 /** Of the tablets and groups that the node is still in. */
