@@ -141,16 +141,20 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
   const subject = `${groups === 1 ? 'PostgreSQL' : `group ${group} of PostgreSQL`} needs a new server`;
   const names = listed(wait.nodes.map(({ name }) => name));
   const size = bytes > 0 ? ` (${bytesText(bytes)})` : '';
-  const [problem, cure] =
-    wait.cause === 'no-room'
-      ? [
-          `${subject}${size}, for which there is no room on ${names}`,
-          'Delete data, add disk space, or add a node with PostgreSQL.',
-        ]
-      : [
-          `${subject} on a node that does not answer: ${names}`,
-          'Start or remove the nodes that are down, or add a node with PostgreSQL.',
-        ];
+  const { problem, cure } = {
+    'no-room': {
+      problem: `${subject}${size}, for which there is no room on ${names}`,
+      cure: 'Delete data, add disk space, or add a node with PostgreSQL.',
+    },
+    'no-extensions': {
+      problem: `${subject}, but not all of its extension files were found on ${names}`,
+      cure: 'Install the same extensions on every machine (docs/operations/extensions.md).',
+    },
+    down: {
+      problem: `${subject} on a node that does not answer: ${names}`,
+      cure: 'Start or remove the nodes that are down, or add a node with PostgreSQL.',
+    },
+  }[wait.cause];
   return [{ cause: wait.cause, tablets: [], group, nodes: wait.nodes.map(({ id }) => id), problem, cure }];
 }
 

@@ -150,9 +150,9 @@ test('a removal waits for room in the right zone, rather than put two servers in
   expect(votersOf(completed(planned(THREE, staying, {}, { zones: 'abcac' })))).toEqual([1, 2, 5]);
 });
 
-test('a group that needs no copy asks nobody for room', () => {
+test('a group that needs no copy asks nobody for room or files', () => {
   const hasRoom = (): boolean => expect.unreachable();
-  expect(plan(THREE, FIVE, {}, { zones: 'abcab', hasRoom })).toBeNull();
+  expect(plan(THREE, FIVE, {}, { zones: 'abcab', hasRoom, hasFiles: hasRoom })).toBeNull();
 });
 
 test('no reader is copied to a node without room', () => {
@@ -170,4 +170,16 @@ test('after an abandoned change, a voter that does not follow yet stays rather t
   const zones = { zones: 'aaabc' };
   const abandoned = { ...planned(THREE, FIVE, {}, zones), primary: 2, change: null };
   expect(plan(abandoned, FIVE, { ...COPYING, 1: null }, zones)).toMatchObject({ voters: [2, 3, 4] });
+});
+
+test('a sound server is not exchanged for one that lacks its extensions, though a lost one is', () => {
+  const poor = { zones: 'aaabc', hasFiles: (node: number) => node !== 4 };
+  const apart = completed(planned(THREE, FIVE, {}, poor));
+  expect([votersOf(apart), plan(apart, FIVE, {}, poor)]).toEqual([[1, 2, 5], null]);
+  expect(wantedVoters(planInput(apart, FIVE, poor)).wait).toMatchObject({ cause: 'no-extensions', nodes: [{ id: 4 }] });
+  expect(
+    plan({ ...THREE, readers: [{ node: 4, name: 'node-4' }], readersWanted: 1 }, [1, 2, 3, 4], {}, poor),
+  ).toBeNull();
+  const lost = { ...poor, sites: { 3: { isLost: true } } };
+  expect(votersOf(completed(planned(THREE, [1, 2, 3, 4], { 3: null }, lost)))).toEqual([1, 2, 4]);
 });

@@ -10,12 +10,20 @@ export interface Circumstances {
   readonly zones?: string;
   readonly sites?: Readonly<Record<number, Partial<ServerSite>>>;
   readonly hasRoom?: PlanInput['hasRoom'];
+  readonly hasFiles?: PlanInput['hasFiles'];
   readonly mayBalance?: boolean;
 }
 
 /** Voters that are not `staying` are being removed. */
 export function planInput(record: GroupRecord, staying: readonly number[], given: Circumstances = {}): PlanInput {
-  const { reports = {}, zones = '', sites = {}, hasRoom = () => true, mayBalance = true } = given;
+  const {
+    reports = {},
+    zones = '',
+    sites = {},
+    hasRoom = () => true,
+    hasFiles = () => true,
+    mayBalance = true,
+  } = given;
   const siteOf = (id: number): ServerSite => ({
     id,
     name: `node-${id}`,
@@ -33,5 +41,5 @@ export function planInput(record: GroupRecord, staying: readonly number[], given
     return reports[node] === null ? null : { role, replayed: '900000000', note: '', mayJoin: true, ...reports[node] };
   };
   const nodes = [...new Set([...record.voters.map(({ node }) => node), ...staying])];
-  return { record, sites: nodes.map(siteOf), report, hasRoom, mayBalance };
+  return { record, sites: nodes.map(siteOf), report, hasRoom, hasFiles, mayBalance };
 }

@@ -36,13 +36,15 @@ export interface PlanInput {
   readonly report: (node: NodeId) => MemberReport | null;
   /** For a copy of the group. It is asked only when a copy is wanted. */
   readonly hasRoom: (node: NodeId, urgency: Urgency) => boolean;
+  /** The extension files that the group needs. It is asked only when a sound server is to be exchanged. */
+  readonly hasFiles: (node: NodeId) => boolean;
   /** Sound servers may begin to move apart. */
   readonly mayBalance: boolean;
 }
 
 /** The group needs a server that none of the `nodes` can take now. */
 export interface ServerWait {
-  readonly cause: 'no-room' | 'down';
+  readonly cause: 'no-room' | 'no-extensions' | 'down';
   readonly nodes: readonly ServerSite[];
 }
 
@@ -56,7 +58,7 @@ export interface WantedVoters {
 const LAG_BYTES_MAX = 64n * 1024n * 1024n;
 
 export function wantedVoters(input: PlanInput): WantedVoters {
-  const { record, report, hasRoom, mayBalance } = input;
+  const { record, report, hasRoom, hasFiles, mayBalance } = input;
   // An open change counts as complete: the voters that it drops are no surplus that further copies would have to wait for.
   const { members, outsiders, count, best, isAsked } = standingOf(input, afterChange(record).voters);
   const isRepair = isAsked || members.some(({ isLost }) => isLost);
@@ -75,16 +77,19 @@ export function wantedVoters(input: PlanInput): WantedVoters {
     choice.length < count || choice.some(({ isLeaving, isLost }) => isLeaving || isLost);
   const ideal = among(willing);
   const isFull = ({ id }: Site): boolean => report(id)?.isFull === true;
-  const wantsRoom = without(ideal, counted).some((site) => needsCopy(site) || isFull(site));
-  if (!wantsRoom && !isShort(ideal)) return { voters: ideal, wait: null };
+  const isUnchecked = without(ideal, counted).some((site) => !isLearner(site) || isFull(site));
+  if (!isUnchecked && !isShort(ideal)) return { voters: ideal, wait: null };
 
   const urgency = isAsked ? 'needed' : 'optional';
   const cramped = outsiders.filter(
     (site) => site.isAlive && (isFull(site) || (needsCopy(site) && !hasRoom(site.id, urgency))),
   );
-  const voters = among(without(willing, cramped));
+  // For a repair, a server without them is better than none.
+  const poor = isRepair ? [] : without(willing, cramped).filter((site) => !isLearner(site) && !hasFiles(site.id));
+  const voters = among(without(willing, [...cramped, ...poor]));
   if (!isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal))) return { voters, wait: null };
   if (cramped.length > 0) return { voters, wait: { cause: 'no-room', nodes: cramped } };
+  if (poor.length > 0) return { voters, wait: { cause: 'no-extensions', nodes: poor } };
   const down = outsiders.filter(({ isAlive }) => !isAlive);
   return { voters, wait: down.length > 0 ? { cause: 'down', nodes: down } : null };
 }

@@ -2,6 +2,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Balancer } from '../../cluster/placement/balancer.ts';
+import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { askServer } from '../group/ask-server.ts';
 import type { GroupCluster } from '../group/group-link.ts';
@@ -10,12 +11,15 @@ import type { GroupRequest } from '../group/group-rules.ts';
 import { planMembers } from '../group/membership-plan.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { type PlanInput, type ServerSite, type WantedVoters, wantedVoters } from '../group/wanted-voters.ts';
+import { fileObstacles } from '../planned/file-obstacles.ts';
 import { CopyRoom, type Measures } from './copy-room.ts';
 import { GROUP_BYTES } from './database-sql.ts';
 import type { Move } from './directory.ts';
+import { FileChecks } from './file-checks.ts';
 import { byServers } from './group-placement.ts';
 
 export type PlacingCluster = Pick<GroupCluster, 'view' | 'backup'> & {
+  readonly rpc: Rpc;
   readonly balancer: Pick<Balancer, 'sites' | 'isCalm' | 'isFit'>;
 };
 
@@ -41,6 +45,7 @@ export class ServerPlacement {
   readonly #cluster: PlacingCluster;
   readonly #clock: Clock;
   readonly #room: CopyRoom;
+  readonly #files: FileChecks;
   #sites: { readonly view: ClusterView; readonly at_ms: number; readonly all: readonly ServerSite[] } | null = null;
 
   constructor(groups: Groups, cluster: PlacingCluster, clock: Clock) {
@@ -48,6 +53,7 @@ export class ServerPlacement {
     this.#cluster = cluster;
     this.#clock = clock;
     this.#room = new CopyRoom({ clock, measure: () => this.#measure(), copiesTo: (node) => this.#copiesTo(node) });
+    this.#files = new FileChecks(clock, (group, node) => this.#hasFiles(group, node));
   }
 
   /** For the metadata leader, which asks for what this returns. */
@@ -72,9 +78,11 @@ export class ServerPlacement {
         const wanted = wantedVoters({ ...input, sites, mayBalance: input.mayBalance && leaving === 0 });
         return [{ ...wanted, group: id, record, bytes: this.#room.bytesOf(id) }];
       });
-    // The first look asks for the room, if that matters.
+    // Each look asks for what it lacks, if that matters: first the room, then the files.
     look();
     await this.#room.answered();
+    look();
+    await this.#files.answered();
     return look();
   }
 
@@ -88,6 +96,7 @@ export class ServerPlacement {
       sites: byServers(this.#allSites(), others),
       report: (node) => group.reportOf(node),
       hasRoom: (node, urgency) => !tellRoom || this.#room.has(group.id, node, urgency),
+      hasFiles: (node) => this.#files.has(group.id, node),
       mayBalance: tellRoom && balancer.isCalm && this.#groups.move === null && !backup.isRestoring,
     };
   }
@@ -115,6 +124,16 @@ export class ServerPlacement {
     };
     const moved = move?.phase === 'copying' && hasNode(move.voters, node) ? [move.to] : [];
     return [...all.filter(isCopying).map(({ id }) => id), ...moved];
+  }
+
+  async #hasFiles(id: GroupId, node: NodeId): Promise<boolean> {
+    const group = this.#groups.all.find((each) => each.id === id);
+    const record = group?.record ?? null;
+    if (group === undefined || record === null) return false;
+    const clock = this.#clock;
+    const source = { rpc: this.#cluster.rpc, clock, record, ask: askServer(group, record.primary, clock) };
+    const obstacles = await fileObstacles(source, { servers: [{ node, name: '' }], mayBePrimary: () => true });
+    return obstacles.size === 0;
   }
 
   async #measure(): Promise<Measures> {

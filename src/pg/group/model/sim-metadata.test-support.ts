@@ -93,6 +93,7 @@ export class SimMetadata {
         sites: nodes.map((each) => this.#siteOf(each)),
         report,
         hasRoom: () => true,
+        hasFiles: () => true,
         mayBalance: this.hasZones,
       });
     if (request !== null) this.tell(node, request);
