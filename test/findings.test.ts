@@ -11,7 +11,6 @@ import { ClusterLink } from '../src/backup/cluster-link.ts';
 import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { makeCertificates } from '../src/node/tls/make-certificates.ts';
-import { adminOf } from './support/asking.ts';
 import { folkmoot } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { useLogicalDecoding } from './support/logical-consumer.ts';
@@ -158,9 +157,6 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     await finds('zone-majority');
     await restartIn(cluster, await cluster.addNode(), 'c');
     await finds('misplaced-replicas');
-    await expect
-      .poll(async () => String(await adminOf(nodes[0]).clusterProblems()), POLL)
-      .toContain('the zone "default"');
   });
 
   test('see a certificate end, after which the node is not ready', async () => {

@@ -209,6 +209,21 @@ describe('what can be read', () => {
     expect((await ask(port, 'GET', '/readyz')).status).toBe(200);
   });
 
+  test('the cluster is ready though a zone holds a majority, as it does for good while balancing is off', async () => {
+    const { port } = await serve();
+    const nodes = [...'aabc'].map((zone, at) => ({
+      id: at + 1,
+      name: `n${at}`,
+      host: `h${at}`,
+      zone,
+      alive: true,
+      ports,
+    }));
+    const tablets = STATUS.tablets.map((tablet) => ({ ...tablet, replicas: [1, 2, 3] }));
+    status = { ...STATUS, nodes, tablets, underReplicated: 0 };
+    expect((await ask(port, 'GET', '/readyz/cluster')).status).toBe(200);
+  });
+
   test('metrics, status and tablets', async () => {
     const { port } = await serve();
     expect(await ask(port, 'GET', '/metrics')).toMatchObject({ status: 200, text: 'folkmoot_x 1\n' });

@@ -1,6 +1,5 @@
 /** The probes that tell this node's readiness from the cluster's health. `/readyz` asks for both at once. */
 import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
-import { layoutOf, riskSentences, risksOf, totalsOf } from './risks.ts';
 import { json, type Route, type RouteReply } from './route.ts';
 
 export const PROBE_ROUTES: readonly Route[] = [
@@ -17,7 +16,7 @@ export const PROBE_ROUTES: readonly Route[] = [
     access: 'everybody',
     path: '/readyz/cluster',
     summary:
-      'Whether all nodes are well, all tablets have a leader and their replicas, and no zone holds a majority that the nodes could spread, as this node sees it: 200, or 503 with reasons. For alerts.',
+      'Whether all nodes are well and all tablets have a leader and their replicas, as this node sees it: 200, or 503 with reasons. For alerts.',
     answer: (source) => verdict(clusterProblems(source.status())),
   },
 ];
@@ -40,9 +39,6 @@ function clusterProblems(status: ClusterStatus): string[] {
   if (underReplicated > 0) problems.push(`${underReplicated} of ${tablets.length} tablets are under-replicated`);
   for (const { id, availability, reason } of postgresGroupsOf(status))
     if (availability === 'unavailable') problems.push(`PostgreSQL${id === 1 ? '' : `, group ${id}`}: ${reason}`);
-  // With too few zones it would never be ready, and alert of nothing else.
-  const avoidable = risksOf(layoutOf(status)).filter(({ isAvoidable }) => isAvoidable);
-  problems.push(...riskSentences(avoidable, totalsOf(status)));
   if (restoring !== undefined) problems.push(`the restore of ${restoring} is not complete`);
   return problems;
 }
