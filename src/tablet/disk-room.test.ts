@@ -127,6 +127,25 @@ it.each(['removals', 'metadata'])(
   },
 );
 
+it('with one node down and another full, writes are refused and removals go on', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  rig.crash(2);
+  fill(small);
+  small.store.write = () => new Promise(() => undefined);
+  let outcome: Outcome | null = Outcome.done;
+  for (let n = 0; outcome === Outcome.done; n++) {
+    ({ outcome } = await rig.run(leader, put(`k${n}`, VALUE)));
+    await rig.pass(250);
+    leader.host.fullNodes = new Set(small.host.fullReason === '' ? [] : [3]);
+  }
+  expect(outcome).toBe(Outcome.full);
+  const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
+  expect((await rig.run(leader, Object.assign(removal, { usesReserve: true }))).outcome).toBe(Outcome.done);
+});
+
 it('refuses a removal that is larger than the reserve, and takes smaller ones after it', async () => {
   const { rig, station } = await alone();
   fill(station);

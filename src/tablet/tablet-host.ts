@@ -336,11 +336,15 @@ export class TabletHost {
     this.#ticker.stir(tablet);
   }
 
+  /** Beside a full voter, one that is down has no room either: the writes would only stand in the way of removals. */
   #majorityHasRoom({ confState }: Tablet): boolean {
+    const { node, support } = this.#options;
     const isFull = (replica: ReplicaId): boolean =>
-      nodeOf(replica) === this.#options.node ? this.#isFull : this.#fullNodes.has(nodeOf(replica));
+      nodeOf(replica) === node ? this.#isFull : this.#fullNodes.has(nodeOf(replica));
+    const hasRoom = (replica: ReplicaId): boolean =>
+      !isFull(replica) && (nodeOf(replica) === node || support.supportFrom(nodeOf(replica)) !== 0);
     const hasMajority = (voters: readonly ReplicaId[]): boolean =>
-      voters.length === 0 || voters.filter((voter) => !isFull(voter)).length * 2 > voters.length;
+      !voters.some(isFull) || voters.filter(hasRoom).length * 2 > voters.length;
     return hasMajority(confState.voters) && hasMajority(confState.votersOutgoing);
   }
 
@@ -522,6 +526,7 @@ export class TabletHost {
 
   /** Support between this node and `node` began or ended: groups decide at once instead of at their next tick. */
   supportChanged(): void {
+    this.#judgeRoom();
     for (const tablet of this.#tablets.values()) {
       if (tablet.raft.hasReady()) this.markDirty(tablet);
     }
