@@ -82,6 +82,24 @@ it('drops what a follower has no room for, and has it caught up later', async ()
   expect(small.host.fullReason).toBe('');
 });
 
+it('a full follower keeps the reserve of its log when many entries arrive in one turn', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  fill(small);
+  small.store.write = () => new Promise(() => undefined);
+  for (let n = 0; small.host.fullReason === ''; n++) await rig.run(leader, put(`k${n}`, VALUE));
+  const frames: [number, Buffer][] = [];
+  const held = vi.spyOn(small.host, 'receive').mockImplementation((from, frame) => void frames.push([from, frame]));
+  for (let n = 0; n < 120; n++) await rig.run(leader, put(`later${n}`, VALUE));
+  held.mockRestore();
+  for (const [from, frame] of frames) small.host.receive(from, frame);
+  await rig.pass(100);
+  expect(small.wal?.isStalled).toBe(false);
+  expect(small.wal?.roomBytes).toBeGreaterThan(0);
+});
+
 async function alone(): Promise<{ rig: Rig; station: Station }> {
   const rig = new Rig(1);
   await rig.found([1]);

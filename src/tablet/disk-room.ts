@@ -92,14 +92,14 @@ export class DiskRoom {
     return Math.max(LARGE_BYTES, this.#free_bytes / 2);
   }
 
-  /** Whether the log has room for so many bytes more, and keeps some for what must not wait. */
-  takes(bytes: number, leaves: Leaves): boolean {
+  /** Whether the log has room for so many bytes beside those `accepted`, and keeps some for what must not wait. */
+  takes(bytes: number, leaves: Leaves, accepted = 0): boolean {
     if (bytes > this.entryBytesMax && !(this.isFull && leaves === Leaves.removal)) {
       this.#refused = { bytes, look: this.#looks };
       return false;
     }
     // The empty entry with which a term begins counts as a vote: without it the new leader serves no reads.
-    return !this.isFull || bytes === 0 || this.#logHas(bytes, leaves);
+    return !this.isFull || bytes === 0 || this.#logHas(accepted + bytes, leaves);
   }
 
   /** The log has no room for votes and terms any more. */

@@ -104,6 +104,8 @@ export class TabletHost {
   #fullNodes: ReadonlySet<number> = new Set();
   /** What the tablets were last told of room; empty when that is not the same for all. */
   #judged = '';
+  /** Entries that a full node has accepted since its last turn, which the log does not have yet. */
+  #accepted = { turns: 0, bytes: 0 };
   #timers: Timer[] = [];
   readonly #slabOf = (tablet: number): Slab | undefined => this.#tablets.get(tablet)?.overlay.slab;
 
@@ -352,15 +354,22 @@ export class TabletHost {
     // A leader has to hear of its successor.
     if (this.#room.isExhausted && !tablet.raft.isLeader)
       return message.term > tablet.raft.term || message.entries.length > 0;
-    return message.type === MessageType.append && !this.#takes(tablet, bytesOf(message));
+    if (message.type !== MessageType.append) return false;
+    const bytes = bytesOf(message);
+    if (!this.#room.isFull) return !this.#takes(tablet, bytes, 0);
+    const { turns } = this.counters;
+    const accepted = this.#accepted.turns === turns ? this.#accepted.bytes : 0;
+    if (!this.#takes(tablet, bytes, accepted)) return true;
+    this.#accepted = { turns, bytes: accepted + bytes };
+    return false;
   }
 
   /** Whether a follower has room for entries. While a majority is full, its leader proposes nothing but removals. */
-  #takes(tablet: Tablet, bytes: number): boolean {
-    if (this.#options.isWaitedFor(tablet.id)) return this.#room.takes(bytes, Leaves.metadata);
-    if (this.#room.isFull && !this.#majorityHasRoom(tablet)) return this.#room.takes(bytes, Leaves.removal);
+  #takes(tablet: Tablet, bytes: number, accepted: number): boolean {
+    if (this.#options.isWaitedFor(tablet.id)) return this.#room.takes(bytes, Leaves.metadata, accepted);
+    if (this.#room.isFull && !this.#majorityHasRoom(tablet)) return this.#room.takes(bytes, Leaves.removal, accepted);
     const lacksMemory = bytes > 0 && !tablet.hasMemory && this.#flusher.isBehindLeaders;
-    return !lacksMemory && this.#room.takes(bytes, Leaves.write);
+    return !lacksMemory && this.#room.takes(bytes, Leaves.write, accepted);
   }
 
   get(tablet: number): Tablet | undefined {
