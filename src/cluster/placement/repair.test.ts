@@ -340,6 +340,13 @@ describe('copies that an operator asks for', () => {
     expect(model.tablet().replicas).toHaveLength(5);
   });
 
+  it('never make a record look confirmed whose leader may have removed voters', () => {
+    model.wish({ type: 'setReplicationFactor', factor: 1 });
+    model.wish({ type: 'setReplicationFactor', factor: 3 });
+    expect(model.tablet().replicas).toHaveLength(1);
+    expect(model.settle().replicas).toEqual([2, 2, 2]);
+  });
+
   it('are refused by hand and for a merge where there is no room', () => {
     begin('aaaa');
     model.place(1, [1, 2, 4]);

@@ -32,7 +32,8 @@ export function repair(draft: Draft, before: TabletRecord): void {
   const wanted = isPinned(draft.state, before) ? promised : Math.max(promised, replicasWanted(draft.state, before));
   const isAtRest = isConfirmed(before) && awaitingNodes(before).length === 0;
   const known = isAtRest ? before : withoutDoubtfulSources(draft.state, before);
-  const tablet = complete(draft, isAtRest ? known : keepOne(draft, rebuild(draft, callOff(draft, known))), wanted);
+  const mended = isAtRest ? known : keepOne(draft, rebuild(draft, callOff(draft, known)));
+  const tablet = complete(draft, mended, promised, wanted);
   if (tablet === known) return;
   // A metadata leader of 0.3 adds a replica for each vacancy, and for each place that the factor has beyond those.
   const vacant = Math.max(0, promised - places({ ...tablet, vacant: 0 }));
@@ -119,8 +120,8 @@ function keepOne(draft: Draft, tablet: TabletRecord): TabletRecord {
   return kept === undefined ? tablet : { ...tablet, replicas: [kept] };
 }
 
-/** Fills the free places, and those of nodes that are leaving or lost. */
-function complete(draft: Draft, tablet: TabletRecord, wanted: number): TabletRecord {
+/** Fills the free places, and those of nodes that are leaving or lost. It has had `promised` of the `wanted` places before. */
+function complete(draft: Draft, tablet: TabletRecord, promised: number, wanted: number): TabletRecord {
   const members = draft.membersOf(tablet);
   const awaiting = awaitingNodes(tablet).length;
   const open = Math.min(wanted, draft.staying.length) - awaiting;
@@ -135,8 +136,9 @@ function complete(draft: Draft, tablet: TabletRecord, wanted: number): TabletRec
   if (!isAsked && !canDoWithout(tablet, (node) => !draft.conditions.isAlive(node))) return tablet;
   const urgency = isAsked ? 'needed' : 'optional';
   const takers = draft.candidates(tablet, urgency);
-  // A replica that is being given up needs no copy.
-  const sources = recallable(tablet).filter((source) => isWell(draft, source));
+  // A replica that is being given up fills a vacancy without a copy. Not so a new place: Raft may long have removed those that a
+  // lower factor gave up, and the record would count them as voters.
+  const sources = wanted > promised ? [] : recallable(tablet).filter((source) => isWell(draft, source));
   const candidates = [...sources.map((source) => draft.siteOf(nodeOf(source))), ...takers];
   const chosen = chooseMembers({ members, count, candidates, best: draft.best(count), maySeparate: false });
   const newcomers = without(chosen, members);
