@@ -7,14 +7,14 @@ import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { OptionValues } from '../base/options.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
-import { type Command, ExitCode } from './command.ts';
+import { ExitCode, type SingleCommand } from './command.ts';
 import { planLines } from './dry-run.ts';
 import { MoveProgress } from './move-progress.ts';
 
 const POLL_MS = 100;
 const PROGRESS_MS = 3_000;
 
-export const removeCommand: Command = {
+export const removeCommand: SingleCommand = {
   name: 'remove',
   summary: 'take a node out of the cluster',
   details: `Moves the replicas of NODE to other nodes, or gives them up where no other node is free, and takes NODE off the list. A node that runs hands over first and ends by itself; one that is dead is refused when it comes back. Refuses when tablets or the group of PostgreSQL servers would lose their majority, or when the replicas fit nowhere. Waits until it is done and the voters of the metadata are right, shows the bytes and time left or what it waits for, and gives up waiting after --timeout-ms without progress.
