@@ -5,6 +5,20 @@ import { MemoryDisk } from './memory-disk.test-support.ts';
 import { entry, FOLDER, indexes, openWal, SMALL_SEGMENT, turns } from './wal.test-support.ts';
 
 describe('a write-ahead log', () => {
+  it('takes a batch of all its room without another segment', async () => {
+    const disk = new MemoryDisk();
+    const { wal, durable } = await openWal(disk);
+    wal.appendEntry(1, entry(1, 1));
+    await durable();
+    await expect.poll(() => wal.roomBytes).toBeGreaterThanOrEqual(wal.segmentBytes);
+    const room = wal.roomBytes;
+    disk.capacity = 0;
+    wal.appendEntry(1, { ...entry(2, 1), data: Buffer.alloc(room - 16 * 1024) });
+    wal.flush();
+    await expect.poll(() => wal.durableBatch === wal.newestBatch || wal.isStalled).toBe(true);
+    expect(wal.isStalled).toBe(false);
+  });
+
   it('gives back what was durable, per group', async () => {
     const disk = new MemoryDisk();
     const first = await openWal(disk);

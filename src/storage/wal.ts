@@ -185,12 +185,12 @@ export class Wal {
     return this.#whenRoom !== null;
   }
 
-  /** What can still be appended without asking the disk for room. */
+  /** What can still be appended without asking the disk for room. A batch that begins the next segment leaves the rest of this one unused. */
   get roomBytes(): number {
     if (this.#roomError !== null) return 0;
     const file = this.#files[this.#files.length - 1];
     const left = file === undefined ? 0 : file.file.size - this.#position;
-    return Math.max(0, left + this.#segments.preparedBytes - this.openBytes);
+    return Math.max(0, Math.max(left, this.#segments.preparedBytes) - this.openBytes);
   }
 
   /** True while writes go on and the disk has room: freed segments are kept for them. False removes all but a few. */
