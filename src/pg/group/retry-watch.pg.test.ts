@@ -16,6 +16,8 @@ describe.skipIf(needsPostgres !== '')(`a standby that retries${needsPostgres}`, 
     const primary = await rig.primary('a');
     const standby = await rig.server('b');
     await standby.clone(() => connect(primary.socketPath), 'b');
+    // Ends the stream of the copy, which would deliver the segment again, undamaged.
+    await standby.fence();
     const label = await readFile(join(rig.folder, 'b', 'data', 'backup_label'), 'utf8');
     const checkpoint = /CHECKPOINT LOCATION: (\S+)/.exec(label)?.[1];
     // The checksum of the record after the checkpoint, which comes before the backup's end or is that.
