@@ -1,6 +1,6 @@
 /**
  * Fills disks that have a size with data, while the other faults go on, and then gets out as an operator would. Nobody adds space or
- * restarts a node until all have room again, but for the one case in which the manual says that only space helps.
+ * restarts a node until all have room again.
  *
  *   keys-not-freed   a full node that has given a replica away does not remove its keys
  *   stays-full       a node is still full when the data has been deleted
@@ -79,8 +79,6 @@ export class Filling {
       }
       return left.size === 0;
     };
-    this.#until(RELIEF_MS, isDeleted);
-    if ([...left].some((slot) => this.#isBehindPuts(slot))) enlargeDisks(world);
     if (!this.#until(RECOVERY_MS, isDeleted)) {
       throw new Violation(
         'stays-full',
@@ -138,17 +136,6 @@ export class Filling {
       if (machine !== undefined && healthySlot !== undefined) return { machine, strandedSlot, healthySlot, followers };
     }
     return null;
-  }
-
-  /** The leader took puts before it knew that a majority has no room, and no deletion can commit before they have. */
-  #isBehindPuts(slot: number): boolean {
-    const raft = this.#leaderOf(slot)?.raft;
-    const voters = this.#votersOf(slot);
-    if (raft === undefined || 2 * voters.filter(isFull).length < voters.length) return false;
-    for (let index = raft.commitIndex + 1; index <= raft.lastIndex; index++) {
-      if (raft.entryAt(index).data.length >= VALUE.length) return true;
-    }
-    return false;
   }
 
   #votersOf(slot: number): Machine[] {

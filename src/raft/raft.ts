@@ -46,7 +46,7 @@ import { broadcastHeartbeats, flushAppends, lowestNeeded, lowestSentCommit } fro
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';
 import { hasLease, questionLeader, standsByLeader, tickFormerLeader, tickLeaderSupport } from './support.ts';
-import { transferLeader } from './transfer.ts';
+import { transferLeader, yieldEntry } from './transfer.ts';
 import {
   type ConfChange,
   type ConfState,
@@ -188,6 +188,11 @@ export class Raft {
     core.becomeFollower(core.term, 0);
     core.electionTimeout += ABDICATION_TIMEOUTS * core.config.electionTicks;
     core.invariants();
+  }
+
+  /** Leader: makes way for a voter whose log ends before `index` (transfer.ts). False when no such voter could be elected. */
+  yieldEntry(index: LogIndex, isAlive: (voter: ReplicaId) => boolean): boolean {
+    return yieldEntry(this.#core, index, isAlive);
   }
 
   /** Ticks would bring nothing but heartbeats, until a message or proposal comes or support changes. */

@@ -89,7 +89,7 @@ export interface Message {
   reject: boolean;
   /** appendResponse with reject: where the leader may look next. vote, preVote: the term at `commit`. */
   rejectHint: LogIndex;
-  /** heartbeat(Response), readIndex(Response): read counter. fortifyResponse: support generation. vote: 1 when the campaign is a leadership transfer. */
+  /** heartbeat(Response), readIndex(Response): read counter. fortifyResponse: support generation. vote: 1 when the campaign is a leadership transfer. append: the host's own. */
   context: number;
   entries: readonly Entry[];
   snapshot: SnapshotMeta | null;

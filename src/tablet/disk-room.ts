@@ -5,8 +5,9 @@
  *   isFull       others are to lead, and to know it; what is led here is refused when too few replicas have room
  *   takes(n)     what is left of the log's segments has room for n more bytes, whatever the disk has
  *
- * The end of the log is a reserve: half of it for removals, a quarter more for the metadata, and an eighth more for votes and terms. The
- * last eighth is for the way out: a segment is used again only after the log has said that nothing in it is needed.
+ * The end of the log is a reserve: a quarter of it for the writes that were in flight when a majority filled up, a quarter more each for
+ * removals and for the metadata, and an eighth more for votes and terms. The last eighth is for the way out: a segment is used again
+ * only after the log has said that nothing in it is needed.
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
@@ -25,7 +26,7 @@ const MARGIN_BYTES_MAX = 8 * 1024 * 1024;
 const FALL = 0.95;
 const LOG_RESERVE_BYTES_MAX = 8 * 1024 * 1024;
 /** The part of the log's reserve that each kind of entry leaves. */
-export const Leaves = { write: 1, removal: 1 / 2, metadata: 1 / 4, vote: 1 / 8 } as const;
+export const Leaves = { write: 1, lastWrites: 3 / 4, removal: 1 / 2, metadata: 1 / 4, vote: 1 / 8 } as const;
 export type Leaves = (typeof Leaves)[keyof typeof Leaves];
 /** An entry of more may need a file of its own in the log, and then its place in the store. */
 const LARGE_BYTES = 1024 * 1024;

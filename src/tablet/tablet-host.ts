@@ -9,7 +9,7 @@
  *   snapshot-traffic  whole states, in and out
  *   replica-sweeper   empties replicas
  *   stuck-tails       keeps entries that cannot commit from holding the WAL
- *   disk-room, room-waits   whether the disk is full, and what waits for room
+ *   disk-room, room-rules, room-waits   whether the disk is full, what is taken then, and what waits for room
  *   succession        from the replicas of tablets that were split or merged to their successors
  *   replica-factory, recovered-state   what a replica begins with
  */
@@ -39,6 +39,7 @@ import { ReplicaFactory } from './replica-factory.ts';
 import { nodeOf } from './replica-id.ts';
 import { type AfterPart, ReplicaSweeper } from './replica-sweeper.ts';
 import type { RequestBatch } from './request-batch.ts';
+import { RoomRules } from './room-rules.ts';
 import { RoomWaits } from './room-waits.ts';
 import { SnapshotFit } from './snapshot-fit.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
@@ -55,11 +56,6 @@ import { Ticker } from './ticker.ts';
 import { TurnDriver } from './turn-driver.ts';
 
 export type { NewReplica, TabletHostEvents, TabletHostOptions } from './tablet-host-options.ts';
-
-/** Above the largest entry that a frame takes. */
-const AMPLE_ENTRY_BYTES = 2 ** 31;
-/** Longer than two looks at the disk are apart. */
-const EXHAUSTED_SILENCE_MS = 600;
 
 export class TabletHost {
   readonly clock: Clock;
@@ -101,11 +97,7 @@ export class TabletHost {
   readonly #lost: LostReplicas;
   readonly #outbox: PeerOutbox;
   readonly #room: DiskRoom;
-  #fullNodes: ReadonlySet<number> = new Set();
-  /** What the tablets were last told of room; empty when that is not the same for all. */
-  #judged = '';
-  /** Entries that a full node has accepted since its last turn, which the log does not have yet. */
-  #accepted = { turns: 0, bytes: 0 };
+  readonly #rules: RoomRules;
   #timers: Timer[] = [];
   readonly #slabOf = (tablet: number): Slab | undefined => this.#tablets.get(tablet)?.overlay.slab;
 
@@ -174,7 +166,7 @@ export class TabletHost {
     this.#sweeper = sweeper;
     const isFull = (): boolean => this.#room.isFull;
     const changed = (): void => {
-      this.#judgeRoom();
+      this.#rules.judge();
       events.roomChanged?.();
     };
     this.#fit = new SnapshotFit({ ...options, isFull, roomBytes: () => this.#room.roomBytes, changed });
@@ -228,8 +220,17 @@ export class TabletHost {
       ...options,
       waits: this.#waits,
       waitingBytes: () => this.#flusher.waitingBytes,
-      looked: () => this.#judgeRoom(),
+      looked: () => this.#rules.judge(),
       changed: () => events.roomChanged?.(),
+    });
+    this.#rules = new RoomRules({
+      ...options,
+      tablets,
+      room: this.#room,
+      isFull: () => this.#isFull,
+      isBehindLeaders: () => flusher.isBehindLeaders,
+      turns: () => counters.turns,
+      markDirty: (tablet) => turns.markDirty(tablet),
     });
     // From here on: the store may be written to before `start`.
     this.#timers.push(this.#room.start());
@@ -308,68 +309,8 @@ export class TabletHost {
 
   /** Other nodes whose disks are full, as they say. */
   set fullNodes(nodes: ReadonlySet<number>) {
-    this.#fullNodes = nodes;
-    this.#judgeRoom();
-  }
-
-  /**
-   * A write is taken while a majority can take it. A leader that is full itself goes on in what is left of its log until another one has
-   * taken over. What the cluster writes about itself is little, and it may be what brings room.
-   */
-  #judgeRoom(): void {
-    // While no disk is full, all tablets are told the same.
-    const entryBytesMax = Math.min(this.#room.entryBytesMax, AMPLE_ENTRY_BYTES);
-    const judged = this.#isFull || this.#fullNodes.size > 0 ? '' : String(entryBytesMax);
-    if (judged !== '' && judged === this.#judged) return;
-    this.#judged = judged;
-    for (const tablet of this.#tablets.values()) {
-      tablet.hasRoom = this.#options.isWaitedFor(tablet.id)
-        ? this.#room.takes(1, Leaves.metadata)
-        : this.#room.takes(1, Leaves.write) && this.#majorityHasRoom(tablet);
-      tablet.entryBytesMax = entryBytesMax;
-      if (this.#room.isExhausted) this.#withholdVotes(tablet);
-    }
-  }
-
-  /** Renewed at every look at the disk. */
-  #withholdVotes(tablet: Tablet): void {
-    const now_ms = this.clock.monotonic_ms();
-    tablet.withholdVotes(Math.max(tablet.votesWithheldUntil_ms, now_ms + EXHAUSTED_SILENCE_MS), now_ms);
-    this.#ticker.stir(tablet);
-  }
-
-  /** Beside a full voter, one that is down has no room either: the writes would only stand in the way of removals. */
-  #majorityHasRoom({ confState }: Tablet): boolean {
-    const { node, support } = this.#options;
-    const isFull = (replica: ReplicaId): boolean =>
-      nodeOf(replica) === node ? this.#isFull : this.#fullNodes.has(nodeOf(replica));
-    const hasRoom = (replica: ReplicaId): boolean =>
-      !isFull(replica) && (nodeOf(replica) === node || support.supportFrom(nodeOf(replica)) !== 0);
-    const hasMajority = (voters: readonly ReplicaId[]): boolean =>
-      !voters.some(isFull) || voters.filter(hasRoom).length * 2 > voters.length;
-    return hasMajority(confState.voters) && hasMajority(confState.votersOutgoing);
-  }
-
-  #hasNoRoomFor(tablet: Tablet, message: Message): boolean {
-    // A leader has to hear of its successor.
-    if (this.#room.isExhausted && !tablet.raft.isLeader)
-      return message.term > tablet.raft.term || message.entries.length > 0;
-    if (message.type !== MessageType.append) return false;
-    const bytes = bytesOf(message);
-    if (!this.#room.isFull) return !this.#takes(tablet, bytes, 0);
-    const { turns } = this.counters;
-    const accepted = this.#accepted.turns === turns ? this.#accepted.bytes : 0;
-    if (!this.#takes(tablet, bytes, accepted)) return true;
-    this.#accepted = { turns, bytes: accepted + bytes };
-    return false;
-  }
-
-  /** Whether a follower has room for entries. While a majority is full, its leader proposes nothing but removals. */
-  #takes(tablet: Tablet, bytes: number, accepted: number): boolean {
-    if (this.#options.isWaitedFor(tablet.id)) return this.#room.takes(bytes, Leaves.metadata, accepted);
-    if (this.#room.isFull && !this.#majorityHasRoom(tablet)) return this.#room.takes(bytes, Leaves.removal, accepted);
-    const lacksMemory = bytes > 0 && !tablet.hasMemory && this.#flusher.isBehindLeaders;
-    return !lacksMemory && this.#room.takes(bytes, Leaves.write, accepted);
+    this.#rules.fullNodes = nodes;
+    this.#rules.judge();
   }
 
   get(tablet: number): Tablet | undefined {
@@ -494,8 +435,7 @@ export class TabletHost {
       return;
     }
     if (message.type === MessageType.append) tablet.leaderCommit = message.commit;
-    if (this.#hasNoRoomFor(tablet, message)) {
-      // Sent again with the next heartbeats, and written when there is room.
+    if (this.#rules.hasNoRoomFor(tablet, message)) {
       if (this.#room.isFull) this.#snapshots.foundNoRoom(tablet, message);
       return;
     }
@@ -535,7 +475,7 @@ export class TabletHost {
 
   /** Support between this node and `node` began or ended: groups decide at once instead of at their next tick. */
   supportChanged(): void {
-    this.#judgeRoom();
+    this.#rules.judge();
     for (const tablet of this.#tablets.values()) {
       if (tablet.raft.hasReady()) this.markDirty(tablet);
     }
@@ -602,19 +542,12 @@ export class TabletHost {
   #add(id: number, replica: ReplicaId, state: RaftState, meta: TabletMeta): Tablet {
     assert(!this.#tablets.has(id) && !this.lost.has(id), 'a replica takes the place of no other');
     const tablet = this.#factory.tablet(id, replica, state);
-    tablet.reserveTakes = (bytes) => this.#room.takes(bytes, Leaves.removal);
+    this.#rules.add(tablet);
     this.#tablets.set(id, tablet);
     this.#flusher.add(tablet, meta);
     this.#ticker.stir(tablet);
-    this.#judged = '';
     return tablet;
   }
-}
-
-function bytesOf({ entries }: Message): number {
-  let bytes = 0;
-  for (const { data } of entries) bytes += data.length;
-  return bytes;
 }
 
 /** Requests for votes, and the word of a leader that it leads no more, without which none would be given. */

@@ -123,8 +123,10 @@ export class Tablet {
   isAsleep = true;
   quietTicks = 0;
   quietIndex = 0;
-  /** False while the disks of too many replicas are full: writes are refused. */
+  /** False while the disks of too many replicas are full: writes are refused. Set by `setHasRoom`. */
   hasRoom = true;
+  /** On a leader without room: the entries after this one only remove. */
+  lastWriteIndex = 0;
   /** Whether the log still takes so many bytes of operations that use its reserve. Set by the host. */
   reserveTakes: (bytes: number) => boolean = () => false;
   /** False while all tablets of this node together hold too much for the store: writes are refused. */
@@ -227,6 +229,11 @@ export class Tablet {
     if (isFrozen === this.#isFrozen) return;
     this.#isFrozen = isFrozen;
     this.#host.leadershipChanged(this);
+  }
+
+  setHasRoom(hasRoom: boolean): void {
+    if (this.hasRoom && !hasRoom) this.lastWriteIndex = this.raft.lastIndex + Number(this.hasOpenBatch);
+    this.hasRoom = hasRoom;
   }
 
   /** From now on a write to a key of another slot is a defect: it would reach into another tablet's part of the store. */
@@ -647,6 +654,7 @@ export class Tablet {
       assert(this.#inFlight.length === 0 && !this.hasOpenBatch, 'a term begins with nothing evaluated');
       this.#leading = true;
       this.#termStartIndex = this.raft.lastIndex;
+      this.lastWriteIndex = this.#termStartIndex - 1;
       this.#transaction.beginTerm(this.raft.term);
     } else if (!leading && this.#leading) {
       this.#stepDown();

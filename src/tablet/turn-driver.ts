@@ -19,6 +19,7 @@ import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
 import type { PeerOutbox } from './peer-outbox.ts';
 import { RequestBatch } from './request-batch.ts';
+import { ONLY_REMOVALS } from './room-rules.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 import type { Tablet, TabletHostLink } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
@@ -164,6 +165,9 @@ export class TurnDriver implements TabletHostLink {
   }
 
   send(tablet: Tablet, message: Message): void {
+    if (!tablet.hasRoom && message.type === MessageType.append && message.index >= tablet.lastWriteIndex) {
+      message.context = ONLY_REMOVALS;
+    }
     if (message.type === MessageType.snapshot) this.#senders.start(tablet, message);
     else this.#outbox.add(tablet.id, message);
   }
