@@ -174,6 +174,7 @@ export class Cluster implements Router, Tunnels {
     this.#replicas = new NodeReplicas({
       ...parts,
       membership: this.#membership,
+      sizes,
       clusterClock: this.clock,
       scheduler: this.scheduler,
       events: {

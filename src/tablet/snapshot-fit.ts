@@ -11,7 +11,7 @@ import { storedBytes } from './stored-bytes.ts';
 import type { Tablet } from './tablet.ts';
 
 /** Of what a replica holds and what is free. The rest is for errors of the estimates, and for pages that a copy leaves half empty. */
-const FITTING_SHARE = 3 / 4;
+export const FITTING_SHARE = 3 / 4;
 /** Each question has both sides read a sample of their stores. */
 const ASK_INTERVAL_MS = 1_000;
 

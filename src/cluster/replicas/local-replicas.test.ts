@@ -13,9 +13,14 @@ import {
 import { successorsOf } from '../reshape/records.ts';
 import { slotKey, TABLE_SPACE_FIRST } from '../routing/key-spaces.ts';
 import { LocalReplicas } from './local-replicas.ts';
+import type { TabletSizes } from './retired-replicas.ts';
 
 const HERE = [replicaId(1, 1)];
 const SPACES = [0, 1, 2, 3].map((table) => TABLE_SPACE_FIRST + table);
+const NO_SIZES: TabletSizes = {
+  ask: async () => ({ tablets: new Map(), free: new Map(), sent: new Map() }),
+  bytesHere: async () => 0,
+};
 
 const recordOf = (id: number, replicas = HERE): TabletRecord => ({
   id,
@@ -50,7 +55,7 @@ async function startNode() {
   }
   const keysOf = (id: number): number => SPACES.filter((space) => store.get(slotKey(space, 10 * id))).length;
   await rig.until(() => keysOf(2) + keysOf(3) === 2 * SPACES.length);
-  const replicas = new LocalReplicas(silentLogger, (error) => expect.fail(error.stack));
+  const replicas = new LocalReplicas(silentLogger, (error) => expect.fail(error.stack), NO_SIZES);
   let newest = EMPTY_METADATA;
   const hear = (metadata: Metadata): void => {
     newest = metadata;
@@ -155,7 +160,7 @@ test('a split on a full node loses nothing through a crash', async () => {
   const { host, store } = station;
   await rig.until(() => host.get(METADATA_TABLET)?.isCurrent === true);
   const metadata = metadataOf(...halves, recordOf(3));
-  new LocalReplicas(silentLogger, (error) => expect.fail(error.stack)).sync(
+  new LocalReplicas(silentLogger, (error) => expect.fail(error.stack), NO_SIZES).sync(
     host,
     1,
     () => metadata,

@@ -6,7 +6,7 @@ import type { NewReplica, TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { rangesOf } from '../routing/slot-table.ts';
 import type { NodeId, SlotSpan } from '../view.ts';
-import { RetiredReplicas, replicaToMake } from './retired-replicas.ts';
+import { RetiredReplicas, replicaToMake, type TabletSizes, unlessNoRoom } from './retired-replicas.ts';
 
 /**
  * The head start of a new tablet's preferred leader, 2 s by default. The node that forms a cluster has its replicas long before the
@@ -17,10 +17,12 @@ const HEAD_START_TICKS = 40;
 export class LocalReplicas {
   readonly #log: Logger;
   readonly #failed: (error: Error) => void;
+  readonly #sizes: TabletSizes;
   #tail: Promise<void> = Promise.resolve();
   #queued = false;
 
-  constructor(logger: Logger, failed: (error: Error) => void) {
+  constructor(logger: Logger, failed: (error: Error) => void, sizes: TabletSizes) {
+    this.#sizes = sizes;
     this.#log = logger;
     this.#failed = failed;
   }
@@ -61,7 +63,7 @@ export class LocalReplicas {
     };
     const retired = new RetiredReplicas(host, self, metadata);
     // A source that finds no room for its last flush must not hold up the removals, which make some.
-    const noRoom = await retired.replace(changed).then(() => null, unlessNoRoom);
+    const noRoom = await retired.replace(changed, this.#sizes).then(() => null, unlessNoRoom);
     if (noRoom === null) await retired.clear(afterPart);
     const unwanted = this.#unwanted(host, metadata);
     for (const id of unwanted) {
@@ -110,11 +112,6 @@ export class LocalReplicas {
     };
     return [...lost, ...host.all()].filter(isUnwanted).map(({ id }) => id);
   }
-}
-
-function unlessNoRoom(error: unknown): Error {
-  if (!isNoRoom(error)) throw error;
-  return error;
 }
 
 function isWanted(record: TabletRecord, replica: ReplicaId): boolean {

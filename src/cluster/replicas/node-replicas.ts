@@ -19,6 +19,7 @@ import { type HealthParts, makeHealth } from './make-health.ts';
 import { makeHost } from './make-host.ts';
 import type { QuorumNeeds } from './quorum-needs.ts';
 import { Rebuild, refuseAlone, refuseStrangers } from './rebuild.ts';
+import type { SizeSurvey } from './size-survey.ts';
 import { TabletDuties } from './tablet-duties.ts';
 import { TabletMembers } from './tablet-members.ts';
 
@@ -36,6 +37,7 @@ export interface NodeReplicasOptions {
   readonly metadata: MetadataGroup;
   readonly routing: Routing;
   readonly membership: ClusterMembership;
+  readonly sizes: SizeSurvey;
   readonly clusterClock: Clock;
   readonly scheduler: Scheduler;
   readonly events: ReplicaEvents;
@@ -55,7 +57,7 @@ export class NodeReplicas {
     const { watch, news, streams, isAlive } = routing;
     const { administration, ask } = membership;
     const common = { ...options, administration, ask, host: () => node.host, metadata: () => parts.metadata.state };
-    this.#local = new LocalReplicas(options.logger, options.failed);
+    this.#local = new LocalReplicas(options.logger, options.failed, parts.sizes);
     this.#health = makeHealth({
       ...common,
       rpc: peers.rpc,

@@ -5,12 +5,17 @@
  * are gone.
  */
 import type { ReplicaId } from '../../raft/types.ts';
+import { isNoRoom } from '../../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
+import { FITTING_SHARE } from '../../tablet/snapshot-fit.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type Origin, type TabletRecord } from '../metadata/metadata.ts';
 import { slotRanges } from '../routing/key-spaces.ts';
 import { type NodeId, SLOT_COUNT, type TabletId } from '../view.ts';
+import type { SizeSurvey } from './size-survey.ts';
+
+export type TabletSizes = Pick<SizeSurvey, 'ask' | 'bytesHere'>;
 
 /** The replica of a tablet that this node is to make if it has none. */
 export function replicaToMake(metadata: Metadata, record: TabletRecord, self: NodeId): ReplicaId | undefined {
@@ -40,17 +45,19 @@ export class RetiredReplicas {
     for (const records of this.#successorsOf(this.#retiredHere())) if (await this.#inherit(records)) changed();
   }
 
-  /** Hands their state on, or retires them. `changed` is called after each step. */
-  async replace(changed: () => void): Promise<void> {
-    await this.inherit(changed);
+  /** Hands their state on, or retires them. `changed` is called after each step. Rejects when one had no room for its last flush. */
+  async replace(changed: () => void, sizes: TabletSizes): Promise<void> {
+    const noRoom = await this.inherit(changed).then(() => null, unlessNoRoom);
     const left = this.#retiredHere();
     for (const successors of this.#successorsOf(left)) {
       const origin = successors[0]?.origin as Origin;
       const here = origin.sources.map(({ id }) => id).filter((id) => left.has(id));
+      if (noRoom !== null && !(await haveShrunk(origin, successors, sizes))) continue;
       if (!(await this.#beginEmpty(origin, here, successors))) continue;
       for (const id of here) left.delete(id);
       changed();
     }
+    if (noRoom !== null) throw noRoom;
     if (left.size === 0) return;
     await this.#host.succession.retire([...left], []);
     changed();
@@ -138,4 +145,25 @@ export class RetiredReplicas {
     }
     return ranges.filter(({ lo, hi }) => content.firstKey(lo, hi) !== undefined);
   }
+}
+
+/**
+ * Whether snapshots of the successors fit into the place of their sources. Only leaders tell sizes, and only what a majority has
+ * committed makes them smaller: so the successors work without this node, and its state is out of date.
+ */
+async function haveShrunk(
+  { sources }: Origin,
+  successors: readonly TabletRecord[],
+  sizes: TabletSizes,
+): Promise<boolean> {
+  let here = 0;
+  for (const source of sources) here += await sizes.bytesHere(source);
+  const { tablets } = await sizes.ask();
+  const there = successors.reduce((sum, { id }) => sum + (tablets.get(id) ?? Number.POSITIVE_INFINITY), 0);
+  return there < FITTING_SHARE * here;
+}
+
+export function unlessNoRoom(error: unknown): Error {
+  if (!isNoRoom(error)) throw error;
+  return error;
 }

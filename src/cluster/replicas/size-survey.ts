@@ -9,9 +9,10 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import { METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { Sizes } from '../placement/loads.ts';
+import { slotRanges } from '../routing/key-spaces.ts';
 import type { SlotLoad } from '../routing/slot-load.ts';
 import type { Rpc } from '../transport/rpc.ts';
-import { LOAD_WINDOW_MS, type NodeId, type Slot, type TabletId } from '../view.ts';
+import { LOAD_WINDOW_MS, type NodeId, type Slot, type SlotSpan, type TabletId } from '../view.ts';
 import { cutByBytes } from './cut-by-bytes.ts';
 
 const TIMEOUT_MS = 2_000;
@@ -87,6 +88,18 @@ export class SizeSurvey {
     };
     await Promise.all(livingNodes().map(askNode));
     return survey;
+  }
+
+  /** About what this node has of a tablet, which the metadata may have dropped. 0 when the store cannot say. */
+  async bytesHere({ id, slotFirst, slotLast }: SlotSpan & { readonly id: TabletId }): Promise<number> {
+    const store = this.#options.store();
+    const unflushed = this.#options.host()?.get(id)?.overlay.bytes ?? 0;
+    try {
+      return store === undefined ? 0 : unflushed + (await store.estimateBytes(slotRanges(slotFirst, slotLast, store)));
+    } catch {
+      // Others deal with a store that is damaged or closed.
+      return 0;
+    }
   }
 
   async #answer() {
