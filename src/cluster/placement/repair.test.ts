@@ -347,6 +347,16 @@ describe('copies that an operator asks for', () => {
     expect(model.settle().replicas).toEqual([2, 2, 2]);
   });
 
+  it('take a replica back for a node that is removed, also after the factor was raised again', () => {
+    model.wish({ type: 'setReplicationFactor', factor: 2 });
+    const [first, second] = nodesOf(model.tablet()) as [number, number];
+    given(lost(second));
+    model.wish({ type: 'setReplicationFactor', factor: 3 });
+    model.remove(second);
+    model.step();
+    expect(nodesOf(model.tablet())).toEqual([first, 6 - first - second]);
+  });
+
   it('are refused by hand and for a merge where there is no room', () => {
     begin('aaaa');
     model.place(1, [1, 2, 4]);

@@ -124,7 +124,11 @@ function keepOne(draft: Draft, tablet: TabletRecord): TabletRecord {
 function complete(draft: Draft, tablet: TabletRecord, promised: number, wanted: number): TabletRecord {
   const members = draft.membersOf(tablet);
   const awaiting = awaitingNodes(tablet).length;
-  const open = Math.min(wanted, draft.staying.length) - awaiting;
+  // A replica that is being given up fills a vacancy without a copy. New places wait until it is gone: Raft may long have removed
+  // those that a lower factor gave up, and the record would count them as voters.
+  const sources = recallable(tablet).filter((source) => isWell(draft, source));
+  const openOf = (places: number): number => Math.min(places, draft.staying.length) - awaiting;
+  const open = openOf(sources.length > 0 ? promised : wanted);
   // The group shrinks only when its lost replicas are back.
   const count = Math.max(1, open, awaiting > 0 ? members.length : members.filter(({ isLeaving }) => !isLeaving).length);
   const isAsked = count !== members.length || members.some(({ isLeaving }) => isLeaving);
@@ -136,11 +140,9 @@ function complete(draft: Draft, tablet: TabletRecord, promised: number, wanted: 
   if (!isAsked && !canDoWithout(tablet, (node) => !draft.conditions.isAlive(node))) return tablet;
   const urgency = isAsked ? 'needed' : 'optional';
   const takers = draft.candidates(tablet, urgency);
-  // A replica that is being given up fills a vacancy without a copy. Not so a new place: Raft may long have removed those that a
-  // lower factor gave up, and the record would count them as voters.
-  const sources = wanted > promised ? [] : recallable(tablet).filter((source) => isWell(draft, source));
   const candidates = [...sources.map((source) => draft.siteOf(nodeOf(source))), ...takers];
-  const chosen = chooseMembers({ members, count, candidates, best: draft.best(count), maySeparate: false });
+  const best = draft.best(Math.max(count, openOf(wanted)));
+  const chosen = chooseMembers({ members, count, candidates, best, maySeparate: false });
   const newcomers = without(chosen, members);
   // Healing waits for the best node, rather than take a worse one and move again.
   if (!isAsked && newcomers.some(({ id }) => draft.isBusy(id))) return tablet;
