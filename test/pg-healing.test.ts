@@ -4,13 +4,16 @@ import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/te
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { command, warningsOf } from './support/asking.ts';
-import { groupOf, isWhole, PostgresWriters, untilGroup } from './support/postgres-load.ts';
+import { groupOf, isWhole, PostgresWriters, runSql, untilGroup } from './support/postgres-load.ts';
 
 const WAIT_MS = 90_000;
 const POLL = { timeout: WAIT_MS, interval: 250 };
+/** A second for each of the three databases, as with very many files. */
+const SLOW_SIZES = `ALTER FUNCTION pg_catalog.pg_database_size(oid) RENAME TO quick_size;
+  CREATE FUNCTION pg_catalog.pg_database_size(oid) RETURNS bigint LANGUAGE sql AS 'SELECT quick_size($1) FROM pg_sleep(1)'`;
 
 test.skipIf(!hasPostgres)(
-  `the server of a dead node is replaced once there is room, and its data is freed when it returns${needsPostgres}`,
+  `the server of a dead node is replaced once there is room, however slowly it is measured, and its data is freed when it returns${needsPostgres}`,
   async () => {
     const options = { postgres: 'on', 'heal-after-ms': 2_000, 'balance-after-ms': 0 };
     const cluster = await createCluster({ nodes: 4, tablets: 2, options, startTimeout_ms: WAIT_MS });
@@ -18,6 +21,7 @@ test.skipIf(!hasPostgres)(
     const primary = await untilGroup(cluster, 'a whole group', isWhole);
     const { voters = [] } = await groupOf(cluster);
     const spare = cluster.nodes.find(({ id }) => !voters.includes(id)) as ClusterNode;
+    await runSql(primary, SLOW_SIZES);
     const writers = await PostgresWriters.start(cluster, 1);
     onTestFinished(() => writers.stop());
 

@@ -27,10 +27,10 @@ export interface PlanReport {
 
 /** Tablets, or a group of PostgreSQL servers, need a member that no node can take now. */
 export interface WaitReport {
-  readonly cause: 'no-room' | 'no-extensions' | 'down' | 'many-down';
+  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'down' | 'many-down';
   readonly tablets: readonly TabletId[];
   readonly group?: number;
-  /** The nodes that lack room or extension files, or are down. */
+  /** The nodes that lack room or extension files, may lack room, or are down. */
   readonly nodes: readonly NodeId[];
   readonly problem: string;
   readonly cure: string;

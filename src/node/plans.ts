@@ -146,6 +146,10 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
       problem: `${subject}${size}, for which there is no room on ${names}`,
       cure: 'Delete data, add disk space, or add a node with PostgreSQL.',
     },
+    unmeasured: {
+      problem: `${subject}${size}, and it is not known yet whether that fits on ${names}`,
+      cure: 'Wait until the primary has measured its databases and the nodes have told their room. If it lasts, see folkmoot pg status.',
+    },
     'no-extensions': {
       problem: `${subject}, but not all of its extension files were found on ${names}`,
       cure: 'Install the same extensions on every machine (docs/operations/extensions.md).',

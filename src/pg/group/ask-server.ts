@@ -17,18 +17,22 @@ interface Group {
 
 const ANSWER_MS = 2_000;
 
-export function askServer(group: Group, node: NodeId, clock: Clock): Ask {
-  return askThrough(() => group.connect(node), group.record?.version ?? 0, clock);
+/** `answer_ms`: for a question that may take long. The server has to let the session in at once all the same. */
+export function askServer(group: Group, node: NodeId, clock: Clock, answer_ms = ANSWER_MS): Ask {
+  return askThrough(() => group.connect(node), group.record?.version ?? 0, clock, answer_ms);
 }
 
-export function askThrough(connect: () => Duplex, majorVersion: number, clock: Clock): Ask {
+export function askThrough(connect: () => Duplex, majorVersion: number, clock: Clock, answer_ms = ANSWER_MS): Ask {
   // A backend that waits for a lock would outlive its connection.
   const parameters = { ...ownParameters(majorVersion), lock_timeout: String(ANSWER_MS) };
   return async (sql, database = 'postgres') => {
     const stream = connect();
-    const timer = clock.after(ANSWER_MS, () => stream.destroy());
+    const start_ms = clock.monotonic_ms();
+    let timer = clock.after(ANSWER_MS, () => stream.destroy());
     try {
       const client = await WireClient.open(stream, { ...parameters, database });
+      timer.cancel();
+      timer = clock.after(Math.max(0, start_ms + answer_ms - clock.monotonic_ms()), () => stream.destroy());
       const rows = await client.query(sql);
       client.terminate();
       return rows;

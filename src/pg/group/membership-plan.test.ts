@@ -150,6 +150,12 @@ test('a removal waits for room in the right zone, rather than put two servers in
   expect(votersOf(completed(planned(THREE, staying, {}, { zones: 'abcac' })))).toEqual([1, 2, 5]);
 });
 
+test('room that is not known is waited for, and is not called a lack of room', () => {
+  const unknown = { hasRoom: () => null };
+  expect(plan(THREE, [1, 2, 4], {}, unknown)).toBeNull();
+  expect(wantedVoters(planInput(THREE, [1, 2, 4], unknown)).wait).toMatchObject({ cause: 'unmeasured' });
+});
+
 test('a group that needs no copy asks nobody for room or files', () => {
   const hasRoom = (): boolean => expect.unreachable();
   expect(plan(THREE, FIVE, {}, { zones: 'abcab', hasRoom, hasFiles: hasRoom })).toBeNull();

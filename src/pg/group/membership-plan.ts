@@ -74,7 +74,7 @@ function wantedReaders(input: PlanInput, newcomers: readonly ServerSite[]): Serv
   const able = free.filter(({ id }) => report(id)?.mayJoin === true);
   const kept = able.filter(isReader);
   const others = kept.length < count ? able.filter((site) => !isReader(site)) : [];
-  const roomy = others.filter(({ id }) => report(id)?.isFull !== true && hasRoom(id, 'needed'));
+  const roomy = others.filter(({ id }) => report(id)?.isFull !== true && hasRoom(id, 'needed') === true);
   const added = spread(roomy, count - kept.length, [...sites.filter(isVoting), ...kept]);
   const away = free.filter((site) => isReader(site) && report(site.id) === null);
   const promoted = newcomers.filter(({ id }) => isFitReader(input, id));

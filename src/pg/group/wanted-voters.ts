@@ -34,8 +34,8 @@ export interface PlanInput {
   readonly sites: readonly ServerSite[];
   /** Null for a node that is dead or has no PostgreSQL. */
   readonly report: (node: NodeId) => MemberReport | null;
-  /** For a copy of the group. It is asked only when a copy is wanted. */
-  readonly hasRoom: (node: NodeId, urgency: Urgency) => boolean;
+  /** For a copy of the group; null while that is not known. It is asked only when a copy is wanted. */
+  readonly hasRoom: (node: NodeId, urgency: Urgency) => boolean | null;
   /** The extension files that the group needs. It is asked only when a sound server is to be exchanged. */
   readonly hasFiles: (node: NodeId) => boolean;
   /** Sound servers may begin to move apart. */
@@ -44,7 +44,7 @@ export interface PlanInput {
 
 /** The group needs a server that none of the `nodes` can take now. */
 export interface ServerWait {
-  readonly cause: 'no-room' | 'no-extensions' | 'down';
+  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'down';
   readonly nodes: readonly ServerSite[];
 }
 
@@ -81,14 +81,17 @@ export function wantedVoters(input: PlanInput): WantedVoters {
   if (!isUnchecked && !isShort(ideal)) return { voters: ideal, wait: null };
 
   const urgency = isAsked ? 'needed' : 'optional';
-  const cramped = outsiders.filter(
-    (site) => site.isAlive && (isFull(site) || (needsCopy(site) && !hasRoom(site.id, urgency))),
-  );
+  const living = outsiders.filter(({ isAlive }) => isAlive);
+  const rooms = living.map((site) => !isFull(site) && (!needsCopy(site) || hasRoom(site.id, urgency)));
+  const cramped = living.filter((_, at) => rooms[at] === false);
+  const unmeasured = living.filter((_, at) => rooms[at] === null);
+  const roomy = without(willing, [...cramped, ...unmeasured]);
   // For a repair, a server without them is better than none.
-  const poor = isRepair ? [] : without(willing, cramped).filter((site) => !isLearner(site) && !hasFiles(site.id));
-  const voters = among(without(willing, [...cramped, ...poor]));
+  const poor = isRepair ? [] : roomy.filter((site) => !isLearner(site) && !hasFiles(site.id));
+  const voters = among(without(roomy, poor));
   if (!isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal))) return { voters, wait: null };
   if (cramped.length > 0) return { voters, wait: { cause: 'no-room', nodes: cramped } };
+  if (unmeasured.length > 0) return { voters, wait: { cause: 'unmeasured', nodes: unmeasured } };
   if (poor.length > 0) return { voters, wait: { cause: 'no-extensions', nodes: poor } };
   const down = outsiders.filter(({ isAlive }) => !isAlive);
   return { voters, wait: down.length > 0 ? { cause: 'down', nodes: down } : null };

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Urgency } from '../../cluster/placement/loads.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupId } from '../group/group-record.ts';
+import type { GroupSize } from './group-sizes.ts';
 
 /** Beside a copy: its log, and what is written until the end. */
 const COPY_FACTOR = 1.2;
@@ -19,8 +20,8 @@ export function roomForCopy(bytes: number, urgency: Urgency): number {
 }
 
 export interface Measures {
-  /** Without the groups whose primary has not told. */
-  readonly bytes: ReadonlyMap<GroupId, number>;
+  /** Without the groups that have no primary. */
+  readonly bytes: ReadonlyMap<GroupId, GroupSize>;
   /** Without the nodes that have not told. */
   readonly free: ReadonlyMap<NodeId, number>;
 }
@@ -44,22 +45,24 @@ export class CopyRoom {
     this.#options = options;
   }
 
-  /** False until the nodes have answered, which this call brings about. */
-  has(group: GroupId, node: NodeId, urgency: Urgency): boolean {
+  /** Null until the node and the group's primary have answered, which this call brings about. */
+  has(group: GroupId, node: NodeId, urgency: Urgency): boolean | null {
     const { clock, copiesTo } = this.#options;
     const now_ms = clock.monotonic_ms();
     const { bytes, free, at_ms } = this.#known;
     if (now_ms - at_ms >= ASK_AGAIN_MS) this.#asking ??= this.#ask();
+    const [size = 'untold', free_bytes] = [bytes.get(group), free.get(node)];
+    if (now_ms - at_ms >= VALID_MS || free_bytes === undefined || size === 'measuring') return null;
     // A group may have to get a server before its primary answers anybody. A copy that cannot fit is then refused by the node.
-    if (now_ms - at_ms >= VALID_MS || (urgency === 'optional' && !bytes.has(group))) return false;
+    if (size === 'untold' && urgency === 'optional') return null;
     const claimed = [...this.#claims].filter(([, claim]) => now_ms - claim.at_ms < ASK_AGAIN_MS);
     const copies = [
       group,
       ...copiesTo(node),
       ...claimed.flatMap(([id, { nodes }]) => (nodes.includes(node) ? id : [])),
     ];
-    const total = [...new Set(copies)].reduce((sum, id) => sum + (bytes.get(id) ?? 0), 0);
-    return (free.get(node) ?? 0) >= roomForCopy(total, urgency);
+    const total = [...new Set(copies)].reduce((sum, id) => sum + this.bytesOf(id), 0);
+    return free_bytes >= roomForCopy(total, urgency);
   }
 
   claim(group: GroupId, nodes: readonly NodeId[]): void {
@@ -68,7 +71,8 @@ export class CopyRoom {
 
   /** As last measured. */
   bytesOf(group: GroupId): number {
-    return this.#known.bytes.get(group) ?? 0;
+    const size = this.#known.bytes.get(group);
+    return typeof size === 'number' ? size : 0;
   }
 
   /** Resolves when what `has` has asked for is there. */

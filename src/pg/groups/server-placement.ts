@@ -17,6 +17,7 @@ import { GROUP_BYTES } from './database-sql.ts';
 import type { Move } from './directory.ts';
 import { FileChecks } from './file-checks.ts';
 import { byServers } from './group-placement.ts';
+import { type GroupSize, GroupSizes } from './group-sizes.ts';
 
 export type PlacingCluster = Pick<GroupCluster, 'view' | 'backup'> & {
   readonly rpc: Rpc;
@@ -39,12 +40,15 @@ export interface GroupOutlook extends WantedVoters {
 /** Groups that are awake plan forty times a second, and whether a node is lost depends on all tablets. */
 const SITES_MS = 250;
 const ROOM_PATIENCE_MS = 2_000;
+/** PostgreSQL looks at every file. */
+const SIZE_PATIENCE_MS = 600_000;
 
 export class ServerPlacement {
   readonly #groups: Groups;
   readonly #cluster: PlacingCluster;
   readonly #clock: Clock;
   readonly #room: CopyRoom;
+  readonly #sizes: GroupSizes;
   readonly #files: FileChecks;
   #sites: { readonly view: ClusterView; readonly at_ms: number; readonly all: readonly ServerSite[] } | null = null;
 
@@ -53,6 +57,7 @@ export class ServerPlacement {
     this.#cluster = cluster;
     this.#clock = clock;
     this.#room = new CopyRoom({ clock, measure: () => this.#measure(), copiesTo: (node) => this.#copiesTo(node) });
+    this.#sizes = new GroupSizes(clock, (group, primary) => this.#bytesOf(group, primary));
     this.#files = new FileChecks(clock, (group, node) => this.#hasFiles(group, node));
   }
 
@@ -136,15 +141,22 @@ export class ServerPlacement {
     return obstacles.size === 0;
   }
 
+  async #bytesOf(id: GroupId, primary: NodeId): Promise<number> {
+    const group = this.#groups.all.find((each) => each.id === id);
+    if (group === undefined) return 0;
+    const rows = await askServer(group, primary, this.#clock, SIZE_PATIENCE_MS)(GROUP_BYTES);
+    return Number(rows[0]?.[0]);
+  }
+
   async #measure(): Promise<Measures> {
     const { first, all, move } = this.#groups;
-    const bytes = new Map<GroupId, number>(move === null ? [] : [[move.to, move.bytes]]);
+    const bytes = new Map<GroupId, GroupSize>(move === null ? [] : [[move.to, move.bytes]]);
     const free = new Map<NodeId, number>();
     const askSize = async (group: PostgresGroup): Promise<void> => {
       const primary = group.record?.primary ?? 0;
       if (group.reportOf(primary)?.role !== 'primary') return;
-      const rows = await askServer(group, primary, this.#clock)(GROUP_BYTES).catch(() => null);
-      if (rows !== null) bytes.set(group.id, Number(rows[0]?.[0]));
+      const size = await this.#sizes.of(group.id, primary);
+      if (typeof size === 'number' || !bytes.has(group.id)) bytes.set(group.id, size);
     };
     const askRoom = async (node: NodeId): Promise<void> => {
       const said = (await first.ask(node, { type: 'room' }, ROOM_PATIENCE_MS))?.free_bytes;
