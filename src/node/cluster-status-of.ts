@@ -5,7 +5,7 @@ import { VERSION } from '../base/package.ts';
 import { openRestore } from '../cluster/backup/records.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../cluster/metadata/metadata.ts';
-import { awaitingNodes, incoming, rebuildingNodes } from '../cluster/metadata/tablet-record.ts';
+import { awaitingNodes, incoming, rebuildingNodes, recallable } from '../cluster/metadata/tablet-record.ts';
 import { misplacedTablets } from '../cluster/placement/balance.ts';
 import { replicasWanted } from '../cluster/placement/replication-factor.ts';
 import type { NodeId } from '../cluster/view.ts';
@@ -73,9 +73,16 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
 }
 
 /** By the voters that it has, whatever it is to have. `behind`: how many followers its leader finds behind, copies under way among them. */
-function isUnderReplicated(state: Metadata, record: TabletRecord, alive: ReadonlySet<NodeId>, behind: number): boolean {
+export function isUnderReplicated(
+  state: Metadata,
+  record: TabletRecord,
+  alive: ReadonlySet<NodeId>,
+  behind: number,
+): boolean {
   const lost = awaitingNodes(record);
-  const sound = record.confirmed.map(nodeOf).filter((node) => alive.has(node) && !lost.includes(node)).length;
+  // A copy that was called off is among the confirmed ones too, since it may have become a member.
+  const whole = [...record.confirmed.filter((replica) => record.replicas.includes(replica)), ...recallable(record)];
+  const sound = whole.map(nodeOf).filter((node) => alive.has(node) && !lost.includes(node)).length;
   const others = record.confirmed.length - sound + incoming(record).length;
   return sound < replicasWanted(state, record) || behind > others;
 }
