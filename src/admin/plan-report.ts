@@ -1,6 +1,6 @@
 /** The JSON of the paths below `/api/plan`: what the cluster is going to do, or would do. Fields may be added, none is renamed or removed. */
 import type { NodeId, TabletId } from '../cluster/view.ts';
-import type { Risk } from './risks.ts';
+import type { Forecast } from './risks.ts';
 
 /** What an operator thinks of doing. */
 export type Proposal =
@@ -14,15 +14,14 @@ export interface MemberChange {
   readonly to: readonly NodeId[];
 }
 
-export interface PlanReport {
+/** The forecast is for the time when all that does not wait is done. */
+export interface PlanReport extends Forecast {
   /** `bytes` are estimated, for all copies together. With a proposal, only the tablets that it changes. */
   readonly tablets: readonly (MemberChange & { readonly tablet: TabletId; readonly bytes: number })[];
   readonly postgres: readonly (MemberChange & { readonly group: number; readonly bytes: number })[];
   /** Of its voters; both lists are empty when those are right. */
   readonly metadata: MemberChange;
   readonly waits: readonly WaitReport[];
-  /** When all that does not wait is done. */
-  readonly risks: readonly Risk[];
 }
 
 /** Tablets, or a group of PostgreSQL servers, need a member that no node can take now. */
@@ -37,9 +36,8 @@ export interface WaitReport {
 }
 
 /** What a drain would hand over. Nothing is copied, and the node keeps its votes. */
-export interface DrainReport {
+export interface DrainReport extends Forecast {
   readonly tablets: readonly TabletId[];
   readonly leadsMetadata: boolean;
   readonly postgres: readonly { readonly group: number; readonly to: NodeId }[];
-  readonly risks: readonly Risk[];
 }

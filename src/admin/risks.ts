@@ -22,17 +22,26 @@ export interface Layout {
 }
 
 /** Part of the JSON of dry runs. */
-export interface Risk {
-  readonly loss: 'node' | 'zone';
-  /** Of the node or the zone. */
-  readonly name: string;
+export interface Outage {
   /** How many tablets would stop, and with them their Redis keys and CQL rows. */
   readonly tablets: number;
   readonly metadata: boolean;
   /** The groups of PostgreSQL servers that would stop. */
   readonly postgres: readonly number[];
+}
+
+export interface Risk extends Outage {
+  readonly loss: 'node' | 'zone';
+  /** Of the node or the zone. */
+  readonly name: string;
   /** For a zone: other places among the present nodes would let some of them survive it. */
   readonly isAvoidable: boolean;
+}
+
+export interface Forecast {
+  /** What has no majority even without a further loss, and so is among no risks. */
+  readonly stopped: Outage;
+  readonly risks: readonly Risk[];
 }
 
 type Loss = Pick<Risk, 'loss' | 'name'>;
@@ -60,10 +69,27 @@ export function quorumOf({ replicas, rebuilding = [], leaving = [] }: TabletStat
 
 /** How many tablets have lost their majority already. */
 export function stoppedTablets({ nodes, tablets }: Pick<ClusterStatus, 'nodes' | 'tablets'>): number {
+  return tablets.map(quorumOf).filter(stopTest(nodes)).length;
+}
+
+/** A group that has no majority `now` cannot change its members, whichever are planned for it. */
+export function forecastOf(now: Layout, planned: Layout): Forecast {
+  const isStopped = stopTest(now.nodes);
+  const both = [now, planned];
+  const groups = both.flatMap(({ postgres }) => postgres.filter(isStopped).map(({ id }) => id));
+  const stopped = {
+    tablets: Math.max(...both.map(({ tablets }) => tablets.filter(isStopped).length)),
+    metadata: both.some(({ metadata }) => isStopped(metadata)),
+    postgres: [...new Set(groups)],
+  };
+  return { stopped, risks: risksOf(planned) };
+}
+
+/** Of a group whose voters are not known nothing is said. */
+function stopTest(nodes: readonly NodeStatus[]): (quorum: Quorum) => boolean {
   const alive = new Set(nodes.filter((node) => node.alive).map(({ id }) => id));
-  return tablets
-    .map(quorumOf)
-    .filter(({ voters, sound }) => 2 * sound.filter((id) => alive.has(id)).length <= voters.length).length;
+  return ({ voters, sound = voters }) =>
+    voters.length > 0 && 2 * voters.filter((id) => alive.has(id) && sound.includes(id)).length <= voters.length;
 }
 
 /**
@@ -149,7 +175,8 @@ function lossOf(risks: readonly Risk[]): string {
   return risks.length === 1 ? names : `any one of ${names}`;
 }
 
-function doorsOf(risks: readonly Risk[], totals: Totals): string {
+/** Empty when nothing stops. */
+export function doorsOf(risks: readonly Outage[], totals: Totals): string {
   const [{ metadata = false, postgres = [] } = {}] = risks;
   const most = Math.max(...risks.map(({ tablets }) => tablets));
   const share = `${risks.some(({ tablets }) => tablets < most) ? 'up to ' : ''}${count(most)} of ${count(totals.tablets)}`;

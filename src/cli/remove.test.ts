@@ -13,7 +13,14 @@ function statusOf(ids: readonly number[]): ClusterStatus {
   return { self: 1, nodes, tablets: [], underReplicated: 0 } as unknown as ClusterStatus;
 }
 
-const UNSETTLED: PlanReport = { tablets: [], postgres: [], metadata: { from: [2], to: [] }, waits: [], risks: [] };
+const UNSETTLED: PlanReport = {
+  tablets: [],
+  postgres: [],
+  metadata: { from: [2], to: [] },
+  waits: [],
+  risks: [],
+  stopped: { tablets: 0, metadata: false, postgres: [] },
+};
 
 test.each<[string, () => Promise<PlanReport>, boolean]>([
   ['the leader of the metadata does not change its voters', async () => UNSETTLED, true],

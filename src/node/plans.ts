@@ -2,7 +2,7 @@
 import type { Plans } from '../admin/admin-source.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import type { DrainReport, MemberChange, PlanReport, Proposal, WaitReport } from '../admin/plan-report.ts';
-import { layoutOf, risksOf } from '../admin/risks.ts';
+import { forecastOf, layoutOf } from '../admin/risks.ts';
 import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { listed } from '../base/listed.ts';
@@ -43,8 +43,9 @@ export class NodePlans implements Plans {
     ]);
     const metadata = metadataOutlook(cluster, state);
     const isLeaving = (node: NodeId): boolean => state.nodes.get(node)?.leaving === true;
-    const risks = risksOf({
-      nodes: this.#status().nodes.map((node) => ({ ...node, leaving: isLeaving(node.id) })),
+    const status = this.#status();
+    const forecast = forecastOf(layoutOf(status), {
+      nodes: status.nodes.map((node) => ({ ...node, leaving: isLeaving(node.id) })),
       tablets: [...state.tablets.values()].map((tablet) => ({ voters: nodesOf(tablet) })),
       metadata,
       postgres: groups.map(({ group, record, voters }) => ({
@@ -58,7 +59,7 @@ export class NodePlans implements Plans {
       postgres: groups.map(serverMove).filter(isChange),
       metadata: metadata.change,
       waits: [...explainWaits(state, waits), ...groups.flatMap((group) => serverWait(group, groups.length))],
-      risks,
+      ...forecast,
     };
   }
 
@@ -67,7 +68,8 @@ export class NodePlans implements Plans {
     this.#cluster.refuseDrainWithoutHeirs();
     const status = this.#status();
     const tablets = status.tablets.filter(({ leader }) => leader === status.self).map(({ id }) => id);
-    return { tablets, leadsMetadata: this.#cluster.leadsMetadata, postgres, risks: risksOf(layoutOf(status)) };
+    const layout = layoutOf(status);
+    return { tablets, leadsMetadata: this.#cluster.leadsMetadata, postgres, ...forecastOf(layout, layout) };
   }
 }
 
