@@ -70,6 +70,7 @@ test.skipIf(!hasPostgres)(
     expect((await command(other, 'remove', primary.name, '--dry-run')).stdout).toContain(`WOULD WAIT: ${reason}`);
     const { stderr } = await command(other, 'remove', primary.name, '--timeout-ms=4000');
     expect(stderr).toMatch(new RegExp(`is still being removed: 2 tablets need a new replica .*; ${reason}`));
+    expect(stderr).toContain(`the metadata needs a voter on a node that does not answer: ${spare.name}`);
     expect((await command(other, 'status')).stdout).toContain(`WAITING: ${reason}`);
   },
   4 * WAIT_MS,

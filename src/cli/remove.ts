@@ -92,8 +92,12 @@ function planOf(client: AdminClient): Promise<PlanReport | null> {
 async function waitsOf(client: AdminClient, status: ClusterStatus, { id }: NodeStatus): Promise<WaitReport[]> {
   const held = new Set(status.tablets.filter(({ replicas }) => replicas.includes(id)).map((tablet) => tablet.id));
   const served = postgresGroupsOf(status).filter(({ servers }) => servers.some(({ node }) => node === id));
+  const votes = status.metadata?.voters.includes(id) === true;
   return ((await planOf(client))?.waits ?? []).filter(
-    ({ tablets, group }) => tablets.some((tablet) => held.has(tablet)) || served.some((each) => each.id === group),
+    ({ tablets, group, metadata }) =>
+      (metadata === true && votes) ||
+      tablets.some((tablet) => held.has(tablet)) ||
+      served.some((each) => each.id === group),
   );
 }
 

@@ -13,8 +13,8 @@ import { incoming, nodesOf, outgoing } from '../cluster/metadata/tablet-record.t
 import type { Sizes } from '../cluster/placement/loads.ts';
 import { without } from '../cluster/placement/members.ts';
 import { metadataVoters } from '../cluster/placement/spread.ts';
-import { chooseVoters, voterCount } from '../cluster/placement/voters.ts';
-import { explainWaits } from '../cluster/placement/waits.ts';
+import { awaitedHeirs, chooseVoters, voterCount } from '../cluster/placement/voters.ts';
+import { explainVoterWait, explainWaits } from '../cluster/placement/waits.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { hasNode, readersOf } from '../pg/group/group-record.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
@@ -58,7 +58,11 @@ export class NodePlans implements Plans {
       tablets: tabletMoves(state, sizes, proposal === undefined ? undefined : before),
       postgres: groups.map(serverMove).filter(isChange),
       metadata: metadata.change,
-      waits: [...explainWaits(state, waits), ...groups.flatMap((group) => serverWait(group, groups.length))],
+      waits: [
+        ...explainWaits(state, waits),
+        ...groups.flatMap((group) => serverWait(group, groups.length)),
+        ...explainVoterWait(state, metadata.awaited),
+      ],
       ...forecast,
     };
   }
@@ -107,7 +111,10 @@ function tabletMoves({ tablets }: Metadata, sizes: Sizes, before?: Metadata): Pl
 }
 
 /** The voters that the controller comes to once every living node has caught up. */
-function metadataOutlook(cluster: Cluster, { nodes }: Metadata): { voters: NodeId[]; change: MemberChange } {
+function metadataOutlook(
+  cluster: Cluster,
+  { nodes }: Metadata,
+): { voters: NodeId[]; change: MemberChange; awaited: NodeId[] } {
   const conf = cluster.host?.get(METADATA_TABLET)?.confState;
   const present = conf?.voters.map(nodeOf) ?? [];
   const leader = cluster.leaders.get(METADATA_TABLET)?.node;
@@ -117,18 +124,21 @@ function metadataOutlook(cluster: Cluster, { nodes }: Metadata): { voters: NodeI
   });
   const staying = sites.filter(({ isLeaving }) => !isLeaving);
   const voters = sites.filter(({ id }) => present.includes(id));
-  if (voters.length === 0) return { voters: [], change: { from: [], to: [] } };
-  const chosen = chooseVoters({
+  if (voters.length === 0) return { voters: [], change: { from: [], to: [] }, awaited: [] };
+  const next = chooseVoters({
     voters: voters.sort((a, b) => Number(b.id === leader) - Number(a.id === leader)),
     ready: without(staying, voters).filter(({ isAlive }) => isAlive),
     begun: [],
     staying,
     count: hasVersion(cluster.view(), ClusterVersion.v0_3) ? voterCount(staying) : metadataVoters(staying.length),
-  }).map(({ id }) => id);
+  });
+  const chosen = next.map(({ id }) => id);
+  const awaited = awaitedHeirs(voters, next, staying).map(({ id }) => id);
   // While a change is open, both the old and the new voters count.
   const old = conf?.votersOutgoing.length ? conf.votersOutgoing.map(nodeOf) : present;
   const from = without([...new Set([...old, ...present])], chosen);
-  return { voters: chosen, change: { from, to: chosen.filter((id) => !old.includes(id) || !present.includes(id)) } };
+  const to = chosen.filter((id) => !old.includes(id) || !present.includes(id));
+  return { voters: chosen, change: { from, to }, awaited };
 }
 
 function serverMove({ group, record, voters, bytes }: GroupOutlook): PlanReport['postgres'][number] {

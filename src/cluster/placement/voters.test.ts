@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import type { Site } from './members.ts';
-import { chooseVoters, voterCount } from './voters.ts';
+import { awaitedHeirs, chooseVoters, voterCount } from './voters.ts';
 
 /** A letter for each node's zone. After it, `-` marks a node that is leaving, `!` one that is gone, `?` one that is not ready. */
-function next(voters: string, learners: string): string {
+function outlook(voters: string, learners: string): { next: string; awaited: string } {
   const all = [...`${voters} ${learners}`.matchAll(/(\w)([-!?]?)/g)];
   const sites = all.map(([name, zone = '', mark], id): Site & { name: string; isVoter: boolean } => ({
     id,
@@ -16,17 +16,20 @@ function next(voters: string, learners: string): string {
     isLeaving: mark === '-',
   }));
   const staying = sites.filter(({ isLeaving }) => !isLeaving);
+  const present = sites.filter(({ isVoter }) => isVoter);
   const chosen = chooseVoters({
-    voters: sites.filter(({ isVoter }) => isVoter),
+    voters: present,
     ready: sites.filter(({ isVoter, name }) => !isVoter && name.length === 1),
     begun: [],
     staying,
     count: voterCount(staying),
   });
-  return chosen
-    .map(({ name }) => name)
-    .sort()
-    .join('');
+  const names = (some: typeof chosen): string =>
+    some
+      .map(({ name }) => name)
+      .sort()
+      .join('');
+  return { next: names(chosen), awaited: names(awaitedHeirs(present, chosen, staying)) };
 }
 
 test.each([
@@ -42,5 +45,15 @@ test.each([
   ['it stays while nobody can take it', 'aa!b', '', 'aa!b'],
   ['of too many, the living stay', 'aab!c', '', 'aac'],
 ])('%s', (_what, voters, learners, expected) => {
-  expect(next(voters, learners)).toBe(expected);
+  expect(outlook(voters, learners).next).toBe(expected);
+});
+
+test.each([
+  ['the only heir', 'abc-', 'd!', 'd!'],
+  ['the heir in its zone', 'abc-', 'ac!', 'c!'],
+  ['one of two that stay', 'ab!c-', '', 'b!'],
+  ['nobody when another heir lives', 'abc-', 'cc!', ''],
+  ['nobody when none leaves', 'abc', 'd!', ''],
+])('of the dead, a leaving voter waits for %s', (_whom, voters, learners, expected) => {
+  expect(outlook(voters, learners).awaited).toBe(expected);
 });

@@ -1,5 +1,5 @@
 /** Which nodes are to vote in the metadata group, as pure functions. */
-import { chooseMembers, type Site } from './members.ts';
+import { chooseMembers, type Site, without } from './members.ts';
 import { type Location, metadataVoters } from './spread.ts';
 import { bestSurvival, survivalOf } from './survival.ts';
 
@@ -35,4 +35,14 @@ export function chooseVoters<T extends Site>({ voters, ready, begun, staying, co
   // Two voters stand still when either dies. Three do not, though one of them still gets the log.
   const isHalfWay = chosen.length > voters.length && chosen.length < count && chosen.length % 2 === 0;
   return isHalfWay ? among([...ready, ...begun.slice(0, 1)], count) : chosen;
+}
+
+/** The dead nodes for which a leaving voter keeps its vote: those that could take it, or else those that `chosen` needs for a majority. */
+export function awaitedHeirs<T extends Site>(voters: readonly T[], chosen: readonly T[], staying: readonly T[]): T[] {
+  if (!voters.some(({ isLeaving }) => isLeaving)) return [];
+  const dead = staying.filter(({ isAlive }) => !isAlive);
+  if (!chosen.some(({ isLeaving }) => isLeaving))
+    return survivalOf(chosen).nodes < 0 ? dead.filter((site) => chosen.includes(site)) : [];
+  const heirs = without(dead, voters);
+  return heirs.length > 0 ? heirs : dead;
 }

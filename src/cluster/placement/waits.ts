@@ -1,4 +1,4 @@
-/** Why tablets wait for replicas, in words for operators. */
+/** Why tablets wait for replicas, and the metadata for a voter, in words for operators. */
 import { listed } from '../../base/listed.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
@@ -7,10 +7,13 @@ import type { Wait } from './draft.ts';
 export interface ExplainedWait {
   readonly cause: Wait['cause'];
   readonly tablets: readonly TabletId[];
+  readonly metadata?: true;
   readonly nodes: readonly NodeId[];
   readonly problem: string;
   readonly cure: string;
 }
+
+const START_OR_REMOVE = 'Start or remove the nodes that are down, or add a node.';
 
 const WORDS: Record<Wait['cause'], (tablets: string, nodes: string) => Pick<ExplainedWait, 'problem' | 'cure'>> = {
   'no-room': (tablets, nodes) => ({
@@ -19,13 +22,20 @@ const WORDS: Record<Wait['cause'], (tablets: string, nodes: string) => Pick<Expl
   }),
   down: (tablets, nodes) => ({
     problem: `${tablets} a new replica on a node that does not answer: ${nodes}`,
-    cure: 'Start or remove the nodes that are down, or add a node.',
+    cure: START_OR_REMOVE,
   }),
   'many-down': (tablets, nodes) => ({
     problem: `${tablets} the replicas of ${nodes} replaced, but healing pauses while a third of the nodes is down`,
     cure: 'Start the nodes that are down, or remove those that are lost for good.',
   }),
 };
+
+/** `nodes`: of `awaitedHeirs`. */
+export function explainVoterWait(state: Metadata, nodes: readonly NodeId[]): ExplainedWait[] {
+  if (nodes.length === 0) return [];
+  const problem = `the metadata needs a voter on a node that does not answer: ${namesOf(state, nodes)}`;
+  return [{ cause: 'down', tablets: [], metadata: true, nodes, problem, cure: START_OR_REMOVE }];
+}
 
 /** One for each cause. */
 export function explainWaits(state: Metadata, waits: readonly Wait[]): ExplainedWait[] {
@@ -34,7 +44,10 @@ export function explainWaits(state: Metadata, waits: readonly Wait[]): Explained
     const tablets = alike.map(({ tablet }) => tablet);
     const nodes = [...new Set(alike.flatMap((wait) => wait.nodes))].sort((a, b) => a - b);
     const subject = tablets.length === 1 ? `tablet ${tablets[0]} needs` : `${tablets.length} tablets need`;
-    const names = listed(nodes.map((node) => state.nodes.get(node)?.name ?? String(node)));
-    return { cause, tablets, nodes, ...WORDS[cause](subject, names) };
+    return { cause, tablets, nodes, ...WORDS[cause](subject, namesOf(state, nodes)) };
   });
+}
+
+function namesOf(state: Metadata, nodes: readonly NodeId[]): string {
+  return listed(nodes.map((node) => state.nodes.get(node)?.name ?? String(node)));
 }
