@@ -9,6 +9,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   'small-memory': 'a store larger than the memory of its node',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',
+  sites: 'requests and failover over three distant sites',
   cql: 'the Cassandra door beside Apache Cassandra',
   vectors: 'vector search',
   postgres: 'SQL through three nodes beside PgBouncer',

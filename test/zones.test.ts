@@ -2,7 +2,6 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
-import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { adminOf, command, warningsOf } from './support/asking.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { CqlWriter } from './support/cql-writer.ts';
@@ -24,12 +23,8 @@ describe.skipIf(!hasPostgres)(
     const running = (): ClusterNode => cluster.nodes.find((node) => node.running) as ClusterNode;
 
     beforeAll(async () => {
-      const addresses = (await freeAddresses(ZONES.length, 0)).map((address, at) => ({
-        ...address,
-        launcher: ['env', `FOLKMOOT_ZONE=${ZONES[at]}`],
-      }));
       const options = { postgres: 'on', 'balance-after-ms': 500, 'split-bytes': 0 };
-      cluster = await createCluster({ tablets: 3, addresses, options, startTimeout_ms: WAIT_MS });
+      cluster = await createCluster({ tablets: 3, zones: [...ZONES], options, startTimeout_ms: WAIT_MS });
       await untilGroup(cluster, 'a whole group', isWhole);
       sql = await PostgresWriters.start(cluster, 1);
       cql = await CqlWriter.start(cluster);

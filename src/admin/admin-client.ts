@@ -130,6 +130,10 @@ export class AdminClient {
     await this.call('POST', '/api/faults/slow-disk', { delay_ms });
   }
 
+  async delayLink(node: number, roundTrip_ms: number): Promise<void> {
+    await this.call('POST', '/api/faults/delay', { node, roundTrip_ms });
+  }
+
   async dropPackets(share: number): Promise<void> {
     await this.call('POST', '/api/faults/packet-loss', { share });
   }
@@ -141,6 +145,10 @@ export class AdminClient {
   /** Resolves when the removal has begun; the node leaves the list when nothing counts on it any more. */
   async removeNode(node: number, giveUpPostgres = false): Promise<void> {
     await this.call('POST', `/api/nodes/${node}/remove`, { giveUpPostgres });
+  }
+
+  async setPreferredZone(zone: string | null): Promise<void> {
+    await this.call('POST', '/api/preferred-zone', { zone });
   }
 
   async setReplicationFactor(factor: number): Promise<void> {

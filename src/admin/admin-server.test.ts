@@ -70,6 +70,7 @@ const source: AdminSource = {
     throw new TypeError('a bug');
   },
   setReplicationFactor: async () => undefined,
+  setPreferredZone: async () => undefined,
   whyNodeIsNotReady: () => [],
   removeNode: async () => undefined,
   block: (nodes, deafTo) => {
@@ -105,6 +106,7 @@ const source: AdminSource = {
   setDiskFull: () => undefined,
   slowDisk: () => undefined,
   dropPackets: () => undefined,
+  delayLink: () => undefined,
   shiftClock: (by_ms) => {
     calls.push(`clock ${by_ms}`);
   },

@@ -79,6 +79,7 @@ export interface AdminSource {
   removeNode(node: NodeId, isForced?: boolean): Promise<void>;
   /** Resolves when the factor is stored; the replicas follow. */
   setReplicationFactor(factor: number): Promise<void>;
+  setPreferredZone(zone: string | null): Promise<void>;
   /**
    * From now on exchanges nothing with `nodes`, which notice it at once, and hears nothing of `deafTo`, which do not: what they
    * send gets lost on the way. Empty lists heal.
@@ -111,6 +112,7 @@ export interface AdminSource {
   slowDisk(delay_ms: number): void;
   /** Fault injection: this share of the packets from other nodes is lost. */
   dropPackets(share: number): void;
+  delayLink(node: NodeId, roundTrip_ms: number): void;
 }
 
 export interface SqlSessionFilter {

@@ -21,6 +21,8 @@ export interface ClusterStatus {
   readonly metadata?: { readonly voters: readonly NodeId[]; readonly leader: NodeId } | undefined;
   /** Replicas that each tablet is to have, once there are enough nodes. Left out before 0.3. */
   readonly replicationFactor?: number | undefined;
+  /** The zone that is to have the leaders and the primaries of PostgreSQL, where one is preferred. */
+  readonly preferredZone?: string | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
   readonly restoring?: string | undefined;
   /** Each time that `folkmoot recover` went on with the `survivors` alone; no replica was left of the `emptied` tablets. */

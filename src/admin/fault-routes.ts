@@ -2,7 +2,7 @@
 import { FolkmootError } from '../base/errors.ts';
 import { isId, json, type Route } from './route.ts';
 
-const DISK_DELAY_MS_MAX = 60_000;
+const DELAY_MS_MAX = 60_000;
 
 export const FAULT_ROUTES: readonly Route[] = [
   {
@@ -58,7 +58,7 @@ export const FAULT_ROUTES: readonly Route[] = [
     summary: '`{"delay_ms": 400}`: each sync of the log takes so much longer, until 0 or a restart.',
     faultInjection: true,
     answer: (source, { body }) => {
-      const delay_ms = numberUpTo(DISK_DELAY_MS_MAX, 'delay_ms', body['delay_ms']);
+      const delay_ms = numberUpTo(DELAY_MS_MAX, 'delay_ms', body['delay_ms']);
       source.slowDisk(delay_ms);
       return json(200, { delay_ms });
     },
@@ -73,6 +73,21 @@ export const FAULT_ROUTES: readonly Route[] = [
       const share = numberUpTo(1, 'share', body['share']);
       source.dropPackets(share);
       return json(200, { share });
+    },
+  },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/faults/delay',
+    summary:
+      '`{"node": 2, "roundTrip_ms": 40}`: a round trip to that node takes so much longer, until 0 or a restart. Tell both ends.',
+    faultInjection: true,
+    answer: (source, { body }) => {
+      const { node } = body;
+      if (!isId(node)) throw new FolkmootError('BAD_REQUEST', '"node" is not a node id', 'Send {"node": 2}.');
+      const roundTrip_ms = numberUpTo(DELAY_MS_MAX, 'roundTrip_ms', body['roundTrip_ms']);
+      source.delayLink(node, roundTrip_ms);
+      return json(200, { node, roundTrip_ms });
     },
   },
 ];

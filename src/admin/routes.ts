@@ -193,6 +193,20 @@ export const ROUTES: readonly Route[] = [
       return json(202, { replicationFactor: factor });
     },
   },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/preferred-zone',
+    summary:
+      '`{"zone": "a"}`: leaders and the primaries of PostgreSQL move to this zone afterwards; `null` prefers none.',
+    answer: async (source, { body: { zone } }) => {
+      if (zone !== null && typeof zone !== 'string') {
+        throw new FolkmootError('BAD_REQUEST', '"zone" is neither a name nor null', 'Send {"zone": "a"}.');
+      }
+      await source.setPreferredZone(zone);
+      return json(202, { preferredZone: zone });
+    },
+  },
   ...PLAN_ROUTES,
   ...RESHAPE_ROUTES,
   ...STORE_ROUTES,

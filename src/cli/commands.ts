@@ -12,6 +12,7 @@ import { exportCommand } from './export.ts';
 import { importCommand } from './import.ts';
 import { initCommand } from './init.ts';
 import { pgCommand } from './pg.ts';
+import { preferZoneCommand } from './prefer-zone.ts';
 import { recoverCommand } from './recover.ts';
 import { removeCommand } from './remove.ts';
 import { replicationFactorCommand } from './replication-factor.ts';
@@ -36,6 +37,7 @@ export const COMMANDS: readonly Command[] = [
   compactCommand,
   removeCommand,
   replicationFactorCommand,
+  preferZoneCommand,
   cloneCommand,
   recoverCommand,
   pgCommand,

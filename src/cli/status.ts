@@ -1,6 +1,7 @@
 /** `folkmoot status`: the cluster as one of its nodes sees it. */
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
+import { ledElsewhere } from '../admin/preferred-zone.ts';
 import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../admin/risks.ts';
 import { count } from '../base/count.ts';
 import { portList } from '../base/ports.ts';
@@ -59,6 +60,7 @@ export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] 
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
+  if (status.preferredZone !== undefined) summary.push(zoneLine(status));
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
@@ -66,6 +68,11 @@ export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] 
     summary.push(`cluster version ${status.clusterVersion} is held by --hold-cluster-version`);
   if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
   return [...summary, ...recoveryLines(status), '', ...nodes];
+}
+
+function zoneLine(status: ClusterStatus): string {
+  const elsewhere = ledElsewhere(status);
+  return `preferred zone ${status.preferredZone}${elsewhere === '' ? '' : `; other zones lead ${elsewhere}`}`;
 }
 
 function metadataLine({ nodes }: ClusterStatus, { voters, leader }: NonNullable<ClusterStatus['metadata']>): string {

@@ -62,6 +62,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     misplaced: misplacedTablets(metadata).map(({ id }) => id),
     metadata: { voters: voters.sort((a, b) => a - b), leader: alive.has(metadataLeader) ? metadataLeader : 0 },
     replicationFactor: metadata.cluster?.replicationFactor,
+    preferredZone: metadata.cluster?.preferredZone,
     version: VERSION,
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),

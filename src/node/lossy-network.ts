@@ -4,12 +4,11 @@
  */
 import type { Connection, Listener, Network } from '../base/network.ts';
 import type { Prng } from '../base/prng.ts';
+import { WrappedConnection } from './wrapped-connection.ts';
 
 /** Linux's least retransmission timeout. It doubles when the segment is lost again. */
 const RETRANSMIT_MS = 200;
 const RETRANSMISSIONS_MAX = 5;
-
-const nothing = (): void => undefined;
 
 export class LossyNetwork implements Network {
   /** Of what arrives, from 0 to 1. */
@@ -37,20 +36,13 @@ export class LossyNetwork implements Network {
   };
 }
 
-class LossyConnection implements Connection {
-  onConnect: () => void = nothing;
-  onData: (chunk: Buffer) => void = nothing;
-  onDrain: () => void = nothing;
-  onClose: (error: Error | null) => void = nothing;
-  readonly #inner: Connection;
+class LossyConnection extends WrappedConnection {
   readonly #held: Buffer[] = [];
   #late: NodeJS.Timeout | undefined;
   #isPaused = false;
 
   constructor(inner: Connection, delay_ms: () => number) {
-    this.#inner = inner;
-    inner.onConnect = () => this.onConnect();
-    inner.onDrain = () => this.onDrain();
+    super(inner);
     inner.onData = (chunk) => {
       const late_ms = this.#late === undefined ? delay_ms() : 0;
       if (late_ms > 0) this.#stall(late_ms);
@@ -64,10 +56,10 @@ class LossyConnection implements Connection {
   }
 
   #stall(late_ms: number): void {
-    this.#inner.pause();
+    this.inner.pause();
     this.#late = setTimeout(() => {
       this.#release();
-      if (!this.#isPaused) this.#inner.resume();
+      if (!this.#isPaused) this.inner.resume();
     }, late_ms);
   }
 
@@ -77,42 +69,18 @@ class LossyConnection implements Connection {
     for (const chunk of this.#held.splice(0)) this.onData(chunk);
   }
 
-  get remote(): string {
-    return this.#inner.remote;
-  }
-
-  get remoteIp(): string | undefined {
-    return this.#inner.remoteIp;
-  }
-
-  get isProven(): boolean {
-    return this.#inner.isProven === true;
-  }
-
-  get bytesQueued(): number {
-    return this.#inner.bytesQueued;
-  }
-
-  write(bytes: Uint8Array): boolean {
-    return this.#inner.write(bytes);
-  }
-
-  pause(): void {
+  override pause(): void {
     this.#isPaused = true;
-    this.#inner.pause();
+    this.inner.pause();
   }
 
-  resume(): void {
+  override resume(): void {
     this.#isPaused = false;
-    if (this.#late === undefined) this.#inner.resume();
+    if (this.#late === undefined) this.inner.resume();
   }
 
-  end(): void {
-    this.#inner.end();
-  }
-
-  destroy(error?: Error): void {
+  override destroy(error?: Error): void {
     this.#held.length = 0;
-    this.#inner.destroy(error);
+    this.inner.destroy(error);
   }
 }

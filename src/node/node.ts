@@ -14,6 +14,7 @@ import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
 import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
+import { LinkDelays } from '../base/link-delays.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
 import type { PlannedOptions } from '../base/obstacles.ts';
@@ -24,6 +25,7 @@ import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
+import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
@@ -46,6 +48,7 @@ import { adminUsers } from './admin-users.ts';
 import { AuditFile } from './audit-file.ts';
 import { gatherCheckup, serveVitals } from './checkups.ts';
 import { clusterStatus, movesOf } from './cluster-status-of.ts';
+import { delayedNetwork } from './delayed-network.ts';
 import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
 import { decideAccess } from './first-access.ts';
@@ -67,6 +70,7 @@ import { LocalServers } from './postgres.ts';
 import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS, successorsOf, untilServing } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
+import { watchPreferredZone } from './preferred-primary.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -110,11 +114,13 @@ export class Node implements NodeApi, AdminSource {
   readonly #stopSqlBackups: () => Promise<void>;
   /** Only with fault injection. */
   readonly #lossyNetwork: LossyNetwork | null;
+  readonly #delays: LinkDelays | undefined;
   readonly #diskUsage: DiskUsage;
   #diskUsageTimer: Timer | undefined;
   readonly #audit: AuditFile | null;
   #diskDelay_ms = 0;
-  #sickPrimary: Timer | undefined;
+  /** They move the primaries of PostgreSQL. */
+  #primaryWatches: readonly Timer[] = [];
   readonly #admin: AdminServer;
   #lock: FolderLock | null = null;
   #listening: Promise<void> | null = null;
@@ -148,16 +154,22 @@ export class Node implements NodeApi, AdminSource {
     const certificates = this.#certificates;
     const { peerTls = 'require' } = options;
     const secret = certificates === null || peerTls !== 'require' ? secretOf(options) : undefined;
-    this.#liveness = new WorkerLiveness(clock, {
-      heartbeat_interval_ms: options.heartbeatInterval_ms,
-      promise_ms: options.supportDuration_ms,
-      sealKey: secret === undefined ? (certificates?.seal.key ?? '') : '',
-    });
+    const delays = options.faultInjection ? new LinkDelays() : undefined;
+    this.#delays = delays;
+    this.#liveness = new WorkerLiveness(
+      clock,
+      {
+        heartbeat_interval_ms: options.heartbeatInterval_ms,
+        promise_ms: options.supportDuration_ms,
+        sealKey: secret === undefined ? (certificates?.seal.key ?? '') : '',
+      },
+      delays,
+    );
     this.#liveness.onFailed = (error) => this.#fail(error);
     const prng = new Prng(seed);
     this.#secretFile = new SecretFile(options.dataFolder);
     const network = peerNetwork(certificates, secret, peerTls);
-    this.#lossyNetwork = options.faultInjection ? new LossyNetwork(network, prng.fork()) : null;
+    this.#lossyNetwork = delays === undefined ? null : new LossyNetwork(delayedNetwork(network, delays), prng.fork());
     this.#cluster = new Cluster({
       disk: new RealDisk(),
       network: this.#lossyNetwork ?? network,
@@ -212,6 +224,7 @@ export class Node implements NodeApi, AdminSource {
       relay: new RelayThreads(
         () => ({ certificates: certificates?.current, secret: secret?.copy, step: peerTls }),
         logger,
+        delays,
       ),
       supportFrom: (node) => this.#liveness.supportFrom(node),
       supportFor: (node) => this.#liveness.supportFor(node),
@@ -327,7 +340,7 @@ export class Node implements NodeApi, AdminSource {
 
   async drain(): Promise<void> {
     this.#draining = true;
-    this.#sickPrimary?.cancel();
+    for (const watch of this.#primaryWatches) watch.cancel();
     // While the metadata group still has its leader: the change of the primary goes through it.
     await Promise.all(this.#groups.all.map((group) => group.drain(this.#options.drainTimeout_ms)));
     await this.#cluster.drain(this.#options.drainTimeout_ms);
@@ -363,7 +376,7 @@ export class Node implements NodeApi, AdminSource {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#loopDelay.stop();
-    this.#sickPrimary?.cancel();
+    for (const watch of this.#primaryWatches) watch.cancel();
     await this.console.recorder.stop();
     for (const door of this.#doors) await door.stop();
     await Promise.all(this.#groups.all.map((group) => group.finishCommits(this.#options.drainTimeout_ms)));
@@ -467,6 +480,12 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.administration.request({ type: 'setReplicationFactor', factor });
   }
 
+  async setPreferredZone(zone: string | null): Promise<void> {
+    const obstacle = versionObstacle(this.#cluster.view(), ClusterVersion.v0_4, 'a preferred zone');
+    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
+    await this.#cluster.administration.request({ type: 'setPreferredZone', zone });
+  }
+
   backupRequest(name: string, message: Buffer): Promise<Buffer> {
     return this.#cluster.backup.answerCommand(name, message);
   }
@@ -540,6 +559,12 @@ export class Node implements NodeApi, AdminSource {
   dropPackets(share: number): void {
     this.#liveness.dropDatagrams(share);
     if (this.#lossyNetwork !== null) this.#lossyNetwork.share = share;
+  }
+
+  delayLink(node: NodeId, roundTrip_ms: number): void {
+    const peer = this.#cluster.metadata.nodes.get(node);
+    if (peer === undefined) throw new FolkmootError('NOT_FOUND', `there is no node ${node}`, 'See folkmoot status.');
+    this.#delays?.set(LinkDelays.keyOf(peer.host, peer.ports.peer), roundTrip_ms / 2);
   }
 
   shiftClock(by_ms: number): void {
@@ -633,7 +658,9 @@ export class Node implements NodeApi, AdminSource {
     if (this.#stopped) return;
     await this.#groups.start(this.#servers);
     if (this.#servers.serverOf(FIRST_GROUP) === null || this.#stopped) return;
-    this.#sickPrimary = watchSickPrimaries(this.#cluster, this.#groups, this.#clock, this.#log);
+    this.#primaryWatches = [watchSickPrimaries, watchPreferredZone].map((watch) =>
+      watch(this.#cluster, this.#groups, this.#clock, this.#log),
+    );
   }
 
   async #formAlone(): Promise<void> {

@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import type { LinkDelays } from '../base/link-delays.ts';
 import type { Logger } from '../base/log.ts';
 import type { Relay, RelayRequest } from '../pg/relay/relay.ts';
 import type { FromRelayWorker, ToRelayWorker } from './relay-worker.ts';
@@ -19,10 +20,13 @@ interface Thread {
 export class RelayThreads implements Relay {
   readonly #credentials: () => PeerCredentials;
   readonly #log: Logger;
+  /** Only with fault injection. */
+  readonly #delays: LinkDelays | undefined;
   readonly #threads = new Set<Thread>();
   #lastLink = 0;
 
-  constructor(credentials: () => PeerCredentials, logger: Logger) {
+  constructor(credentials: () => PeerCredentials, logger: Logger, delays?: LinkDelays) {
+    this.#delays = delays;
     this.#credentials = credentials;
     this.#log = logger;
   }
@@ -38,7 +42,8 @@ export class RelayThreads implements Relay {
     this.#lastLink += 1;
     const link = this.#lastLink;
     thread.links.set(link, request);
-    post(thread, { kind: 'link', link, route, socketPath, deadline, credentials: this.#credentials() });
+    const [credentials, delays] = [this.#credentials(), this.#delays?.memory];
+    post(thread, { kind: 'link', link, route, socketPath, deadline, credentials, delays });
     return () => this.#end(thread, link);
   }
 

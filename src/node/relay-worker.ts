@@ -1,10 +1,12 @@
 /** A relay thread (pg/relay/relay.ts): it dials gateways, and joins each channel that they open to the local PostgreSQL server. */
 import { connect } from 'node:net';
 import { parentPort } from 'node:worker_threads';
+import { LinkDelays } from '../base/link-delays.ts';
 import type { Connection } from '../base/network.ts';
 import { DialledTunnel } from '../cluster/transport/tunnel.ts';
 import { type Channel, Multiplexer } from '../pg/relay/multiplexer.ts';
 import type { RelayRequest } from '../pg/relay/relay.ts';
+import { delayedDialler } from './delayed-network.ts';
 import { RealClock } from './real-clock.ts';
 import { SocketConnection } from './real-network.ts';
 import { diallerWith, type PeerCredentials } from './tls/transition.ts';
@@ -13,6 +15,8 @@ interface LinkOrder extends Pick<RelayRequest, 'route' | 'socketPath' | 'deadlin
   readonly kind: 'link';
   readonly link: number;
   readonly credentials: PeerCredentials;
+  /** Fault injection: the memory of `LinkDelays`. */
+  readonly delays: SharedArrayBuffer | undefined;
 }
 
 export type ToRelayWorker =
@@ -41,8 +45,10 @@ parentPort?.on('message', (message: ToRelayWorker) => {
   else parentPort?.close();
 });
 
-function dial({ link, route, socketPath, deadline, credentials }: LinkOrder): void {
-  const connection = diallerWith(credentials).connect(route.host, route.port);
+function dial({ link, route, socketPath, deadline, credentials, delays }: LinkOrder): void {
+  const plain = diallerWith(credentials);
+  const dialler = delays === undefined ? plain : delayedDialler(plain, new LinkDelays(delays));
+  const connection = dialler.connect(route.host, route.port);
   const tunnel = new DialledTunnel(route, connection, clock, () => tunnels.delete(link));
   const multiplexer = new Multiplexer(clock);
   const held: Buffer[] = [];

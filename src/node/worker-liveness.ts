@@ -3,6 +3,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import type { Clock } from '../base/clock.ts';
+import type { LinkDelays } from '../base/link-delays.ts';
 import { AddressError } from '../base/network.ts';
 import {
   emptyLivenessStats,
@@ -19,9 +20,9 @@ export class WorkerLiveness extends LivenessMain {
   readonly #loss: Float64Array;
 
   /** `clock` is a `RealClock`: its monotonic time must be the worker's. */
-  constructor(clock: Clock, options: Partial<LivenessOptions> = {}) {
+  constructor(clock: Clock, options: Partial<LivenessOptions> = {}, delays?: LinkDelays) {
     const loss = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
-    super(clock, options, (...rest) => startWorker(loss, ...rest));
+    super(clock, options, (...rest) => startWorker({ loss, delays: delays?.memory }, ...rest));
     this.#loss = loss;
   }
 
@@ -32,7 +33,7 @@ export class WorkerLiveness extends LivenessMain {
 }
 
 function startWorker(
-  loss: Float64Array,
+  faults: Pick<LivenessWorkerData, 'loss' | 'delays'>,
   memory: LivenessMemory,
   start: LivenessStart,
   options: LivenessOptions,
@@ -43,7 +44,7 @@ function startWorker(
     // From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of.
     const extension = extname(fileURLToPath(import.meta.url)) === '.ts' ? '.ts' : '.js';
     const file = new URL(`../cluster/liveness/worker${extension}`, import.meta.url);
-    const data: LivenessWorkerData = { memory: memory.shared, start, options, loss };
+    const data: LivenessWorkerData = { memory: memory.shared, start, options, ...faults };
     const worker = new Worker(file, { workerData: data, name: 'liveness', execArgv: [] });
     const post = (message: ToLivenessWorker): void => worker.postMessage(message);
     let stats: LivenessStats = emptyLivenessStats;

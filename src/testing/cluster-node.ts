@@ -39,6 +39,8 @@ export class TestNode implements ClusterNode {
   blocked: readonly TestNode[] = [];
   /** Nodes that it must hear nothing of. */
   deafTo: readonly TestNode[] = [];
+  /** What a round trip to other nodes takes longer, in ms. */
+  readonly delays = new Map<TestNode, number>();
 
   /** `ca`: of a cluster with certificates. */
   constructor(child: ChildNode, ca?: Buffer) {

@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly tls?: boolean;
   /** Further options of `folkmoot start` by name, such as `{ 'request-timeout-ms': 2_000 }`. */
   readonly options?: Readonly<Record<string, string | number>>;
+  /** The `--zone` of each node, in order, those that are added later included. */
+  readonly zones?: readonly string[];
   /** Where nodes are, in order, those that are added later included; free addresses of this machine when left out. */
   readonly addresses?: readonly NodeAddress[];
   /** How long nodes may take until they are ready; 30,000 when left out. */
@@ -97,6 +99,11 @@ export interface Cluster {
    * while a TCP stream waits for the retransmission.
    */
   dropPackets(node: ClusterNode, share: number): Promise<void>;
+  /**
+   * A round trip between the two nodes takes so much longer, half of it in each direction, until 0. It outlasts their restarts
+   * and `heal`. Clients reach both without delay.
+   */
+  delayLink(a: ClusterNode, b: ClusterNode, roundTrip_ms: number): Promise<void>;
 
   /** The node that leads the tablet of a Redis key; waits while there is none. */
   leaderOf(key: string, options?: WaitOptions): Promise<ClusterNode>;
@@ -134,6 +141,7 @@ export interface Cluster {
 
 /** Addresses that are kept for `addNode`. */
 const SPARE_NODES = 8;
+const ROUND_TRIP_MS_MAX = 60_000;
 const WAIT_TIMEOUT_MS = 15_000;
 const POLL_MS = 20;
 /** Looking costs all nodes a request: who has waited for long looks less often. */
@@ -191,7 +199,6 @@ class TestCluster implements Cluster {
       certificates,
     });
     this.#nodes = children.map((child) => this.#testNode(child));
-    this.#named = count;
   }
 
   get ca(): string | undefined {
@@ -199,6 +206,9 @@ class TestCluster implements Cluster {
   }
 
   #testNode(child: ChildNode): TestNode {
+    const zone = this.#options.zones?.[this.#named];
+    this.#named += 1;
+    if (zone !== undefined) child.options = { ...child.options, flags: [...child.options.flags, `--zone=${zone}`] };
     return new TestNode(child, this.ca === undefined ? undefined : readFileSync(this.ca));
   }
 
@@ -231,7 +241,7 @@ class TestCluster implements Cluster {
     await this.#inTime(own, own.child.listening());
     own.listening = true;
     // Whatever was cut while it started.
-    if (own.blocked.length + own.deafTo.length > 0) await this.#block(own);
+    if (own.blocked.length + own.deafTo.length + own.delays.size > 0) await this.#tellLinks(own);
     if (options.ready !== false) await this.#untilReady(own);
   }
 
@@ -261,7 +271,7 @@ class TestCluster implements Cluster {
   async resume(node: ClusterNode): Promise<void> {
     const own = this.#own(node);
     own.child.resume();
-    await this.#block(own);
+    await this.#tellLinks(own);
   }
 
   async partition(...groups: readonly (readonly ClusterNode[])[]): Promise<void> {
@@ -270,7 +280,7 @@ class TestCluster implements Cluster {
       const side = sides.find((group) => group.includes(node));
       node.blocked = side === undefined ? [] : sides.filter((group) => group !== side).flat();
     }
-    await Promise.all(this.#nodes.map((node) => this.#block(node)));
+    await Promise.all(this.#nodes.map((node) => this.#tellLinks(node)));
   }
 
   async disconnect(...pairs: readonly (readonly [ClusterNode, ClusterNode])[]): Promise<void> {
@@ -278,14 +288,14 @@ class TestCluster implements Cluster {
       const others = pairs.flatMap(([a, b]) => (a === node ? [b] : b === node ? [a] : []));
       node.blocked = others.map((other) => this.#own(other));
     }
-    await Promise.all(this.#nodes.map((node) => this.#block(node)));
+    await Promise.all(this.#nodes.map((node) => this.#tellLinks(node)));
   }
 
   async lose(...pairs: readonly (readonly [from: ClusterNode, to: ClusterNode])[]): Promise<void> {
     for (const node of this.#nodes) {
       node.deafTo = pairs.filter(([, to]) => to === node).map(([from]) => this.#own(from));
     }
-    await Promise.all(this.#nodes.map((node) => this.#block(node)));
+    await Promise.all(this.#nodes.map((node) => this.#tellLinks(node)));
   }
 
   async heal(): Promise<void> {
@@ -307,6 +317,15 @@ class TestCluster implements Cluster {
 
   async dropPackets(node: ClusterNode, share: number): Promise<void> {
     await this.#own(node).admin.dropPackets(share);
+  }
+
+  async delayLink(a: ClusterNode, b: ClusterNode, roundTrip_ms: number): Promise<void> {
+    const [first, second] = [this.#own(a), this.#own(b)];
+    if (!(roundTrip_ms >= 0 && roundTrip_ms <= ROUND_TRIP_MS_MAX))
+      throw new RangeError(`a round trip takes from 0 to ${ROUND_TRIP_MS_MAX} ms, not ${roundTrip_ms}`);
+    first.delays.set(second, roundTrip_ms);
+    second.delays.set(first, roundTrip_ms);
+    await Promise.all([this.#tellLinks(first), this.#tellLinks(second)]);
   }
 
   async leaderOf(key: string, options: WaitOptions = {}): Promise<ClusterNode> {
@@ -392,7 +411,7 @@ class TestCluster implements Cluster {
 
   async addNode(): Promise<ClusterNode> {
     const address = this.#takeAddress();
-    const name = `node-${++this.#named}`;
+    const name = `node-${this.#named + 1}`;
     const flags = [...this.#flagsAt(address.host), ...this.#flags()];
     const { logFolder } = this.#options;
     const child = new ChildNode({
@@ -499,11 +518,14 @@ class TestCluster implements Cluster {
   }
 
   /** A node that cannot be told now is told when it is started or resumed. */
-  async #block(node: TestNode): Promise<void> {
+  async #tellLinks(node: TestNode): Promise<void> {
     const ids = (nodes: readonly TestNode[]): number[] => nodes.map(({ id }) => id);
     // It may end meanwhile, which its connections show first. One that was paused refuses until it has confirmed its users.
     const isTold = async (): Promise<boolean> => {
-      if (node.running && node.listening && !node.paused) await node.admin.block(ids(node.blocked), ids(node.deafTo));
+      if (!node.running || !node.listening || node.paused) return true;
+      await node.admin.block(ids(node.blocked), ids(node.deafTo));
+      for (const [peer, roundTrip_ms] of node.delays)
+        if (this.#nodes.includes(peer)) await node.admin.delayLink(peer.id, roundTrip_ms);
       return true;
     };
     await poll(isTold, { what: `a change of the links of ${node.name}` });

@@ -70,6 +70,7 @@ export type FindingCode =
   | 'node-majority'
   | 'zone-majority'
   | 'placement-waits'
+  | 'outside-preferred-zone'
   | 'disk-full'
   | 'disk-low'
   | 'clock-skew'

@@ -24,14 +24,18 @@ export function* postgresFindings({ status, postgres }: Checkup): Iterable<Findi
       yield groups.length === 1 ? finding : { ...finding, ...ofGroup };
     }
   }
-  yield* primaryFindings(groups);
+  const { nodes, preferredZone } = status;
+  const mayLead = nodes.filter(({ zone }) => preferredZone === undefined || zone === preferredZone);
+  yield* primaryFindings(groups, new Set(mayLead.map(({ id }) => id)));
 }
 
 /** After a failover two primaries may share a node. */
-function* primaryFindings(groups: readonly PostgresGroupStatus[]): Iterable<Finding> {
+function* primaryFindings(groups: readonly PostgresGroupStatus[], mayLead: ReadonlySet<number>): Iterable<Finding> {
   const primariesOn = (node: number): number => groups.filter(({ primary }) => primary === node).length;
   for (const { id, primary, servers } of groups.toReversed()) {
-    const idle = servers.find(({ node, role }) => role === 'standby' && primariesOn(node) + 1 < primariesOn(primary));
+    const idle = servers.find(
+      ({ node, role }) => role === 'standby' && mayLead.has(node) && primariesOn(node) + 1 < primariesOn(primary),
+    );
     if (primary === 0 || idle === undefined) continue;
     yield {
       code: 'postgres-primaries',

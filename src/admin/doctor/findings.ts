@@ -1,5 +1,6 @@
 /** What is wrong with a cluster or soon will be, as a pure function of a checkup. */
 
+import { preferredZoneFindings } from '../preferred-zone.ts';
 import type { Checkup, Finding, Severity } from './checkup.ts';
 import { backupFindings, postgresFindings } from './data-findings.ts';
 import { machineFindings, memberFindings, versionFindings } from './node-findings.ts';
@@ -13,6 +14,7 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   machineFindings,
   versionFindings,
   placementFindings,
+  preferredZoneFindings,
   hotSlotFindings,
   backupFindings,
 ];

@@ -13,6 +13,7 @@ export type CommandName =
   | 'compact'
   | 'remove'
   | 'replication-factor'
+  | 'prefer-zone'
   | 'clone'
   | 'recover'
   | 'pg'
@@ -67,6 +68,7 @@ export const CLIENT: readonly CommandName[] = [
   'compact',
   'remove',
   'replication-factor',
+  'prefer-zone',
   'pg',
   'user',
   'backup',

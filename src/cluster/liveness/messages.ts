@@ -11,6 +11,8 @@ export interface LivenessWorkerData {
   readonly options: LivenessOptions;
   /** Fault injection, shared with the main thread: the share of arriving datagrams that is lost. */
   readonly loss: Float64Array;
+  /** Fault injection: the memory of `LinkDelays`. */
+  readonly delays: SharedArrayBuffer | undefined;
 }
 
 export type ToLivenessWorker =

@@ -8,8 +8,10 @@ import { lookup } from 'node:dns';
 import { isIP } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { Timer } from '../../base/clock.ts';
+import { LinkDelays } from '../../base/link-delays.ts';
 import { AddressError } from '../../base/network.ts';
 import { everyAligned } from './aligned-timer.ts';
+import { delayedDatagrams } from './delayed-datagrams.ts';
 import { LivenessEngine } from './engine.ts';
 import type { DatagramNetwork, DatagramSocket } from './liveness.ts';
 import { LivenessMemory } from './memory.ts';
@@ -130,10 +132,10 @@ function run(): void {
   const port = parentPort;
   if (port === null) throw new Error('liveness-worker is started by WorkerLiveness');
   const post = (message: FromLivenessWorker): void => port.postMessage(message);
-  const { memory, start, options } = workerData as LivenessWorkerData;
+  const { memory, start, options, delays } = workerData as LivenessWorkerData;
   const engine = new LivenessEngine({
     clock,
-    datagrams: udp,
+    datagrams: delays === undefined ? udp : delayedDatagrams(udp, new LinkDelays(delays)),
     memory: new LivenessMemory(memory),
     start,
     options,

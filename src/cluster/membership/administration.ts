@@ -60,6 +60,7 @@ import {
   type Seed,
   type TransferRequest,
   type VoteRequest,
+  type ZoneRequest,
 } from './cluster-messages.ts';
 import type { Identity } from './identity.ts';
 import { samePorts } from './node-ports.ts';
@@ -85,7 +86,7 @@ const GUEST_REQUESTS: ReadonlySet<ClusterRequest['type']> = new Set([
   'returnVote',
 ]);
 
-type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest | FactorRequest;
+type OperatorRequest = ReplicaRequest | TransferRequest | RemoveNodeRequest | FactorRequest | ZoneRequest;
 type MetadataRequest = Exclude<
   ClusterRequest,
   HelloRequest | TransferRequest | VoteRequest | IdentifyRequest | InventoryRequest

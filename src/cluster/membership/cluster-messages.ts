@@ -123,6 +123,12 @@ export interface FactorRequest {
   readonly factor: number;
 }
 
+/** Asks the leader of the metadata group to prefer a zone, or none. From cluster version 4. */
+export interface ZoneRequest {
+  readonly type: 'setPreferredZone';
+  readonly zone: string | null;
+}
+
 /** A process that is to form the cluster asks for a vote, or gives it back (forming-votes.ts). */
 export interface VoteRequest {
   readonly type: 'vote' | 'returnVote';
@@ -157,6 +163,7 @@ export type ClusterRequest =
   | IdentifyRequest
   | InventoryRequest
   | FactorRequest
+  | ZoneRequest
   | VoteRequest
   | MoveRequest
   | JoinRequest
@@ -278,6 +285,8 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
         : null;
     case 'setReplicationFactor':
       return isReplicationFactor(value['factor']) ? (value as unknown as FactorRequest) : null;
+    case 'setPreferredZone':
+      return value['zone'] === null || isText(value, ['zone']) ? (value as unknown as ZoneRequest) : null;
     case 'vote':
     case 'returnVote':
       return typeof value['founder'] === 'string' &&

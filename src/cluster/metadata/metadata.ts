@@ -34,6 +34,8 @@ export interface ClusterRecord {
   readonly initialMembers: readonly { readonly host: string; readonly port: number }[];
   /** As it was asked for; it may be above the number of nodes. */
   readonly replicationFactor: number;
+  /** Where tablets are led and the primaries of PostgreSQL run. From cluster version 4. */
+  readonly preferredZone?: string | undefined;
   /** As it was formed. */
   readonly tabletCount: number;
   /** The `membershipVersion` at which an operator has last merged tablets: until it changes, their number is left alone. */

@@ -1,7 +1,7 @@
 /**
  * The moves that nobody has asked for, towards a safe and even cluster. In order:
  *
- *  1. replicas that share a zone or a machine without need move apart;
+ *  1. replicas that share a zone or a machine without need move apart, and each tablet gets one in the preferred zone;
  *  2. a full node gives replicas away;
  *  3. nodes hold equally much;
  *  4. nodes are the preferred leader of equally many tablets and requests.
@@ -17,9 +17,9 @@ import type { NodeId } from '../view.ts';
 import type { Draft } from './draft.ts';
 import { bestHandovers, LeaderLoads } from './leader-balance.ts';
 import { REPLICA_BYTES } from './loads.ts';
-import { chooseMembers, type Site, without } from './members.ts';
+import { chooseMembers, hasPreferred, type Site, without } from './members.ts';
 import { isPinned } from './repair.ts';
-import { closeness, crowding, type Location, spread } from './spread.ts';
+import { closeness, crowding, spread } from './spread.ts';
 
 const LEADER_MOVES_MAX = 16;
 /** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
@@ -42,7 +42,7 @@ const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet
 /** A replica that may move, with where the tablet's other ones are. */
 interface Held {
   readonly tablet: TabletRecord;
-  readonly others: readonly Location[];
+  readonly others: readonly Site[];
   readonly closeness: number;
 }
 
@@ -79,7 +79,10 @@ export class Balance {
 
   #separate(): void {
     const draft = this.#draft;
-    for (const tablet of misplacedTablets(draft.state).filter((each) => this.#movable.has(each))) {
+    const misplaced = new Set(misplacedTablets(draft.state));
+    const hasZone = hasPreferred(draft.staying);
+    for (const tablet of [...this.#movable]) {
+      if (!misplaced.has(tablet) && (!hasZone || hasPreferred(draft.membersOf(tablet)))) continue;
       const members = draft.membersOf(tablet).sort((a, b) => draft.loads.weight(a.id) - draft.loads.weight(b.id));
       const count = members.length;
       const candidates = this.#takers(tablet);
@@ -127,6 +130,7 @@ export class Balance {
     for (const held of this.#heldBy(from)) {
       const { tablet, others } = held;
       if (closeness(target, others) > held.closeness || others.includes(target)) continue;
+      if (this.#draft.siteOf(from).isPreferred && !hasPreferred([...others, target])) continue;
       if (!this.#movable.has(tablet) || !narrows(loads.bytesOf(tablet)) || !loads.hasRoom(to, tablet, 'optional'))
         continue;
       this.#move(tablet, from, to);
@@ -145,7 +149,9 @@ export class Balance {
     const earlier = new LeaderLoads(this.#draft.state.tablets.values(), leaderOf, earlierLoads);
     let possible = [...this.#movable].flatMap((tablet) => {
       const from = leaderOf(tablet);
-      const heirs = tablet.replicas.filter((heir) => nodeOf(heir) !== from && isFit(nodeOf(heir)));
+      const mayLead = (node: NodeId): boolean =>
+        isFit(node) && (this.#draft.siteOf(node).isPreferred || !this.#draft.siteOf(from).isPreferred);
+      const heirs = tablet.replicas.filter((heir) => nodeOf(heir) !== from && mayLead(nodeOf(heir)));
       return heirs.map((heir) => ({ tablet, from, heir, weight: now.weightOf(tablet) }));
     });
     while (this.#draft.changes.size < LEADER_MOVES_MAX) {

@@ -47,6 +47,7 @@ export function sitesOf(state: Metadata, { isAlive, isGone, isLost }: Conditions
     isAlive: isAlive(id),
     isLeaving: leaving === true,
     isLost: leaving === true ? isGone(id) : heals && isLost(id),
+    isPreferred: zone === state.cluster?.preferredZone,
   });
   return new Map([...state.nodes.values()].map((node) => [node.id, siteOf(node)]));
 }

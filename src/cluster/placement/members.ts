@@ -12,6 +12,8 @@ export interface Site extends Voter {
   readonly isLeaving: boolean;
   /** Dead for so long that its member is to be replaced. */
   readonly isLost: boolean;
+  /** It is in the zone that is to lead. */
+  readonly isPreferred?: boolean;
 }
 
 export interface Group<T extends Site> {
@@ -42,14 +44,28 @@ export function chooseMembers<T extends Site>(group: Group<T>): readonly T[] {
     ...members.filter(({ isLeaving, isLost }) => isLeaving && !isLost),
   ];
   const filled = (chosen: readonly T[]): T[] => [...chosen, ...holding].slice(0, count);
-  const fewestCopies = filled([...staying, ...spread(candidates, count - staying.length, staying)]);
+  // A group is led from the preferred zone, so it needs one member there.
+  const anchor = hasPreferred(staying) ? [] : candidates.filter(({ isPreferred }) => isPreferred).slice(0, 1);
+  const others = without(candidates, anchor);
+  const fewestCopies = filled([...staying, ...spread([...anchor, ...others], count - staying.length, staying)]);
   const before = survivalOf(members);
   const isAllowed = (choice: readonly T[]): boolean =>
     choice.length > 0 && survivesNoLess(before, survivalOf(choice), best);
   if (!maySeparate && isAllowed(fewestCopies)) return fewestCopies;
-  const furthestApart = filled([...away, ...spread([...living, ...candidates], count - away.length, away)]);
-  const isWorthIt = crowding(furthestApart) < crowding(fewestCopies);
+  const [first, rest] = count > 1 ? [living.slice(0, 1), living.slice(1)] : [[], living];
+  const ordered = [...first, ...[...anchor, ...rest].sort(preferredFirst), ...others];
+  const furthestApart = filled([...away, ...spread(ordered, count - away.length, away)]);
+  const gain = crowding(fewestCopies) - crowding(furthestApart);
+  const isWorthIt = gain > 0 || (gain === 0 && hasPreferred(furthestApart) && !hasPreferred(fewestCopies));
   return (isWorthIt ? [furthestApart, fewestCopies] : [fewestCopies, furthestApart]).find(isAllowed) ?? members;
+}
+
+export function hasPreferred(sites: readonly Site[]): boolean {
+  return sites.some(({ isPreferred }) => isPreferred);
+}
+
+function preferredFirst(a: Site, b: Site): number {
+  return Number(b.isPreferred === true) - Number(a.isPreferred === true);
 }
 
 export function without<T>(all: readonly T[], some: readonly T[]): T[] {

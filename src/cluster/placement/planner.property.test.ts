@@ -1,4 +1,4 @@
-/** Random joins, deaths, removals and factors over uneven zones and disks. The rules are checked by trying each loss. */
+/** Random joins, deaths, removals, factors and preferred zones over uneven zones and disks. The rules are checked by trying each loss. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FolkmootError } from '../../base/errors.ts';
@@ -72,7 +72,7 @@ class World {
     const prng = this.#prng;
     const { nodes, removed } = this.model.state;
     const node = prng.pick([...nodes.keys()]);
-    const event = prng.pick(['join', 'join', 'die', 'die', 'return', 'remove', 'remove', 'factor', 'zone', 'rest']);
+    const event = prng.pick(['join', 'join', 'die', 'die', 'return', 'remove', 'remove', 'factor', 'zone', 'prefer']);
     if (event === 'join') {
       const id = nodes.size + removed.size + 1;
       this.model.join(nodeIn(prng.pick([...this.#zones, 'z']), id));
@@ -83,6 +83,8 @@ class World {
       if (this.#isAlive(dead)) this.#diedAt.set(dead, this.#now);
     if (event === 'return') for (const dead of this.#diedAt.keys()) if (prng.chance(0.7)) this.#diedAt.delete(dead);
     if (event === 'remove') this.#wish({ type: 'removeNode', node });
+    if (event === 'prefer' && nodes.get(node)?.leaving !== true)
+      this.#wish({ type: 'setPreferredZone', zone: prng.chance(0.8) ? (nodes.get(node)?.zone ?? '') : null });
     if (event === 'factor') this.#wish({ type: 'setReplicationFactor', factor: prng.pick([1, 2, 3, 3, 5]) });
   }
 
@@ -175,6 +177,9 @@ function run(seed: number, nodes: number, tablets: number, events: number): void
   const count = Math.min(state.cluster?.replicationFactor ?? 0, staying.length);
   expect(world.model.tablets.filter((tablet) => !isConfirmed(tablet) || tablet.replicas.length !== count)).toEqual([]);
   expect([world.model.plan().waits, misplacedTablets(state)]).toEqual([[], []]);
+  const preferred = staying.filter(({ zone }) => zone === state.cluster?.preferredZone).map(({ id }) => id);
+  const ledElsewhere = world.model.tablets.filter((tablet) => !preferred.includes(nodesOf(tablet)[0] ?? 0));
+  if (preferred.length > 0) expect(ledElsewhere).toEqual([]);
 }
 
 test('the rules hold after every step, and the planner comes to rest with all in place', () => {

@@ -12,6 +12,7 @@ import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { Balance } from './balance.ts';
 import type { Conditions } from './conditions.ts';
 import { Draft, type Wait } from './draft.ts';
+import { leadFromPreferredZone } from './preferred-zone.ts';
 import { repair } from './repair.ts';
 
 export interface Plan {
@@ -23,6 +24,7 @@ export interface Plan {
 export function planMoves(state: Metadata, conditions: Conditions): Plan {
   const draft = new Draft(state, conditions);
   for (const tablet of state.tablets.values()) repair(draft, tablet);
+  leadFromPreferredZone(draft);
   if (conditions.mayBalance) new Balance(draft).plan();
   return { changes: [...draft.changes.values()], waits: draft.waits };
 }

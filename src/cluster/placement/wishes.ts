@@ -27,6 +27,7 @@ import { explainWaits } from './waits.ts';
 export type Wish =
   | { readonly type: 'removeNode'; readonly node: NodeId; readonly isForced?: boolean }
   | { readonly type: 'setReplicationFactor'; readonly factor: number }
+  | { readonly type: 'setPreferredZone'; readonly zone: string | null }
   | HandPlacement
   /** For a merge: `tablet` is to be on the nodes of `like`. */
   | { readonly type: 'align'; readonly tablet: TabletId; readonly like: TabletId; readonly isByHand: boolean };
@@ -47,6 +48,7 @@ export function decide(state: Metadata, wish: Wish, conditions: Conditions, vote
   if (wish.type === 'removeNode') return removal(state, wish.node, wish.isForced === true, conditions, voters);
   const draft = new Draft(state, conditions);
   if (wish.type === 'setReplicationFactor') return repaired(withFactor(draft, wish.factor), conditions);
+  if (wish.type === 'setPreferredZone') return repaired(withPreferredZone(draft, wish.zone), conditions);
   const tablet = tabletOf(state, wish.tablet);
   const after =
     wish.type === 'align' ? aligned(draft, tablet, tabletOf(state, wish.like), wish.isByHand) : placed(draft, wish);
@@ -126,6 +128,18 @@ function withFactor(draft: Draft, factor: number): Metadata {
     draft.change(before, { ...tablet, vacant: Math.min(tablet.vacant ?? 0, factor - count) });
   }
   return { ...withTablets(state, draft.changes.values()), cluster: { ...state.cluster, replicationFactor: factor } };
+}
+
+/** It takes the place of the leaders that were chosen by hand before. */
+function withPreferredZone({ state, staying }: Draft, zone: string | null): Metadata {
+  const zones = [...new Set(staying.map((site) => site.zone))].filter((each) => each !== '');
+  if (state.cluster === null || (zone !== null && !zones.includes(zone))) {
+    const cure = zones.length === 0 ? 'Start the nodes with --zone.' : `Name one of ${zones.join(', ')}.`;
+    throw new FolkmootError('NOT_FOUND', `no node is in the zone "${zone}"`, cure);
+  }
+  const chosen = [...state.tablets.values()].filter(({ chosenLeader }) => zone !== null && chosenLeader !== undefined);
+  const freed = chosen.map((tablet) => ({ ...tablet, chosenLeader: undefined }));
+  return { ...withTablets(state, freed), cluster: { ...state.cluster, preferredZone: zone ?? undefined } };
 }
 
 /** Otherwise the replicas that stay might be those that are dead or empty. */
