@@ -13,6 +13,11 @@ async function writeKeys(rig: Rig, leader: Station): Promise<void> {
   for (let n = 0; n < KEYS; n++) expect((await rig.run(leader, put(`k${n}`, VALUE))).outcome).toBe(Outcome.done);
 }
 
+function tellWhoIsFull({ stations }: Rig): void {
+  const nodes = stations.filter(({ host }) => host.fullReason !== '').map(({ node }) => node);
+  for (const { host, node } of stations) host.fullNodes = new Set(nodes.filter((other) => other !== node));
+}
+
 /** Station 3 has no room for most of what the others have committed, in its store or its log. */
 async function withFullFollower(rig: Rig): Promise<{ leader: Station; small: Station }> {
   await rig.found([1, 2, 3]);
@@ -182,12 +187,8 @@ it.each([
     first.tablet.submit(writes.at(-1) as Probe);
     await rig.pass(5);
   }
-  const tellWhoIsFull = (): void => {
-    const nodes = rig.stations.filter(({ host }) => host.fullReason !== '').map(({ node }) => node);
-    for (const { host, node } of rig.stations) host.fullNodes = new Set(nodes.filter((other) => other !== node));
-  };
   await rig.until(() => {
-    tellWhoIsFull();
+    tellWhoIsFull(rig);
     return rig.stations.some(({ tablet }) => tablet !== first.tablet && tablet.serving);
   });
   const leader = rig.leader();
@@ -202,10 +203,33 @@ it.each([
   const deletion = new Probe((transaction) => void transaction.deleteRange('k', 'l'.repeat(1_000)));
   expect((await rig.run(first, Object.assign(deletion, { usesReserve: true }))).outcome).toBe(Outcome.done);
   await rig.until(() => {
-    tellWhoIsFull();
+    tellWhoIsFull(rig);
     return rig.stations.every(({ host }) => host.fullReason === '');
   });
   expect((await rig.run(rig.leader(), put('b', 'new'))).outcome).toBe(Outcome.done);
   await rig.until(() => rig.stations.every(({ node }) => rig.appliedAt(node, 'b') === 'new'));
   expect(rig.stations.map(({ node }) => rig.appliedAt(node, 'a'))).toEqual(Array(count).fill('kept'));
+});
+
+it('full voters that cannot reach each other do not use up their reserve with elections', async () => {
+  const segmentBytes = 512 * 1024;
+  const rig = new Rig(3, { segmentBytes });
+  await rig.found([1, 2, 3]);
+  const first = await rig.elect(1);
+  for (const node of [2, 3]) {
+    rig.station(node).store.capacity = SMALL_STORE_BYTES;
+    rig.station(node).disk.capacity = 2 * segmentBytes;
+  }
+  rig.partition([2], [3]);
+  for (let n = 0; first.tablet.inFlightBytes < 50 * VALUE.length; n++) {
+    first.tablet.submit(put(`k${n}`, VALUE));
+    await rig.pass(5);
+  }
+  tellWhoIsFull(rig);
+  await rig.pass(90_000);
+  rig.heal();
+  await rig.until(() => rig.stations.some(({ tablet }) => tablet.serving), 90_000);
+  rig.leader().tablet.transferLeadership(replicaId(1, 1));
+  await rig.until(() => first.tablet.serving);
+  expect((await rig.run(first, Object.assign(deleteAll(), { usesReserve: true }))).outcome).toBe(Outcome.done);
 });

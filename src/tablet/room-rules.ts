@@ -18,7 +18,10 @@ export const ONLY_REMOVALS = 1;
 const AMPLE_ENTRY_BYTES = 2 ** 31;
 /** Longer than two looks at the disk are apart. */
 const EXHAUSTED_SILENCE_MS = 600;
-/** So long writes have to stand still before their leader gives them up. */
+/**
+ * So long writes have to stand still before their leader gives them up, and twice as long after each attempt: one that fails, as when
+ * the voters cannot reach each other, costs them room in the reserve for its terms.
+ */
 const STUCK_MS = 1_000;
 
 export interface RoomRulesOptions {
@@ -45,7 +48,7 @@ export class RoomRules {
   /** Entries that a full node has accepted since its last turn, which the log does not have yet. */
   #accepted = { turns: 0, bytes: 0 };
   /** Since when a leader's writes stand still, and where. */
-  readonly #stuck = new WeakMap<Tablet, { term: number; commitIndex: LogIndex; since_ms: number }>();
+  readonly #stuck = new WeakMap<Tablet, { term: number; commitIndex: LogIndex; since_ms: number; attempts: number }>();
 
   constructor(options: RoomRulesOptions) {
     this.#options = options;
@@ -117,12 +120,15 @@ export class RoomRules {
     const now_ms = this.#options.clock.monotonic_ms();
     const stuck = this.#stuck.get(tablet);
     if (stuck?.term !== term || stuck.commitIndex !== commitIndex) {
-      this.#stuck.set(tablet, { term, commitIndex, since_ms: now_ms });
+      const attempts = stuck?.commitIndex === commitIndex ? stuck.attempts : 0;
+      this.#stuck.set(tablet, { term, commitIndex, since_ms: now_ms, attempts });
       return;
     }
-    if (now_ms - stuck.since_ms < STUCK_MS) return;
+    if (now_ms - stuck.since_ms < STUCK_MS * 2 ** stuck.attempts) return;
+    if (!raft.yieldEntry(tablet.lastWriteIndex, (voter) => this.#isAlive(voter))) return;
     stuck.since_ms = now_ms;
-    if (raft.yieldEntry(tablet.lastWriteIndex, (voter) => this.#isAlive(voter))) this.#options.markDirty(tablet);
+    stuck.attempts += 1;
+    this.#options.markDirty(tablet);
   }
 
   /** Beside a full voter, one that is down has no room either: the writes would only stand in the way of removals. */
