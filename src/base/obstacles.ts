@@ -8,6 +8,8 @@ export interface Obstacle {
   readonly isBlocking: boolean;
   /** It stops a forced one too. */
   readonly resistsForce?: boolean;
+  /** A check has failed: there may be no obstacle at all. */
+  readonly isUnchecked?: boolean;
 }
 
 export interface PlannedOptions {
@@ -18,7 +20,12 @@ export interface PlannedOptions {
 }
 
 export function notChecked(what: string): Obstacle {
-  return { problem: `the primary did not tell in time ${what}`, cure: 'Try again.', isBlocking: false };
+  return {
+    problem: `the primary did not tell in time ${what}`,
+    cure: 'Try again.',
+    isBlocking: false,
+    isUnchecked: true,
+  };
 }
 
 export function blockersAmong(obstacles: readonly Obstacle[], { force }: PlannedOptions): Obstacle[] {

@@ -166,6 +166,10 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
       problem: `${subject}, but not all of its extension files were found on ${names}`,
       cure: 'Install the same extensions on every machine (docs/operations/extensions.md).',
     },
+    unchecked: {
+      problem: `${subject}, and it is not known yet whether its extension files are on ${names}`,
+      cure: 'Wait for the next check. If it lasts, see folkmoot pg status.',
+    },
     down: {
       problem: `${subject} on a node that does not answer: ${names}`,
       cure: 'Start or remove the nodes that are down, or add a node with PostgreSQL.',

@@ -178,6 +178,13 @@ test('after an abandoned change, a voter that does not follow yet stays rather t
   expect(plan(abandoned, FIVE, { ...COPYING, 1: null }, zones)).toMatchObject({ voters: [2, 3, 4] });
 });
 
+test('a node whose extension files could not be checked gets no server, and is not said to lack them', () => {
+  const unknown = { zones: 'aaabc', hasFiles: (node: number) => (node === 4 ? null : true) };
+  const apart = completed(planned(THREE, FIVE, {}, unknown));
+  expect(votersOf(apart)).toEqual([1, 2, 5]);
+  expect(wantedVoters(planInput(apart, FIVE, unknown)).wait).toMatchObject({ cause: 'unchecked', nodes: [{ id: 4 }] });
+});
+
 test('a sound server is not exchanged for one that lacks its extensions, though a lost one is', () => {
   const poor = { zones: 'aaabc', hasFiles: (node: number) => node !== 4 };
   const apart = completed(planned(THREE, FIVE, {}, poor));

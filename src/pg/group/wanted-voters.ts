@@ -36,15 +36,15 @@ export interface PlanInput {
   readonly report: (node: NodeId) => MemberReport | null;
   /** For a copy of the group; null while that is not known. It is asked only when a copy is wanted. */
   readonly hasRoom: (node: NodeId, urgency: Urgency) => boolean | null;
-  /** The extension files that the group needs. It is asked only when a sound server is to be exchanged. */
-  readonly hasFiles: (node: NodeId) => boolean;
+  /** The extension files that the group needs; null while that is not known. It is asked only when a sound server is to be exchanged. */
+  readonly hasFiles: (node: NodeId) => boolean | null;
   /** Sound servers may begin to move apart. */
   readonly mayBalance: boolean;
 }
 
 /** The group needs a server that none of the `nodes` can take now. */
 export interface ServerWait {
-  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'down';
+  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'down';
   readonly nodes: readonly ServerSite[];
 }
 
@@ -87,12 +87,15 @@ export function wantedVoters(input: PlanInput): WantedVoters {
   const unmeasured = living.filter((_, at) => rooms[at] === null);
   const roomy = without(willing, [...cramped, ...unmeasured]);
   // For a repair, a server without them is better than none.
-  const poor = isRepair ? [] : roomy.filter((site) => !isLearner(site) && !hasFiles(site.id));
-  const voters = among(without(roomy, poor));
+  const files = roomy.map((site) => isRepair || isLearner(site) || hasFiles(site.id));
+  const poor = roomy.filter((_, at) => files[at] === false);
+  const unchecked = roomy.filter((_, at) => files[at] === null);
+  const voters = among(without(roomy, [...poor, ...unchecked]));
   if (!isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal))) return { voters, wait: null };
   if (cramped.length > 0) return { voters, wait: { cause: 'no-room', nodes: cramped } };
   if (unmeasured.length > 0) return { voters, wait: { cause: 'unmeasured', nodes: unmeasured } };
   if (poor.length > 0) return { voters, wait: { cause: 'no-extensions', nodes: poor } };
+  if (unchecked.length > 0) return { voters, wait: { cause: 'unchecked', nodes: unchecked } };
   const down = outsiders.filter(({ isAlive }) => !isAlive);
   return { voters, wait: down.length > 0 ? { cause: 'down', nodes: down } : null };
 }

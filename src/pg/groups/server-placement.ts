@@ -131,14 +131,14 @@ export class ServerPlacement {
     return [...all.filter(isCopying).map(({ id }) => id), ...moved];
   }
 
-  async #hasFiles(id: GroupId, node: NodeId): Promise<boolean> {
+  async #hasFiles(id: GroupId, node: NodeId): Promise<boolean | null> {
     const group = this.#groups.all.find((each) => each.id === id);
     const record = group?.record ?? null;
-    if (group === undefined || record === null) return false;
+    if (group === undefined || record === null) return null;
     const clock = this.#clock;
     const source = { rpc: this.#cluster.rpc, clock, record, ask: askServer(group, record.primary, clock) };
     const obstacles = await fileObstacles(source, { servers: [{ node, name: '' }], mayBePrimary: () => true });
-    return obstacles.size === 0;
+    return obstacles.get(node)?.isUnchecked === true ? null : obstacles.size === 0;
   }
 
   async #bytesOf(id: GroupId, primary: NodeId): Promise<number> {
