@@ -338,7 +338,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/election.ts',
-        find: 'free && core.log.isUpToDate(message.index, message.logTerm)',
+        find: 'free && (hasAllCommitted || core.log.isUpToDate(message.index, message.logTerm))',
         replace: 'free',
       },
     ],

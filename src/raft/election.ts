@@ -146,7 +146,7 @@ export function ignoresCampaign(core: RaftCore, message: Message): boolean {
 }
 
 /** Thesis figure 3.1, RequestVote. The term of the message is not below ours, and equals it unless it is a pre-vote. */
-export function handleVoteRequest(core: RaftCore, message: Message): void {
+export function handleVoteRequest(core: RaftCore, message: Message, hasAllCommitted = false): void {
   const preVote = message.type === MessageType.preVote;
   const free =
     core.vote === message.from || (core.vote === 0 && core.leader === 0) || (preVote && message.term > core.term);
@@ -155,7 +155,7 @@ export function handleVoteRequest(core: RaftCore, message: Message): void {
   const isBehind = isBehindWitness(core, message.from, message.index, message.logTerm);
   // The witness may know that it has been removed, and never campaign.
   if (isBehind && core.role === Role.follower) learnCommit(core, message.commit, message.rejectHint);
-  const granted = free && core.log.isUpToDate(message.index, message.logTerm) && !isBehind;
+  const granted = free && (hasAllCommitted || core.log.isUpToDate(message.index, message.logTerm)) && !isBehind;
   const responseType = preVote ? MessageType.preVoteResponse : MessageType.voteResponse;
   // A granted pre-vote is answered in the term that was asked for, or the pre-candidate would take it for an old one.
   const response = newMessage(responseType, core.id, message.from, granted ? message.term : core.term);

@@ -37,3 +37,24 @@ test.each<[string, Partial<ConfState>, Record<ReplicaId, number>, ReplicaId[], R
   const told = drain(raft).messages.filter(({ type }) => type === MessageType.timeoutNow);
   expect([told.map(({ to }) => to), raft.transferee]).toEqual([heirs, heirs[0] ?? 0]);
 });
+
+test.each([
+  ['has all that is committed', 2, 1, 11, true],
+  ['lacks a committed entry', 2, 1, 10, false],
+  ['is not the target', 3, 1, 11, false],
+  ['asks for a later term, before which others may have committed', 2, 2, 11, false],
+])(
+  'a leader that has given up an entry votes for a shorter log? The candidate %s',
+  (_, from, terms, index, isGranted) => {
+    const raft = makeLeader({ voters: [1, 2, 3] }, {});
+    const { term } = raft;
+    while (raft.lastIndex < 13) raft.propose(Buffer.from('write'));
+    drain(raft);
+    stepped(raft, message(MessageType.appendResponse, 2, term, { index: 11 }));
+    expect([raft.commitIndex, raft.yieldEntry(13, (voter) => voter !== 3)]).toEqual([11, true]);
+    raft.step(message(MessageType.vote, from, term + terms, { index, logTerm: term, context: 1 }));
+    const { messages, messagesAfterAppend } = raft.ready();
+    const answer = [...messages, ...messagesAfterAppend].find(({ type }) => type === MessageType.voteResponse);
+    expect(answer?.reject).toBe(!isGranted);
+  },
+);

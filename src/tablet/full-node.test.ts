@@ -13,7 +13,8 @@ async function writeKeys(rig: Rig, leader: Station): Promise<void> {
   for (let n = 0; n < KEYS; n++) expect((await rig.run(leader, put(`k${n}`, VALUE))).outcome).toBe(Outcome.done);
 }
 
-function tellWhoIsFull({ stations }: Rig): void {
+function tellWhoIsFull(rig: Rig): void {
+  const stations = rig.stations.filter(({ isUp }) => isUp);
   const nodes = stations.filter(({ host }) => host.fullReason !== '').map(({ node }) => node);
   for (const { host, node } of stations) host.fullNodes = new Set(nodes.filter((other) => other !== node));
 }
@@ -168,48 +169,58 @@ it('a full node takes a snapshot of the metadata, from which it learns what it m
 });
 
 it.each([
-  [3, [2, 3]],
-  [5, [3, 4, 5]],
-])('of %i voters a majority fills up with many writes in flight, and a deletion still commits', async (count, full) => {
-  const rig = new Rig(count);
-  await rig.found(rig.stations.map(({ node }) => node));
-  const first = await rig.elect(1);
-  await rig.run(first, put('a', 'kept'));
-  for (const node of full) {
-    rig.station(node).store.capacity = SMALL_STORE_BYTES;
-    rig.station(node).disk.capacity = 2 * 64 * 1024;
-  }
-  // The leader has not heard yet that they are full.
-  const writes: Probe[] = [];
-  const small = VALUE.slice(0, 400);
-  while (first.tablet.inFlightBytes < 20 * VALUE.length) {
-    writes.push(put(`k${writes.length}`, small));
-    first.tablet.submit(writes.at(-1) as Probe);
-    await rig.pass(5);
-  }
-  await rig.until(() => {
-    tellWhoIsFull(rig);
-    return rig.stations.some(({ tablet }) => tablet !== first.tablet && tablet.serving);
-  });
-  const leader = rig.leader();
-  for (const [n, { outcome }] of writes.entries()) {
-    if (outcome === Outcome.done) expect(rig.appliedAt(leader.node, `k${n}`)).toBe(small);
-  }
-  expect(rig.appliedAt(leader.node, `k${writes.length - 1}`)).toBeUndefined();
+  [3, [2, 3], []],
+  [5, [3, 4, 5], []],
+  [2, [2], []],
+  [3, [2], [3]],
+])(
+  'of %i voters %j fill up with many writes in flight, %j are down, and a deletion commits',
+  async (count, full, down) => {
+    const segmentBytes = 256 * 1024;
+    const rig = new Rig(count, { segmentBytes });
+    await rig.found(rig.stations.map(({ node }) => node));
+    const first = await rig.elect(1);
+    await rig.run(first, put('a', 'kept'));
+    for (const node of full) {
+      rig.station(node).store.capacity = 4 * SMALL_STORE_BYTES;
+      rig.station(node).disk.capacity = 2 * segmentBytes;
+    }
+    for (const node of down) rig.crash(node);
+    const running = rig.stations.filter(({ isUp }) => isUp);
+    // The leader has not heard yet that they are full.
+    const writes: Probe[] = [];
+    const small = VALUE.slice(0, 1_600);
+    while (first.tablet.inFlightBytes < 80 * VALUE.length) {
+      writes.push(put(`k${writes.length}`, small));
+      first.tablet.submit(writes.at(-1) as Probe);
+      await rig.pass(5);
+    }
+    await rig.until(() => {
+      tellWhoIsFull(rig);
+      return running.some(({ tablet }) => tablet !== first.tablet && tablet.serving);
+    });
+    const leader = rig.leader();
+    for (const [n, { outcome }] of writes.entries()) {
+      if (outcome === Outcome.done) expect(rig.appliedAt(leader.node, `k${n}`)).toBe(small);
+    }
+    expect(rig.appliedAt(leader.node, `k${writes.length - 1}`)).toBeUndefined();
 
-  // As a full node does. The deletion is larger than what the writes have left of their part of the reserve.
-  leader.tablet.transferLeadership(replicaId(1, 1));
-  await rig.until(() => first.tablet.serving);
-  const deletion = new Probe((transaction) => void transaction.deleteRange('k', 'l'.repeat(1_000)));
-  expect((await rig.run(first, Object.assign(deletion, { usesReserve: true }))).outcome).toBe(Outcome.done);
-  await rig.until(() => {
-    tellWhoIsFull(rig);
-    return rig.stations.every(({ host }) => host.fullReason === '');
-  });
-  expect((await rig.run(rig.leader(), put('b', 'new'))).outcome).toBe(Outcome.done);
-  await rig.until(() => rig.stations.every(({ node }) => rig.appliedAt(node, 'b') === 'new'));
-  expect(rig.stations.map(({ node }) => rig.appliedAt(node, 'a'))).toEqual(Array(count).fill('kept'));
-});
+    // As a full node does. The deletion is larger than what the writes have left of their part of the reserve.
+    leader.tablet.transferLeadership(replicaId(1, 1));
+    await rig.until(() => first.tablet.serving);
+    const deletion = new Probe((transaction) => {
+      for (const end of 'lmno') transaction.deleteRange('k', end.repeat(1_000));
+    });
+    expect((await rig.run(first, Object.assign(deletion, { usesReserve: true }))).outcome).toBe(Outcome.done);
+    await rig.until(() => {
+      tellWhoIsFull(rig);
+      return running.every(({ host }) => host.fullReason === '');
+    });
+    expect((await rig.run(rig.leader(), put('b', 'new'))).outcome).toBe(Outcome.done);
+    await rig.until(() => running.every(({ node }) => rig.appliedAt(node, 'b') === 'new'));
+    expect(running.map(({ node }) => rig.appliedAt(node, 'a'))).toEqual(Array(running.length).fill('kept'));
+  },
+);
 
 it('full voters that cannot reach each other do not use up their reserve with elections', async () => {
   const segmentBytes = 512 * 1024;
