@@ -17,21 +17,30 @@ interface Listing {
 
 /** The listings of a page, which can each be taken once, and in their order only. */
 export class Page {
-  readonly #listings: Listing[] = [];
+  readonly #all: Listing[] = [];
+  readonly #listings: Listing[];
 
   constructor(path: string) {
     let heading = '';
     const text = readFileSync(join(ROOT, path), 'utf8');
     for (const [, title, language = '', body = ''] of text.matchAll(/^#+ ([^\n]*)|^ *```(\w+)\n(.*?)^ *```/gms)) {
-      if (title === undefined) this.#listings.push({ heading, language, text: body });
+      if (title === undefined) this.#all.push({ heading, language, text: body });
       else heading = title;
     }
+    this.#listings = [...this.#all];
   }
 
   next(heading: string): string {
     const listing = this.#listings.shift();
     if (listing?.heading !== heading) throw new Error(`the next listing is in "${listing?.heading}", not "${heading}"`);
     return listing.text;
+  }
+
+  /** The listings of a section, whether or not they were taken. */
+  under(heading: string): string[] {
+    const texts = this.#all.filter((listing) => listing.heading === heading).map(({ text }) => text);
+    if (texts.length === 0) throw new Error(`there is no listing in "${heading}"`);
+    return texts;
   }
 
   /** Shell listings that were not taken. */
@@ -48,6 +57,10 @@ export interface Terminal {
 }
 
 export class ManualShell {
+  /** The `folkmoot` that is installed. */
+  script = `${ROOT}/bin/folkmoot.js`;
+  /** What runs a command on a machine, where those have networks of their own. */
+  on = (_machine: number): string[] => [];
   readonly #folder: string;
   readonly #network: string;
   readonly #ports: NodePorts;
@@ -77,7 +90,7 @@ export class ManualShell {
     const text = this.localized(listing, machine);
     // Each function adds only a port, or what the operator would type.
     const script = `set -e; cd '${this.#folder}'
-      folkmoot() { '${process.execPath}' '${ROOT}/bin/folkmoot.js' "$@" <<< '${typed}'; }
+      folkmoot() { '${process.execPath}' '${this.script}' "$@" <<< '${typed}'; }
       redis-cli() { command redis-cli -e -p ${this.#ports.redisSingle} "$@" <<< '${ADMIN_PASSWORD}'; }
       cqlsh() { PYTHONPATH='${CQLSH}' '${CQLSH}/bin/cqlsh' --request-timeout=120 --connect-timeout=120 -p '${ADMIN_PASSWORD}' "$@"; }
       psql() { '${GATEWAY_POSTGRES_BIN}/psql' -X -v ON_ERROR_STOP=1 "$@"; }
@@ -94,7 +107,7 @@ export class ManualShell {
       PGPORT: String(this.#ports.postgres),
       HOME: this.#folder,
     };
-    return new RunningCommand([], environment, ['bash', '-c'], script);
+    return new RunningCommand([], environment, ['env', ...this.on(machine), 'bash', '-c'], script);
   }
 
   /** Resolves with what it has printed. */
