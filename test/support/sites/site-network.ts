@@ -35,6 +35,7 @@ export class SiteNetwork {
     for (const child of [this.#router, ...this.#machines.values()]) child.kill();
   }
 
+  /** One at a time. */
   async #order(order: object): Promise<void> {
     this.#router.stdin.write(`${JSON.stringify(order)}\n`);
     await once(this.#router.stdout, 'data', { signal: AbortSignal.timeout(60_000) });
