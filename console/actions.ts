@@ -1,5 +1,7 @@
 /** What an operator can do. Each action asks the path that its command asks, so the node's checks are the same. */
+
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
+import { formatAddress } from '../src/base/network.ts';
 import type { ReshapeProgress } from '../src/cluster/reshape/reshaper.ts';
 import { ApiError, post } from './api.ts';
 import { commandLine, counted } from './format.ts';
@@ -95,7 +97,12 @@ export function addNode({ host, ports }: NodeStatus): Action {
       'Give the new machine the certificates or the secret of the cluster, and run this on it. Replicas move to it by themselves.',
     fields: [{ name: 'host', label: 'Its address', initial: '10.0.0.4' }],
     command: (values) =>
-      commandLine('start', '--data=/var/lib/folkmoot', `--listen=${values['host']}`, `--join=${host}:${ports.peer}`),
+      commandLine(
+        'start',
+        '--data=/var/lib/folkmoot',
+        `--listen=${values['host']}`,
+        `--join=${formatAddress(host, ports.peer)}`,
+      ),
   };
 }
 

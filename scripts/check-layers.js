@@ -98,7 +98,7 @@ const forbidden = [
     from: {
       path: '^src/(raft|tablet|storage|cluster)/',
       pathNot:
-        '(\\.test|test-support|liveness/worker|storage/(lmdb-|node-store|unchecked-starts|free-space|volume-space))',
+        '(\\.test|test-support|liveness/(worker|udp-network)|storage/(lmdb-|node-store|unchecked-starts|free-space|volume-space))',
     },
     to: { path: '^(node:)?(fs|net|dgram|child_process|timers|worker_threads)' },
   },

@@ -4,6 +4,7 @@ import { Agent, type IncomingMessage, request } from 'node:http';
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
+import { formatAddress } from '../base/network.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
 import type { ReshapeProgress } from '../cluster/reshape/reshaper.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
@@ -199,7 +200,7 @@ export class AdminClient {
     } catch (error) {
       throw new FolkmootError(
         'NODE_UNREACHABLE',
-        `what listens on ${host}:${port} is not a Folkmoot admin port`,
+        `what listens on ${formatAddress(host, port)} is not a Folkmoot admin port`,
         'Check --host and --admin-port.',
         { cause: error },
       );
@@ -243,7 +244,7 @@ export class AdminClient {
         reject(
           new FolkmootError(
             'TIMED_OUT',
-            `${host}:${port} did not answer within ${this.#timeout_ms} ms`,
+            `${formatAddress(host, port)} did not answer within ${this.#timeout_ms} ms`,
             'See the log of that node; ask another one, or wait longer with --timeout-ms.',
           ),
         );
@@ -295,7 +296,7 @@ function unreachable(error: unknown, host: string, port: number): FolkmootError 
   const reason = errnoOf(error) === 'ECONNREFUSED' ? 'nothing listens there' : messageOf(error);
   return new FolkmootError(
     'NODE_UNREACHABLE',
-    `cannot reach the admin port ${host}:${port}: ${reason}`,
+    `cannot reach the admin port ${formatAddress(host, port)}: ${reason}`,
     CURES[errnoOf(error) ?? ''] ?? 'Start the node, or name another one with --host and --admin-port.',
     { cause: error },
   );

@@ -3,6 +3,7 @@
  * every protocol. A bug is never one of these, it is an assertion (`assert.ts`); what a client did wrong inside a
  * protocol (a wrong arity, a wrong type) is that door's own reply.
  */
+import { formatAddress } from './network.ts';
 
 export interface ErrorKind {
   /** One sentence for people, without the particulars. */
@@ -185,7 +186,7 @@ export function errnoOf(error: unknown): string {
 
 /** Why listening failed. `option` is the option that sets the port, without dashes. */
 export function listenError(error: unknown, host: string, port: number, option: string): FolkmootError {
-  const at = `${host}:${port}`;
+  const at = formatAddress(host, port);
   switch (errnoOf(error)) {
     case 'EADDRINUSE':
       return new FolkmootError(

@@ -2,6 +2,7 @@
  * From what the user said (flags, environment, config file) to checked values. The first of these that names an option
  * wins. Every complaint names where the bad value came from. Pure: reading the file is `node/options.ts`.
  */
+import { canonicalHost } from './address.ts';
 import { FolkmootError } from './errors.ts';
 import type { CommandName, OptionSpec } from './options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, type OptionValues, optionList, optionsOf } from './options.ts';
@@ -37,6 +38,7 @@ export function resolveOptions(command: CommandName, sources: OptionSources): Re
     const own = { ...spec, default: defaultOf(command, spec) } as OptionSpec;
     const value = parseOption(name, own, found.raw, found.source);
     values[name] = isPath(spec) ? withHome(value, sources) : value;
+    if (name === 'listen' || name === 'announce') values[name] = canonicalHost(String(value));
     given.add(name);
   }
   const resolved = values as unknown as OptionValues;

@@ -3,18 +3,15 @@
 import { readFileSync } from 'node:fs';
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
+import { canonicalHost, parseAddress } from '../base/address.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
 import { type CommandContext, ExitCode, type Subcommand } from './command.ts';
 import { findPassword } from './password.ts';
 
 export function adminClient(options: OptionValues, address = options.host): AdminClient {
-  const match = /^(?:\[(?<v6>[^\]]+)\]|(?<host>[^:]+))(?::(?<port>\d+))?$/.exec(address);
-  const host = match?.groups?.['v6'] ?? match?.groups?.['host'] ?? address;
-  const port = Number(match?.groups?.['port'] ?? options['admin-port']);
-  if (port < 1 || port > 65_535) {
-    throw new FolkmootError('OPTION_INVALID', `--host is "${address}", whose port cannot exist`, 'Use HOST:PORT.');
-  }
+  const { host, port } = parseAddress(address, options['admin-port'], 'host');
   return clientAt(options, host, port);
 }
 
@@ -64,7 +61,10 @@ function authority(file: string | undefined): Buffer | undefined {
 export function findNode(status: ClusterStatus, wanted: string): NodeStatus {
   const found = status.nodes.filter(
     ({ id, name, host, ports }) =>
-      wanted === String(id) || wanted === name || wanted === host || wanted === `${host}:${ports.admin}`,
+      wanted === String(id) ||
+      wanted === name ||
+      canonicalHost(wanted) === host ||
+      wanted === formatAddress(host, ports.admin),
   );
   const [node] = found;
   const names = status.nodes.map((candidate) => candidate.name).join(', ');

@@ -1,4 +1,5 @@
 /** The one line that scripts wait for. It begins with `ready`; what follows is for people. */
+import { formatAddress } from '../base/network.ts';
 import { portList } from '../base/ports.ts';
 import type { NodeAddress } from '../node/launch/addresses.ts';
 
@@ -6,12 +7,8 @@ export function readyLine(what: string, nodes: readonly NodeAddress[], hasTls: b
   const open = portList.filter(([name]) => name !== 'peer' && nodes.some(({ ports }) => ports[name] !== 0));
   const places = open.map(([name, { option }]) => {
     const scheme = name === 'admin' ? `${hasTls ? 'https' : 'http'}://` : '';
-    const places = nodes.map(({ host, ports }) => `${scheme}${bracketed(host)}:${ports[name]}`);
+    const places = nodes.map(({ host, ports }) => `${scheme}${formatAddress(host, ports[name])}`);
     return `${option.replace(/-port$/, '')}=${places.join(',')}`;
   });
   return `ready ${what} ${places.join(' ')}`;
-}
-
-function bracketed(host: string): string {
-  return host.includes(':') ? `[${host}]` : host;
 }

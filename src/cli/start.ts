@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
 import { allowGarbage } from '../node/garbage.ts';
 import { report } from '../node/launch/supervision.ts';
@@ -90,7 +91,7 @@ async function serve(node: NodeApi, context: CommandContext, logger: RootLogger)
       await report({ type: 'listening' });
       if (options.join.length > 0 && !options['auto-init'] && node.status().clusterId === '') {
         logger.info(
-          { admin: `${options.listen}:${options['admin-port']}` },
+          { admin: formatAddress(options.listen, options['admin-port']) },
           'waiting for `folkmoot init`, or to join if the cluster is formed already',
         );
       }

@@ -1,13 +1,15 @@
 /** Gathers what `folkmoot doctor` goes by: this node's picture of the cluster, and the vitals of all nodes that answer. */
+
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
 import { VERSION } from '../base/package.ts';
-import { count, finite, flag, orNull, recordOf, text } from '../base/shape.ts';
+import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { Procedure } from '../cluster/transport/rpc.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
+import type { UnsentHeartbeats } from './unsent-heartbeats.ts';
 
 const VITALS: Procedure<boolean, NodeVitals> = {
   name: 'doctor.vitals',
@@ -20,11 +22,17 @@ const VITALS: Procedure<boolean, NodeVitals> = {
     clockAhead_ms: finite,
     certificateExpires_ms: orNull(finite),
     load: recordOf({ requests: count, topSlot: count, topRequests: count }),
+    unsentHeartbeats: optional(listOf(recordOf({ to: count, address: text, cause: text }))),
   }),
 };
 const TIMEOUT_MS = 3_000;
 
-export function serveVitals(cluster: Cluster, disk: DiskUsage, certificates: CertificateFiles | null): void {
+export function serveVitals(
+  cluster: Cluster,
+  disk: DiskUsage,
+  certificates: CertificateFiles | null,
+  unsent: UnsentHeartbeats,
+): void {
   cluster.rpc.serve(VITALS, () => ({
     node: cluster.identity.node,
     version: VERSION,
@@ -32,13 +40,19 @@ export function serveVitals(cluster: Cluster, disk: DiskUsage, certificates: Cer
     clockAhead_ms: cluster.clock.machineAhead_ms,
     certificateExpires_ms: certificates?.current.expires.getTime() ?? null,
     load: cluster.slots.load.summary(),
+    // Where TCP fails too, the heartbeats are not what is wrong.
+    unsentHeartbeats: unsent.list().filter(({ to }) => isConnected(cluster, to)),
   }));
 }
 
 export async function gatherCheckup(cluster: Cluster, status: ClusterStatus): Promise<Checkup> {
   const asked = status.nodes
-    .filter(({ alive }) => alive)
+    .filter(({ id, alive }) => alive || isConnected(cluster, id))
     .map(({ id }) => cluster.rpc.call(id, VITALS, true, TIMEOUT_MS));
   const vitals = (await Promise.all(asked)).filter((answer) => answer !== null);
   return { now_ms: cluster.clock.wall_ms(), status, vitals, lastSeal_ms: cluster.backup.lastSeal?.time_ms ?? null };
+}
+
+function isConnected(cluster: Cluster, node: number): boolean {
+  return cluster.view().nodes.some(({ id, connected }) => id === node && connected);
 }

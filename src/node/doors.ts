@@ -90,7 +90,7 @@ function cqlDoor({ options, budget, memory, cluster, clock, certificates }: Door
     memory,
     host: options.host,
     port: options.ports.cql,
-    resolve: addressOfName,
+    resolve: (name) => addressOfName(name, options.host),
     slowQuery_ms: options.slowCql_ms,
     clients_max: options.clients_max,
     deadline_ms: options.requestTimeout_ms,

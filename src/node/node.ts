@@ -12,6 +12,7 @@ import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
 import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
+import { isWildcard, parseAddress } from '../base/address.ts';
 import type { Timer } from '../base/clock.ts';
 import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
@@ -64,7 +65,7 @@ import {
   registerPostgresMetrics,
 } from './node-metrics.ts';
 import { openStore, sparesIn, storeThreadCode } from './open-store.ts';
-import { untilNameResolves } from './own-name.ts';
+import { ownAddresses, warnOfOtherFamily } from './own-name.ts';
 import { NodePlans, refuseFactorBeforeUpgrade } from './plans.ts';
 import { LocalServers } from './postgres.ts';
 import { checkGroup } from './postgres-checkups.ts';
@@ -82,6 +83,7 @@ import { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory } from './tls/door-server.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { peerNetwork } from './tls/transition.ts';
+import { UnsentHeartbeats } from './unsent-heartbeats.ts';
 import { WatchedDisk } from './watched-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
@@ -212,7 +214,9 @@ export class Node implements NodeApi, AdminSource {
       removed: (error) => this.#noteRemoved(error),
     });
     this.#diskUsage = new DiskUsage(options.dataFolder);
-    serveVitals(this.#cluster, this.#diskUsage, certificates);
+    const unsent = new UnsentHeartbeats(logger, () => this.#liveness.peers);
+    this.#liveness.onSendError = (address, code) => unsent.note(address, code);
+    serveVitals(this.#cluster, this.#diskUsage, certificates, unsent);
     this.#audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
     this.#cluster.access.audit = this.#audit;
     this.#servers = new LocalServers(options, logger);
@@ -577,7 +581,8 @@ export class Node implements NodeApi, AdminSource {
 
   async #listen(): Promise<void> {
     const { ports, dataFolder, zone } = this.#options;
-    await untilNameResolves(this.#options.host, this.#log, () => this.#stopped);
+    this.#liveness.addresses = await ownAddresses(this.#options.host, this.#log, () => this.#stopped);
+    void warnOfOtherFamily(this.#options.host, addressOf(this.#options), this.#log);
     if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     this.#lock = await lockFolder(dataFolder);
     try {
@@ -724,7 +729,7 @@ function nameOf(options: NodeOptions): string {
 
 /** Where other nodes find this one. That it listens at all addresses does not say which one they can reach. */
 function addressOf({ host, announce }: NodeOptions): string {
-  const isMapped = host === '0.0.0.0' || host === '::' || announce?.ports?.peer !== undefined;
+  const isMapped = isWildcard(host) || announce?.ports?.peer !== undefined;
   return isMapped ? (announce?.host ?? host) : host;
 }
 
@@ -735,14 +740,8 @@ function announcedOf({ host, announce }: NodeOptions, open: NodePorts): Announce
   return { host: announce.host ?? host, ports: { ...open, ...Object.fromEntries(ports) } };
 }
 
-/** `host` or `host:port`. IPv6 addresses are written in brackets. */
 function parseMember(member: string, port: number): { host: string; port: number } {
-  const match = /^(\[[^\]]+\]|[^:]+)(?::(\d+))?$/.exec(member);
-  const host = match?.[1];
-  if (host === undefined) {
-    throw new FolkmootError('OPTION_INVALID', `${member} is not host or host:port`, 'Correct --join.');
-  }
-  return { host: host.replace(/^\[|\]$/g, ''), port: match?.[2] === undefined ? port : Number(match[2]) };
+  return parseAddress(member, port, 'join');
 }
 
 /** The error in words for an operator, with its cure. */

@@ -1,25 +1,47 @@
-/** A container's name may appear in DNS only some seconds after its process has begun. */
-import { lookup } from 'node:dns/promises';
+/** What the host in `--listen` stands for. In a container its name may be unknown for some seconds, or have the address of its last life. */
+import type { LookupAddress } from 'node:dns';
+import { createServer, isIP } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Logger } from '../base/log.ts';
+import { addressesOf } from './shared-lookup.ts';
 
 const TIMEOUT_MS = 60_000;
 const RETRY_MS = 500;
 
-/** Also resolves when the time is up or the node is stopped: listening then says what is wrong. */
-export async function untilNameResolves(host: string, logger: Logger, isStopped: () => boolean): Promise<void> {
-  const resolves = (): Promise<boolean> =>
-    lookup(host).then(
-      () => true,
-      () => false,
-    );
-  if (await resolves()) return;
-  logger.warn({ host }, `the name in --listen does not resolve yet; waiting up to ${TIMEOUT_MS / 1_000} s`);
-  for (
-    const end_ms = performance.now() + TIMEOUT_MS;
-    performance.now() < end_ms && !isStopped();
-    await sleep(RETRY_MS)
-  ) {
-    if (await resolves()) return;
+/**
+ * The address on which TCP will listen. If that is of IPv6, the name's IPv4 address follows, to which releases before 0.4 send
+ * their heartbeats. Empty when the time is up or the node is stopped: listening then says what is wrong.
+ */
+export async function ownAddresses(host: string, logger: Logger, isStopped: () => boolean): Promise<string[]> {
+  if (isIP(host) !== 0) return [host];
+  const end_ms = performance.now() + TIMEOUT_MS;
+  for (let attempt = 0; performance.now() < end_ms && !isStopped(); attempt++) {
+    const all = await addressesOf(host);
+    const [first] = all;
+    if (first !== undefined && (await isOfThisMachine(first)))
+      return [...new Set([first, all.find(({ family }) => family === 4) ?? first])].map(({ address }) => address);
+    if (attempt === 0) {
+      const problem =
+        first === undefined ? 'does not resolve yet' : `is ${first.address}, which this machine does not have`;
+      logger.warn({ host }, `the name in --listen ${problem}; waiting up to ${TIMEOUT_MS / 1_000} s`);
+    }
+    await sleep(RETRY_MS);
   }
+  return [];
+}
+
+/** Only a warning: the announced address may be that of a proxy. */
+export async function warnOfOtherFamily(host: string, announced: string, logger: Logger): Promise<void> {
+  if (host !== '0.0.0.0') return;
+  const all = await addressesOf(announced);
+  if (all.length > 0 && all.every(({ family }) => family === 6))
+    logger.warn({ announced }, 'the announced host has only IPv6, and 0.0.0.0 takes only IPv4: use --listen=::');
+}
+
+function isOfThisMachine({ address }: LookupAddress): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code !== 'EADDRNOTAVAIL'));
+    server.listen({ host: address, port: 0 }, () => server.close(() => resolve(true)));
+  });
 }

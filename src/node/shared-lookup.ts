@@ -1,10 +1,10 @@
 /**
- * Looks names up for connections: anew for each, but one question at a time for each name. The system answers in one of the few threads that
+ * Looks names up, for listeners and connections, whose addresses the heartbeats then take: anew for each, but one question at a time for each name. The system answers in one of the few threads that
  * also write the log to the disk, and takes seconds for a name that nobody answers for, such as that of a container that has been
  * stopped; its peers ask several times a second.
  */
-import { lookup } from 'node:dns';
-import type { LookupFunction } from 'node:net';
+import { type LookupAddress, lookup } from 'node:dns';
+import { isIP, type LookupFunction } from 'node:net';
 
 type Callback = Parameters<LookupFunction>[2];
 
@@ -26,9 +26,31 @@ export function shareLookups(ask: LookupFunction): LookupFunction {
   };
 }
 
-export const sharedLookup = shareLookups(lookup as LookupFunction);
+/** What each name stood for when it was last found. */
+const found = new Map<string, readonly LookupAddress[]>();
 
-/** The first address, as a server that listens on the name takes it; null when there is none. */
-export function addressOfName(name: string): Promise<string | null> {
-  return new Promise((resolve) => sharedLookup(name, {}, (error, address) => resolve(error ? null : String(address))));
+export const sharedLookup = shareLookups((name, options, callback) =>
+  lookup(name, { ...options, all: true }, (error, all) => {
+    if (error !== null) return callback(error, []);
+    found.set(name, all);
+    const [{ address, family }] = all as [LookupAddress];
+    return options.all ? callback(null, all) : callback(null, address, family);
+  }),
+);
+
+/** In the system's order, of which a server that listens on the name takes the first. Empty when it does not resolve. */
+export function addressesOf(name: string): Promise<readonly LookupAddress[]> {
+  return new Promise((resolve) => sharedLookup(name, { all: true }, (_error, all) => resolve(all as LookupAddress[])));
+}
+
+/** Where a node of that name listens, if it was started like this one, with `listenHost`. Null when the name does not resolve. */
+export async function addressOfName(name: string, listenHost: string): Promise<string | null> {
+  const all = await addressesOf(name);
+  const alike = all.find(({ family }) => family === (listenHost === '::' ? 0 : isIP(listenHost)));
+  return (alike ?? all[0])?.address ?? null;
+}
+
+/** As of the last connection to that name. */
+export function knownIPv4Of(name: string): string | undefined {
+  return found.get(name)?.find(({ family }) => family === 4)?.address;
 }

@@ -9,21 +9,33 @@ import {
   emptyLivenessStats,
   type LivenessChange,
   type LivenessOptions,
+  type LivenessPeer,
   type LivenessStart,
   type LivenessStats,
+  type Seal,
 } from '../cluster/liveness/liveness.ts';
 import { type EngineHandle, LivenessMain } from '../cluster/liveness/main.ts';
 import type { LivenessMemory } from '../cluster/liveness/memory.ts';
 import type { FromLivenessWorker, LivenessWorkerData, ToLivenessWorker } from '../cluster/liveness/messages.ts';
+import { knownIPv4Of } from './shared-lookup.ts';
 
 export class WorkerLiveness extends LivenessMain {
+  /** What the host to listen on stands for, if it is a name; to be set before `start`. */
+  addresses: readonly string[] = [];
+  /** The system refuses datagrams for that address with that code, or takes them again: then it is empty. */
+  onSendError: (address: string, code: string) => void = () => undefined;
   readonly #loss: Float64Array;
 
   /** `clock` is a `RealClock`: its monotonic time must be the worker's. */
   constructor(clock: Clock, options: Partial<LivenessOptions> = {}, delays?: LinkDelays) {
     const loss = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
-    super(clock, options, (...rest) => startWorker({ loss, delays: delays?.memory }, ...rest));
+    super(clock, options, (...rest) => startWorker(this, { loss, delays: delays?.memory }, ...rest));
     this.#loss = loss;
+  }
+
+  override setPeers(peers: readonly LivenessPeer[], seal?: Seal): void {
+    const withSecond = peers.map((peer) => ({ ...peer, secondHost: peer.ipv4Name && knownIPv4Of(peer.ipv4Name) }));
+    super.setPeers(withSecond, seal);
   }
 
   /** Fault injection: this share of the datagrams that arrive is lost. */
@@ -33,6 +45,7 @@ export class WorkerLiveness extends LivenessMain {
 }
 
 function startWorker(
+  owner: Pick<WorkerLiveness, 'addresses' | 'onSendError'>,
   faults: Pick<LivenessWorkerData, 'loss' | 'delays'>,
   memory: LivenessMemory,
   start: LivenessStart,
@@ -44,7 +57,7 @@ function startWorker(
     // From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of.
     const extension = extname(fileURLToPath(import.meta.url)) === '.ts' ? '.ts' : '.js';
     const file = new URL(`../cluster/liveness/worker${extension}`, import.meta.url);
-    const data: LivenessWorkerData = { memory: memory.shared, start, options, ...faults };
+    const data: LivenessWorkerData = { memory: memory.shared, addresses: owner.addresses, start, options, ...faults };
     const worker = new Worker(file, { workerData: data, name: 'liveness', execArgv: [] });
     const post = (message: ToLivenessWorker): void => worker.postMessage(message);
     let stats: LivenessStats = emptyLivenessStats;
@@ -74,6 +87,7 @@ function startWorker(
       if (message.kind === 'changed') {
         if (!stopping) onChange(message.node, message.change);
       } else if (message.kind === 'stats') stats = message.stats;
+      else if (message.kind === 'unsent') owner.onSendError(message.host, message.code);
       else if (message.kind === 'started') {
         started = true;
         resolve({ port: message.port, engine });

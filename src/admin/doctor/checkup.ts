@@ -50,6 +50,15 @@ export interface NodeVitals {
   readonly certificateExpires_ms: number | null;
   /** Redis and CQL requests that it has executed as a leader lately, and the slot that had most of them. */
   readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
+  /** To nodes that it reaches over TCP. Left out before 0.4. */
+  readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
+}
+
+export interface UnsentHeartbeat {
+  readonly to: NodeId;
+  readonly address: string;
+  /** The system's error code. */
+  readonly cause: string;
 }
 
 /** `error`: clients are affected, or will be at the next failure. `warning`: soon. `advice`: a risk that may be meant. */
@@ -58,6 +67,7 @@ export type Severity = 'error' | 'warning' | 'advice';
 export type FindingCode =
   | 'not-formed'
   | 'node-dead'
+  | 'heartbeat-unsent'
   | 'node-sick'
   | 'node-drained'
   | 'catalog-behind'

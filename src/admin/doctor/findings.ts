@@ -3,11 +3,13 @@
 import { preferredZoneFindings } from '../preferred-zone.ts';
 import type { Checkup, Finding, Severity } from './checkup.ts';
 import { backupFindings, postgresFindings } from './data-findings.ts';
+import { heartbeatFindings } from './heartbeat-findings.ts';
 import { machineFindings, memberFindings, versionFindings } from './node-findings.ts';
 import { placementFindings } from './placement-findings.ts';
 import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
 
 const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
+  heartbeatFindings,
   tabletFindings,
   memberFindings,
   postgresFindings,

@@ -43,7 +43,8 @@ export const NODE_OPTIONS = {
     type: 'string',
     default: '127.0.0.1',
     placeholder: 'HOST',
-    description: 'Bind address. It is also advertised to other nodes, and to clients unless --announce is set.',
+    description:
+      'Bind address: a name, an IPv4 or IPv6 address, 0.0.0.0 for all of IPv4, or :: for all of both. It is also advertised to other nodes, and to clients unless --announce is set.',
     commands: START,
     reloadable: false,
   },

@@ -59,6 +59,10 @@ export interface LivenessPeer {
   /** The incarnation that the transport has accepted; datagrams of others are ignored. 0 or left out: the newest. */
   readonly epoch?: number | undefined;
   readonly host: string;
+  /** Gets each datagram too. */
+  readonly secondHost?: string | undefined;
+  /** The name of a node of a release before 0.4, which takes datagrams at its IPv4 address even where TCP takes IPv6. */
+  readonly ipv4Name?: string | undefined;
   readonly port: number;
 }
 
@@ -166,7 +170,7 @@ export interface Liveness {
   stop(): Promise<void>;
 }
 
-/** Datagrams as the engine sees them; the real ones are in worker.ts. */
+/** Datagrams as the engine sees them; the real ones are in udp-network.ts. */
 export interface DatagramNetwork {
   /** Rejects with `AddressError`. `onDatagram` gets bytes that are valid during the call. */
   bind(host: string, port: number, onDatagram: (bytes: Buffer) => void): Promise<DatagramSocket>;

@@ -7,6 +7,8 @@ import type { LivenessChange, LivenessOptions, LivenessStart, LivenessStats, Sea
 /** `workerData`. */
 export interface LivenessWorkerData {
   readonly memory: SharedArrayBuffer;
+  /** What `start.host` stands for, if it is a name. */
+  readonly addresses: readonly string[];
   readonly start: LivenessStart;
   readonly options: LivenessOptions;
   /** Fault injection, shared with the main thread: the share of arriving datagrams that is lost. */
@@ -28,5 +30,6 @@ export type ToLivenessWorker =
 export type FromLivenessWorker =
   | { readonly kind: 'started'; readonly port: number }
   | { readonly kind: 'refused'; readonly code: string; readonly text: string }
+  | { readonly kind: 'unsent'; readonly host: string; readonly code: string }
   | { readonly kind: 'changed'; readonly node: NodeId; readonly change: LivenessChange }
   | { readonly kind: 'stats'; readonly stats: LivenessStats };

@@ -3,9 +3,6 @@
  * heap of its own, so that a busy or collecting main thread does not delay heartbeats; it must stay free of other work.
  */
 
-import { createSocket, type Socket } from 'node:dgram';
-import { lookup } from 'node:dns';
-import { isIP } from 'node:net';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { Timer } from '../../base/clock.ts';
 import { LinkDelays } from '../../base/link-delays.ts';
@@ -13,14 +10,13 @@ import { AddressError } from '../../base/network.ts';
 import { everyAligned } from './aligned-timer.ts';
 import { delayedDatagrams } from './delayed-datagrams.ts';
 import { LivenessEngine } from './engine.ts';
-import type { DatagramNetwork, DatagramSocket } from './liveness.ts';
 import { LivenessMemory } from './memory.ts';
 import type { FromLivenessWorker, LivenessWorkerData, ToLivenessWorker } from './messages.ts';
+import { udpNetwork } from './udp-network.ts';
 
 /** A multiple of the usual heartbeat interval, whose wake-up it shares. */
 const STATS_INTERVAL_MS = 200;
 const LOOKS_PER_REPORT = 5;
-const LOOKUP_INTERVAL_MS = 10_000;
 
 /** `process.hrtime`, as the main thread's `RealClock`: the same in all threads. */
 const clock = {
@@ -33,87 +29,6 @@ const clock = {
     return { cancel: () => clearTimeout(handle) };
   },
   every: everyAligned,
-};
-
-class UdpSocket implements DatagramSocket {
-  readonly port: number;
-  readonly #socket: Socket;
-  readonly #family: 4 | 6;
-  /** Addresses of host names; asking the resolver per datagram would queue behind its slow answers. */
-  readonly #resolved = new Map<string, { address: string | null; askedAt_ms: number }>();
-  #closed = false;
-
-  constructor(socket: Socket, family: 4 | 6) {
-    this.#socket = socket;
-    this.#family = family;
-    this.port = socket.address().port;
-  }
-
-  send(host: string, port: number, bytes: Uint8Array): void {
-    if (this.#closed) return;
-    const address = this.#resolve(host);
-    // A datagram that cannot be sent is a lost one.
-    if (address !== null) this.#socket.send(bytes, port, address);
-  }
-
-  close(): void {
-    if (this.#closed) return;
-    this.#closed = true;
-    this.#socket.close();
-  }
-
-  #resolve(host: string): string | null {
-    const now_ms = clock.monotonic_ms();
-    let entry = this.#resolved.get(host);
-    if (entry === undefined) {
-      entry =
-        isIP(host) === 0
-          ? { address: null, askedAt_ms: Number.NEGATIVE_INFINITY }
-          : { address: host, askedAt_ms: Number.POSITIVE_INFINITY };
-      this.#resolved.set(host, entry);
-    }
-    const known = entry;
-    if (now_ms - known.askedAt_ms > LOOKUP_INTERVAL_MS) {
-      known.askedAt_ms = now_ms;
-      lookup(host, { family: this.#family }, (error, address) => {
-        if (error === null) known.address = address;
-        // Ask again soon while nothing is known.
-        else if (known.address === null) known.askedAt_ms = clock.monotonic_ms() - LOOKUP_INTERVAL_MS + 1000;
-      });
-    }
-    return known.address;
-  }
-}
-
-const ignore = (): void => undefined;
-
-const udp: DatagramNetwork = {
-  bind(host, port, onDatagram) {
-    return new Promise((resolve, reject) => {
-      const family = host.includes(':') ? 6 : 4;
-      let isBound = false;
-      const socket = createSocket({
-        type: family === 6 ? 'udp6' : 'udp4',
-        // Only `bind` is given a name. The default would put off each datagram to a later tick.
-        lookup: (name, _, found) => (isBound ? found(null, name, family) : lookup(name, family, found)),
-      });
-      const { loss } = workerData as LivenessWorkerData;
-      socket.on('message', (datagram) => {
-        if (Math.random() >= (loss[0] as number)) onDatagram(datagram);
-      });
-      socket.once('error', (error: NodeJS.ErrnoException) => {
-        socket.close();
-        reject(new AddressError(error.code ?? 'unknown', host, port, 'UDP', error));
-      });
-      socket.bind({ port, address: host, exclusive: true }, () => {
-        isBound = true;
-        socket.removeAllListeners('error');
-        // ICMP refusals of a peer that is down.
-        socket.on('error', ignore);
-        resolve(new UdpSocket(socket, family));
-      });
-    });
-  },
 };
 
 /** Each report wakes the main thread. Only new peers and lost datagrams are urgent there (health/link-monitor.ts). */
@@ -132,7 +47,8 @@ function run(): void {
   const port = parentPort;
   if (port === null) throw new Error('liveness-worker is started by WorkerLiveness');
   const post = (message: FromLivenessWorker): void => port.postMessage(message);
-  const { memory, start, options, delays } = workerData as LivenessWorkerData;
+  const { memory, start, options, addresses, loss, delays } = workerData as LivenessWorkerData;
+  const udp = udpNetwork({ addresses, loss, onSendError: (host, code) => post({ kind: 'unsent', host, code }) });
   const engine = new LivenessEngine({
     clock,
     datagrams: delays === undefined ? udp : delayedDatagrams(udp, new LinkDelays(delays)),

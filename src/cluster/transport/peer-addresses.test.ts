@@ -29,7 +29,7 @@ describe('The places of a peer', () => {
     expect(places.numeric).toEqual({ host: '10.0.0.5', port: 7071 });
     expect(places.best).toMatchObject({ host: 'db-1' });
     places.answered('::1');
-    expect(places.numeric).toEqual({ host: 'db-1', port: 7071 });
+    expect(places.numeric).toEqual({ host: '::1', port: 7071 });
   });
 
   it('are few, and the one that is preferred is among them', () => {

@@ -16,7 +16,6 @@ interface Candidate extends HostPort {
 
 const CANDIDATES_MAX = 4;
 const HOST_LENGTH_MAX = 255;
-const IPV4 = /^\d{1,3}(\.\d{1,3}){3}$/;
 
 export class PeerAddresses {
   /** Never empty. The first one is tried next, or is where the peer has answered. */
@@ -46,8 +45,7 @@ export class PeerAddresses {
   /** The peer has answered at the current place. */
   answered(ip?: string): void {
     this.#reached = this.current;
-    // Nodes with a name listen to datagrams on IPv4 (liveness/worker.ts), even where its connections take IPv6.
-    this.#ip = ip !== undefined && IPV4.test(ip) ? ip : undefined;
+    this.#ip = ip;
     for (const candidate of this.#candidates) candidate.trouble = '';
   }
 

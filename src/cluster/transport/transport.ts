@@ -8,10 +8,12 @@
  *
  * What is sent in one turn of the event loop leaves as one write per peer, at the end of the turn or at `flush`.
  */
+
 import { assert } from '../../base/assert.ts';
 import { planFlush, type Timer } from '../../base/clock.ts';
 import type { Insertion } from '../../base/insertions.ts';
 import type { Connection, Listener } from '../../base/network.ts';
+import { ClusterVersion } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import { Acceptor } from './acceptor.ts';
 import { BulkPacer, BulkReceiver, BulkSender } from './bulk.ts';
@@ -242,8 +244,11 @@ export class Transport {
   }
 
   /** As `peers`, for datagrams: a name is replaced by the address that it stood for when the peer was found. */
-  numericPeers(): (PeerAddress & { epoch: number })[] {
-    return [...this.#links.values()].map((link) => ({ node: link.node, epoch: link.epoch, ...link.numericPlace }));
+  numericPeers(): (PeerAddress & { epoch: number; ipv4Name: string | undefined })[] {
+    return [...this.#links.values()].map(({ node, epoch, version, place, numericPlace }) => {
+      const mayDiffer = version < ClusterVersion.v0_4 && numericPlace.host.includes(':');
+      return { node, epoch, ...numericPlace, ipv4Name: mayDiffer ? place.host : undefined };
+    });
   }
 
   /** Where a peer is looked for at the moment. */

@@ -1,6 +1,7 @@
 /** Puts the Cassandra door together: schema, rows, statements, connections. */
 
 import { isIP } from 'node:net';
+import { isWildcard } from '../../base/address.ts';
 import { ACCESS_SECTION } from '../../cluster/access/access-records.ts';
 import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
@@ -68,5 +69,5 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
 
 /** Undefined for names, and for addresses that stand for any. */
 function addressOf(host: string): string | undefined {
-  return isIP(host) === 0 || host === '0.0.0.0' || host === '::' ? undefined : host;
+  return isIP(host) === 0 || isWildcard(host) ? undefined : host;
 }
