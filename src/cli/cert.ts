@@ -1,4 +1,5 @@
 /** `folkmoot cert`: an authority of the cluster's own, and the certificates of its nodes and clients. */
+import { withoutBrackets } from '../base/address.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { type Command, ExitCode } from './command.ts';
 
@@ -26,9 +27,10 @@ Keep ca.key somewhere safe: nodes do not need it.`,
     const { makeCertificates } = await import('../node/tls/make-certificates.ts');
     const folders = await makeCertificates({
       folder: options.dir,
-      hosts: options.hosts,
+      hosts: options.hosts.map(withoutBrackets),
+      altNames: options['alt-names'].map(withoutBrackets),
       days: options.days,
-      revoke: options.revoke,
+      revoke: options.revoke.map(withoutBrackets),
     });
     for (const folder of folders) print(folder);
     return ExitCode.ok;

@@ -152,7 +152,10 @@ export class Node implements NodeApi, AdminSource {
     const clock = this.#clock;
     const logger = options.logger;
     this.#metrics = new PrometheusMetrics({ node: nameOf(options) }, () => this.#loopDelay.take());
-    this.#certificates = options.tlsFolder === undefined ? null : new CertificateFiles(options.tlsFolder, logger);
+    this.#certificates =
+      options.tlsFolder === undefined
+        ? null
+        : new CertificateFiles(options.tlsFolder, logger, () => secretOf(options).sealKey);
     const certificates = this.#certificates;
     const { peerTls = 'require' } = options;
     const secret = certificates === null || peerTls !== 'require' ? secretOf(options) : undefined;

@@ -12,6 +12,17 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  'alt-names': {
+    group: 'Command',
+    type: 'list',
+    default: [],
+    placeholder: 'NAME,...',
+    description:
+      'Further names or addresses for the certificate of each host, such as a load balancer or `*.db.example.com`.',
+    commands: ['cert'],
+    reloadable: false,
+    flagOnly: true,
+  },
   hosts: {
     group: 'Command',
     type: 'list',

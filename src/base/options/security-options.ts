@@ -57,7 +57,7 @@ export const SECURITY_OPTIONS = {
     default: undefined,
     placeholder: 'SECRET',
     description:
-      'Shared secret that authenticates nodes without certificates. Default: the file `peer-secret` in the data directory. Flags are visible to other users: prefer FOLKMOOT_PEER_SECRET.',
+      'Shared secret that authenticates nodes without certificates, and stands in for a missing `peers.key`. Default: the file `peer-secret` in the data directory. Flags are visible to other users: prefer FOLKMOOT_PEER_SECRET.',
     commands: START,
     reloadable: false,
   },

@@ -4,7 +4,7 @@
  */
 
 import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
-import { readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import type { Clock, Timer } from '../../base/clock.ts';
@@ -48,6 +48,7 @@ export interface NodeCertificates {
 export class CertificateFiles {
   readonly #folder: string;
   readonly #log: Logger;
+  readonly #defaultPeersKey: () => string;
   #current: NodeCertificates;
   #stamp: string;
   #server: SecureContext;
@@ -57,12 +58,13 @@ export class CertificateFiles {
   readonly #earlierKeys = new Map<string, number>();
   readonly #listeners = new Set<() => void>();
 
-  /** Throws TLS_UNUSABLE. */
-  constructor(folder: string, logger: Logger) {
+  /** `defaultPeersKey`, hexadecimal or empty for none, counts while the folder has no `peers.key`. Throws TLS_UNUSABLE. */
+  constructor(folder: string, logger: Logger, defaultPeersKey = (): string => '') {
+    this.#defaultPeersKey = defaultPeersKey;
     this.#folder = folder;
     this.#log = logger;
     this.#stamp = stampOf(folder);
-    this.#current = readCertificates(folder);
+    this.#current = readCertificates(folder, defaultPeersKey);
     this.#server = doorContext(this.#current);
   }
 
@@ -133,7 +135,7 @@ export class CertificateFiles {
       if (stamp === this.#stamp) return;
       // Whatever comes of it: the same files are not read again and again.
       this.#stamp = stamp;
-      const read = readCertificates(this.#folder);
+      const read = readCertificates(this.#folder, this.#defaultPeersKey);
       this.#server = doorContext(read);
       if (!read.peersKey.equals(this.#current.peersKey)) this.#earlierKeys.set(this.seal.key, now_ms + KEY_OVERLAP_MS);
       this.#current = read;
@@ -166,13 +168,12 @@ function stampOf(folder: string): string {
 }
 
 /** Checks everything that would otherwise show in the middle of a handshake. Throws TLS_UNUSABLE. */
-export function readCertificates(folder: string): NodeCertificates {
-  const [ca, certificate, key, peersKey] = FILES.map((name) => readIn(folder, name)) as [
-    Buffer,
-    Buffer,
-    Buffer,
-    Buffer,
-  ];
+export function readCertificates(folder: string, defaultPeersKey = (): string => ''): NodeCertificates {
+  const ca = readIn(folder, 'ca.crt');
+  const certificate = readIn(folder, 'node.crt');
+  const key = readIn(folder, 'node.key');
+  const fallback = existsSync(join(folder, 'peers.key')) ? '' : defaultPeersKey();
+  const peersKey = fallback || readIn(folder, 'peers.key').toString('utf8');
   const [own, ...intermediates] = parseCertificates(folder, 'node.crt', certificate) as [X509Certificate];
   const trusted = parseCertificates(folder, 'ca.crt', ca);
   const chain = chainOf(own, intermediates, trusted);
@@ -224,7 +225,7 @@ export function readCertificates(folder: string): NodeCertificates {
       'Have one issued with the extended key usages serverAuth and clientAuth.',
     );
   }
-  const secret = Buffer.from(peersKey.toString('utf8').trim(), 'hex');
+  const secret = Buffer.from(peersKey.trim(), 'hex');
   if (secret.length !== 32)
     throw unusable(
       `${join(folder, 'peers.key')} is not 64 hexadecimal digits`,

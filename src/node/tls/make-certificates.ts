@@ -13,6 +13,8 @@ export interface CertificateRequest {
   readonly folder: string;
   /** Addresses and names of nodes; each gets a folder of its own. */
   readonly hosts: readonly string[];
+  /** Further names and addresses for every host's certificate, such as that of a load balancer. */
+  readonly altNames?: readonly string[];
   /** Hosts whose certificates so far are to count no more. */
   readonly revoke?: readonly string[];
   /** How long certificates of nodes and clients are valid. */
@@ -32,7 +34,8 @@ interface Authority {
 }
 
 /** Returns the folders that were written, that of clients last. */
-export async function makeCertificates({ folder, hosts, days, revoke = [] }: CertificateRequest): Promise<string[]> {
+export async function makeCertificates(request: CertificateRequest): Promise<string[]> {
+  const { folder, hosts, days, altNames = [], revoke = [] } = request;
   x509.cryptoProvider.set(webcrypto);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   const revocations = readRevocations(folder);
@@ -46,7 +49,7 @@ export async function makeCertificates({ folder, hosts, days, revoke = [] }: Cer
   for (const host of hosts) {
     const target = folderOf(folder, host);
     mkdirSync(target, { recursive: true, mode: 0o700 });
-    const names = [...new Set([host, 'localhost', '127.0.0.1', '::1'])];
+    const names = [...new Set([host, ...altNames, 'localhost', '127.0.0.1', '::1'])];
     // Certificates count in seconds.
     const from_ms = Math.max(now_ms, (revocations.get(host) ?? 0) + 1_000);
     await issue(authority, target, 'node', `CN=${host}, OU=${NODE_UNIT}`, names, { from_ms, days });
