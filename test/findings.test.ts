@@ -219,6 +219,9 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       '--full',
       'walreceiver',
     ]);
+    const probe = async (path: string) =>
+      (await fetch(`http://${standby.host}:${standby.ports.admin}/readyz/${path}`)).status;
+    await expect.poll(() => probe('node?standby'), POLL).toBe(200);
     const receiver = Number(stdout);
     expect(receiver).toBeGreaterThan(1);
     // A receiver that stands still within a write looks like a hung disk, for which the node restarts its server.
@@ -230,12 +233,16 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     };
     await expect.poll(stopBetweenWrites, POLL).toBe('WalReceiverMain');
     try {
+      await runSql(primary, 'CREATE TABLE little ()');
+      await expect.poll(() => probe('replicas'), POLL).toBe(503);
+      expect([await probe('node'), await probe('node?standby')]).toEqual([200, 200]);
       for (let part = 0; part < 14; part += 1)
         await runSql(primary, "SELECT pg_logical_emit_message(true, 'a', repeat('b', 20000000))");
       await finds('postgres-standby', primary);
     } finally {
       process.kill(receiver, 'SIGCONT');
     }
+    await expect.poll(() => probe('replicas'), POLL).toBe(200);
   });
 
   test.skipIf(!hasPostgres)(

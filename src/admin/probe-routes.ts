@@ -1,6 +1,8 @@
 /** The probes that tell this node's readiness from the cluster's health. `/readyz` asks for both at once. */
+
 import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
 import { json, type Route, type RouteReply } from './route.ts';
+import { standbyProblems, standbyProblemsAtStart } from './standby-readiness.ts';
 
 export const PROBE_ROUTES: readonly Route[] = [
   {
@@ -8,8 +10,28 @@ export const PROBE_ROUTES: readonly Route[] = [
     access: 'everybody',
     path: '/readyz/node',
     summary:
-      'Whether this node can serve and has caught up, whatever the state of the others: 200, or 503 with reasons. For load balancers and rolling restarts.',
-    answer: (source) => verdict(source.whyNodeIsNotReady()),
+      'Whether this node can serve and has caught up, whatever the state of the others: 200, or 503 with reasons. For load balancers. With `?standby`, it also waits after a start until its PostgreSQL standbys have caught up, where they have a primary.',
+    async answer(source, { search }) {
+      const reasons = source.whyNodeIsNotReady();
+      return verdict(reasons.length === 0 && search.has('standby') ? await standbyProblemsAtStart(source) : reasons);
+    },
+  },
+  {
+    method: 'GET',
+    access: 'everybody',
+    path: '/readyz/replicas',
+    summary:
+      'Whether this node is ready, has room for writes, and its PostgreSQL standbys are caught up now: 200, or 503 with reasons. Stop a node only while all others answer 200.',
+    async answer(source) {
+      const ofStandbys = await standbyProblems(source);
+      const { nodes, self } = source.status();
+      const isFull = nodes.some(({ id, diskFull }) => id === self && diskFull);
+      return verdict([
+        ...source.whyNodeIsNotReady(),
+        ...(isFull ? ['the disk of this node is full'] : []),
+        ...ofStandbys,
+      ]);
+    },
   },
   {
     method: 'GET',
