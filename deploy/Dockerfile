@@ -1,15 +1,21 @@
 # In the clone: npm pack --pack-destination=deploy && docker build --tag=folkmoot deploy
-# Any Debian with Node.js and npm will do as BASE, if it has the PostgreSQL that is asked for.
+# Any Debian with Node.js and npm will do as BASE.
 ARG BASE=docker.io/library/node:22-bookworm-slim
 FROM $BASE
+# Major versions. "folkmoot pg upgrade" needs the old and the new one: --build-arg POSTGRES="15 18"
 ARG POSTGRES=15
 
 # Debian's packages would create a database cluster and a TLS key, the same in every container.
-RUN mkdir -p /etc/postgresql-common \
+# A Debian has one version of PostgreSQL; others come from apt.postgresql.org, whose key is in postgresql-common.
+RUN export DEBIAN_FRONTEND=noninteractive \
+ && add() { apt-get install --yes --no-install-recommends --option=Dpkg::Options::=--force-confold "$@"; } \
+ && servers=$(printf 'postgresql-%s ' $POSTGRES) \
+ && mkdir -p /etc/postgresql-common \
  && echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.conf \
  && apt-get update \
- && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends \
-      --option=Dpkg::Options::=--force-confold tini "postgresql-$POSTGRES" \
+ && add tini ca-certificates postgresql-common \
+ && if ! add --simulate $servers >/dev/null 2>&1; then /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y; fi \
+ && add $servers \
  && rm -rf /var/lib/apt/lists/* /etc/ssl/private/ssl-cert-snakeoil.key /etc/ssl/certs/ssl-cert-snakeoil.pem
 
 COPY folkmoot-*.tgz /tmp/package/

@@ -38,19 +38,19 @@ services:
     hostname: db-1
     environment: { <<: *environment, FOLKMOOT_LISTEN: db-1, FOLKMOOT_HOST: db-1 }
     volumes: ["db-1:/data"]
-    ports: ["127.0.0.1:16380:6380", "127.0.0.1:15432:5432"]
+    ports: ["127.0.0.1:16380:6380", "127.0.0.1:15432:5432", "127.0.0.1:17070:7070"]
   db-2:
     <<: *node
     hostname: db-2
     environment: { <<: *environment, FOLKMOOT_LISTEN: db-2, FOLKMOOT_HOST: db-2 }
     volumes: ["db-2:/data"]
-    ports: ["127.0.0.1:26380:6380", "127.0.0.1:25432:5432"]
+    ports: ["127.0.0.1:26380:6380", "127.0.0.1:25432:5432", "127.0.0.1:27070:7070"]
   db-3:
     <<: *node
     hostname: db-3
     environment: { <<: *environment, FOLKMOOT_LISTEN: db-3, FOLKMOOT_HOST: db-3 }
     volumes: ["db-3:/data"]
-    ports: ["127.0.0.1:36380:6380", "127.0.0.1:35432:5432"]
+    ports: ["127.0.0.1:36380:6380", "127.0.0.1:35432:5432", "127.0.0.1:37070:7070"]
 
 volumes:
   db-1:

@@ -1,107 +1,199 @@
-/** The chart against a real API server, which has no machines: its objects are checked and stored, and no pod runs. */
-import { generateKeyPairSync } from 'node:crypto';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { until } from './support/command.ts';
+/** The chart under a real API server and controller manager, with IPv6 alone. Its pods are real nodes, run by a stand-in for the kubelet. */
+
+import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { RELEASES } from '../scripts/releases/build-commit.js';
+import { folkmoot } from './support/command.ts';
 import { ALL_VALUES, CHART, output } from './support/deploy.ts';
-import { freePorts } from './support/ports.ts';
-import { works } from './support/probes.ts';
-import { needs, Program, run } from './support/programs.ts';
+import { hasEnded, Kubelet, type RunningPod } from './support/kubelet.ts';
+import { hasKubernetes, Kubernetes, NAMESPACE } from './support/kubernetes.ts';
+import { hasNamespaces, PrivateNetwork } from './support/private-network.ts';
+import { GATEWAY_POSTGRES_BIN, hasOpenssl, hasPostgres } from './support/probes.ts';
+import { needs } from './support/programs.ts';
+import { hasRelease, needsRelease } from './support/released-build.ts';
 
-const hasTools = works('kube-apiserver', '--version') && works('etcd', '--version') && works('helm', 'version');
+const hasTools = hasKubernetes && hasNamespaces && hasPostgres && hasOpenssl();
+const POLL = { timeout: 120_000, interval: 100 };
+const PODS = ['db-0', 'db-1', 'db-2'];
+const DOMAIN = `db-nodes.${NAMESPACE}.svc`;
+const SERVICE = `db.${NAMESPACE}.svc`;
+const IMAGE = '--set=image.repository=example.test/folkmoot';
+const STANDBYS = "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'";
+const TLS = '--set=tlsSecret=db-tls';
+const VALUES = [IMAGE, TLS, '--set=ipv6=true,minReadySeconds=0,options.tablets=3'];
 
-/** Resolves with the flag by which kubectl and helm find it. */
-async function startApiServer(): Promise<string> {
-  const folder = await mkdtemp(join(tmpdir(), 'folkmoot-chart-'));
-  const { admin: port, redis: etcdPort, peer } = await freePorts();
-  const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
-  await writeFile(`${folder}/key`, privateKey.export({ type: 'pkcs1', format: 'pem' }));
-  await writeFile(`${folder}/tokens`, 'test,tester,1,system:masters\n');
-  const etcd = `http://127.0.0.1:${etcdPort}`;
-  const servers = [
-    new Program('etcd', [
-      `--data-dir=${folder}/etcd`,
-      `--listen-client-urls=${etcd}`,
-      `--advertise-client-urls=${etcd}`,
-      `--listen-peer-urls=http://127.0.0.1:${peer}`,
-    ]),
-    new Program('kube-apiserver', [
-      ...[
-        `--etcd-servers=${etcd}`,
-        '--bind-address=127.0.0.1',
-        '--advertise-address=127.0.0.1',
-        `--secure-port=${port}`,
-      ],
-      ...[
-        '--endpoint-reconciler-type=none',
-        '--feature-gates=PodTopologyLabelsAdmission=true',
-        '--disable-admission-plugins=ServiceAccount',
-        `--cert-dir=${folder}`,
-        `--token-auth-file=${folder}/tokens`,
-        '--service-account-issuer=test',
-      ],
-      ...[`--service-account-key-file=${folder}/key`, `--service-account-signing-key-file=${folder}/key`],
-    ]),
-  ];
-  onTestFinished(async () => {
-    for (const server of servers) server.process.kill('SIGKILL');
-    await Promise.all(servers.map(({ ended }) => ended));
-    await rm(folder, { recursive: true });
+describe.skipIf(!hasTools)(`the chart${needs(hasTools, 'root, Kubernetes, helm, OpenSSL and PostgreSQL')}`, () => {
+  let network: PrivateNetwork;
+  let kubernetes: Kubernetes;
+  let kubelet: Kubelet;
+  let certificates = '';
+  let password = '';
+  /** The pods that were deleted, each with what was wrong with the others at that moment. */
+  const restarts: string[] = [];
+
+  const podOf = (name: string): RunningPod => kubelet.pods.get(name) as RunningPod;
+  const readyPods = () => PODS.filter((name) => kubelet.pods.get(name)?.isReady);
+  const untilAllAreReady = () => expect.poll(readyPods, POLL).toEqual(PODS);
+  const jobLog = () => [...kubelet.pods].find(([name]) => name.startsWith('db-roll'))?.[1].command.stdout ?? '';
+  const secrets = () => kubernetes.kubectl('get', 'secret', 'db', '--output=jsonpath={.data}');
+
+  /** As a client that checks the certificate for `host`. */
+  function get(pod: string, path: string, host = `${pod}.${DOMAIN}`) {
+    const target = ['--connect-to', `::[${podOf(pod).address}]:`, `https://${host}:7070${path}`];
+    return network.hub.run('curl', '-sSf', '--cacert', `${certificates}/ca.crt`, ...target);
+  }
+
+  function sql(pod: string, statement: string): Promise<string> {
+    const server = `host=${pod}.${DOMAIN} user=admin password=${password} dbname=postgres`;
+    return network.hub.shell(
+      `psql '${server} sslmode=verify-full sslrootcert=${certificates}/ca.crt' -Atqc "${statement}"`,
+    );
+  }
+
+  async function putCertificate(certificate: string, key: string): Promise<void> {
+    const files = [`ca.crt=${certificates}/ca.crt`, `tls.crt=${certificate}`, `tls.key=${key}`];
+    await kubernetes.kubectl('delete', 'secret', 'db-tls', '--ignore-not-found');
+    const from = files.map((file) => `--from-file=${file}`);
+    await kubernetes.kubectl('create', 'secret', 'generic', 'db-tls', '--type=kubernetes.io/tls', ...from);
+  }
+
+  /** By the processes and by PostgreSQL itself, not by the probes that are tested. */
+  async function noteRestart(name: string): Promise<void> {
+    if (!PODS.includes(name)) return;
+    const others = PODS.filter((other) => other !== name);
+    const down = others.filter((other) => !kubelet.pods.has(other) || podOf(other).isDeleted || hasEnded(podOf(other)));
+    if (down.length > 0) return void restarts.push(`${name} while ${down.join()} is down`);
+    const streaming = await sql(others[0] ?? '', STANDBYS);
+    const expected = hasEnded(podOf(name)) ? 1 : 2;
+    restarts.push(Number(streaming) >= expected ? name : `${name} while a standby is missing`);
+  }
+
+  beforeAll(async () => {
+    network = await PrivateNetwork.start();
+    kubernetes = new Kubernetes(network);
+    certificates = `${network.folder}/certs`;
+    const made = folkmoot('cert', `--dir=${certificates}`, '--hosts=db', `--alt-names=*.${DOMAIN},${SERVICE}`);
+    await Promise.all([kubernetes.start(), made]);
+    kubelet = new Kubelet(kubernetes);
   });
-  const configuration = {
-    clusters: [
-      {
-        name: 'test',
-        cluster: { server: `https://127.0.0.1:${port}`, 'certificate-authority': `${folder}/apiserver.crt` },
-      },
-    ],
-    users: [{ name: 'test', user: { token: 'test' } }],
-    contexts: [{ name: 'test', context: { cluster: 'test', user: 'test', namespace: 'shop' } }],
-    'current-context': 'test',
-  };
-  await writeFile(`${folder}/config`, JSON.stringify(configuration), { mode: 0o600 });
-  const flag = `--kubeconfig=${folder}/config`;
-  await until('the API server', async () => (await run('kubectl', [flag, 'get', '--raw=/readyz'])).code === 0, 180_000);
-  return flag;
-}
 
-test.skipIf(!hasTools)(
-  `the chart is valid, restricted, and keeps its secrets${needs(hasTools, 'kube-apiserver, etcd and helm')}`,
-  async () => {
-    const server = await startApiServer();
-    await output('kubectl', server, 'create', 'namespace', 'shop');
-    await output('kubectl', server, 'label', 'namespace', 'shop', 'pod-security.kubernetes.io/warn=restricted');
-    const image = '--set=image.repository=example.test/folkmoot';
-    for (const values of [[image], ALL_VALUES]) {
-      const objects = await output('helm', 'template', 'db', CHART, '--namespace=shop', ...values);
-      const apply = [server, 'apply', '--dry-run=server', '--validate=strict', '--warnings-as-errors', '--filename=-'];
-      expect(await run('kubectl', apply, objects)).toMatchObject({ code: 0, stderr: '' });
+  afterAll(async () => {
+    try {
+      await kubelet?.stop();
+    } finally {
+      await kubernetes.stop();
+      await network.close();
     }
-    const secrets = () => output('kubectl', server, 'get', 'secret', 'db', '--output=jsonpath={.data}');
-    await output('helm', server, 'install', 'db', CHART, image);
+  });
+
+  test('is valid and restricted', async () => {
+    await kubernetes.kubectl('label', 'namespace', NAMESPACE, 'pod-security.kubernetes.io/warn=restricted');
+    for (const values of [[IMAGE], ALL_VALUES]) {
+      const file = `${network.folder}/objects.yaml`;
+      writeFileSync(file, await output('helm', 'template', 'db', CHART, `--namespace=${NAMESPACE}`, ...values));
+      const strictly = ['--dry-run=server', '--validate=strict', '--warnings-as-errors'];
+      await kubernetes.kubectl('apply', ...strictly, `--filename=${file}`);
+    }
+  });
+
+  test('forms a cluster with a Secret as cert-manager writes it, and takes a new key and certificate of `folkmoot cert`', async () => {
+    // cert-manager's default is an RSA key in PKCS #1.
+    await network.hub.shell(`cd ${certificates} && openssl genrsa -traditional -out tls.key 2048
+      openssl req -x509 -key tls.key -CA ca.crt -CAkey ca.key -subj /OU=folkmoot-node -out tls.crt \
+        -addext 'subjectAltName=DNS:*.${DOMAIN}' -addext extendedKeyUsage=serverAuth,clientAuth -addext basicConstraints=CA:FALSE`);
+    await putCertificate(`${certificates}/tls.crt`, `${certificates}/tls.key`);
+    await kubernetes.helm('install', 'db', CHART, ...VALUES);
+    await untilAllAreReady();
+    password = Buffer.from(JSON.parse(await secrets())['superuser-password'], 'base64').toString();
+    await sql('db-0', 'CREATE TABLE notes AS SELECT 42');
+    await expect.poll(() => sql('db-0', STANDBYS), POLL).toBe('2\n');
+    for (const pod of PODS) await expect.poll(() => get(pod, '/readyz/replicas'), POLL).toMatchObject({ code: 0 });
+    const status = await get('db-1', '/api/status', `admin:${password}@db-1.${DOMAIN}`);
+    expect(JSON.parse(status.stdout).nodes).toMatchObject(PODS.map(() => ({ zone: 'north', alive: true })));
+
+    expect((await get('db-0', '/healthz', SERVICE)).stderr).toContain('no alternative certificate subject name');
+    await putCertificate(`${certificates}/db/node.crt`, `${certificates}/db/node.key`);
+    await kubelet.refreshVolumes();
+    for (const pod of PODS) await expect.poll(() => get(pod, '/healthz', SERVICE), POLL).toMatchObject({ code: 0 });
+  });
+
+  test('replaces a pod that is down first, and no other before its standby follows', async () => {
+    kubelet.onDeleted = noteRestart;
+    const hold = `${network.folder}/hold`;
+    writeFileSync(hold, '');
+    kubelet.environment = { FOLKMOOT_POSTGRES_BIN: postgresThatWaits(`${network.folder}/postgres`, hold) };
+    podOf('db-0').command.signal('SIGTERM');
+    await podOf('db-0').command.ended;
+
+    const upgrade = kubernetes.startHelm('upgrade', 'db', CHART, ...VALUES, '--set=image.tag=next');
+    await expect.poll(() => restarts.slice(0, 1), POLL).not.toEqual([]);
+    expect(restarts).toEqual(['db-0']);
+    await expect.poll(jobLog, POLL).toContain('waiting: db-0 is not sound (PostgreSQL on this node does not follow');
+    await expect.poll(() => get('db-0', '/readyz/node'), POLL).toMatchObject({ code: 0 });
+    const probe = podOf('db-0').pod.spec.containers[0].readinessProbe?.httpGet.path ?? '';
+    expect((await get('db-0', probe)).stderr).toContain('503');
+    expect(restarts).toEqual(['db-0']);
+
+    rmSync(hold);
+    expect(await upgrade.ended).toMatchObject({ code: 0 });
+    expect(restarts.splice(0)).toEqual(['db-0', 'db-2', 'db-1']);
+    expect(readyPods()).toEqual(PODS);
+  });
+
+  test('stops at the first pod that an upgrade breaks, and a rollback repairs it', async () => {
+    const mistake = '--set=image.tag=next,options.tick-ms=soon';
+    const upgrade = kubernetes.startHelm('upgrade', 'db', CHART, ...VALUES, mistake);
+    await expect.poll(jobLog, POLL).toContain('waiting: db-2 does not run');
+    await expect.poll(() => kubelet.pods.get('db-2')?.command.stderr, POLL).toContain('FOLKMOOT_TICK_MS');
+    upgrade.process.kill('SIGTERM');
+    await upgrade.ended;
+    await kubernetes.helm('rollback', 'db');
+    await untilAllAreReady();
+    expect(restarts.splice(0)).toEqual(['db-2', 'db-2']);
+    expect(await sql('db-2', 'TABLE notes')).toBe('42\n');
+  });
+
+  test('keeps its secrets when it is installed again', async () => {
+    await kubelet.stop();
     const first = await secrets();
-    await output('helm', server, 'upgrade', 'db', CHART, image, '--set=replicas=4,image.tag=next');
-    await output('helm', server, 'uninstall', 'db');
-    await output('helm', server, 'install', 'db', CHART, image);
+    await kubernetes.helm('uninstall', 'db');
+    await kubernetes.helm('install', 'db', CHART, IMAGE);
     expect(await secrets()).toBe(first);
+  });
 
-    // A pod of the chart is bound to a machine, as the scheduler would do it, and has the label that its zone is read from.
-    const { spec } = JSON.parse(await output('kubectl', server, 'get', 'statefulset', 'db', '--output=json'));
-    const pod = { ...spec.template.spec, volumes: [...spec.template.spec.volumes, { name: 'data', emptyDir: {} }] };
-    for (const object of [
-      { kind: 'Node', metadata: { name: 'machine', labels: { 'topology.kubernetes.io/zone': 'north' } } },
-      { kind: 'Pod', metadata: { name: 'db-0' }, spec: pod },
-      { kind: 'Binding', metadata: { name: 'db-0' }, target: { kind: 'Node', name: 'machine' } },
-    ]) {
-      const text = JSON.stringify({ apiVersion: 'v1', ...object });
-      const path = object.kind === 'Binding' ? ['--raw=/api/v1/namespaces/shop/pods/db-0/binding'] : [];
-      expect(await run('kubectl', [server, 'create', '--filename=-', ...path], text)).toMatchObject({ code: 0 });
-    }
-    const { fieldPath } = pod.containers[0].env.find(({ name }: { name: string }) => name === 'FOLKMOOT_ZONE').valueFrom
-      .fieldRef;
-    const { metadata } = JSON.parse(await output('kubectl', server, 'get', 'pod', 'db-0', '--output=json'));
-    expect(metadata.labels[fieldPath.split("'")[1]]).toBe('north');
-  },
-);
+  // Helm 3 applies on the client's side. Helm 4 does on the server's, where it cannot remove the default of a strategy.
+  test.skipIf(!hasRelease).each(['false', 'true'])(
+    `takes over from that of 0.3, installed with --server-side=%s, and gives way to it${needsRelease}`,
+    async (side) => {
+      const name = `old-${side}`;
+      const strategy = () =>
+        kubernetes.kubectl('get', 'statefulset', name, '--output=jsonpath={.spec.updateStrategy.type}');
+      await output('sh', '-c', `git archive ${RELEASES['0.3']} deploy/helm | tar -xC ${network.folder}`);
+      await kubernetes.helm(
+        'install',
+        name,
+        `${network.folder}/deploy/helm/folkmoot`,
+        IMAGE,
+        TLS,
+        `--server-side=${side}`,
+      );
+      await kubernetes.helm('upgrade', name, CHART, IMAGE, TLS, '--no-hooks', '--server-side=false');
+      expect(await strategy()).toBe('OnDelete');
+      await kubernetes.helm('rollback', name);
+      expect(await strategy()).toBe('RollingUpdate');
+    },
+  );
+});
+
+/** Programs of PostgreSQL whose server does not begin while the file `hold` exists. */
+function postgresThatWaits(folder: string, hold: string): string {
+  mkdirSync(`${folder}/bin`, { recursive: true });
+  symlinkSync(`${GATEWAY_POSTGRES_BIN}/../lib`, `${folder}/lib`);
+  for (const name of readdirSync(GATEWAY_POSTGRES_BIN).filter((each) => each !== 'postgres'))
+    symlinkSync(`${GATEWAY_POSTGRES_BIN}/${name}`, `${folder}/bin/${name}`);
+  const script = `#!/bin/sh
+    while [ "$1" != --version ] && [ -e ${hold} ]; do sleep 0.1; done
+    exec ${GATEWAY_POSTGRES_BIN}/postgres "$@"`;
+  writeFileSync(`${folder}/bin/postgres`, script, { mode: 0o755 });
+  return `${folder}/bin`;
+}

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { resolveOptions } from '../src/base/option-values.ts';
 import { VERSION } from '../src/base/package.ts';
-import { ALL_VALUES, CHART, composeEnvironments, DEPLOY, output, UNIT } from './support/deploy.ts';
+import { ALL_VALUES, CHART, composeEnvironments, composeServices, DEPLOY, output, UNIT } from './support/deploy.ts';
 import { works } from './support/probes.ts';
 import { needs, run } from './support/programs.ts';
 
@@ -55,10 +55,28 @@ test.skipIf(!hasCompose)(
     for (const { values, warnings } of nodes) {
       expect([values.join, values['auto-init'], warnings]).toEqual([nodes.map((node) => node.values.listen), true, []]);
     }
+    const consoles = (await composeServices()).flatMap(({ ports }) => ports.filter(({ target }) => target === 7_070));
+    expect(consoles).toMatchObject(
+      ['17070', '27070', '37070'].map((published) => ({ host_ip: '127.0.0.1', published })),
+    );
     const { stderr } = await run('docker-compose', [`--file=${DEPLOY}/compose.yaml`, '--env-file=/dev/null', 'config']);
     expect(stderr).toMatch(/FOLKMOOT_\w+ is missing a value: set it to/);
   },
 );
+
+test('the image takes several versions of PostgreSQL, and adds their repository only if Debian lacks one', async () => {
+  const [step = ''] = /(?<=^RUN )(.*\\\n)*.*/m.exec(readFileSync(`${DEPLOY}/Dockerfile`, 'utf8')) ?? [];
+  // Everything that would change this machine is replaced. The stand-in for apt knows what Debian 12 has.
+  const script = step
+    .replaceAll('apt-get', 'apt')
+    .replace(/\/usr\/share\S+\.sh/, 'repository')
+    .replace(/mkdir .*|echo .*|rm -rf .*/g, (command) => (command.endsWith('\\') ? 'true \\' : 'true'));
+  const standIns = `repository() { added=yes; echo repository; }
+    apt() { case "$added $*" in ' '*postgresql-18*) return 100;; *postgresql-1*) shift 4; echo "$@";; esac; }`;
+  const build = (versions: string) => output('env', `POSTGRES=${versions}`, 'sh', '-c', `${standIns}\n${script}`);
+  expect(await build('15')).toBe('postgresql-15\n');
+  expect(await build('15 18')).toBe('repository\npostgresql-15 postgresql-18\n');
+});
 
 test.skipIf(!hasSystemd)(`systemd knows every line of the unit${needs(hasSystemd, 'systemd-analyze')}`, async () => {
   expect(await run('systemd-analyze', ['verify', '--recursive-errors=no', UNIT])).toMatchObject({

@@ -10,7 +10,7 @@ export const PASSWORD = 'only-for-this-test';
 
 /** Values that reach the branches of the chart which its defaults do not. */
 export const ALL_VALUES = [
-  '--set=image.repository=example.test/folkmoot,image.pullSecrets={registry},replicas=5,postgres=false',
+  '--set=image.repository=example.test/folkmoot,image.pullSecrets={registry},replicas=5,postgres=false,ipv6=true',
   '--set=existingSecret=mine,tlsSecret=tls,environmentSecret=keys,storage.className=fast,onePodPerMachine=false,external.domain=db.example.test',
   '--set-json=options={"backup-to":"s3://backups/shop","seal-every-ms":3600000},networkPolicy.adminFrom=[{"namespaceSelector":{}}]',
 ];
@@ -22,8 +22,13 @@ export async function output(program: string, ...args: readonly string[]): Promi
   return stdout;
 }
 
-/** The environment of each service of the Compose file, as Compose reads it. */
-export async function composeEnvironments(): Promise<Record<string, string>[]> {
+interface Service {
+  readonly environment: Record<string, string>;
+  readonly ports: readonly { readonly host_ip: string; readonly published: string; readonly target: number }[];
+}
+
+/** The services of the Compose file, as Compose reads it. */
+export async function composeServices(): Promise<Service[]> {
   const secrets = [`FOLKMOOT_SUPERUSER_PASSWORD=${PASSWORD}`, `FOLKMOOT_PEER_SECRET=${'s'.repeat(32)}`];
   const text = await output(
     'env',
@@ -33,6 +38,9 @@ export async function composeEnvironments(): Promise<Record<string, string>[]> {
     'config',
     '--format=json',
   );
-  const { services } = JSON.parse(text) as { services: Record<string, { environment: Record<string, string> }> };
-  return Object.values(services).map(({ environment }) => environment);
+  return Object.values((JSON.parse(text) as { services: Record<string, Service> }).services);
+}
+
+export async function composeEnvironments(): Promise<Record<string, string>[]> {
+  return (await composeServices()).map(({ environment }) => environment);
 }

@@ -8,11 +8,15 @@ image:
 # Before you lower it, run "folkmoot remove" for the last pod.
 replicas: 3
 postgres: true
+# Set it where pods have only IPv6 addresses, or have those first. Nodes then listen on both families.
+ipv6: false
+# How long a restarted pod has to be ready before an upgrade goes on to the next.
+minReadySeconds: 30
 
 superuser: admin
 # A Secret with the keys superuser-password and peer-secret. Without it one is made, which outlasts "helm uninstall".
 existingSecret: ""
-# A Secret with ca.crt, tls.crt, tls.key and peers.key. The certificate is for *.NAME-nodes.NAMESPACE.svc and the Service.
+# A Secret with ca.crt, tls.crt and tls.key, as cert-manager writes it. The certificate is for *.NAME-nodes.NAMESPACE.svc and the Service.
 tlsSecret: ""
 
 # Further options of "folkmoot start", such as {backup-to: "s3://backups/shop"}.

@@ -3,6 +3,16 @@ app.kubernetes.io/name: folkmoot
 app.kubernetes.io/instance: {{ .Release.Name }}
 {{- end }}
 
+{{/* Not those of the nodes: Services and the disruption budget must not count this pod. */}}
+{{- define "folkmoot.rollLabels" -}}
+app.kubernetes.io/name: folkmoot-roll
+app.kubernetes.io/instance: {{ .Release.Name }}
+{{- end }}
+
+{{- define "folkmoot.image" -}}
+"{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+{{- end }}
+
 {{- define "folkmoot.domain" -}}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
@@ -19,5 +29,5 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "folkmoot.probe" -}}
 timeoutSeconds: 5
 periodSeconds: 5
-httpGet: {port: admin, path: {{ .path }}, scheme: {{ if .root.Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
+httpGet: {port: admin, path: {{ .path | quote }}, scheme: {{ if .root.Values.tlsSecret }}HTTPS{{ else }}HTTP{{ end }}}
 {{- end }}

@@ -25,6 +25,10 @@ spec:
       from:
         - podSelector:
             matchLabels: {{- include "folkmoot.selector" . | nindent 14 }}
+    - ports: [{port: 7070}]
+      from:
+        - podSelector:
+            matchLabels: {{- include "folkmoot.rollLabels" . | nindent 14 }}
     {{- with .Values.networkPolicy.adminFrom }}
     - ports: [{port: 7070}]
       from: {{- toYaml . | nindent 8 }}

@@ -7,10 +7,12 @@ metadata:
 spec:
   serviceName: {{ .Release.Name }}-nodes
   replicas: {{ .Values.replicas }}
-  # No pod is ready alone. Updates still take one at a time.
+  # No pod is ready alone.
   podManagementPolicy: Parallel
-  # For the pod's PostgreSQL standby, which readiness does not wait for.
-  minReadySeconds: 30
+  # Kubernetes would restart the last pod even while another is down. The job of roll.yaml restarts them instead.
+  # The null removes what the chart of 0.3 was given by default; with Helm 4 that takes --server-side=false once.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  minReadySeconds: {{ .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "folkmoot.selector" . | nindent 6 }}
   template:
@@ -51,7 +53,7 @@ spec:
             matchLabels: {{- include "folkmoot.selector" . | nindent 14 }}
       containers:
         - name: folkmoot
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: {{ include "folkmoot.image" . }}
           args:
             - start
             {{- with .Values.external.domain }}
@@ -59,7 +61,7 @@ spec:
             - --listen=$(FOLKMOOT_HOST)
             - --announce=$(FOLKMOOT_NAME).{{ . }}
             {{- else }}
-            - --listen=0.0.0.0
+            - "--listen={{ if .Values.ipv6 }}::{{ else }}0.0.0.0{{ end }}"
             - --announce=$(FOLKMOOT_HOST)
             {{- end }}
             - --join={{ include "folkmoot.join" . }}
@@ -113,7 +115,7 @@ spec:
             {{- include "folkmoot.probe" (dict "root" . "path" "/healthz") | nindent 12 }}
           readinessProbe:
             failureThreshold: 2
-            {{- include "folkmoot.probe" (dict "root" . "path" "/readyz/node") | nindent 12 }}
+            {{- include "folkmoot.probe" (dict "root" . "path" "/readyz/node?standby") | nindent 12 }}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           securityContext:
             readOnlyRootFilesystem: true
@@ -131,14 +133,22 @@ spec:
         - {name: shm, emptyDir: {medium: Memory}}
         {{- with .Values.tlsSecret }}
         - name: tls
-          secret:
-            secretName: {{ . | quote }}
+          projected:
             defaultMode: 0440
-            items:
-              - {key: ca.crt, path: ca.crt}
-              - {key: tls.crt, path: node.crt}
-              - {key: tls.key, path: node.key}
-              - {key: peers.key, path: peers.key}
+            sources:
+              - secret:
+                  name: {{ . | quote }}
+                  items:
+                    - {key: ca.crt, path: ca.crt}
+                    - {key: tls.crt, path: node.crt}
+                    - {key: tls.key, path: node.key}
+              # Without peers.key, as in a Secret of cert-manager, the nodes take the peer secret.
+              - secret:
+                  name: {{ . | quote }}
+                  optional: true
+                  items:
+                    - {key: peers.key, path: peers.key}
+                    - {key: revoked, path: revoked}
         {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
