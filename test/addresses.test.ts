@@ -39,6 +39,12 @@ describe.skipIf(!hasNamespaces)(`addresses${needsNamespaces}`, () => {
     return new RunningCommand(args, {}, [...machine.enter, process.execPath]).ended;
   }
 
+  /** Else the system would put IPv4 before these private addresses. */
+  function preferIPv6(machine: Machine): Promise<string> {
+    const file = `${network.folder}/gai.conf`;
+    return machine.shell(`echo 'precedence ::ffff:0:0/96 1' >${file} && mount --bind ${file} /etc/gai.conf`);
+  }
+
   /** Each of these hosts hears the heartbeats of all `count` nodes. */
   async function untilAllAreAlive(count: number, ...hosts: string[]): Promise<void> {
     for (const host of hosts) {
@@ -142,13 +148,25 @@ print(*sorted(host.address for host in cluster.metadata.all_hosts() if host.is_u
   test.skipIf(!hasRelease)(`a node of 0.3 is heard under a name that has both families${needsRelease}`, async () => {
     const [a, b] = await Promise.all([network.add('10.0.0.1', 'fd00::1'), network.add('10.0.0.2', 'fd00::2')]);
     network.name({ old: ['fd00::1', '10.0.0.1'], new: ['fd00::2', '10.0.0.2'] });
-    // Else the system would put IPv4 before these private addresses.
-    const preferIPv6 = `echo 'precedence ::ffff:0:0/96 1' >${network.folder}/gai.conf && mount --bind ${network.folder}/gai.conf /etc/gai.conf`;
-    for (const machine of [a, b]) await machine.shell(preferIPv6);
+    for (const machine of [a, b]) await preferIPv6(machine);
     start(a, 'a', ['--listen=old', '--join=old,new'], await buildRelease('0.3'));
     start(b, 'b', ['--listen=new', '--join=old,new']);
     await untilAllAreAlive(2, '[fd00::1]', '[fd00::2]');
   });
+
+  test.skipIf(python === undefined)(
+    `a node on 0.0.0.0 tells CQL drivers the IPv4 address of its name${needs(python !== undefined, 'the Python driver of Cassandra')}`,
+    async () => {
+      network.name({ both: ['fd00::1', '10.0.0.1'] });
+      const machine = await network.add('fd00::1', '10.0.0.1');
+      await preferIPv6(machine);
+      await start(machine, 'a', ['--listen=0.0.0.0', '--announce=both']).ready();
+      const cql = `from cassandra.cluster import Cluster; from cassandra.auth import PlainTextAuthProvider
+session = Cluster(['10.0.0.1'], auth_provider=PlainTextAuthProvider('admin', '${PASSWORD}')).connect()
+print(session.execute('SELECT rpc_address FROM system.local').one()[0])`;
+      expect(await machine.run(python ?? '', '-c', cql)).toMatchObject({ stdout: '10.0.0.1\n' });
+    },
+  );
 
   test('a node on 0.0.0.0 says so when its name has only IPv6', async () => {
     network.name({ 'db-1': ['fd00::1'] });
