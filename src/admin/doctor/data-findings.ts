@@ -1,4 +1,4 @@
-/** Findings about PostgreSQL and backups. */
+/** Findings about PostgreSQL. */
 import { count } from '../../base/count.ts';
 import { type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
@@ -6,9 +6,6 @@ import { extensionFindings } from './extension-findings.ts';
 
 const STANDBY_LAG_BYTES_MAX = 256e6;
 const IDLE_SLOT_BYTES_MAX = 1e9;
-/** A daily full backup without `--follow` is within this. */
-const BACKUP_AGE_HOURS_MAX = 26;
-const HOUR_MS = 3_600_000;
 
 export function* postgresFindings({ status, postgres }: Checkup): Iterable<Finding> {
   const groups = postgresGroupsOf(status);
@@ -138,33 +135,5 @@ function* slotFindings({ servers, slots = [], lostSlots = [] }: PostgresStatus):
         cure: 'Slots are copied from PostgreSQL 17 on, once their consumer has connected and caught up.',
       };
     }
-  }
-}
-
-export function* backupFindings({ status, now_ms, lastSeal_ms }: Checkup): Iterable<Finding> {
-  if (status.restoring !== undefined) {
-    yield {
-      code: 'restore-incomplete',
-      severity: 'error',
-      problem: `the restore of ${status.restoring} is not complete`,
-      effect: 'That data is not served until it is.',
-      cure: 'If "folkmoot restore" is no longer running, run it again.',
-    };
-  } else if (lastSeal_ms === null) {
-    yield {
-      code: 'no-backup',
-      severity: 'advice',
-      problem: 'this cluster has never been backed up',
-      effect: 'Replicas do not undo a mistaken deletion.',
-      cure: 'Start all nodes with --backup-to=TARGET, or run "folkmoot backup TARGET".',
-    };
-  } else if (now_ms - lastSeal_ms > BACKUP_AGE_HOURS_MAX * HOUR_MS) {
-    yield {
-      code: 'backup-stale',
-      severity: 'warning',
-      problem: `the newest restore point is ${count(Math.floor((now_ms - lastSeal_ms) / HOUR_MS))} hours old`,
-      effect: 'A restore would lose everything since.',
-      cure: 'Read the log of the backup, or take one now: "folkmoot backup TARGET".',
-    };
   }
 }

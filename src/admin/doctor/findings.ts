@@ -1,8 +1,9 @@
 /** What is wrong with a cluster or soon will be, as a pure function of a checkup. */
 
 import { preferredZoneFindings } from '../preferred-zone.ts';
+import { backupFindings } from './backup-findings.ts';
 import type { Checkup, Finding, Severity } from './checkup.ts';
-import { backupFindings, postgresFindings } from './data-findings.ts';
+import { postgresFindings } from './data-findings.ts';
 import { heartbeatFindings } from './heartbeat-findings.ts';
 import { machineFindings, memberFindings, versionFindings } from './node-findings.ts';
 import { placementFindings } from './placement-findings.ts';
