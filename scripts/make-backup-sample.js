@@ -64,7 +64,7 @@ async function addSeal(link, repository) {
   const stop = new AbortController();
   const report = (line) => line.startsWith('sealed') && stop.abort();
   const follow = { seal_ms: 60_000, full_ms: 3_600_000 };
-  await backUp({ link, repository, follow, report, hold_ms: 1_000, signal: stop.signal });
+  await backUp({ link, repository, follow, report, signal: stop.signal });
 }
 
 const target = fileURLToPath(new URL(`../test/backup-samples/${process.argv[2] ?? ''}`, import.meta.url));

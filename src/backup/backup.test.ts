@@ -37,7 +37,7 @@ async function emptyCluster() {
   } as unknown as ClusterLink;
   const repository = await openRepository({ target }, { create: true });
   const stop = new AbortController();
-  const options = { link, repository, hold_ms: 1, signal: stop.signal, report: () => undefined };
+  const options = { link, repository, signal: stop.signal, report: () => undefined };
   return { asked, answers, stop, options };
 }
 

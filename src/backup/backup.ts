@@ -7,11 +7,14 @@ import { STREAM_VERSION } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
+import { SealAttempts } from './seal-attempts.ts';
 import type { TabletsPart } from './tablets-part.ts';
 
 const RETRY_MS = 5_000;
 
-export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient'> {
+export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient' | 'attempts'> {
+  /** The longest that an attempt at a seal may hold writes. */
+  readonly hold_ms_max?: number;
   /** Without it: one full backup. */
   readonly follow?: Schedule | undefined;
   /** Applied after each full backup. Without it nothing is deleted. */
@@ -48,7 +51,7 @@ async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void
   const writer = await options.repository.openWriter(options.link.clusterId);
   try {
     options.follow?.onWriter?.(true);
-    await work({ ...options, writer, isPatient: options.follow !== undefined });
+    await work({ ...options, writer, attempts: new SealAttempts(options.hold_ms_max), isPatient: options.follow !== undefined });
   } finally {
     options.follow?.onWriter?.(false);
     await writer.close();
@@ -163,8 +166,9 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
   const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
   try {
     for (;;) {
-      const next_ms = performance.now() + seal_ms;
       report(sealLine(await chain.seal()));
+      // From the attempt that worked, so that backups which have collided stay apart.
+      const next_ms = run.attempts.began_ms + seal_ms;
       await link.refresh();
       await chain.during(pause(Math.max(0, next_ms - performance.now()), null, { signal }));
     }

@@ -4,6 +4,7 @@ import { NO_DATA } from '../cluster/backup/messages.ts';
 import { METADATA_SPAN, STREAM_VERSION, type TabletSpan } from '../cluster/backup/stream.ts';
 import type { BaseRequest, LogRequest } from '../cluster/backup/tablet-reads.ts';
 import { Chain, type ChainOptions } from './chain.ts';
+import { SealAttempts } from './seal-attempts.ts';
 
 const REQUESTS_MAX = 200;
 
@@ -17,7 +18,7 @@ async function copiedOnResuming(saved: readonly TabletSpan[], now: readonly Tabl
   const cuts = cutsOf(now);
   const cutOf = (id: number) => cuts.find(({ tablet }) => tablet === id);
   const answers: Record<string, (args: never) => unknown> = {
-    seal: () => ({ cuts }),
+    seal: () => ({ cuts, pause_ms: 0 }),
     logs: (wanted: LogRequest[]) => wanted.map(({ after }) => cutOf(after.tablet) && { last: after, hasMore: false }),
     base: ({ tablet }: BaseRequest) => {
       if (cutOf(tablet) === undefined) throw new FolkmootError('NOT_FOUND', 'it is gone', 'Ask for another.');
@@ -35,6 +36,7 @@ async function copiedOnResuming(saved: readonly TabletSpan[], now: readonly Tabl
     link: { tablets: now, refresh: async () => undefined, ask },
     repository: { put: async () => ({}) },
     writer: { commit: async () => ({}) },
+    attempts: new SealAttempts(),
     report: () => undefined,
     signal: new AbortController().signal,
   } as unknown as ChainOptions;

@@ -13,6 +13,7 @@ import { canLeadTo, isSame, joinSections } from './followed-tablets.ts';
 import type { Pace } from './pace.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
+import type { SealAttempts } from './seal-attempts.ts';
 import type { SqlCapture } from './sql-part.ts';
 import { type TabletsPart, tabletsPartOf } from './tablets-part.ts';
 
@@ -23,13 +24,14 @@ const FOLLOWS_MAX = 32;
 const SAVE_MS = 10_000;
 const COPIES_MAX = 4;
 const LOST_MOMENTS_MAX = 5;
+/** After so long without a seal a single backup gives up, and a continuous one says why. */
+const SEAL_PATIENCE_MS = { single: 60_000, continuous: 10_000 };
 
 export interface ChainOptions {
   readonly link: ClusterLink;
   readonly repository: Repository;
   readonly writer: RepositoryWriter;
-  /** The longest that an attempt at a seal holds writes. */
-  readonly hold_ms: number;
+  readonly attempts: SealAttempts;
   /** It goes on trying for as long as the cluster gives no seal. */
   readonly isPatient: boolean;
   /** Without it bases are copied at full speed. */
@@ -124,13 +126,21 @@ export class Chain {
 
   /** Null: try again. A new chain for each attempt would fill the target with copies that no seal lists. */
   async #findMoment(): Promise<Moment | null> {
-    const { hold_ms, isPatient, report } = this.#options;
-    try {
-      return await this.#capture.seal({ hold_ms });
-    } catch (error) {
-      if (!(isPatient && error instanceof FolkmootError && error.code === 'UNAVAILABLE')) throw error;
-      report(`${error.message}; trying again`);
-      return null;
+    const { attempts, isPatient, report, signal } = this.#options;
+    const end_ms = performance.now() + SEAL_PATIENCE_MS[isPatient ? 'continuous' : 'single'];
+    for (;;) {
+      try {
+        const moment = await this.#capture.seal({ hold_ms: attempts.begin() });
+        if (moment !== null) attempts.succeeded(moment);
+        return moment;
+      } catch (error) {
+        if (!(error instanceof FolkmootError && error.code === 'UNAVAILABLE')) throw error;
+        const isLate = performance.now() > end_ms;
+        if (isLate && !isPatient) throw error;
+        if (isLate) report(`${error.message}; trying again`);
+        await this.during(pause(attempts.failed(error), null, { signal }));
+        if (isLate) return null;
+      }
     }
   }
 

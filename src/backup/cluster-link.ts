@@ -12,10 +12,10 @@ import {
   encodeMessage,
   isRetriable,
 } from '../cluster/backup/messages.ts';
+import { HOLD_TOO_SHORT } from '../cluster/backup/seal.ts';
 import type { TabletSpan } from '../cluster/backup/stream.ts';
 
 const PATIENCE_MS = 60_000;
-/** Attempts at a seal are this far apart too, so those that fail hold writes for a small part of the time. */
 const RETRY_MS = 250;
 
 export interface LinkOptions {
@@ -77,7 +77,7 @@ export class ClusterLink implements Asker {
   async ask<Result = unknown>(
     name: string,
     args: unknown,
-    { data, ...where }: AskOptions = {},
+    { data, isOneAttempt, ...where }: AskOptions = {},
   ): Promise<Answer<Result>> {
     const message = encodeMessage({ ...where, args, clusterId: this.clusterId } satisfies CommandRequest, data);
     const end_ms = performance.now() + PATIENCE_MS;
@@ -94,7 +94,9 @@ export class ClusterLink implements Asker {
         if (!isStranger && !isRetriable(error)) throw error;
         if (failure === undefined || (!isStranger && error.code !== 'NODE_UNREACHABLE')) failure = error;
         if (performance.now() > end_ms) throw failure;
-        this.#clients = [...this.#clients.filter((other) => other !== client), client];
+        // Another node would do no better, and may be far away.
+        if (error.message !== HOLD_TOO_SHORT) this.#clients = [...this.#clients.filter((other) => other !== client), client];
+        if (isOneAttempt && error.code === 'UNAVAILABLE') throw error;
         await pause(RETRY_MS);
       }
     }

@@ -36,11 +36,11 @@ export const BACKUP_OPTIONS = {
     ...BACKUP,
     commands: ['backup', 'start', 'up'],
     type: 'integer',
-    default: 15,
+    default: 5_000,
     min: 1,
     max: 5_000,
     placeholder: 'MS',
-    description: 'How long a restore point may pause writes before it is retried. Raise it if nodes are far apart.',
+    description: 'A ceiling for how long a restore point may pause writes. The limit in use begins at 15 ms and grows as needed.',
   },
   'copy-percent': {
     ...BACKUP,

@@ -32,7 +32,7 @@ export async function takeBackup({ argument, options, print }: CommandContext): 
     ...shared,
     retention,
     sql: (chain, parent) => new PostgresCapture(shared, chain, parent),
-    hold_ms: options['max-pause-ms'],
+    hold_ms_max: options['max-pause-ms'],
     follow: options.follow ? schedule : undefined,
   });
   return ExitCode.ok;

@@ -20,6 +20,8 @@ export interface AskOptions {
   readonly data?: Buffer;
   readonly node?: NodeId | undefined;
   readonly leaderOf?: TabletId | undefined;
+  /** The caller decides when to ask again after UNAVAILABLE. */
+  readonly isOneAttempt?: boolean;
 }
 
 /** Every request may be repeated without harm. */

@@ -18,7 +18,9 @@ import { malformed, unavailable } from './messages.ts';
 import { inTime, type Requests } from './requests.ts';
 import { ledTablet, transact } from './transact.ts';
 
-const HOLD_MS_MAX = 5_000;
+export const HOLD_MS_MAX = 5_000;
+/** Commands know the failure by this text, which nodes of all releases send. */
+export const HOLD_TOO_SHORT = 'the nodes did not all answer within --max-pause-ms';
 /** How long an answer is waited for beyond the hold. Clients do not wait with it. */
 const PATIENCE_MS = 2_000;
 const COMMIT_POLL_MS = 5;
@@ -69,14 +71,15 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
   const answers = await step('holding the tablets', Promise.allSettled(holds));
   const held = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
   const refusal = answers.find((answer) => answer.status === 'rejected');
-  if (refusal !== undefined) {
-    // Holds that are left to run out would refuse the next attempt, whose own would refuse the one after, without end.
+  // Holds that are left to run out would keep writes waiting, and refuse the next attempt.
+  const giveUp = async (reason: unknown): Promise<never> => {
     const ended = held.map(({ node }) => requests.ask('release', [], { node }));
     await step('ending the holds', Promise.allSettled(ended));
-    throw refusal.reason;
-  }
+    throw reason;
+  };
+  if (refusal !== undefined) return giveUp(refusal.reason);
   const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
-  const mark = guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request));
+  const mark = guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request)).catch(giveUp);
   const time_ms = Math.ceil(clock.wall_ms());
   const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node }));
   const pauses = await step('confirming the seal', Promise.all(releases));
@@ -108,6 +111,11 @@ function tabletsByLeader(requests: Requests): [NodeId, TabletId[]][] {
     led.set(node, [...(led.get(node) ?? []), tablet]);
   }
   return [...led];
+}
+
+function tooShort(): FolkmootError {
+  const cure = 'Raise --max-pause-ms or leave it out, and look for a slow node or link with "folkmoot status".';
+  return new FolkmootError('UNAVAILABLE', HOLD_TOO_SHORT, cure);
 }
 
 /** A leader's part in a seal. */
@@ -154,7 +162,7 @@ export class Holds {
   async #confirm({ tablet: id, term, index }: Cut): Promise<void> {
     const { clock } = this.#node;
     const tablet = ledTablet(this.#node, id);
-    if (tablet.raft.lastIndex !== index) throw unavailable('the nodes did not all answer within --max-pause-ms');
+    if (tablet.raft.lastIndex !== index) throw tooShort();
     // A linearizable read: had a successor been elected before the moment, its writes would be missing.
     await transact(tablet, () => null);
     const end_ms = clock.monotonic_ms() + PATIENCE_MS;

@@ -1,0 +1,45 @@
+/**
+ * How long attempts at a seal may hold writes, and how far apart they are. A hold ends as soon as all nodes have answered, so
+ * its limit only counts when one is slow or far away: it begins short, doubles when it was too short, and follows what worked.
+ */
+import { HOLD_MS_MAX, HOLD_TOO_SHORT, type Moment } from '../cluster/backup/seal.ts';
+
+const HOLD_MS_FIRST = 15;
+const REST_MS_MIN = 250;
+/** Attempts that fail hold writes for about a tenth of the time. */
+const REST_PER_HOLD = 9;
+/** With each seal, so that one slow moment does not leave long holds for good. */
+const DECAY = 0.9;
+
+export class SealAttempts {
+  /** When the last attempt began, by `performance.now`. */
+  began_ms = 0;
+  readonly #hold_ms_max: number;
+  #hold_ms = HOLD_MS_FIRST;
+
+  constructor(hold_ms_max = HOLD_MS_MAX) {
+    this.#hold_ms_max = hold_ms_max;
+    this.#setHold(HOLD_MS_FIRST);
+  }
+
+  /** Gives the hold of this attempt. */
+  begin(): number {
+    this.began_ms = performance.now();
+    return this.#hold_ms;
+  }
+
+  succeeded({ pause_ms }: Pick<Moment, 'pause_ms'>): void {
+    this.#setHold(Math.max(Math.floor(DECAY * this.#hold_ms), Math.ceil(2 * pause_ms)));
+  }
+
+  /** Gives the rest before the next attempt. It is random, or backups whose holds have collided would collide again. */
+  failed({ message }: Error): number {
+    const rest_ms = Math.max(REST_MS_MIN, REST_PER_HOLD * this.#hold_ms) * (0.5 + Math.random());
+    if (message === HOLD_TOO_SHORT) this.#setHold(2 * this.#hold_ms);
+    return rest_ms;
+  }
+
+  #setHold(hold_ms: number): void {
+    this.#hold_ms = Math.min(this.#hold_ms_max, Math.max(HOLD_MS_FIRST, hold_ms));
+  }
+}
