@@ -244,14 +244,15 @@ describe.skipIf(!hasS3())(`a bucket${needs(hasS3(), 'rclone 1.65 or newer')}`, (
 
   test('keeps moments and prunes whole chains', () => keepsAndPrunes({ target: 's3://backups/a b/c/', s3 }));
 
-  test('rides out a server that is busy for seconds, drops a request and leaves one unanswered', async () => {
-    const trouble = ['', 'busy', 'busy', 'busy', 'busy', '', 'drop', '', 'silent'];
+  test('rides out a server that is busy for seconds, drops a request, leaves one unanswered and says 404 without reason', async () => {
+    const trouble = ['', 'busy', 'busy', 'busy', 'busy', '', 'drop', '', 'silent', 'lost', '', 'lost', '', 'lost'];
     const tokens = new Set<unknown>();
     const proxy = createServer((incoming, response) => {
       const { method, url, headers } = incoming;
       tokens.add(headers['x-amz-security-token']);
       const fault = trouble.shift();
       if (fault === 'busy') response.writeHead(503).end('<Error><Code>SlowDown</Code></Error>');
+      else if (fault === 'lost') response.writeHead(404).end('404 page not found');
       else if (fault === 'drop') incoming.socket.destroy();
       else if (fault !== 'silent') {
         incoming.pipe(

@@ -10,8 +10,8 @@ import type { S3Options } from './types.ts';
 
 /** About three minutes in all. */
 const PAUSES_MS = [100, 400, 1_000, 2_000, 4_000, 8_000, ...Array.from({ length: 11 }, () => 15_000)];
-/** A server that has never answered is more likely misspelt than away. */
-const ATTEMPTS_AT_FIRST_CONTACT = 4;
+/** A server that has never answered is more likely misspelt than away; so is one that only gives stray answers. */
+const ATTEMPTS_AT_FIRST_CONTACT = { silent: 4, stray: 7 };
 /** Without a byte in either direction. It doubles with each timeout of a request, so that a slow server gets its time. */
 const IDLE_MS = { first: 3_000, max: 120_000 };
 /** More for each byte of a request: the system takes megabytes at once, and the server has to store them. */
@@ -46,19 +46,21 @@ export class S3Requests {
   send(request: S3Request): Promise<Buffer | null> {
     let idle_ms = IDLE_MS.first + (request.body?.length ?? 0) * IDLE_MS_PER_BYTE;
     let attempts = 0;
+    let attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.silent;
     const attempt = async (): Promise<Buffer | null> => {
       const { status, body } = await this.#exchange(request, idle_ms).catch((cause: Error) => {
         if (cause.name === 'TimeoutError') idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
         throw this.#explained(0, cause.message);
       });
-      this.#hasAnswered = true;
+      const code = status < 300 ? '' : (/<Code>(\w+)</.exec(body.toString('utf8'))?.[1] ?? '');
+      this.#hasAnswered ||= !isStray(status, code);
+      attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.stray;
       if (status < 300) return body;
-      const code = /<Code>(\w+)</.exec(body.toString('utf8'))?.[1] ?? '';
-      if (status === 404 && code !== 'NoSuchBucket') return null;
+      if (status === 404 && code === 'NoSuchKey') return null;
       throw this.#explained(status, code);
     };
     return retry(PAUSES_MS, attempt, (error) => {
-      const isAbsent = ++attempts >= ATTEMPTS_AT_FIRST_CONTACT && !this.#hasAnswered;
+      const isAbsent = ++attempts >= attemptsAtFirst && !this.#hasAnswered;
       if (isAbsent || (error as FolkmootError).code !== 'BACKUP_TARGET_UNREACHABLE') throw error;
     });
   }
@@ -96,7 +98,7 @@ export class S3Requests {
 
   /** `status`: 0 when there was no answer; `code` then says why. */
   #explained(status: number, code: string): FolkmootError {
-    const reason = `${this.#origin} ${status === 0 ? `does not answer (${code})` : `answers ${status} ${code}`}`;
+    const reason = `${this.#origin} ${status === 0 ? `does not answer (${code})` : `answers ${status} ${code}`.trim()}`;
     if (status === 507 || /Quota|StorageFull/.test(code)) {
       return new FolkmootError(
         'BACKUP_TARGET_FULL',
@@ -105,10 +107,15 @@ export class S3Requests {
       );
     }
     const text = `${this.#location} cannot be used: ${reason}`;
-    if ([0, 408, 429].includes(status) || status >= 500 || ['RequestTimeout', 'BadDigest'].includes(code)) {
+    if ([0, 408, 429].includes(status) || isStray(status, code) || status >= 500 || ['RequestTimeout', 'BadDigest'].includes(code)) {
       return new FolkmootError('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.');
     }
     const cure = status === 404 ? 'Create the bucket first.' : 'Check the keys, their rights, and --s3-region.';
     return new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
   }
+}
+
+/** A 404 that says nothing about the key or the bucket, as from a proxy that has lost its route. */
+function isStray(status: number, code: string): boolean {
+  return status === 404 && code !== 'NoSuchKey' && code !== 'NoSuchBucket';
 }
