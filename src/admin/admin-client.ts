@@ -24,7 +24,7 @@ export interface AdminAddress {
   readonly port: number;
   /** Certificate of the cluster's authority: the port is asked by HTTPS. */
   readonly ca?: Buffer | undefined;
-  /** Asked once, when the port wants to know who asks; null when nobody can say. */
+  /** Asked when the port wants to know who asks, and again after a refusal; null when nobody can say. */
   readonly login?: (() => AdminLogin | null | Promise<AdminLogin | null>) | undefined;
 }
 
@@ -182,12 +182,12 @@ export class AdminClient {
   }
 
   async #askAsUser(method: string, path: string, body: unknown): Promise<Reply> {
-    const wasLoggedIn = this.#authorization !== undefined;
+    const sent = this.#authorization;
     let reply = await this.#exchange(method, path, body);
     // Not kept: the node's next start makes another one.
     const token = reply.tokenHint && (await findToken(reply.tokenHint.header, reply.tokenHint.from));
     if (token !== null) reply = await this.#exchange(method, path, body, `Bearer ${token}`);
-    if (reply.status === 401 && !wasLoggedIn && (await this.#logIn())) reply = await this.#exchange(method, path, body);
+    if (reply.status === 401 && (await this.#logIn(sent))) reply = await this.#exchange(method, path, body);
     return reply;
   }
 
@@ -209,12 +209,12 @@ export class AdminClient {
     throw remoteError(parsed, `${request} answered ${reply.status}`);
   }
 
-  /** Whether it is worth asking again. */
-  async #logIn(): Promise<boolean> {
+  /** Whether it is worth asking again: a password that was refused is not sent twice. */
+  async #logIn(refused: string | undefined): Promise<boolean> {
     const login = (await this.#address.login?.()) ?? null;
     if (login === null) return false;
     this.#authorization = `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
-    return true;
+    return this.#authorization !== refused;
   }
 
   #exchange(method: string, path: string, body: unknown, authorization = this.#authorization): Promise<Reply> {

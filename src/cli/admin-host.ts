@@ -1,6 +1,6 @@
 /** Which admin port `--host` and `--admin-port` mean. */
 
-import { readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
 import { canonicalHost, parseAddress } from '../base/address.ts';
@@ -25,12 +25,23 @@ export function adminClientOf(options: OptionValues, { host, ports }: NodeStatus
 
 function clientAt(options: OptionValues, host: string, port: number): AdminClient {
   const login = (): Promise<AdminLogin | null> => {
+    // The password in a file may have been changed since. A pipe can be read only once.
+    if (hasPasswordFile(options)) return loginOf(options);
     const known = logins.get(options) ?? loginOf(options);
     logins.set(options, known);
     return known;
   };
   const address = { host, port, ca: authority(options.ca), login };
   return new AdminClient(address, options['timeout-ms']);
+}
+
+export function hasPasswordFile({ password, 'password-file': file }: OptionValues): boolean {
+  try {
+    return password === undefined && file !== undefined && statSync(file).isFile();
+  } catch {
+    // Reading it names the problem.
+    return false;
+  }
 }
 
 /** Asked for only when the node wants to know. Null when nobody has said it. */
