@@ -10,6 +10,15 @@ import { useLoaded } from '../hooks.ts';
 import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal } from '../parts/basics.tsx';
 import { Table } from '../parts/table.tsx';
 
+const BACKUP_STATES = {
+  ok: 'is on time',
+  starting: 'has just been started',
+  copying: 'is still copying',
+  failing: 'is failing; the overview says why',
+  'history-lost': 'has lost its history; the overview says what to do',
+  unknown: 'cannot be judged from this node',
+} as const;
+
 export function ManagePage() {
   const { live, mayChange, session } = useCluster();
   const { replicationFactor = 3 } = live.status;
@@ -35,6 +44,11 @@ export function ManagePage() {
               ? 'No backup has been made.'
               : `The newest restore point is of ${moment(live.lastBackup_ms)}, in the backup ${live.lastFullBackup}.`}
           </p>
+          {live.backupSchedules?.map(({ target, endpoint, state }) => (
+            <p key={`${endpoint} ${target}`}>
+              The backup to {target} {BACKUP_STATES[state]}.
+            </p>
+          ))}
         </Card>
       </div>
       {postgresGroupsOf(live.status).map((group) => (

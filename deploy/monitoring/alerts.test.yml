@@ -96,17 +96,22 @@ tests:
             exp_annotations: { summary: "A certificate expires within two weeks" }
   - interval: 1m
     input_series:
-      - {
-          series: 'folkmoot_backup_last_seal_age_seconds{job="db",node="a"}',
-          values: +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf +Inf 600x30,
-        }
+      - { series: 'folkmoot_backup_stale{job="db",node="a"}', values: 0x10 1x30 }
+      - { series: 'folkmoot_backup_failing{job="db",node="a"}', values: 0x10 1x30 }
+      - { series: 'folkmoot_backup_failing{job="db",node="b"}', values: 0x41 }
     alert_rule_test:
       - { eval_time: 10m, alertname: FolkmootBackupStale }
+      - { eval_time: 10m, alertname: FolkmootBackupFailing }
+      - eval_time: 14m
+        alertname: FolkmootBackupFailing
+        exp_alerts:
+          - exp_labels: { job: db, severity: critical }
+            exp_annotations: { summary: "A continuous backup makes no restore points, or has lost its history" }
       - eval_time: 40m
         alertname: FolkmootBackupStale
         exp_alerts:
           - exp_labels: { job: db, severity: warning }
-            exp_annotations: { summary: "The continuous backup has stopped or fallen behind" }
+            exp_annotations: { summary: "The newest restore point is old" }
   - interval: 1m
     input_series:
       - {

@@ -50,11 +50,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "A certificate expires within two weeks" }
+      - alert: FolkmootBackupFailing
+        expr: max by (job) (folkmoot_backup_failing) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "A continuous backup makes no restore points, or has lost its history" }
       - alert: FolkmootBackupStale
-        expr: min by (job) (folkmoot_backup_last_seal_age_seconds) > 300 < +Inf
+        expr: max by (job) (folkmoot_backup_stale) > 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "The continuous backup has stopped or fallen behind" }
+        annotations: { summary: "The newest restore point is old" }
       - alert: FolkmootRequestErrors
         expr: sum by (job, door) (rate(folkmoot_request_errors_total{class=~"unavailable|overloaded|unknown_outcome|internal"}[2m])) > 0.1
         for: 5m

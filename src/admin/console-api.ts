@@ -1,4 +1,5 @@
 /** What the console in a browser and its node say to each other. Types only: the browser's build imports them, too. */
+import type { ScheduleHealth } from '../cluster/backup/backup-health.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, MoveStatus, TabletStatus } from './cluster-status.ts';
 import type { Finding } from './doctor/checkup.ts';
@@ -62,6 +63,8 @@ export interface Live {
   readonly lastBackup_ms: number | null;
   /** The name of the one to which that restore point belongs. */
   readonly lastFullBackup: string | null;
+  /** The continuous backups that the cluster expects. */
+  readonly backupSchedules?: readonly ScheduleHealth[];
   /** This node was started with `--backup-to`. */
   readonly hasBackupSchedule: boolean;
   /** The cluster was started by `folkmoot up`. */

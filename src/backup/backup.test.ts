@@ -93,7 +93,7 @@ test('a continuous backup tells when it is the writer', async () => {
   const follow = { seal_ms: 1, full_ms: 1, onWriter: (isWriter: boolean) => told.push(isWriter) };
   const other = await options.repository.openWriter('one');
   const standBy = new AbortController();
-  await backUp({ ...options, follow, signal: standBy.signal, report: () => standBy.abort() });
+  await backUp({ ...options, follow, signal: standBy.signal, onFailure: () => standBy.abort() });
   expect(told).toEqual([]);
   await other.close();
   answers['sealed'] = () => stop.abort();

@@ -10,7 +10,7 @@ import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
 import { SealAttempts } from './seal-attempts.ts';
 import type { TabletsPart } from './tablets-part.ts';
 
-const RETRY_MS = 5_000;
+export const RETRY_MS = 5_000;
 
 export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient' | 'attempts'> {
   /** The longest that an attempt at a seal may hold writes. */
@@ -51,7 +51,12 @@ async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void
   const writer = await options.repository.openWriter(options.link.clusterId);
   try {
     options.follow?.onWriter?.(true);
-    await work({ ...options, writer, attempts: new SealAttempts(options.hold_ms_max), isPatient: options.follow !== undefined });
+    await work({
+      ...options,
+      writer,
+      attempts: new SealAttempts(options.hold_ms_max),
+      isPatient: options.follow !== undefined,
+    });
   } finally {
     options.follow?.onWriter?.(false);
     await writer.close();
@@ -78,7 +83,8 @@ async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
     if (first.status === 'fulfilled') continue;
     const { code, text } = describeError(first.reason);
     if (code !== 'BACKUP_DAMAGED') throw first.reason;
-    run.report(`${text}; taking a new full backup`);
+    await persist(run, () => run.repository.checkHistory());
+    run.report(`${text}; taking a new full backup`, 'warning');
     await persist(run, () => fullBackup(run, true));
   }
 }
@@ -98,7 +104,7 @@ async function nextFullBackup(
 }
 
 async function persist<T>(
-  { report, signal }: BackupOptions,
+  { onFailure, signal }: BackupOptions,
   work: () => Promise<T>,
   mayPass = (error: unknown): boolean => isRetriable(error) && !isInUse(error),
 ): Promise<T> {
@@ -107,7 +113,7 @@ async function persist<T>(
       return await work();
     } catch (error) {
       if (!mayPass(error)) throw error;
-      report(`${describeError(error).text}; trying again`);
+      onFailure?.(error);
       await pause(RETRY_MS, null, { signal });
     }
   }
@@ -115,6 +121,7 @@ async function persist<T>(
 
 async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
   const { report } = run;
+  await run.repository.checkHistory();
   const start = await startOfFull(run);
   await run.writer.removeUnsealed(start.saved?.objects ?? []);
   await run.link.refresh();
@@ -136,7 +143,8 @@ async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
 
 async function prune({ writer, retention, report }: Run): Promise<void> {
   if (retention === undefined) return;
-  for (const name of await writer.prune(retention, report)) report(`deleted the backup ${name}`);
+  for (const name of await writer.prune(retention, (line) => report(line, 'warning')))
+    report(`deleted the backup ${name}`);
 }
 
 async function savedProgress({ writer }: Run): Promise<{ name: string; saved: TabletsPart } | null> {
@@ -166,7 +174,7 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
   const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
   try {
     for (;;) {
-      report(sealLine(await chain.seal()));
+      report(sealLine(await chain.seal()), 'routine');
       // From the attempt that worked, so that backups which have collided stay apart.
       const next_ms = run.attempts.began_ms + seal_ms;
       await link.refresh();

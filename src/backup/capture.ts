@@ -128,11 +128,15 @@ export class Capture {
   /** One attempt to end the stream at one moment. Null when a tablet has to be copied first, or was split or merged. */
   async seal(request: SealRequest): Promise<Moment | null> {
     if (this.uncopied.length > 0) return null;
-    const { result: moment } = await this.#options.cluster.ask<Moment>('seal', {
-      ...request,
-      knowsGroups: true,
-      knowsVersion: NEWEST_VERSION,
-    }, { isOneAttempt: true });
+    const { result: moment } = await this.#options.cluster.ask<Moment>(
+      'seal',
+      {
+        ...request,
+        knowsGroups: true,
+        knowsVersion: NEWEST_VERSION,
+      },
+      { isOneAttempt: true },
+    );
     const isOfThese =
       moment.cuts.length === this.#spans.length && moment.cuts.every(({ tablet }) => this.#positions.has(tablet));
     if (!isOfThese) {

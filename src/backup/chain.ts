@@ -3,6 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
+import type { LastSeal } from '../cluster/backup/records.ts';
 import { type Moment, versionOfCuts } from '../cluster/backup/seal.ts';
 import { STREAM_VERSION } from '../cluster/backup/stream.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
@@ -13,6 +14,7 @@ import { canLeadTo, isSame, joinSections } from './followed-tablets.ts';
 import type { Pace } from './pace.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
+import type { ScheduleNotes } from './schedule-notes.ts';
 import type { SealAttempts } from './seal-attempts.ts';
 import type { SqlCapture } from './sql-part.ts';
 import { type TabletsPart, tabletsPartOf } from './tablets-part.ts';
@@ -38,6 +40,10 @@ export interface ChainOptions {
   readonly pace?: Pace;
   readonly sql?: ((chain: string, parent: Seal | null) => SqlCapture) | undefined;
   readonly report: Report;
+  /** Of a continuous backup. */
+  readonly notes?: ScheduleNotes;
+  /** Told of each error that a continuous backup outlasts. */
+  readonly onFailure?: (error: unknown) => void;
   readonly signal: AbortSignal;
 }
 
@@ -86,7 +92,7 @@ export class Chain {
 
   /** Copies what is missing, and makes the present restorable. */
   async seal(): Promise<Seal> {
-    const { link, writer } = this.#options;
+    const { link, writer, notes } = this.#options;
     const { time_ms, pause_ms, cuts, tablets, sql } = await this.#reachMoment();
     // Leaders of older releases do not say which version they have.
     if (link.clusterVersion < ClusterVersion.v0_3) await link.refresh();
@@ -104,7 +110,8 @@ export class Chain {
     this.#objects.splice(0, tablets.objects.length);
     this.#capture.stored = tablets.detail.positions;
     this.#copies.clear();
-    await link.ask('sealed', { time_ms, chain: this.#name });
+    notes?.sealed(this.#parent);
+    await link.ask('sealed', { time_ms, chain: this.#name, schedule: notes?.schedule ?? null } satisfies LastSeal);
     return this.#parent;
   }
 
@@ -126,7 +133,7 @@ export class Chain {
 
   /** Null: try again. A new chain for each attempt would fill the target with copies that no seal lists. */
   async #findMoment(): Promise<Moment | null> {
-    const { attempts, isPatient, report, signal } = this.#options;
+    const { attempts, isPatient, onFailure, signal } = this.#options;
     const end_ms = performance.now() + SEAL_PATIENCE_MS[isPatient ? 'continuous' : 'single'];
     for (;;) {
       try {
@@ -137,7 +144,7 @@ export class Chain {
         if (!(error instanceof FolkmootError && error.code === 'UNAVAILABLE')) throw error;
         const isLate = performance.now() > end_ms;
         if (isLate && !isPatient) throw error;
-        if (isLate) report(`${error.message}; trying again`);
+        if (isLate) onFailure?.(error);
         await this.during(pause(attempts.failed(error), null, { signal }));
         if (isLate) return null;
       }

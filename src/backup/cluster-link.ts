@@ -95,7 +95,8 @@ export class ClusterLink implements Asker {
         if (failure === undefined || (!isStranger && error.code !== 'NODE_UNREACHABLE')) failure = error;
         if (performance.now() > end_ms) throw failure;
         // Another node would do no better, and may be far away.
-        if (error.message !== HOLD_TOO_SHORT) this.#clients = [...this.#clients.filter((other) => other !== client), client];
+        if (error.message !== HOLD_TOO_SHORT)
+          this.#clients = [...this.#clients.filter((other) => other !== client), client];
         if (isOneAttempt && error.code === 'UNAVAILABLE') throw error;
         await pause(RETRY_MS);
       }

@@ -1,7 +1,7 @@
 /** Says now and then how far a long step is, and how long the rest should take. */
 
-/** One line for the operator. */
-export type Report = (line: string) => void;
+/** One line for the operator. `routine`: it comes every few seconds for good. `progress`: a long step has advanced. */
+export type Report = (line: string, kind?: 'routine' | 'progress' | 'warning') => void;
 
 const REPORT_MS = 2_000;
 
@@ -19,7 +19,7 @@ export class Progress {
 
   constructor(report: Report, step: string, total: number, show: (amount: number) => string = megabytes) {
     this.#total = total;
-    this.#tell = (done, left_s) => report(`${step}: ${show(done)} of ${show(total)}${estimate(left_s)}`);
+    this.#tell = (done, left_s) => report(`${step}: ${show(done)} of ${show(total)}${estimate(left_s)}`, 'progress');
   }
 
   /** An earlier run has done this much, so it says nothing about the speed. */

@@ -10,10 +10,11 @@ export const backupCommand: Command = {
   folkmoot backup /mnt/backups --follow --keep daily=7
   folkmoot backup list /mnt/backups      the times that can be restored
   folkmoot backup verify /mnt/backups    reads every file; with --restore it also tries a restore
-  folkmoot backup status [TARGET]        the age of the last seal`,
+  folkmoot backup status [TARGET]        the age of the last seal; without a target also what is due, and exit code 1 if a backup fails
+  folkmoot backup forget /mnt/backups    the cluster expects no more seals there, nor the old ones`,
   argument: {
     name: 'target',
-    description: 'a folder, or s3://BUCKET/PREFIX; list, verify or status may come first',
+    description: 'a folder, or s3://BUCKET/PREFIX; list, verify, status or forget may come first',
     isMany: true,
     isOptional: true,
   },

@@ -90,7 +90,8 @@ export class LiveView {
       this.#moves.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
     ]);
     const now_ms = cluster.clock.wall_ms();
-    const lastSeal_ms = cluster.backup.lastSeal?.time_ms ?? null;
+    const { health } = cluster.backup;
+    const lastSeal_ms = health.lastSeal?.time_ms ?? null;
     const status = this.#node.status();
     const findings = findingsOf({
       now_ms,
@@ -98,10 +99,12 @@ export class LiveView {
       vitals: checkup?.vitals ?? [],
       waits: checkup?.waits ?? [],
       lastSeal_ms,
+      backup: health,
     });
     const backup = {
       lastBackup_ms: lastSeal_ms,
-      lastFullBackup: cluster.backup.lastSeal?.chain ?? null,
+      lastFullBackup: health.lastSeal?.chain ?? null,
+      backupSchedules: health.schedules,
       hasBackupSchedule: this.#backups.hasSchedule,
     };
     const rest = { now_ms, refresh_ms, findings, moves, ...backup, hasLab: this.hasLab };

@@ -50,7 +50,8 @@ export async function gatherCheckup(cluster: Cluster, status: ClusterStatus): Pr
     .filter(({ id, alive }) => alive || isConnected(cluster, id))
     .map(({ id }) => cluster.rpc.call(id, VITALS, true, TIMEOUT_MS));
   const vitals = (await Promise.all(asked)).filter((answer) => answer !== null);
-  return { now_ms: cluster.clock.wall_ms(), status, vitals, lastSeal_ms: cluster.backup.lastSeal?.time_ms ?? null };
+  const backup = cluster.backup.health;
+  return { now_ms: cluster.clock.wall_ms(), status, vitals, lastSeal_ms: backup.lastSeal?.time_ms ?? null, backup };
 }
 
 function isConnected(cluster: Cluster, node: number): boolean {

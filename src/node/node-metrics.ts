@@ -76,6 +76,16 @@ function registerBackup(metrics: Metrics, { backup }: Cluster): void {
     'Age of the newest backup restore point (seal); infinite before the first one',
     () => Math.max(0, backup.node.clock.wall_ms() - (backup.lastSeal?.time_ms ?? Number.NEGATIVE_INFINITY)) / 1_000,
   );
+  metrics.gauge(
+    'folkmoot_backup_failing',
+    '1 while a continuous backup has failed, is overdue or has lost its history',
+    () => Number(backup.health.state === 'failing'),
+  );
+  metrics.gauge(
+    'folkmoot_backup_stale',
+    '1 while a restore point waits for a long copy or, without a continuous backup, the newest is over 26 hours old',
+    () => Number(backup.health.state === 'stale'),
+  );
 }
 
 export function registerPostgresMetrics(metrics: Metrics, groups: PostgresGroups): void {

@@ -1,4 +1,5 @@
 /** What `folkmoot doctor` goes by, and what it finds. The JSON of `/api/doctor`: fields may be added, none is renamed or removed. */
+import type { BackupHealth } from '../../cluster/backup/backup-health.ts';
 import type { NodeId, Slot } from '../../cluster/view.ts';
 import type { ClusterStatus } from '../cluster-status.ts';
 import type { WaitReport } from '../plan-report.ts';
@@ -12,6 +13,8 @@ export interface Checkup {
   readonly vitals: readonly NodeVitals[];
   /** The newest restore point of a backup; null before the first. */
   readonly lastSeal_ms: number | null;
+  /** Without it the age of that restore point is all that is known. */
+  readonly backup?: BackupHealth;
   /** What the planner cannot do now. */
   readonly waits?: readonly WaitReport[];
   /** Left out by the console, which asks again and again. */
@@ -102,6 +105,8 @@ export type FindingCode =
   | 'restore-incomplete'
   | 'no-backup'
   | 'backup-stale'
+  | 'backup-failing'
+  | 'backup-history-lost'
   | 'hot-slot'
   | 'login-unavailable';
 

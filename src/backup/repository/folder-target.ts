@@ -4,20 +4,28 @@ import { mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'no
 import { dirname, join, resolve } from 'node:path';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { syncFolder } from '../../pg/server/folders.ts';
+import { historyLost } from './history.ts';
 import { inBatches, type Target } from './target.ts';
 
 export class FolderTarget implements Target {
   readonly location: string;
+  readonly #marker: string | undefined;
 
-  constructor(folder: string) {
+  /**
+   * Only writing the file `marker` makes the folder, and nothing else is written while that file is missing. So a folder that
+   * was renamed or unmounted is not filled anew on another disk.
+   */
+  constructor(folder: string, marker?: string) {
     this.location = resolve(folder);
+    this.#marker = marker;
   }
 
   async write(name: string, bytes: Buffer): Promise<void> {
     const path = join(this.location, name);
     const temporary = `${path}.${randomUUID()}.part`;
     try {
-      await makeFolder(dirname(path));
+      if (name === this.#marker) await makeFolder(this.location);
+      else await this.#makeInner(dirname(name));
       await writeFile(temporary, bytes, { mode: 0o600, flush: true });
       await rename(temporary, path);
       await syncFolder(dirname(path));
@@ -51,9 +59,23 @@ export class FolderTarget implements Target {
     const path = join(this.location, folder);
     // One of another account is replaced if it is empty.
     await readdir(path).catch(() => rmdir(path).catch(() => undefined));
-    await makeFolder(path).catch((error: unknown) => {
+    await this.#makeInner(folder).catch((error: unknown) => {
       throw this.#explained(error);
     });
+  }
+
+  async #makeInner(folder: string): Promise<void> {
+    if (this.#marker !== undefined) await stat(join(this.location, this.#marker));
+    let path = this.location;
+    for (const part of folder === '.' ? [] : folder.split('/')) {
+      path = join(path, part);
+      try {
+        await mkdir(path, { mode: 0o700 });
+        await syncFolder(dirname(path));
+      } catch (error) {
+        if (errnoOf(error) !== 'EEXIST') throw error;
+      }
+    }
   }
 
   #unlessMissing<Result>(work: Promise<Result>): Promise<Result | null> {
@@ -64,12 +86,18 @@ export class FolderTarget implements Target {
   }
 
   #explained(cause: unknown): FolkmootError {
+    if (errnoOf(cause) === 'ENOENT' && this.#marker !== undefined) return historyLost(this.location);
     if (['ENOSPC', 'EDQUOT'].includes(errnoOf(cause))) {
       const text = `the disk that holds ${this.location} is full`;
       return new FolkmootError('BACKUP_TARGET_FULL', text, 'Make room, or keep fewer backups.', { cause });
     }
     const text = `${this.location} cannot be used: ${(cause as Error).message}`;
-    return new FolkmootError('BACKUP_TARGET_REFUSED', text, 'Name a folder that this user may use.', { cause });
+    return new FolkmootError(
+      'BACKUP_TARGET_REFUSED',
+      text,
+      'Let this user read and write that folder, or name another one.',
+      { cause },
+    );
   }
 }
 

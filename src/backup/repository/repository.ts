@@ -1,12 +1,15 @@
 /** Opens a repository, and reads from it. What it promises is in types.ts. */
 import { decodeText } from '../../base/decode-text.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import type { SealName } from '../../cluster/backup/schedules.ts';
 import { checkFormat, damaged, Envelope, FIRST_FORMAT } from './envelope.ts';
 import { Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
+import { checkHistory } from './history.ts';
 import { whileClaimed } from './reader-claims.ts';
 import { inBatches, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
+import { watchedTarget } from './watched-target.ts';
 import { Writer } from './writer.ts';
 
 const DESCRIPTION = 'folkmoot-backup.json';
@@ -17,10 +20,25 @@ interface Description {
   readonly keyCheck?: string;
 }
 
-export async function openRepository(options: RepositoryOptions, { create = false } = {}): Promise<Repository> {
-  const target = await openTarget(options);
+interface OpenOptions {
+  /** For a writer: makes the repository if there is none. */
+  readonly create?: boolean;
+  /** Asked anew each time. With an answer, a target that has lost its backups is refused instead of being made anew. */
+  readonly expectedSeal?: () => Promise<SealName | null>;
+  /** Told every minute for which a request to the target has not ended. */
+  readonly onSilence?: (error: FolkmootError) => void;
+}
+
+export async function openRepository(
+  options: RepositoryOptions,
+  { create = false, expectedSeal, onSilence }: OpenOptions = {},
+): Promise<Repository> {
+  const plain = await openTarget(options, create ? DESCRIPTION : undefined);
+  const target = onSilence === undefined ? plain : watchedTarget(plain, onSilence);
   const envelope = new Envelope(options.passphrase);
   const files = new Files(target, envelope);
+  const checkExpected = async (): Promise<void> => checkHistory(files, (await expectedSeal?.()) ?? null);
+  await checkExpected();
   const description = await target.read(DESCRIPTION);
   if (description !== null) await checkDescription(parseDescription(description), target.location, envelope);
   else {
@@ -42,13 +60,14 @@ export async function openRepository(options: RepositoryOptions, { create = fals
     checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
     whileReading: (chain, work) => whileClaimed(target, chain, work),
+    checkHistory: checkExpected,
     openWriter: (clusterId) => Writer.open(files, clusterId),
   };
 }
 
-/** Asks nothing of the target yet. */
-export async function openTarget({ target, s3 }: RepositoryOptions): Promise<Target> {
-  if (target !== '' && !/^\w+:\//.test(target)) return new FolderTarget(target);
+/** Asks nothing of the target yet. `marker`: see `FolderTarget`. */
+export async function openTarget({ target, s3 }: RepositoryOptions, marker?: string): Promise<Target> {
+  if (target !== '' && !/^\w+:\//.test(target)) return new FolderTarget(target, marker);
   if (!target.startsWith('s3://')) {
     throw new FolkmootError(
       'OPTION_INVALID',

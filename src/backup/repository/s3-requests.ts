@@ -107,7 +107,12 @@ export class S3Requests {
       );
     }
     const text = `${this.#location} cannot be used: ${reason}`;
-    if ([0, 408, 429].includes(status) || isStray(status, code) || status >= 500 || ['RequestTimeout', 'BadDigest'].includes(code)) {
+    if (
+      [0, 408, 429].includes(status) ||
+      isStray(status, code) ||
+      status >= 500 ||
+      ['RequestTimeout', 'BadDigest'].includes(code)
+    ) {
       return new FolkmootError('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.');
     }
     const cure = status === 404 ? 'Create the bucket first.' : 'Check the keys, their rights, and --s3-region.';

@@ -55,7 +55,9 @@ export class LogCopy {
 
   #obstacleIn({ server, committed }: PrimaryState): string {
     if (server.systemIdentifier !== this.#source.systemIdentifier)
-      return server.version === this.#source.version ? 'its data was replaced, as by a restore' : 'PostgreSQL was upgraded';
+      return server.version === this.#source.version
+        ? 'its data was replaced, as by a restore'
+        : 'PostgreSQL was upgraded';
     // Its replay would write into the tablespace's real location, which a running server may be using.
     if (server.tablespaces.some((oid) => !this.#source.tablespaces.includes(oid))) return 'a tablespace was created';
     return BigInt(committed) <= BigInt(this.end.lsn) ? OTHER_HISTORY : '';

@@ -40,7 +40,8 @@ export const BACKUP_OPTIONS = {
     min: 1,
     max: 5_000,
     placeholder: 'MS',
-    description: 'A ceiling for how long a restore point may pause writes. The limit in use begins at 15 ms and grows as needed.',
+    description:
+      'A ceiling for how long a restore point may pause writes. The limit in use begins at 15 ms and grows as needed.',
   },
   'copy-percent': {
     ...BACKUP,

@@ -1,17 +1,19 @@
-/** Which of `folkmoot backup TARGET`, `list`, `verify` and `status` is meant. */
+/** Which of `folkmoot backup TARGET`, `list`, `verify`, `status` and `forget` is meant. */
 import { openRepository } from '../../backup/repository/repository.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { CommandContext, ExitCode } from '../command.ts';
+import { forgetTarget } from './forget.ts';
 import { listBackups } from './list.ts';
 import { askForBackup, takeBackup } from './run-backup.ts';
-import { showStatus } from './status.ts';
+import { followBackup } from './run-follow.ts';
+import { showClusterStatus, showTargetStatus } from './status.ts';
 import { repositoryOptionsOf } from './target.ts';
 import { verifyBackups } from './verify.ts';
 
 const ACTIONS = new Map([
   ['list', listBackups],
   ['verify', verifyBackups],
-  ['status', showStatus],
+  ['status', showTargetStatus],
 ]);
 
 export async function runBackupCommand(context: CommandContext): Promise<ExitCode> {
@@ -22,10 +24,12 @@ export async function runBackupCommand(context: CommandContext): Promise<ExitCod
   }
   if (options.now) return askForBackup(context);
   const action = ACTIONS.get(argument);
-  if (words.length === 1 && action === undefined) return takeBackup(context);
-  if (words.length === 1 && action === showStatus) return showStatus(context);
+  if (argument === 'forget') {
+    if (words.length === 2) return forgetTarget(context, words[1] ?? '');
+  } else if (words.length === 1 && action === undefined) return (options.follow ? followBackup : takeBackup)(context);
+  if (words.length === 1 && argument === 'status') return showClusterStatus(context);
   if (words.length !== 2 || action === undefined) {
-    const cure = 'Write folkmoot backup [list | verify | status] TARGET.';
+    const cure = 'Write folkmoot backup [list | verify | status | forget] TARGET.';
     throw new FolkmootError('OPTION_INVALID', `"${words.join(' ')}" does not name one target`, cure);
   }
   return action(context, await openRepository(await repositoryOptionsOf(words[1] ?? '', options)));

@@ -18,7 +18,11 @@ test('a command that is not the writer of the target promises no full backup', a
   const options = { listen: '127.0.0.1' } as OptionValues;
   const backup = await ScheduledBackup.check(target, options, logger as unknown as Logger);
   onTestFinished(() => backup.stop());
-  backup.start({ leadsMetadata: true, adminPort: (silent.address() as AddressInfo).port });
+  const cluster = {
+    status: () => ({ clusterId: 'one' }),
+    backupRequest: () => Promise.reject(new Error('no cluster')),
+  };
+  backup.start({ ...cluster, leadsMetadata: true, adminPort: (silent.address() as AddressInfo).port });
   await expect.poll(() => logger.info, { timeout: 20_000 }).toHaveBeenCalled();
   expect(backup.takeFull()).toBe(false);
 });

@@ -5,27 +5,40 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { openTarget } from '../../backup/repository/repository.ts';
 import { parseRetention } from '../../backup/repository/retention.ts';
+import { ScheduleNotes } from '../../backup/schedule-notes.ts';
+import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { formatAddress } from '../../base/network.ts';
 import { environmentName, type OptionValues, optionsOf } from '../../base/options.ts';
 import { COMMAND } from '../../base/package.ts';
-import { repositoryOptionsOf } from './target.ts';
+import type { CommandRequest } from '../../cluster/backup/backup-service.ts';
+import { type Asker, type AskOptions, decodeMessage, encodeMessage } from '../../cluster/backup/messages.ts';
+import type { Failure, Schedule } from '../../cluster/backup/schedules.ts';
+import type { ChildMessage } from './child-messages.ts';
+import { repositoryOptionsOf, scheduleOf } from './target.ts';
 
 const LOOK_MS = 1_000;
+const LOOKS_PER_OFFER = 10;
 const RESTART_MS = 10_000;
 /** Then it is killed; the next one resumes. */
 const STOP_MS = 5_000;
+/** In place of those that name options which only the command has. */
+const OWN_CURES: Readonly<Record<string, string>> = {
+  UNAUTHORIZED:
+    'The backup logs in with the file admin-token in the data folder. Restart that node, which writes it anew.',
+  NODE_UNREACHABLE: 'Let that node reach its own admin port, by a name that its certificate has.',
+};
 
 export interface BackedUpNode {
   readonly leadsMetadata: boolean;
   readonly adminPort: number;
+  status(): { readonly clusterId: string };
+  backupRequest(name: string, message: Buffer): Promise<Buffer>;
 }
 
 export class ScheduledBackup {
-  readonly #target: string;
+  readonly #schedule: Schedule;
   readonly #options: OptionValues;
   readonly #log: Logger;
   #timer: NodeJS.Timeout | undefined;
@@ -37,20 +50,24 @@ export class ScheduledBackup {
   /** Rejects with OPTION_INVALID for what no backup could work with. The target itself is not asked: it may be down. */
   static async check(target: string, options: OptionValues, logger: Logger): Promise<ScheduledBackup> {
     if (options.keep !== undefined) parseRetention(options.keep);
-    await openTarget(await repositoryOptionsOf(target, options));
-    return new ScheduledBackup(target, options, logger);
+    const schedule = await scheduleOf(await repositoryOptionsOf(target, options), options, 'nodes');
+    return new ScheduledBackup(schedule, options, logger);
   }
 
-  private constructor(target: string, options: OptionValues, logger: Logger) {
-    this.#target = target;
+  private constructor(schedule: Schedule, options: OptionValues, logger: Logger) {
+    this.#schedule = schedule;
     this.#options = options;
     this.#log = logger;
   }
 
   start(node: BackedUpNode): void {
+    const notes = new ScheduleNotes(askerOf(node), this.#schedule);
+    let looks = 0;
     this.#timer = setInterval(() => {
+      // From every node, so that the cluster expects the backup even if the leader lacks the option.
+      if (looks++ % LOOKS_PER_OFFER === 0) void notes.note('offered');
       if (!node.leadsMetadata) void this.#endChild();
-      else if (this.#child === null && performance.now() >= this.#notBefore_ms) this.#run(node);
+      else if (this.#child === null && performance.now() >= this.#notBefore_ms) this.#run(node, notes);
     }, LOOK_MS).unref();
   }
 
@@ -66,36 +83,46 @@ export class ScheduledBackup {
     await this.#endChild();
   }
 
-  #run(node: BackedUpNode): void {
-    this.#log.info({ target: this.#target }, 'this node runs the backup');
-    const env = this.#environment(node);
-    const child = fork(COMMAND, ['backup', this.#target, '--follow'], {
-      env,
-      execArgv: [],
-      stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-    });
+  #run(node: BackedUpNode, notes: ScheduleNotes): void {
+    this.#log.info({ target: this.#schedule.target }, 'this node runs the backup');
+    const failed = (failure: Failure): void => {
+      this.#notBefore_ms = performance.now() + RESTART_MS;
+      this.#log.error({ problem: failure.text, cure: failure.cure }, 'the backup has failed, and is started again');
+      void notes.note('failed', failure);
+    };
+    try {
+      const child = fork(COMMAND, ['backup', this.#schedule.target, '--follow', '--supervised'], {
+        env: this.#environment(node),
+        execArgv: [],
+        stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      });
+      this.#watch(child, failed);
+    } catch (error) {
+      failed(processFailure(`cannot be started: ${describeError(error).text}`));
+    }
+  }
+
+  #watch(child: ChildProcess, failed: (failure: Failure) => void): void {
     this.#child = child;
     this.#isWriter = false;
-    child.on('message', ({ isWriter }: { isWriter: boolean }) => {
-      this.#isWriter = isWriter;
+    let failure: Failure | undefined;
+    let lastWords = '';
+    child.on('message', (message: ChildMessage) => {
+      if (message.type === 'writer') this.#isWriter = message.isWriter;
+      else if (message.type === 'log') this.#log[message.level]({}, `backup: ${message.line}`);
+      else failure = { ...message.failure, cure: OWN_CURES[message.failure.code] ?? message.failure.cure };
     });
-    let complaint = '';
     child.stderr?.on('data', (text) => {
-      complaint = `${complaint}${text}`.slice(-2_000);
+      lastWords = `${lastWords}${text}`.slice(-500);
     });
-    if (child.stdout)
-      createInterface(child.stdout).on('line', (line) => this.#log[levelOf(line)]({}, `backup: ${line}`));
     child.on('error', (error) => {
-      complaint = error.message;
+      failure ??= processFailure(`cannot be started: ${error.message}`);
     });
-    child.on('close', (code) => {
+    child.on('close', (code, signal) => {
       this.#child = null;
       if (child.killed || code === 0) return;
-      this.#notBefore_ms = performance.now() + RESTART_MS;
-      this.#log.error(
-        { problem: complaint.trim().replace(/\n\s*/g, '; ') },
-        'the backup has failed, and is started again',
-      );
+      const words = lastWords.trim().replace(/\n\s*/g, '; ');
+      failed(failure ?? processFailure(`has ended with ${signal ?? `code ${code}`}${words && `: ${words}`}`));
     });
   }
 
@@ -123,13 +150,30 @@ export class ScheduledBackup {
       Object.entries(process.env).filter(([name]) => !name.startsWith('FOLKMOOT_')),
     );
     for (const [name] of optionsOf('backup')) {
-      if (values[name] !== undefined) environment[environmentName(name)] = String(values[name]);
+      if (values[name] !== undefined && name !== 'supervised')
+        environment[environmentName(name)] = String(values[name]);
     }
     return environment;
   }
 }
 
-function levelOf(line: string): 'debug' | 'info' | 'warn' {
-  if (line.endsWith('trying again')) return 'warn';
-  return /^sealed \S+ seal /.test(line) ? 'debug' : 'info';
+function processFailure(what: string): Failure {
+  const cure = "Check the memory, the limit of processes and the installation on that node's machine.";
+  return { code: 'UNAVAILABLE', text: `the process of the backup ${what}`, cure, isLasting: false };
+}
+
+/** The node's own way to its cluster, which needs no log-in. */
+function askerOf(node: BackedUpNode): Asker {
+  let clusterId = '';
+  return {
+    async ask<Result>(name: string, args: unknown, { leaderOf }: AskOptions = {}) {
+      clusterId ||= node.status().clusterId;
+      const reply = await node.backupRequest(
+        name,
+        encodeMessage({ leaderOf, args, clusterId } satisfies CommandRequest),
+      );
+      const { head, data } = decodeMessage<{ result: Result }>(reply);
+      return { result: head.result, data };
+    },
+  };
 }

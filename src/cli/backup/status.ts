@@ -1,26 +1,63 @@
 /** `folkmoot backup status`: how much would be lost now, as the target shows it or else as the cluster has been told. */
+import { healthFindings } from '../../admin/doctor/backup-findings.ts';
 import type { Repository } from '../../backup/repository/types.ts';
 import { count } from '../../base/count.ts';
-import { FolkmootError } from '../../base/errors.ts';
-import type { OptionValues } from '../../base/options.ts';
+import { describeError, FolkmootError } from '../../base/errors.ts';
+import { type BackupHealth, backupHealth } from '../../cluster/backup/backup-health.ts';
+import type { Asker } from '../../cluster/backup/messages.ts';
 import type { LastSeal } from '../../cluster/backup/records.ts';
+import type { SealName } from '../../cluster/backup/schedules.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink } from './link.ts';
 
-export async function showStatus({ options, print }: CommandContext, repository?: Repository): Promise<ExitCode> {
-  const { chain, time_ms } = await (repository?.findSeal() ?? askCluster(options));
-  const time = new Date(time_ms).toISOString();
-  const age_s = Math.max(0, Math.round((Date.now() - time_ms) / 1_000));
-  print(
-    options.json
-      ? JSON.stringify({ backup: chain, time, age_s })
-      : `last seal ${time}, ${count(age_s)} s ago, in backup ${chain}`,
-  );
+export async function showTargetStatus({ options, print }: CommandContext, repository: Repository): Promise<ExitCode> {
+  const seal = await repository.findSeal();
+  print(options.json ? JSON.stringify(fieldsOf(seal, Date.now())) : sealLine(seal, Date.now()));
   return ExitCode.ok;
 }
 
-async function askCluster(options: OptionValues): Promise<LastSeal> {
-  const { result } = await (await openLink(options)).ask<LastSeal | null>('last-seal', null);
-  if (result !== null) return result;
-  throw new FolkmootError('NOT_FOUND', 'this cluster has never been backed up', 'Run folkmoot backup TARGET.');
+export async function showClusterStatus({ options, print }: CommandContext): Promise<ExitCode> {
+  const { health, now_ms } = await askHealth(await openLink(options));
+  const { state, lastSeal, schedules } = health;
+  if (lastSeal === null && schedules.length === 0 && state !== 'unknown')
+    throw new FolkmootError('NOT_FOUND', 'this cluster has never been backed up', 'Run folkmoot backup TARGET.');
+  if (options.json) {
+    const seal = lastSeal === null ? { backup: null, time: null, age_s: null } : fieldsOf(lastSeal, now_ms);
+    print(JSON.stringify({ ...seal, state, schedules }));
+  } else {
+    print(lastSeal === null ? 'no seal yet' : sealLine(lastSeal, now_ms));
+    for (const { target, runBy, every_ms, state } of schedules)
+      print(
+        `${target}: ${state}; a seal is due every ${every_ms / 1_000} s, by ${runBy === 'nodes' ? '--backup-to' : '--follow'}`,
+      );
+    for (const { severity, problem, cure } of healthFindings(health, now_ms))
+      print(`${severity.toUpperCase()}: ${problem}\n  ${cure}`);
+    if (state === 'unknown')
+      print('this node is cut off from the cluster, so this may be out of date; ask another one');
+  }
+  return lastSeal === null || state === 'failing' ? ExitCode.failed : ExitCode.ok;
+}
+
+export async function askHealth(cluster: Asker): Promise<{ health: BackupHealth; now_ms: number }> {
+  try {
+    return (await cluster.ask<{ health: BackupHealth; now_ms: number }>('health', null)).result;
+  } catch (error) {
+    if (describeError(error).code !== 'BAD_REQUEST') throw error;
+    // A node of 0.3.
+    const { result: lastSeal } = await cluster.ask<LastSeal | null>('last-seal', null);
+    return { health: backupHealth({ lastSeal, schedules: [] }, Date.now()), now_ms: Date.now() };
+  }
+}
+
+function fieldsOf({ chain, time_ms }: SealName, now_ms: number): { backup: string; time: string; age_s: number } {
+  return {
+    backup: chain,
+    time: new Date(time_ms).toISOString(),
+    age_s: Math.max(0, Math.round((now_ms - time_ms) / 1_000)),
+  };
+}
+
+function sealLine(seal: SealName, now_ms: number): string {
+  const { backup, time, age_s } = fieldsOf(seal, now_ms);
+  return `last seal ${time}, ${count(age_s)} s ago, in backup ${backup}`;
 }

@@ -1,7 +1,10 @@
 /** Which repository a command line means. */
+import { resolve } from 'node:path';
+import { openTarget } from '../../backup/repository/repository.ts';
 import type { RepositoryOptions } from '../../backup/repository/types.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
+import type { Schedule, TargetName } from '../../cluster/backup/schedules.ts';
 import { findPassword } from '../password.ts';
 
 export async function repositoryOptionsOf(target: string, options: OptionValues): Promise<RepositoryOptions> {
@@ -18,6 +21,23 @@ export async function repositoryOptionsOf(target: string, options: OptionValues)
         }
       : undefined;
   return { target, s3, passphrase: await passphraseOf(options) };
+}
+
+/** The same for all ways to write one target. */
+export function targetNameOf(target: string, endpoint = ''): TargetName {
+  if (!target.startsWith('s3://')) return { target: resolve(target), endpoint: '' };
+  const parts = target.slice('s3://'.length).split('/').filter(Boolean);
+  return { target: `s3://${parts.join('/')}`, endpoint: URL.canParse(endpoint) ? new URL(endpoint).origin : '' };
+}
+
+/** Rejects with OPTION_INVALID for what is no target, so that the cluster never records a URL with a password in it. */
+export async function scheduleOf(
+  repository: RepositoryOptions,
+  options: OptionValues,
+  runBy: Schedule['runBy'],
+): Promise<Schedule> {
+  await openTarget(repository);
+  return { ...targetNameOf(repository.target, repository.s3?.endpoint), runBy, every_ms: options['seal-every-ms'] };
 }
 
 async function passphraseOf({ passphrase: given, 'passphrase-file': file }: OptionValues): Promise<string | undefined> {

@@ -5,14 +5,16 @@
 
 import { FolkmootError } from '../../base/errors.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
-import { UNFENCED } from '../catalog/catalog.ts';
-import { ClusterVersion, versionObstacle } from '../cluster-version.ts';
+import { ClusterVersion, clusterVersionOf, versionObstacle } from '../cluster-version.ts';
+import { type BackupHealth, backupHealth } from './backup-health.ts';
 import { type Loader, serveLoading } from './loading.ts';
 import { LogKeeper } from './log-keeper.ts';
 import { type AskOptions, decodeMessage, encodeMessage, unavailable } from './messages.ts';
 import { BACKUP_SECTION, isRestoring, type LastSeal, RESTORING_TEXT, SEAL_KEY } from './records.ts';
 import { type BackupNode, Requests } from './requests.ts';
 import { type SectionRestorer, serveRestoreSteps } from './restore-steps.ts';
+import { serveSchedules } from './schedule-requests.ts';
+import { SCHEDULE_PREFIX, type ScheduleRecord } from './schedules.ts';
 import { Holds, type SealGuest, type SealRequest, seal } from './seal.ts';
 import { serveTabletReads } from './tablet-reads.ts';
 
@@ -45,12 +47,22 @@ export class BackupService extends Requests {
       if (this.isRestoring) throw unavailable(RESTORING_TEXT);
       return { result: await seal(this, this.guest, request) };
     });
-    catalog.serve(BACKUP_SECTION, (last, records) => records.put(SEAL_KEY, last));
+    serveSchedules(this, catalog);
     this.serve('last-seal', () => ({ result: this.lastSeal ?? null }));
-    this.serve('sealed', async ({ time_ms, chain }: LastSeal) => {
-      const noted = catalog.change(BACKUP_SECTION, { time_ms: Number(time_ms), chain: String(chain) }, UNFENCED);
-      return { result: await noted.catch((error: Error) => Promise.reject(unavailable(error.message))) };
-    });
+    this.serve('health', () => ({ result: { health: this.health, now_ms: node.clock.wall_ms() } }));
+  }
+
+  get health(): BackupHealth {
+    const { records } = this.#catalog.section(BACKUP_SECTION);
+    const schedules = [...records].flatMap(([key, record]) =>
+      key.startsWith(SCHEDULE_PREFIX) ? [record as ScheduleRecord] : [],
+    );
+    const admitsOlder = clusterVersionOf(this.node.view()) <= ClusterVersion.v0_3;
+    const isCutOff = this.#catalog.lease.state === 'lost';
+    return backupHealth(
+      { lastSeal: this.lastSeal ?? null, schedules, admitsOlder, isCutOff },
+      this.node.clock.wall_ms(),
+    );
   }
 
   get isRestoring(): boolean {

@@ -1,5 +1,6 @@
 /** What the catalog says about backups: the newest seal, and a restore that has begun and not ended. */
 import type { Catalog } from '../catalog/catalog.ts';
+import type { Schedule, SealName } from './schedules.ts';
 
 export const BACKUP_SECTION = 'backup';
 export const SEAL_KEY = 'seal';
@@ -7,9 +8,9 @@ export const RESTORE_KEY = 'restore';
 /** The number of the restore that has finished last. */
 export const FINISHED_KEY = 'restored';
 
-export interface LastSeal {
-  readonly time_ms: number;
-  readonly chain: string;
+export interface LastSeal extends SealName {
+  /** Null: of a single backup. Nodes and commands before 0.4 leave it out. */
+  readonly schedule?: Schedule | null;
 }
 
 /** Equal plans send equal batches, so one can go on where the other was interrupted. */

@@ -79,7 +79,8 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
   };
   if (refusal !== undefined) return giveUp(refusal.reason);
   const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
-  const mark = guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request)).catch(giveUp);
+  const mark =
+    guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request)).catch(giveUp);
   const time_ms = Math.ceil(clock.wall_ms());
   const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node }));
   const pauses = await step('confirming the seal', Promise.all(releases));

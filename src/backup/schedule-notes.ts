@@ -1,0 +1,57 @@
+/** Tells the cluster how a continuous backup is doing (cluster/backup/schedules.ts), and asks what its target has to hold. */
+import { describeError, ERRORS } from '../base/errors.ts';
+import type { Asker } from '../cluster/backup/messages.ts';
+import type { Failure, Schedule, ScheduleNote, SealName, TargetName } from '../cluster/backup/schedules.ts';
+import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
+
+export class ScheduleNotes {
+  readonly schedule: Schedule;
+  readonly #cluster: Asker;
+  readonly #underWay = new Set<string>();
+  /** For a cluster that keeps no records. */
+  #ownSeal: SealName | null = null;
+
+  constructor(cluster: Asker, schedule: Schedule) {
+    this.#cluster = cluster;
+    this.schedule = schedule;
+  }
+
+  /** Never rejects: no backup fails for want of a note, and the cluster notices a silent one by the time. */
+  async note(event: ScheduleNote['event'], failure?: Failure): Promise<void> {
+    const kind = `${event} ${failure?.code}`;
+    if (this.#underWay.has(kind)) return;
+    this.#underWay.add(kind);
+    const note: ScheduleNote = { schedule: this.schedule, event, failure };
+    await this.#cluster
+      .ask('schedule-note', note, { leaderOf: METADATA_TABLET, isOneAttempt: true })
+      .catch(() => undefined);
+    this.#underWay.delete(kind);
+  }
+
+  sealed({ time_ms, chain }: SealName): void {
+    this.#ownSeal = { time_ms, chain };
+  }
+
+  expectedSeal(): Promise<SealName | null> {
+    return expectedSeal(this.#cluster, this.schedule, this.#ownSeal);
+  }
+}
+
+/** The newest seal that a continuous backup has stored in that target. `otherwise`: where the leader is of 0.3. */
+export async function expectedSeal(
+  cluster: Asker,
+  name: TargetName,
+  otherwise: SealName | null = null,
+): Promise<SealName | null> {
+  try {
+    return (await cluster.ask<SealName | null>('schedule-seal', name, { leaderOf: METADATA_TABLET })).result;
+  } catch (error) {
+    if (describeError(error).code !== 'BAD_REQUEST') throw error;
+    return otherwise;
+  }
+}
+
+export function failureOf(error: unknown): Failure {
+  const described = describeError(error);
+  return { ...described, isLasting: !ERRORS[described.code].retriable };
+}

@@ -1,0 +1,79 @@
+/** Whether backups are made as they were configured. `doctor`, `backup status`, the console and the metrics all go by this. */
+import type { LastSeal } from './records.ts';
+import { isHistoryLost, type Schedule, type ScheduleRecord, type SealName } from './schedules.ts';
+
+/** Another node takes the backup over within a minute. */
+const GRACE_MS = 120_000;
+/** A copy that has had no failure for so long is taken to be on its way. */
+const QUIET_MS = 300_000;
+/** Where nothing says what is due. A daily `folkmoot backup TARGET` is within this. */
+const UNSCHEDULED_AGE_MS_MAX = 26 * 3_600_000;
+
+export interface BackupRecords {
+  /** Of any backup. */
+  readonly lastSeal: LastSeal | null;
+  readonly schedules: readonly ScheduleRecord[];
+  /** Nodes or commands of 0.3 may be making seals, and do not say for which target. */
+  readonly admitsOlder?: boolean;
+  /** This node cannot confirm that its copy of the records is current. */
+  readonly isCutOff?: boolean;
+}
+
+export interface ScheduleHealth extends Schedule {
+  /** `starting`: the first restore point is not late yet. `copying`: one is late, behind a copy that advances. */
+  readonly state: 'ok' | 'starting' | 'copying' | 'failing' | 'history-lost' | 'unknown';
+  readonly lastSeal_ms: number | null;
+  /** When the next restore point is due. */
+  readonly due_ms: number;
+  readonly failure: ScheduleRecord['failure'];
+}
+
+export interface BackupHealth {
+  /** `none`: there is no restore point, and none is late. */
+  readonly state: 'ok' | 'none' | 'stale' | 'failing' | 'unknown';
+  readonly lastSeal: SealName | null;
+  readonly schedules: readonly ScheduleHealth[];
+}
+
+export function backupHealth(records: BackupRecords, now_ms: number): BackupHealth {
+  const lastSeal = records.lastSeal && { time_ms: records.lastSeal.time_ms, chain: records.lastSeal.chain };
+  const schedules = records.schedules.map((record) => scheduleHealth(record, records, now_ms));
+  return { state: stateOf(records, schedules, now_ms), lastSeal, schedules };
+}
+
+function stateOf(
+  { lastSeal, isCutOff }: BackupRecords,
+  schedules: readonly ScheduleHealth[],
+  now_ms: number,
+): BackupHealth['state'] {
+  if (isCutOff) return 'unknown';
+  if (schedules.some(({ state }) => state === 'failing' || state === 'history-lost')) return 'failing';
+  if (schedules.some(({ state }) => state === 'copying')) return 'stale';
+  if (lastSeal === null) return 'none';
+  return schedules.length === 0 && now_ms - lastSeal.time_ms > UNSCHEDULED_AGE_MS_MAX ? 'stale' : 'ok';
+}
+
+function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: number): ScheduleHealth {
+  const { target, endpoint, runBy, every_ms, since_ms, copying_ms } = record;
+  const unrecorded_ms = unrecordedSeal_ms(record, records);
+  const lastSeal_ms = unrecorded_ms ?? record.seal?.time_ms ?? null;
+  const failure = record.failure !== null && record.failure.time_ms > (unrecorded_ms ?? 0) ? record.failure : null;
+  const due_ms = lastSeal_ms === null ? since_ms : lastSeal_ms + every_ms;
+  const stateOfSchedule = (): ScheduleHealth['state'] => {
+    if (records.isCutOff) return 'unknown';
+    const isCopying = copying_ms !== null && now_ms - copying_ms <= GRACE_MS;
+    if (isCopying && now_ms > due_ms + GRACE_MS && now_ms - (failure?.time_ms ?? 0) > QUIET_MS) return 'copying';
+    if (failure !== null && isHistoryLost(failure)) return 'history-lost';
+    if (failure?.isLasting || now_ms > due_ms + GRACE_MS) return 'failing';
+    return lastSeal_ms === null ? 'starting' : 'ok';
+  };
+  return { target, endpoint, runBy, every_ms, state: stateOfSchedule(), lastSeal_ms, due_ms, failure };
+}
+
+/** A seal that may be this backup's, and has gone through a node or command that keeps no such records. */
+function unrecordedSeal_ms(record: ScheduleRecord, { lastSeal, admitsOlder }: BackupRecords): number | null {
+  if (!admitsOlder || lastSeal === null || lastSeal.time_ms <= (record.seal?.time_ms ?? record.since_ms)) return null;
+  const { schedule } = lastSeal;
+  const isOwn = schedule?.target === record.target && schedule.endpoint === record.endpoint;
+  return schedule === undefined || isOwn ? lastSeal.time_ms : null;
+}

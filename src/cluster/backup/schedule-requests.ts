@@ -1,0 +1,51 @@
+/** The requests that change and read what the catalog says about backups. A leader of 0.3 knows only `sealed`. */
+import type { Shape } from '../../base/shape.ts';
+import { type CatalogRecords, type ClusterCatalog, UNFENCED } from '../catalog/catalog.ts';
+import { TransactionRecords } from '../catalog/catalog-store.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
+import { malformed, unavailable } from './messages.ts';
+import { BACKUP_SECTION, type LastSeal, SEAL_KEY } from './records.ts';
+import type { Requests } from './requests.ts';
+import {
+  isSchedule,
+  isScheduleNote,
+  isTargetName,
+  noteEvent,
+  noteSeal,
+  readSchedule,
+  scheduleKey,
+} from './schedules.ts';
+import { ledTablet, transact } from './transact.ts';
+
+export function serveSchedules(requests: Requests, catalog: ClusterCatalog): void {
+  // Not through the section's handler: that of 0.3 stores whatever it is sent as the last seal.
+  const serveOnLeader = <Args>(
+    name: string,
+    shape: Shape<Args>,
+    work: (records: CatalogRecords, args: Args) => unknown,
+  ): void =>
+    requests.serve(name, async (args: unknown) => {
+      if (!shape(args)) throw malformed(`the request "${name}" cannot be read`);
+      return transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
+        const records = new TransactionRecords(transaction, BACKUP_SECTION);
+        const result = work(records, args) ?? null;
+        records.commit();
+        return { result };
+      });
+    });
+  serveOnLeader('schedule-note', isScheduleNote, noteEvent);
+  serveOnLeader('schedule-seal', isTargetName, (records, name) => readSchedule(records, name)?.seal);
+  serveOnLeader('schedule-forget', isTargetName, (records, name) => records.delete(scheduleKey(name)));
+  catalog.serve(BACKUP_SECTION, (request, records) => {
+    const { time_ms, chain, schedule } = request as LastSeal;
+    records.put(SEAL_KEY, request);
+    if (schedule) noteSeal(records, schedule, { time_ms, chain });
+  });
+  requests.serve('sealed', async ({ time_ms, chain, schedule }: LastSeal) => {
+    if (schedule !== undefined && schedule !== null && !isSchedule(schedule))
+      throw malformed('the schedule cannot be read');
+    const last = { time_ms: Number(time_ms), chain: String(chain), schedule };
+    const noted = catalog.change(BACKUP_SECTION, last, UNFENCED);
+    return { result: await noted.catch((error: Error) => Promise.reject(unavailable(error.message))) };
+  });
+}

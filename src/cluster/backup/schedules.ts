@@ -1,0 +1,138 @@
+/**
+ * What the catalog says about continuous backups: one record for each target, from when a backup is first started until an
+ * operator has it forgotten. Stopping a backup leaves its record, since the cluster cannot tell that from an accident.
+ *
+ * The records lie beside the last seal, under keys that earlier releases never read. No restore copies that section.
+ */
+import { createHash } from 'node:crypto';
+import type { ErrorCode } from '../../base/errors.ts';
+import { count, flag, oneOf, optional, recordOf, type Shape, text } from '../../base/shape.ts';
+import type { CatalogRecords } from '../catalog/catalog.ts';
+
+export const SCHEDULE_PREFIX = 'schedule:';
+/** A lasting failure, or a long copy, changes the catalog only this often. */
+const RENEW_MS = 60_000;
+const TEXT_LENGTH_MAX = 1_000;
+
+/** Holds no credentials. */
+export interface TargetName {
+  /** An absolute path, or `s3://BUCKET/PREFIX`. */
+  readonly target: string;
+  /** Of a bucket; empty for a folder. */
+  readonly endpoint: string;
+}
+
+export interface Schedule extends TargetName {
+  /** `nodes`: by `--backup-to`. `command`: by `backup --follow`. */
+  readonly runBy: 'nodes' | 'command';
+  readonly every_ms: number;
+}
+
+export interface SealName {
+  readonly time_ms: number;
+  readonly chain: string;
+}
+
+export interface Failure {
+  readonly code: string;
+  readonly text: string;
+  readonly cure: string;
+  /** It will not pass by itself. */
+  readonly isLasting: boolean;
+}
+
+export interface ScheduleRecord extends Schedule {
+  readonly since_ms: number;
+  /** The newest that this backup has stored. */
+  readonly seal: SealName | null;
+  /** When it was last seen to advance with a copy. */
+  readonly copying_ms: number | null;
+  /** The last one since that seal. */
+  readonly failure: (Failure & { readonly time_ms: number }) | null;
+}
+
+export interface ScheduleNote {
+  readonly schedule: Schedule;
+  /** `offered`: by a node that has the option and does not run the backup. */
+  readonly event: 'offered' | 'started' | 'copying' | 'failed';
+  readonly failure?: Failure | undefined;
+}
+
+export const isTargetName: Shape<TargetName> = recordOf({ target: text, endpoint: text });
+export const isSchedule: Shape<Schedule> = recordOf({
+  target: text,
+  endpoint: text,
+  runBy: oneOf('nodes', 'command'),
+  every_ms: count,
+});
+export const isScheduleNote: Shape<ScheduleNote> = recordOf({
+  schedule: isSchedule,
+  event: oneOf('offered', 'started', 'copying', 'failed'),
+  failure: optional(recordOf({ code: text, text, cure: text, isLasting: flag })),
+});
+
+export function scheduleKey({ target, endpoint }: TargetName): string {
+  return SCHEDULE_PREFIX + createHash('sha256').update(`${endpoint} ${target}`).digest('hex').slice(0, 32);
+}
+
+export function readSchedule(records: CatalogRecords, name: TargetName): ScheduleRecord | undefined {
+  return records.get(scheduleKey(name)) as ScheduleRecord | undefined;
+}
+
+export function noteSeal(records: CatalogRecords, schedule: Schedule, seal: SealName): void {
+  for (const other of replacedBy(records, schedule)) records.delete(other);
+  const since_ms = readSchedule(records, schedule)?.since_ms ?? records.now_ms;
+  records.put(scheduleKey(schedule), { ...newRecord(schedule, since_ms), seal });
+}
+
+export function noteEvent(records: CatalogRecords, { schedule, event, failure }: ScheduleNote): void {
+  const key = scheduleKey(schedule);
+  const replaced = replacedBy(records, schedule);
+  if (event === 'offered' && replaced.length > 0) return;
+  for (const other of replaced) records.delete(other);
+  const { now_ms } = records;
+  const stored = readSchedule(records, schedule);
+  let record = stored ?? newRecord(schedule, now_ms);
+  if (event === 'copying' && now_ms - Math.max(record.copying_ms ?? 0, record.seal?.time_ms ?? 0) >= RENEW_MS)
+    record = { ...record, copying_ms: now_ms };
+  if (event === 'failed' && failure !== undefined && isNews(record, failure, now_ms)) {
+    const [text, cure] = [failure.text.slice(0, TEXT_LENGTH_MAX), failure.cure.slice(0, TEXT_LENGTH_MAX)];
+    record = { ...record, failure: { code: failure.code, text, cure, isLasting: failure.isLasting, time_ms: now_ms } };
+  }
+  if (record !== stored) records.put(key, record);
+}
+
+/** The nodes have one target. While they differ, as in a rolling restart, it is that of the node that runs the backup. */
+function replacedBy(records: CatalogRecords, schedule: Schedule): string[] {
+  if (schedule.runBy !== 'nodes') return [];
+  return records
+    .entries(SCHEDULE_PREFIX)
+    .filter(([key, record]) => key !== scheduleKey(schedule) && (record as Schedule).runBy === 'nodes')
+    .map(([key]) => key);
+}
+
+function newRecord({ target, endpoint, runBy, every_ms }: Schedule, since_ms: number): ScheduleRecord {
+  return { target, endpoint, runBy, every_ms, since_ms, seal: null, copying_ms: null, failure: null };
+}
+
+function isNews({ failure: last, seal, since_ms, every_ms }: ScheduleRecord, next: Failure, now_ms: number): boolean {
+  // A command that stands by says so all the time, and the writer's own failure is the better one.
+  if (next.code === ('BACKUP_IN_USE' satisfies ErrorCode))
+    return now_ms - (last?.time_ms ?? (seal?.time_ms ?? since_ms) + every_ms) >= (last === null ? 1 : 2) * RENEW_MS;
+  // The history has been forgotten meanwhile.
+  if (isHistoryLost(next) && seal === null) return false;
+  return last === null || rankOf(next) > rankOf(last) || now_ms - last.time_ms >= RENEW_MS;
+}
+
+export function isHistoryLost({ code }: Failure): boolean {
+  return code === ('BACKUP_HISTORY_LOST' satisfies ErrorCode);
+}
+
+function rankOf(failure: Failure): number {
+  return Number(failure.isLasting) + Number(isHistoryLost(failure));
+}
+
+/** As a shell takes it. */
+export function forgetCommand({ target }: Pick<TargetName, 'target'>): string {
+  return `folkmoot backup forget ${/^[\w/:.@+-]+$/.test(target) ? target : `'${target.replaceAll("'", "'\\''")}'`}`;
+}
