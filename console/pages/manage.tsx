@@ -44,9 +44,9 @@ export function ManagePage() {
               ? 'No backup has been made.'
               : `The newest restore point is of ${moment(live.lastBackup_ms)}, in the backup ${live.lastFullBackup}.`}
           </p>
-          {live.backupSchedules?.map(({ target, endpoint, state }) => (
+          {live.backupSchedules?.map(({ target, endpoint, state, damage }) => (
             <p key={`${endpoint} ${target}`}>
-              The backup to {target} {BACKUP_STATES[state]}.
+              The backup to {target} {BACKUP_STATES[damage === null ? state : 'history-lost']}.
             </p>
           ))}
         </Card>

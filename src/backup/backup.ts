@@ -7,6 +7,7 @@ import { STREAM_VERSION } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
+import { failureOf } from './schedule-notes.ts';
 import { SealAttempts } from './seal-attempts.ts';
 import type { TabletsPart } from './tablets-part.ts';
 
@@ -84,6 +85,7 @@ async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
     const { code, text } = describeError(first.reason);
     if (code !== 'BACKUP_DAMAGED') throw first.reason;
     await persist(run, () => run.repository.checkHistory());
+    await run.notes?.note('damaged', failureOf(first.reason));
     run.report(`${text}; taking a new full backup`, 'warning');
     await persist(run, () => fullBackup(run, true));
   }
@@ -174,6 +176,8 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
   const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
   try {
     for (;;) {
+      // Whoever empties a bucket may spare the newest seals, on which the chain would go on.
+      await repository.checkDescribed();
       report(sealLine(await chain.seal()), 'routine');
       // From the attempt that worked, so that backups which have collided stay apart.
       const next_ms = run.attempts.began_ms + seal_ms;

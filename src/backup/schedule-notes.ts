@@ -1,7 +1,15 @@
 /** Tells the cluster how a continuous backup is doing (cluster/backup/schedules.ts), and asks what its target has to hold. */
 import { describeError, ERRORS } from '../base/errors.ts';
 import type { Asker } from '../cluster/backup/messages.ts';
-import type { Failure, Schedule, ScheduleNote, SealName, TargetName } from '../cluster/backup/schedules.ts';
+import {
+  type Failure,
+  type History,
+  NO_HISTORY,
+  type Schedule,
+  type ScheduleNote,
+  type SealName,
+  type TargetName,
+} from '../cluster/backup/schedules.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 
 export class ScheduleNotes {
@@ -9,7 +17,7 @@ export class ScheduleNotes {
   readonly #cluster: Asker;
   readonly #underWay = new Set<string>();
   /** For a cluster that keeps no records. */
-  #ownSeal: SealName | null = null;
+  #ownHistory = NO_HISTORY;
 
   constructor(cluster: Asker, schedule: Schedule) {
     this.#cluster = cluster;
@@ -29,22 +37,18 @@ export class ScheduleNotes {
   }
 
   sealed({ time_ms, chain }: SealName): void {
-    this.#ownSeal = { time_ms, chain };
+    this.#ownHistory = { isOpened: true, seal: { time_ms, chain } };
   }
 
-  expectedSeal(): Promise<SealName | null> {
-    return expectedSeal(this.#cluster, this.schedule, this.#ownSeal);
+  history(): Promise<History> {
+    return askHistory(this.#cluster, this.schedule, this.#ownHistory);
   }
 }
 
-/** The newest seal that a continuous backup has stored in that target. `otherwise`: where the leader is of 0.3. */
-export async function expectedSeal(
-  cluster: Asker,
-  name: TargetName,
-  otherwise: SealName | null = null,
-): Promise<SealName | null> {
+/** What a continuous backup has stored in that target. `otherwise`: where the leader is of 0.3. */
+export async function askHistory(cluster: Asker, name: TargetName, otherwise = NO_HISTORY): Promise<History> {
   try {
-    return (await cluster.ask<SealName | null>('schedule-seal', name, { leaderOf: METADATA_TABLET })).result;
+    return (await cluster.ask<History>('schedule-history', name, { leaderOf: METADATA_TABLET })).result;
   } catch (error) {
     if (describeError(error).code !== 'BAD_REQUEST') throw error;
     return otherwise;

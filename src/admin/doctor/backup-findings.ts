@@ -47,7 +47,16 @@ export function healthFindings({ state, lastSeal, schedules }: BackupHealth, now
 }
 
 function* scheduleFindings(schedule: ScheduleHealth, now_ms: number): Iterable<Finding> {
-  const { target, state, lastSeal_ms, failure } = schedule;
+  const { target, state, lastSeal_ms, failure, damage } = schedule;
+  if (damage !== null && state !== 'history-lost') {
+    yield {
+      code: 'backup-history-lost',
+      severity: 'error',
+      problem: `earlier backups in ${target} are no longer whole: ${damage}`,
+      effect: 'Some moments cannot be restored. A new full backup was begun.',
+      cure: `Find out what deletes or changes files there; "folkmoot backup verify" says what is left. Then run "${forgetCommand(schedule)}".`,
+    };
+  }
   const lack = `the backup to ${target} has made no restore point ${lastSeal_ms === null ? 'yet' : `for ${spanOf(now_ms - lastSeal_ms)}`}`;
   const effect = lastSeal_ms === null ? 'Nothing of it can be restored.' : 'A restore would lose everything since.';
   const wait = 'Wait for it; "folkmoot backup status" shows when it is there.';

@@ -4,6 +4,7 @@ import { checksumOf, damaged, type Envelope } from './envelope.ts';
 import type { Target } from './target.ts';
 import type { ObjectRef, SealRef } from './types.ts';
 
+export const DESCRIPTION = 'folkmoot-backup.json';
 const SEAL_NAME = /^seals\/([\w-]+)\/(\d+)-(\d+)-[0-9a-f]+$/;
 
 export class Files {

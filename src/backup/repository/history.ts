@@ -1,14 +1,22 @@
 /** A target that has lost its backups gets no new ones unasked: an empty folder may be what an unmounted share has left. */
 import { FolkmootError } from '../../base/errors.ts';
-import { forgetCommand, type SealName } from '../../cluster/backup/schedules.ts';
-import type { Files } from './files.ts';
+import { forgetCommand, type History } from '../../cluster/backup/schedules.ts';
+import { DESCRIPTION, type Files } from './files.ts';
+import type { Target } from './target.ts';
+import type { SealRef } from './types.ts';
 
-/** `expected` may have been deleted by `--keep`, but only in favour of a later chain. Names of chains sort by time. */
-export async function checkHistory(files: Files, expected: SealName | null): Promise<void> {
-  if (expected === null) return;
-  const seals = await files.seals();
-  if (seals.some(({ chain, time_ms }) => chain >= expected.chain || time_ms >= expected.time_ms)) return;
-  throw historyLost(files.target.location);
+/** The expected seal may have been deleted by `--keep`, but only in favour of a later chain. Names of chains sort by time. */
+export async function checkHistory(files: Files, { isOpened, seal }: History): Promise<void> {
+  if (!isOpened) return;
+  const isThere = ({ chain, time_ms }: SealRef): boolean =>
+    seal === null || chain >= seal.chain || time_ms >= seal.time_ms;
+  if ((await files.seals()).some(isThere)) return;
+  if (seal !== null) throw historyLost(files.target.location);
+  await checkDescribed(files.target);
+}
+
+export async function checkDescribed(target: Target): Promise<void> {
+  if ((await target.read(DESCRIPTION)) === null) throw historyLost(target.location);
 }
 
 export function historyLost(target: string): FolkmootError {

@@ -1,18 +1,16 @@
 /** Opens a repository, and reads from it. What it promises is in types.ts. */
 import { decodeText } from '../../base/decode-text.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import type { SealName } from '../../cluster/backup/schedules.ts';
+import { type History, NO_HISTORY } from '../../cluster/backup/schedules.ts';
 import { checkFormat, damaged, Envelope, FIRST_FORMAT } from './envelope.ts';
-import { Files, objectName } from './files.ts';
+import { DESCRIPTION, Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
-import { checkHistory } from './history.ts';
+import { checkDescribed, checkHistory } from './history.ts';
 import { whileClaimed } from './reader-claims.ts';
 import { inBatches, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
 import { watchedTarget } from './watched-target.ts';
 import { Writer } from './writer.ts';
-
-const DESCRIPTION = 'folkmoot-backup.json';
 
 interface Description {
   readonly format: number;
@@ -23,21 +21,21 @@ interface Description {
 interface OpenOptions {
   /** For a writer: makes the repository if there is none. */
   readonly create?: boolean;
-  /** Asked anew each time. With an answer, a target that has lost its backups is refused instead of being made anew. */
-  readonly expectedSeal?: () => Promise<SealName | null>;
+  /** Asked anew each time. A target that has lost it is refused instead of being made anew. */
+  readonly history?: () => Promise<History>;
   /** Told every minute for which a request to the target has not ended. */
   readonly onSilence?: (error: FolkmootError) => void;
 }
 
 export async function openRepository(
   options: RepositoryOptions,
-  { create = false, expectedSeal, onSilence }: OpenOptions = {},
+  { create = false, history, onSilence }: OpenOptions = {},
 ): Promise<Repository> {
   const plain = await openTarget(options, create ? DESCRIPTION : undefined);
   const target = onSilence === undefined ? plain : watchedTarget(plain, onSilence);
   const envelope = new Envelope(options.passphrase);
   const files = new Files(target, envelope);
-  const checkExpected = async (): Promise<void> => checkHistory(files, (await expectedSeal?.()) ?? null);
+  const checkExpected = async (): Promise<void> => checkHistory(files, (await history?.()) ?? NO_HISTORY);
   await checkExpected();
   const description = await target.read(DESCRIPTION);
   if (description !== null) await checkDescription(parseDescription(description), target.location, envelope);
@@ -61,6 +59,7 @@ export async function openRepository(
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
     whileReading: (chain, work) => whileClaimed(target, chain, work),
     checkHistory: checkExpected,
+    checkDescribed: () => checkDescribed(target),
     openWriter: (clusterId) => Writer.open(files, clusterId),
   };
 }

@@ -102,8 +102,10 @@ export interface Repository {
   storedBytes(chain: string): Promise<number>;
   /** The chain is not pruned meanwhile, nor for about 15 minutes after a failure, provided that the target can be written. */
   whileReading<Result>(chain: string, work: () => Promise<Result>): Promise<Result>;
-  /** Throws BACKUP_HISTORY_LOST unless the seal that it was opened to expect is there, or a later one. */
+  /** Throws BACKUP_HISTORY_LOST unless the history that it was opened with is there. Lists all seals. */
   checkHistory(): Promise<void>;
+  /** The same if the target has been emptied since it was opened, by one small read. */
+  checkDescribed(): Promise<void>;
   /** Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive. */
   openWriter(clusterId: string): Promise<RepositoryWriter>;
 }

@@ -4,7 +4,7 @@ import { Pace } from '../../backup/pace.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
 import { parseRetention } from '../../backup/repository/retention.ts';
 import type { RetentionRule } from '../../backup/repository/types.ts';
-import { expectedSeal } from '../../backup/schedule-notes.ts';
+import { askHistory } from '../../backup/schedule-notes.ts';
 import { PostgresCapture } from '../../backup/sql/groups.ts';
 import type { OptionValues } from '../../base/options.ts';
 import { adminClient } from '../admin-host.ts';
@@ -20,7 +20,7 @@ export async function takeBackup({ argument, options, print }: CommandContext): 
   const repository = await openRepository(await repositoryOptionsOf(argument, options), {
     create: true,
     // A new chain would make the target of a continuous backup look whole again.
-    expectedSeal: () => expectedSeal(link, name),
+    history: () => askHistory(link, name),
   });
   await backUp({ ...backupOptionsOf(options, { link, repository, signal, report: (line) => print(line) }), retention });
   return ExitCode.ok;

@@ -52,12 +52,13 @@ async function follow({ argument, options, print }: CommandContext): Promise<voi
     wish,
     onWriter: (isWriter: boolean) => void (options.supervised && tellNode({ type: 'writer', isWriter })),
   };
-  const expectedSeal = () => notes.expectedSeal();
+  const history = () => notes.history();
   await notes.note('started');
   for (let hasOpened = false; !signal.aborted; ) {
     try {
-      const repository = await openRepository(target, { create: true, expectedSeal, onSilence: onFailure });
+      const repository = await openRepository(target, { create: true, history, onSilence: onFailure });
       hasOpened = true;
+      await notes.note('opened');
       await backUp({
         ...backupOptionsOf(options, { link, repository, signal, report }),
         retention,

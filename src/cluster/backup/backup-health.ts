@@ -26,6 +26,8 @@ export interface ScheduleHealth extends Schedule {
   /** When the next restore point is due. */
   readonly due_ms: number;
   readonly failure: ScheduleRecord['failure'];
+  /** Earlier backups are incomplete, whatever the state of the new ones. */
+  readonly damage: string | null;
 }
 
 export interface BackupHealth {
@@ -47,14 +49,15 @@ function stateOf(
   now_ms: number,
 ): BackupHealth['state'] {
   if (isCutOff) return 'unknown';
-  if (schedules.some(({ state }) => state === 'failing' || state === 'history-lost')) return 'failing';
+  if (schedules.some(({ state, damage }) => state === 'failing' || state === 'history-lost' || damage !== null))
+    return 'failing';
   if (schedules.some(({ state }) => state === 'copying')) return 'stale';
   if (lastSeal === null) return 'none';
   return schedules.length === 0 && now_ms - lastSeal.time_ms > UNSCHEDULED_AGE_MS_MAX ? 'stale' : 'ok';
 }
 
 function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: number): ScheduleHealth {
-  const { target, endpoint, runBy, every_ms, since_ms, copying_ms } = record;
+  const { target, endpoint, runBy, every_ms, since_ms, copying_ms, damage } = record;
   const unrecorded_ms = unrecordedSeal_ms(record, records);
   const lastSeal_ms = unrecorded_ms ?? record.seal?.time_ms ?? null;
   const failure = record.failure !== null && record.failure.time_ms > (unrecorded_ms ?? 0) ? record.failure : null;
@@ -67,7 +70,7 @@ function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: 
     if (failure?.isLasting || now_ms > due_ms + GRACE_MS) return 'failing';
     return lastSeal_ms === null ? 'starting' : 'ok';
   };
-  return { target, endpoint, runBy, every_ms, state: stateOfSchedule(), lastSeal_ms, due_ms, failure };
+  return { target, endpoint, runBy, every_ms, state: stateOfSchedule(), lastSeal_ms, due_ms, failure, damage };
 }
 
 /** A seal that may be this backup's, and has gone through a node or command that keeps no such records. */

@@ -10,6 +10,7 @@ import {
   isSchedule,
   isScheduleNote,
   isTargetName,
+  NO_HISTORY,
   noteEvent,
   noteSeal,
   readSchedule,
@@ -34,7 +35,7 @@ export function serveSchedules(requests: Requests, catalog: ClusterCatalog): voi
       });
     });
   serveOnLeader('schedule-note', isScheduleNote, noteEvent);
-  serveOnLeader('schedule-seal', isTargetName, (records, name) => readSchedule(records, name)?.seal);
+  serveOnLeader('schedule-history', isTargetName, (records, name) => readSchedule(records, name) ?? NO_HISTORY);
   serveOnLeader('schedule-forget', isTargetName, (records, name) => records.delete(scheduleKey(name)));
   catalog.serve(BACKUP_SECTION, (request, records) => {
     const { time_ms, chain, schedule } = request as LastSeal;

@@ -43,18 +43,26 @@ export interface Failure {
 
 export interface ScheduleRecord extends Schedule {
   readonly since_ms: number;
+  /** It has written to the target, which must not be empty from then on. */
+  readonly isOpened: boolean;
   /** The newest that this backup has stored. */
   readonly seal: SealName | null;
+  /** What was found missing or damaged in the target. The backup has gone on with a new chain, and no seal ends this. */
+  readonly damage: string | null;
   /** When it was last seen to advance with a copy. */
   readonly copying_ms: number | null;
   /** The last one since that seal. */
   readonly failure: (Failure & { readonly time_ms: number }) | null;
 }
 
+/** What a target has to hold. */
+export type History = Pick<ScheduleRecord, 'isOpened' | 'seal'>;
+export const NO_HISTORY: History = { isOpened: false, seal: null };
+
 export interface ScheduleNote {
   readonly schedule: Schedule;
   /** `offered`: by a node that has the option and does not run the backup. */
-  readonly event: 'offered' | 'started' | 'copying' | 'failed';
+  readonly event: 'offered' | 'started' | 'opened' | 'copying' | 'failed' | 'damaged';
   readonly failure?: Failure | undefined;
 }
 
@@ -67,7 +75,7 @@ export const isSchedule: Shape<Schedule> = recordOf({
 });
 export const isScheduleNote: Shape<ScheduleNote> = recordOf({
   schedule: isSchedule,
-  event: oneOf('offered', 'started', 'copying', 'failed'),
+  event: oneOf('offered', 'started', 'opened', 'copying', 'failed', 'damaged'),
   failure: optional(recordOf({ code: text, text, cure: text, isLasting: flag })),
 });
 
@@ -81,8 +89,8 @@ export function readSchedule(records: CatalogRecords, name: TargetName): Schedul
 
 export function noteSeal(records: CatalogRecords, schedule: Schedule, seal: SealName): void {
   for (const other of replacedBy(records, schedule)) records.delete(other);
-  const since_ms = readSchedule(records, schedule)?.since_ms ?? records.now_ms;
-  records.put(scheduleKey(schedule), { ...newRecord(schedule, since_ms), seal });
+  const { since_ms = records.now_ms, damage = null } = readSchedule(records, schedule) ?? {};
+  records.put(scheduleKey(schedule), { ...newRecord(schedule, since_ms), isOpened: true, seal, damage });
 }
 
 export function noteEvent(records: CatalogRecords, { schedule, event, failure }: ScheduleNote): void {
@@ -93,6 +101,9 @@ export function noteEvent(records: CatalogRecords, { schedule, event, failure }:
   const { now_ms } = records;
   const stored = readSchedule(records, schedule);
   let record = stored ?? newRecord(schedule, now_ms);
+  if (event === 'opened' && !record.isOpened) record = { ...record, isOpened: true };
+  if (event === 'damaged' && failure !== undefined && record.seal !== null && record.damage === null)
+    record = { ...record, damage: failure.text.slice(0, TEXT_LENGTH_MAX) };
   if (event === 'copying' && now_ms - Math.max(record.copying_ms ?? 0, record.seal?.time_ms ?? 0) >= RENEW_MS)
     record = { ...record, copying_ms: now_ms };
   if (event === 'failed' && failure !== undefined && isNews(record, failure, now_ms)) {
@@ -112,15 +123,19 @@ function replacedBy(records: CatalogRecords, schedule: Schedule): string[] {
 }
 
 function newRecord({ target, endpoint, runBy, every_ms }: Schedule, since_ms: number): ScheduleRecord {
-  return { target, endpoint, runBy, every_ms, since_ms, seal: null, copying_ms: null, failure: null };
+  return { target, endpoint, runBy, every_ms, since_ms, ...NO_HISTORY, damage: null, copying_ms: null, failure: null };
 }
 
-function isNews({ failure: last, seal, since_ms, every_ms }: ScheduleRecord, next: Failure, now_ms: number): boolean {
+function isNews(
+  { failure: last, isOpened, seal, since_ms, every_ms }: ScheduleRecord,
+  next: Failure,
+  now_ms: number,
+): boolean {
   // A command that stands by says so all the time, and the writer's own failure is the better one.
   if (next.code === ('BACKUP_IN_USE' satisfies ErrorCode))
     return now_ms - (last?.time_ms ?? (seal?.time_ms ?? since_ms) + every_ms) >= (last === null ? 1 : 2) * RENEW_MS;
   // The history has been forgotten meanwhile.
-  if (isHistoryLost(next) && seal === null) return false;
+  if (isHistoryLost(next) && !isOpened) return false;
   return last === null || rankOf(next) > rankOf(last) || now_ms - last.time_ms >= RENEW_MS;
 }
 
