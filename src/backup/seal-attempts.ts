@@ -2,12 +2,14 @@
  * How long attempts at a seal may hold writes, and how far apart they are. A hold ends as soon as all nodes have answered, so
  * its limit only counts when one is slow or far away: it begins short, doubles when it was too short, and follows what worked.
  */
-import { HOLD_MS_MAX, HOLD_TOO_SHORT, type Moment } from '../cluster/backup/seal.ts';
+import { HOLD_MS_MAX, HOLD_TAKEN, HOLD_TOO_SHORT, type Moment } from '../cluster/backup/seal.ts';
 
 const HOLD_MS_FIRST = 15;
 const REST_MS_MIN = 250;
 /** Attempts that fail hold writes for about a tenth of the time. */
 const REST_PER_HOLD = 9;
+/** Holds that collide are ended at once. */
+const REST_PER_COLLIDED_HOLD = 2;
 /** With each seal, so that one slow moment does not leave long holds for good. */
 const DECAY = 0.9;
 
@@ -34,7 +36,8 @@ export class SealAttempts {
 
   /** Gives the rest before the next attempt. It is random, or backups whose holds have collided would collide again. */
   failed({ message }: Error): number {
-    const rest_ms = Math.max(REST_MS_MIN, REST_PER_HOLD * this.#hold_ms) * (0.5 + Math.random());
+    const holds = message === HOLD_TAKEN ? REST_PER_COLLIDED_HOLD : REST_PER_HOLD;
+    const rest_ms = Math.max(REST_MS_MIN, holds * this.#hold_ms) * (0.5 + Math.random());
     if (message === HOLD_TOO_SHORT) this.#setHold(2 * this.#hold_ms);
     return rest_ms;
   }

@@ -19,8 +19,9 @@ import { inTime, type Requests } from './requests.ts';
 import { ledTablet, transact } from './transact.ts';
 
 export const HOLD_MS_MAX = 5_000;
-/** Commands know the failure by this text, which nodes of all releases send. */
+/** Commands know these failures by their texts, which nodes of all releases send. */
 export const HOLD_TOO_SHORT = 'the nodes did not all answer within --max-pause-ms';
+export const HOLD_TAKEN = 'another seal is under way';
 /** How long an answer is waited for beyond the hold. Clients do not wait with it. */
 const PATIENCE_MS = 2_000;
 const COMMIT_POLL_MS = 5;
@@ -139,7 +140,7 @@ export class Holds {
 
   #hold(ids: readonly TabletId[], hold_ms: number): Cut[] {
     if (!(hold_ms > 0 && hold_ms <= HOLD_MS_MAX)) throw malformed(`a hold lasts at most ${HOLD_MS_MAX} ms`);
-    if (this.#held !== null) throw unavailable('another seal is under way');
+    if (this.#held !== null) throw unavailable(HOLD_TAKEN);
     const { clock } = this.#node;
     const tablets = ids.map((id) => ledTablet(this.#node, id));
     for (const tablet of tablets) tablet.isHeld = true;
