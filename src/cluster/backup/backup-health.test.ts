@@ -1,0 +1,119 @@
+import { expect, test } from 'vitest';
+import { MemoryCatalog } from '../catalog/memory-catalog.test-support.ts';
+import { type BackupRecords, backupHealth } from './backup-health.ts';
+import {
+  type Failure,
+  noteEvent,
+  noteSeal,
+  type Schedule,
+  type ScheduleNote,
+  type ScheduleRecord,
+} from './schedules.ts';
+
+const SCHEDULE: Schedule = { target: '/mnt/backups', endpoint: '', runBy: 'nodes', every_ms: 10_000 };
+const failureOf = (code: string, isLasting = false): Failure => ({ code, text: code, cure: '', isLasting });
+const AWAY = failureOf('BACKUP_TARGET_UNREACHABLE');
+const LOST = failureOf('BACKUP_HISTORY_LOST', true);
+
+function cluster() {
+  const catalog = new MemoryCatalog();
+  catalog.serve('backup', (request, records) => {
+    const note = request as Partial<ScheduleNote> & { schedule: Schedule };
+    if (note.event === undefined) noteSeal(records, note.schedule, { time_ms: records.now_ms, chain: 'a' });
+    else noteEvent(records, note as ScheduleNote);
+  });
+  const health = (more: Partial<BackupRecords> = {}) => {
+    const schedules = [...catalog.section('backup').records.values()] as ScheduleRecord[];
+    return backupHealth({ lastSeal: null, schedules, ...more }, catalog.now_ms);
+  };
+  return {
+    catalog,
+    health,
+    state: (more?: Partial<BackupRecords>) =>
+      health(more)
+        .schedules.map(({ state }) => state)
+        .join(),
+    seal: (schedule = SCHEDULE) => catalog.change('backup', { schedule }),
+    note: (event: ScheduleNote['event'], failure?: Failure, schedule = SCHEDULE) =>
+      catalog.change('backup', { schedule, event, failure }),
+    wait(seconds: number): void {
+      catalog.now_ms += seconds * 1_000;
+    },
+  };
+}
+
+test('a failure that may pass is an error only when a seal is overdue, which no restart puts off', async () => {
+  const { seal, note, wait, state } = cluster();
+  await seal();
+  await note('failed', AWAY);
+  wait(120);
+  expect(state()).toBe('ok');
+  wait(20);
+  await note('started');
+  expect([state(), state({ isCutOff: true })]).toEqual(['failing', 'unknown']);
+  await seal();
+  expect(state()).toBe('ok');
+});
+
+test('failures change the catalog once a minute, but a worse one at once', async () => {
+  const { catalog, seal, note, wait, state } = cluster();
+  await seal();
+  for (let second = 0; second < 600; second += 5, wait(5)) {
+    await note('offered');
+    await note('failed', { ...AWAY, text: `at ${second}` });
+  }
+  expect(catalog.section('backup').version).toBe(11);
+  await note('failed', AWAY);
+  await note('failed', LOST);
+  expect(state()).toBe('history-lost');
+});
+
+test('a command that stands by changes nothing while the writer makes seals', async () => {
+  const { seal, note, wait, health } = cluster();
+  await seal();
+  wait(9);
+  await note('failed', failureOf('BACKUP_IN_USE'), { ...SCHEDULE, runBy: 'command' });
+  expect(health().schedules).toMatchObject([{ runBy: 'nodes', failure: null }]);
+});
+
+test('a long copy is no error while it advances without failures', async () => {
+  const { note, wait, state, health } = cluster();
+  await note('started');
+  expect(state()).toBe('starting');
+  wait(3_600);
+  await note('copying');
+  expect([state(), health().state]).toEqual(['copying', 'stale']);
+  wait(130);
+  expect(state()).toBe('failing');
+  await note('failed', AWAY);
+  await note('copying');
+  expect(state()).toBe('failing');
+});
+
+test('the nodes have the target of the one that runs the backup', async () => {
+  const { seal, note, health } = cluster();
+  const targets = () =>
+    health()
+      .schedules.map(({ target }) => target)
+      .sort();
+  await seal();
+  await seal({ ...SCHEDULE, target: '/by-hand', runBy: 'command' });
+  await note('offered', undefined, { ...SCHEDULE, target: '/new' });
+  expect(targets()).toEqual(['/by-hand', '/mnt/backups']);
+  await note('started', undefined, { ...SCHEDULE, target: '/new' });
+  expect(targets()).toEqual(['/by-hand', '/new']);
+});
+
+test('a seal of 0.3 counts for a schedule, and one of a single backup or another target does not', async () => {
+  const { catalog, seal, wait, state } = cluster();
+  await seal();
+  wait(600);
+  const last = { time_ms: catalog.now_ms, chain: 'b' };
+  const seals = [
+    last,
+    { ...last, schedule: SCHEDULE },
+    { ...last, schedule: null },
+    { ...last, schedule: { ...SCHEDULE, target: '/x' } },
+  ];
+  expect(seals.map((lastSeal) => state({ lastSeal, admitsOlder: true }))).toEqual(['ok', 'ok', 'failing', 'failing']);
+});
