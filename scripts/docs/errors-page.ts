@@ -50,6 +50,7 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
   BACKUP_TARGET_FULL: 'Make room, or keep fewer backups. The cluster is not affected.',
   BACKUP_TARGET_UNREACHABLE: 'Check the server and `--s3-endpoint`.',
   BACKUP_TARGET_REFUSED: 'Check the permissions of the folder, or the bucket, its region and the keys.',
+  BACKUP_HISTORY_LOST: 'Mount the folder or put the backups back, or give them up with `folkmoot backup forget`.',
   BACKUP_IN_USE: 'Stop the other backup, or use another target.',
   BACKUP_WRONG_KEY: 'Give the passphrase that the target was created with, if any.',
   BACKUP_DAMAGED: '`folkmoot backup verify` shows which moments can still be restored.',
