@@ -36,12 +36,22 @@ test('three backups at once get seals with default options, and one with a low c
   await cluster.delayLink(a, c, 60);
   const hostFlag = ({ host, ports }: ClusterNode): string => `--host=${host}:${ports.admin}`;
   const follow = (node: ClusterNode, name: string, ...flags: string[]) =>
-    new RunningCommand(['backup', join(folder, name), '--follow', '--seal-every-ms=1000', hostFlag(node), ...flags]);
+    new RunningCommand([
+      'backup',
+      join(folder, name),
+      '--follow',
+      '--seal-every-ms=1000',
+      '--copy-percent=100',
+      hostFlag(node),
+      ...flags,
+    ]);
 
   const backups = [a, b, c].map((node) => follow(node, node.name));
   await Promise.all(backups.map((backup) => backup.printed(/seal 6 of/, WAIT_MS)));
   await killCommands();
-  expect(await folkmoot('backup', join(folder, 'single'), hostFlag(a))).toMatchObject({ code: 0 });
+  expect(await folkmoot('backup', join(folder, 'single'), '--copy-percent=100', hostFlag(a))).toMatchObject({
+    code: 0,
+  });
 
   await follow(a, 'low', '--max-pause-ms=1').printed(/within --max-pause-ms; trying again/, WAIT_MS);
   const status = async () => JSON.parse((await folkmoot('backup', 'status', '--json', hostFlag(a))).stdout).schedules;
