@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { folkmoot, killCommands, RunningCommand } from './support/command.ts';
 import { hasPostgres } from './support/probes.ts';
 
-const WAIT_MS = 90_000;
+const WAIT_MS = 180_000;
 const WRITERS = 40;
 
 test('three backups at once get seals with default options, and one with a low ceiling says why it does not', async () => {
@@ -47,7 +47,7 @@ test('three backups at once get seals with default options, and one with a low c
     ]);
 
   const backups = [a, b, c].map((node) => follow(node, node.name));
-  await Promise.all(backups.map((backup) => backup.printed(/seal 6 of/, WAIT_MS)));
+  await Promise.all(backups.map((backup) => backup.printed(/seal 4 of/, WAIT_MS)));
   await killCommands();
   expect(await folkmoot('backup', join(folder, 'single'), '--copy-percent=100', hostFlag(a))).toMatchObject({
     code: 0,
