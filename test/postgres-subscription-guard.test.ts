@@ -70,7 +70,7 @@ describe.skipIf(!hasPostgres)(`the guard of subscriptions${needsPostgres}`, () =
       );
     const router = new TestNodes([1]).router(1);
     const view = router.view();
-    router.view = () => ({ ...view, upgrade: { from: version, waitsFor: [], isHeld: false } });
+    router.view = () => ({ ...view, upgrade: { from: version, waitsFor: [] } });
     door = await startGateway(servers, { authentication: false, router });
     await vi.waitUntil(() => primary.sql('SELECT evtname FROM pg_event_trigger') === GUARD, 60_000);
   }, 120_000);

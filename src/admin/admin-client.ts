@@ -6,6 +6,7 @@ import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
+import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
 import type { ReshapeProgress } from '../cluster/reshape/reshaper.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
@@ -150,6 +151,16 @@ export class AdminClient {
 
   async setPreferredZone(zone: string | null): Promise<void> {
     await this.call('POST', '/api/preferred-zone', { zone });
+  }
+
+  async finishUpgrade(): Promise<FinishedUpgrade> {
+    try {
+      return (await this.call('POST', '/api/upgrade/finish', {})) as FinishedUpgrade;
+    } catch (error) {
+      if (!(error instanceof FolkmootError) || error.code !== 'NOT_FOUND') throw error;
+      const text = `the upgrade cannot be finished: the node at ${this.#address.host} runs an older release`;
+      throw new FolkmootError('WRONG_VERSION', text, 'Nothing was changed. Upgrade it first.', { cause: error });
+    }
   }
 
   async setReplicationFactor(factor: number): Promise<void> {

@@ -69,6 +69,7 @@ const source: AdminSource = {
   removeReplica: async () => {
     throw new TypeError('a bug');
   },
+  finishUpgrade: async () => ({ clusterVersion: 4, wasRaised: false, unconfirmed: [] }),
   setReplicationFactor: async () => undefined,
   setPreferredZone: async () => undefined,
   whyNodeIsNotReady: () => [],

@@ -3,6 +3,7 @@
 import type { ErrorCode } from '../base/errors.ts';
 import type { PlannedOptions } from '../base/obstacles.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
+import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
 import type { Reshaper } from '../cluster/reshape/reshaper.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
@@ -67,6 +68,8 @@ export interface AdminSource {
    * nothing changed when nobody else can. False: it takes part as any other.
    */
   setDrained(isDrained: boolean): Promise<void>;
+  /** Raises the cluster version past every hold; rejects unless all members answer and run this release. */
+  finishUpgrade(): Promise<FinishedUpgrade>;
   /** Makes `node` the leader of the tablet; resolves when it is, rejects when it cannot be. */
   transfer(tablet: TabletId, node: NodeId): Promise<void>;
   readonly reshaper: Pick<Reshaper, 'split' | 'merge'>;

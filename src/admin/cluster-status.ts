@@ -39,9 +39,13 @@ export interface ClusterStatus {
   readonly version: string;
   /** What all members understand: 1 for release 0.1, which leaves the field out, 2 for 0.2, and so on. */
   readonly clusterVersion?: number;
-  /** The node that was asked keeps the version from rising, by `--hold-cluster-version`. */
+  /** A node keeps the version from rising, by `--hold-cluster-version`. */
   readonly clusterVersionHeld?: boolean;
-  /** During an upgrade: names of the members that run older software, hold the version or cannot be reached. */
+  /** The names of those nodes. */
+  readonly clusterVersionHeldBy?: readonly string[];
+  /** During an upgrade: names of the connected members that run an older release than the node that answered. */
+  readonly olderNodes?: readonly string[];
+  /** During an upgrade: names of the members that run older software or cannot be reached. */
   readonly upgradeWaitsFor?: readonly string[];
   /** Goes up with every change of nodes, tablets, leaders or liveness. */
   readonly viewVersion: number;

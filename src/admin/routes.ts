@@ -207,6 +207,14 @@ export const ROUTES: readonly Route[] = [
       return json(202, { preferredZone: zone });
     },
   },
+  {
+    method: 'POST',
+    access: 'superuser',
+    path: '/api/upgrade/finish',
+    summary:
+      '`{}`: raises a held cluster version, after which there is no way back. Refused unless all nodes answer and run this release. `unconfirmed` names the nodes that were lost meanwhile.',
+    answer: async (source) => json(200, await source.finishUpgrade()),
+  },
   ...PLAN_ROUTES,
   ...RESHAPE_ROUTES,
   ...STORE_ROUTES,

@@ -21,6 +21,7 @@ import { startCommand } from './start.ts';
 import { statusCommand } from './status.ts';
 import { tabletsCommand } from './tablets.ts';
 import { upCommand } from './up.ts';
+import { upgradeCommand } from './upgrade.ts';
 import { userCommand } from './user.ts';
 import { verifyCommand } from './verify.ts';
 
@@ -38,6 +39,7 @@ export const COMMANDS: readonly Command[] = [
   removeCommand,
   replicationFactorCommand,
   preferZoneCommand,
+  upgradeCommand,
   cloneCommand,
   recoverCommand,
   pgCommand,

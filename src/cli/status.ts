@@ -64,10 +64,16 @@ export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] 
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
-  if (status.clusterVersionHeld)
-    summary.push(`cluster version ${status.clusterVersion} is held by --hold-cluster-version`);
-  if (status.upgradeWaitsFor) summary.push(`upgrade in progress: waiting for ${status.upgradeWaitsFor.join(', ')}`);
-  return [...summary, ...recoveryLines(status), '', ...nodes];
+  return [...summary, ...upgradeLines(status), ...recoveryLines(status), '', ...nodes];
+}
+
+function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgradeWaitsFor }: ClusterStatus): string[] {
+  if (clusterVersionHeldBy === undefined)
+    return upgradeWaitsFor ? [`upgrade in progress: waiting for ${upgradeWaitsFor.join(', ')}`] : [];
+  return [
+    `cluster version ${clusterVersion} is held by ${clusterVersionHeldBy.join(', ')} until "folkmoot upgrade finish"`,
+    ...(olderNodes ? [`on an older release: ${olderNodes.join(', ')}`] : []),
+  ];
 }
 
 function zoneLine(status: ClusterStatus): string {

@@ -3,7 +3,8 @@
  * (membership/version-watch.ts) and never falls; older software is refused from then on. Whatever an older node would
  * drop or misread asks `versionObstacle` first.
  *
- * A node that holds the version offers its peers no newer one, so that to them it is a node of the older release.
+ * While a node holds the version, it rises only by `folkmoot upgrade finish` (membership/upgrade-finish.ts). A hold limits
+ * what is stored and what depends on the cluster version, not what two nodes offer each other in a handshake.
  */
 import type { ClusterView } from './view.ts';
 
@@ -13,8 +14,6 @@ export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion
 
 /** The version of this software. */
 export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_4;
-
-const END_THE_HOLD = 'restart the nodes, one at a time, without --hold-cluster-version';
 
 export function clusterVersionOf({ upgrade }: ClusterView): number {
   return upgrade?.from ?? NEWEST_VERSION;
@@ -28,8 +27,8 @@ export function hasVersion({ upgrade }: ClusterView, version: ClusterVersion): b
 /** Why `feature` cannot be used yet, in one line with the cure; null when it can. */
 export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion, feature: string): string | null {
   if (upgrade === undefined || upgrade.from >= needed) return null;
-  if (upgrade.isHeld)
-    return `${feature} cannot be used while the cluster version is held at ${upgrade.from}: ${END_THE_HOLD}`;
+  if (upgrade.heldBy?.length)
+    return `${feature} cannot be used while the cluster version is held at ${upgrade.from}: "folkmoot upgrade finish" ends the hold, and with it the way back`;
   const cure =
     upgrade.waitsFor.length === 0
       ? 'that is being confirmed, try again shortly'
@@ -39,7 +38,7 @@ export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion
 
 /** What a node is told whose software is older than its cluster. */
 export function tooOldFor(version: number): string {
-  return `this cluster needs Folkmoot ${releaseOf(version)} or newer: upgrade the refused node, and start it without --hold-cluster-version`;
+  return `this cluster needs Folkmoot ${releaseOf(version)} or newer: upgrade the refused node`;
 }
 
 export function releaseOf(version: number): string {

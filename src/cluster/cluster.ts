@@ -30,6 +30,7 @@ import type { ClusterOptions, Self } from './membership/cluster-options.ts';
 import type { Identity } from './membership/identity.ts';
 import type { PeerLineages } from './membership/lineage.ts';
 import { LocalNode } from './membership/local-node.ts';
+import type { FinishedUpgrade } from './membership/upgrade-finish.ts';
 import type { VersionWatch } from './membership/version-watch.ts';
 import { MetadataGroup } from './metadata/group.ts';
 import { FIRST_NODE, METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
@@ -169,6 +170,7 @@ export class Cluster implements Router, Tunnels {
       isDamaged: () => this.#replicas.rebuild.isDamaged,
       heardDamaged: (peer) => this.#replicas.rebuild.heardDamaged(peer),
       enter: () => this.#enter(),
+      viewChanged: () => this.#viewChanged(),
     });
     this.version = this.#membership.version;
     this.#replicas = new NodeReplicas({
@@ -306,6 +308,10 @@ export class Cluster implements Router, Tunnels {
   /** Whether all other initial members answer and belong to no cluster yet. */
   seedsAreReadyToForm(): Promise<boolean> {
     return this.#membership.joining.seedsAreReadyToForm();
+  }
+
+  finishUpgrade(): Promise<FinishedUpgrade> {
+    return this.#membership.upgradeFinish.run();
   }
 
   /** Resolves when this node belongs to a cluster. */

@@ -95,10 +95,12 @@ export interface Division {
 /** The cluster version is older than this node's software (cluster-version.ts). */
 export interface PendingUpgrade {
   readonly from: number;
-  /** Names of the members that run older software, hold the version or are not connected. */
+  /** Names of the members that run older software or are not connected. */
   readonly waitsFor: readonly string[];
-  /** This node holds the version, and so waits for nobody. */
-  readonly isHeld?: boolean;
+  /** Names of the connected members that run an older release. */
+  readonly older?: readonly string[];
+  /** Names of the members that keep the version from rising by itself. */
+  readonly heldBy?: readonly string[];
 }
 
 export interface ClusterView {

@@ -493,6 +493,10 @@ export class Node implements NodeApi, AdminSource {
     await this.#cluster.administration.request({ type: 'setPreferredZone', zone });
   }
 
+  finishUpgrade(): ReturnType<AdminSource['finishUpgrade']> {
+    return this.#cluster.finishUpgrade();
+  }
+
   backupRequest(name: string, message: Buffer): Promise<Buffer> {
     return this.#cluster.backup.answerCommand(name, message);
   }

@@ -89,6 +89,7 @@ export type FindingCode =
   | 'clock-skew'
   | 'certificate-expiry'
   | 'mixed-versions'
+  | 'version-held'
   | 'postgres-unavailable'
   | 'postgres-standby'
   | 'postgres-copied-again'

@@ -5,9 +5,10 @@ import { backupFindings } from './backup-findings.ts';
 import type { Checkup, Finding, Severity } from './checkup.ts';
 import { postgresFindings } from './data-findings.ts';
 import { heartbeatFindings } from './heartbeat-findings.ts';
-import { machineFindings, memberFindings, versionFindings } from './node-findings.ts';
+import { machineFindings, memberFindings } from './node-findings.ts';
 import { placementFindings } from './placement-findings.ts';
 import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
+import { versionFindings } from './version-findings.ts';
 
 const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   heartbeatFindings,

@@ -101,19 +101,3 @@ export function* machineFindings({ status, vitals, now_ms }: Checkup): Iterable<
     }
   }
 }
-
-export function* versionFindings({ status, vitals }: Checkup): Iterable<Finding> {
-  const versions = [...new Set(vitals.map(({ version }) => version))].sort();
-  const waitsFor = status.upgradeWaitsFor ?? [];
-  if (versions.length < 2 && waitsFor.length === 0) return;
-  yield {
-    code: 'mixed-versions',
-    severity: 'warning',
-    problem:
-      waitsFor.length > 0
-        ? `the upgrade waits for ${waitsFor.join(', ')}`
-        : `the nodes run Folkmoot ${versions.join(' and ')}`,
-    effect: 'New features stay off until all nodes run the same version.',
-    cure: 'Upgrade and restart the remaining nodes, one at a time. The upgrade ends when none has --hold-cluster-version.',
-  };
-}

@@ -102,7 +102,7 @@ export const CLUSTER_OPTIONS = {
     max: 4,
     placeholder: 'N',
     description:
-      "Keep the cluster version from rising above N. At 3, the nodes can return to release 0.3; the default is this release's own version. Use the same value on all nodes.",
+      'Keep the cluster version from rising above N until "folkmoot upgrade finish"; after that the option is ignored. At 3, the nodes can return to release 0.3. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -14,6 +14,7 @@ export type CommandName =
   | 'remove'
   | 'replication-factor'
   | 'prefer-zone'
+  | 'upgrade'
   | 'clone'
   | 'recover'
   | 'pg'
@@ -69,6 +70,7 @@ export const CLIENT: readonly CommandName[] = [
   'remove',
   'replication-factor',
   'prefer-zone',
+  'upgrade',
   'pg',
   'user',
   'backup',

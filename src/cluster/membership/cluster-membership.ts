@@ -24,6 +24,7 @@ import { finishRecovery } from './recovery/recovery-start.ts';
 import { SpareKeeper } from './recovery/spare-keeper.ts';
 import { RemovalWatch } from './removal-watch.ts';
 import { SecretWatch } from './secret-watch.ts';
+import { UpgradeFinish } from './upgrade-finish.ts';
 import { VersionWatch } from './version-watch.ts';
 
 export interface MembershipOptions extends Pick<AdministrationOptions, 'hasUsers' | 'isDamaged' | 'heardDamaged'> {
@@ -34,11 +35,13 @@ export interface MembershipOptions extends Pick<AdministrationOptions, 'hasUsers
   readonly balancer: Balancer;
   /** The node has just become a member. */
   readonly enter: () => Promise<void>;
+  readonly viewChanged: () => void;
 }
 
 export class ClusterMembership {
   readonly addresses: MemberAddresses;
   readonly version: VersionWatch;
+  readonly upgradeFinish: UpgradeFinish;
   readonly administration: Administration;
   readonly copies: CopyGuard;
   readonly links: MemberLinks;
@@ -86,6 +89,17 @@ export class ClusterMembership {
       identity: current,
       heldVersion: options.heldVersion,
       versionOf: (peer) => transport.versionOf(peer),
+      epochOf: (peer) => transport.link(peer)?.epoch ?? 0,
+      rpc: peers.rpc,
+      changed: parts.viewChanged,
+    });
+    this.upgradeFinish = new UpgradeFinish({
+      clock,
+      rpc: peers.rpc,
+      metadata: group,
+      identity,
+      version: this.version,
+      metadataLeader: () => routing.leaders.get(METADATA_TABLET)?.node ?? 0,
     });
     this.copies = new CopyGuard({ ...common, metadata, durableBatch: () => node.storage?.wal.durableBatch ?? 0 });
     this.administration = new Administration({

@@ -31,7 +31,6 @@ export interface JoiningOptions {
   readonly prng: Prng;
   readonly logger: Logger;
   readonly join: readonly { host: string; port: number }[];
-  readonly heldVersion?: number | undefined;
   readonly identity: () => Identity;
   readonly self: () => Self;
   /** Null when the process at that address cannot be reached or does not understand. */
@@ -118,8 +117,8 @@ export class Joining {
   }
 
   async #askSeeds(): Promise<void> {
-    const { self, ask, becomeMember, secrets, heldVersion: version = NEWEST_VERSION } = this.#options;
-    const request = { type: 'join', version, ...self() } as const;
+    const { self, ask, becomeMember, secrets } = this.#options;
+    const request = { type: 'join', version: NEWEST_VERSION, ...self() } as const;
     for (const seed of this.otherSeeds()) {
       const answer = await ask(seed, request);
       if (answer === null || answer.again || this.#isMember || this.#forming !== null) continue;

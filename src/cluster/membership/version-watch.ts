@@ -1,36 +1,57 @@
 /**
- * Raises the cluster version, on the metadata leader, once every member is connected and speaks a newer one. What a member
- * ran earlier does not count: it may have been rolled back since.
+ * Raises the cluster version, on the metadata leader, once every member is connected, speaks a newer one and does not hold
+ * the version. What a member ran or held in an earlier life does not count: it may have been rolled back since.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
+import { count, flag } from '../../base/shape.ts';
 import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata.ts';
+import type { Procedure, Rpc } from '../transport/rpc.ts';
 import type { NodeId, PendingUpgrade } from '../view.ts';
 import type { Identity } from './identity.ts';
 
 /** The leader may not reach all members that this node reaches, or may have a full disk. */
 const RISE_PATIENCE_MS = 5_000;
+const ASK_TIMEOUT_MS = 2_000;
+
+/** The newest version to which a member lets the cluster rise by itself. */
+export const HELD_VERSION: Procedure<boolean, number> = {
+  name: 'version.held',
+  since: ClusterVersion.v0_4,
+  argument: flag,
+  result: count,
+};
 
 export interface VersionWatchOptions {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly rpc: Rpc;
   readonly metadata: MetadataGroup;
   readonly identity: () => Identity;
   readonly heldVersion: number | undefined;
   /** The newest version that a peer speaks; 0 while it is not connected. */
   readonly versionOf: (node: NodeId) => number;
+  /** The life of a peer that is, or was last, connected. */
+  readonly epochOf: (node: NodeId) => number;
+  /** `pending` has changed. */
+  readonly changed: () => void;
 }
 
 export class VersionWatch {
   readonly #options: VersionWatchOptions;
+  readonly #heldVersion: number;
+  readonly #holds = new Map<NodeId, { readonly epoch: number; readonly version: number }>();
+  readonly #asking = new Set<NodeId>();
   #isWriting = false;
-  #hasWarned = false;
+  #hasToldOfEnd = false;
   #dueSince_ms: number | null = null;
 
   constructor(options: VersionWatchOptions) {
     this.#options = options;
+    this.#heldVersion = options.heldVersion ?? NEWEST_VERSION;
+    options.rpc.serve(HELD_VERSION, () => this.#heldVersion);
   }
 
   /** After a restart, the identity may know more than the metadata that has been applied so far. */
@@ -41,16 +62,26 @@ export class VersionWatch {
 
   get pending(): PendingUpgrade | undefined {
     const from = this.current;
-    const { metadata, heldVersion = NEWEST_VERSION, versionOf } = this.#options;
     if (from >= NEWEST_VERSION) return undefined;
-    if (from >= heldVersion) return { from, waitsFor: [], isHeld: true };
-    const awaited = this.#others(metadata.state).filter(({ id }) => versionOf(id) <= from);
-    return { from, waitsFor: awaited.map(({ name }) => name) };
+    const members = [...this.#options.metadata.state.nodes.values()];
+    const namesOf = (isMeant: (node: NodeId) => boolean): string[] =>
+      members.filter(({ id }) => isMeant(id)).map(({ name }) => name);
+    return {
+      from,
+      waitsFor: namesOf((node) => this.spokenBy(node) <= from),
+      older: namesOf((node) => this.spokenBy(node) > 0 && this.spokenBy(node) < NEWEST_VERSION),
+      heldBy: namesOf((node) => (this.#heldBy(node) ?? NEWEST_VERSION) <= from),
+    };
+  }
+
+  /** 0 while the member is not connected. */
+  spokenBy(node: NodeId): number {
+    return node === this.#options.identity().node ? NEWEST_VERSION : this.#options.versionOf(node);
   }
 
   /** Lets the last node of an upgrade report that it is ready only when the new features work. */
   isAboutToRise(): boolean {
-    if (!this.#isDue) return false;
+    if (!this.#isDue((node) => this.#allowedBy(node, NEWEST_VERSION))) return false;
     const now_ms = this.#options.clock.monotonic_ms();
     this.#dueSince_ms ??= now_ms;
     return now_ms - this.#dueSince_ms < RISE_PATIENCE_MS;
@@ -58,47 +89,69 @@ export class VersionWatch {
 
   /** To be called a few times a second, on every node. */
   step(): void {
-    const { heldVersion = NEWEST_VERSION, logger } = this.#options;
-    if (this.current > heldVersion && !this.#hasWarned) {
-      this.#hasWarned = true;
-      logger.warn(
-        { version: this.current },
-        '--hold-cluster-version has no effect: the version has risen, and never falls',
-      );
-    }
-    if (this.#isDue && this.#options.metadata.leading && !this.#isWriting) void this.#raise();
-  }
-
-  get #isDue(): boolean {
-    const { state } = this.#options.metadata;
-    return state.cluster !== null && this.#spokenByAll(state) > this.current;
-  }
-
-  #spokenByAll(state: Metadata): number {
-    const { heldVersion = NEWEST_VERSION, versionOf } = this.#options;
-    return Math.min(heldVersion, ...this.#others(state).map(({ id }) => versionOf(id)));
-  }
-
-  #others({ nodes }: Metadata): NodeRecord[] {
-    return [...nodes.values()].filter(({ id }) => id !== this.#options.identity().node);
-  }
-
-  async #raise(): Promise<void> {
     const { metadata, logger } = this.#options;
-    this.#isWriting = true;
-    try {
-      const raised = await metadata.write((transaction, newest) => {
-        // An old node's join may be in flight.
-        const version = this.#spokenByAll(newest);
-        if (newest.cluster === null || version <= (newest.cluster.version ?? ClusterVersion.v0_1)) return null;
-        putCluster(transaction, { ...newest.cluster, version });
-        return version;
-      });
-      if (raised !== null) logger.info({ version: raised }, 'all nodes are upgraded: the cluster version was raised');
-    } catch (error) {
-      logger.debug({ error: String(error) }, 'the cluster version could not be raised; trying again');
-    } finally {
-      this.#isWriting = false;
+    if (this.current > this.#heldVersion && !this.#hasToldOfEnd) {
+      this.#hasToldOfEnd = true;
+      logger.info({ version: this.current }, 'the upgrade is finished, so --hold-cluster-version can be left out');
     }
+    if (this.current >= NEWEST_VERSION) return;
+    for (const member of metadata.state.nodes.values()) void this.#askForHold(member);
+    const allowedBy = (node: NodeId): number => this.#allowedBy(node, 0);
+    if (!this.#isDue(allowedBy) || !metadata.leading || this.#isWriting) return;
+    this.#isWriting = true;
+    this.raise(allowedBy)
+      .catch((error: unknown) => {
+        logger.debug({ error: String(error) }, 'the cluster version could not be raised; trying again');
+      })
+      .finally(() => {
+        this.#isWriting = false;
+      });
   }
+
+  /** On the metadata leader: raises the version to the lowest that a member allows. */
+  async raise(allowedBy: (node: NodeId) => number): Promise<void> {
+    const { metadata, logger } = this.#options;
+    const raised = await metadata.write((transaction, newest) => {
+      // An old node's join may be in flight.
+      const version = lowest(newest, allowedBy);
+      if (newest.cluster === null || version <= (newest.cluster.version ?? ClusterVersion.v0_1)) return null;
+      putCluster(transaction, { ...newest.cluster, version });
+      return version;
+    });
+    if (raised !== null) logger.info({ version: raised }, 'all nodes are upgraded: the cluster version was raised');
+  }
+
+  #isDue(allowedBy: (node: NodeId) => number): boolean {
+    const { state } = this.#options.metadata;
+    return state.cluster !== null && lowest(state, allowedBy) > this.current;
+  }
+
+  /** `untold`: what to assume of a member that can hold the version and has not said yet whether it does. */
+  #allowedBy(node: NodeId, untold: number): number {
+    const spoken = this.spokenBy(node);
+    return spoken < HELD_VERSION.since ? spoken : Math.min(spoken, this.#heldBy(node) ?? untold);
+  }
+
+  #heldBy(node: NodeId): number | undefined {
+    const { identity, epochOf } = this.#options;
+    if (node === identity().node) return this.#heldVersion;
+    const hold = this.#holds.get(node);
+    return hold?.epoch === epochOf(node) ? hold.version : undefined;
+  }
+
+  async #askForHold({ id }: NodeRecord): Promise<void> {
+    const { rpc, epochOf, changed } = this.#options;
+    if (this.spokenBy(id) < HELD_VERSION.since || this.#heldBy(id) !== undefined || this.#asking.has(id)) return;
+    const epoch = epochOf(id);
+    this.#asking.add(id);
+    const version = await rpc.call(id, HELD_VERSION, true, ASK_TIMEOUT_MS);
+    this.#asking.delete(id);
+    if (version === null) return;
+    this.#holds.set(id, { epoch, version });
+    changed();
+  }
+}
+
+function lowest({ nodes }: Metadata, versionOf: (node: NodeId) => number): number {
+  return Math.min(NEWEST_VERSION, ...[...nodes.keys()].map(versionOf));
 }

@@ -28,6 +28,7 @@ import {
   HandshakeReader,
   type Hello,
   HelloKind,
+  PROTOCOL_VERSION_MAX,
   PROTOCOL_VERSION_MIN,
   Verdict,
 } from './handshake.ts';
@@ -50,8 +51,6 @@ export interface LinkOwner {
   readonly process: number;
   /** Members that do not speak this version are refused. */
   readonly version_min: number;
-  /** The newest version that members are offered. */
-  readonly version_max: number;
   isAlive(node: NodeId): boolean;
   isBusy(node: NodeId): boolean;
   isBlocked(node: NodeId): boolean;
@@ -248,7 +247,7 @@ export class PeerLink {
       connection.write(
         encodeHello({
           versionMin: PROTOCOL_VERSION_MIN,
-          versionMax: this.#owner.version_max,
+          versionMax: PROTOCOL_VERSION_MAX,
           kind: HelloKind.member,
           clusterId: identity.clusterId,
           from: identity.nodeId,

@@ -12,7 +12,6 @@ import { defaultTransportOptions, type TransportCallbacks, type TransportWorld }
 const RECONNECT_MS_MAX = 250;
 
 export type PeersOptions = TransportWorld & {
-  readonly heldVersion?: number | undefined;
   readonly snapshotBytesPerSecond?: number | undefined;
 };
 
@@ -23,12 +22,11 @@ export class Peers implements Tunnels {
   readonly #tunnels = new Map<string, TunnelHandler>();
 
   constructor(options: PeersOptions, self: () => NodeId, events: Omit<TransportCallbacks, 'onTunnel'>) {
-    const { network, clock, logger, prng, heldVersion, snapshotBytesPerSecond } = options;
+    const { network, clock, logger, prng, snapshotBytesPerSecond } = options;
     this.transport = new Transport(
       { network, clock, logger, prng: prng.fork() },
       { ...events, onTunnel: (from, header) => this.#acceptTunnel(from, header) },
       {
-        heldVersion,
         reconnect_ms_max: RECONNECT_MS_MAX,
         bulk_bytes_per_second: snapshotBytesPerSecond ?? defaultTransportOptions.bulk_bytes_per_second,
       },

@@ -168,10 +168,6 @@ export class Transport {
     return this.#version_min;
   }
 
-  get version_max(): number {
-    return Math.max(this.#version_min, this.options.heldVersion ?? PROTOCOL_VERSION_MAX);
-  }
-
   /** From now on, members that do not speak this version are disconnected and refused. */
   requireVersion(version: number): void {
     if (version <= this.#version_min) return;
@@ -186,7 +182,7 @@ export class Transport {
   /** The newest version that both this node and a peer speak; 0 while it is not connected. */
   versionOf(node: NodeId): number {
     const link = this.#links.get(node);
-    return link?.isUp ? Math.min(link.version, this.version_max) : 0;
+    return link?.isUp ? Math.min(link.version, PROTOCOL_VERSION_MAX) : 0;
   }
 
   // ---- Frames
@@ -448,7 +444,7 @@ export class Transport {
   #hello(kind: HelloKind, identity: NodeIdentity, to: NodeId, header: Uint8Array): Buffer {
     return encodeHello({
       versionMin: PROTOCOL_VERSION_MIN,
-      versionMax: this.version_max,
+      versionMax: PROTOCOL_VERSION_MAX,
       kind,
       clusterId: identity.clusterId,
       from: identity.nodeId,

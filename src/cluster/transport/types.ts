@@ -19,8 +19,6 @@ export const PING_CHANNEL = 255;
 export const CHANNEL_MAX = 239;
 
 export interface TransportOptions {
-  /** Members are offered no newer version, unless the cluster requires one already. */
-  readonly heldVersion?: number | undefined;
   /** Longest payload of one frame. A Redis value may have 512 MB. */
   readonly frame_bytes_max: number;
   /** Bytes that may wait for one peer. One frame that is longer by itself is taken when nothing else waits. */
