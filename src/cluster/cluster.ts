@@ -199,6 +199,7 @@ export class Cluster implements Router, Tunnels {
       onPeerDown: (peer) => this.#peerDown(peer),
       onRefused: (peer, reason, verdict) => this.#membership.refused(peer, reason, verdict),
       isAlive: (peer) => this.isAlive(peer),
+      isStarting: () => node.id !== 0 || node.identity.current.epoch === 0,
       isBusy: (peer) => node.options.liveness.isBusy(peer),
       onPeerRestarted: () => this.#membership.links.tellLiveness(),
       onUnknownMember: () => this.#membership.links.search.step(),

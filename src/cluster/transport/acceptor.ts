@@ -20,6 +20,7 @@ const REFUSAL_LINGER_MS = 1000;
 /** What the acceptor needs of the transport. */
 export interface AcceptorOwner extends StreamOwner {
   readonly identity: NodeIdentity | null;
+  readonly isStarting: boolean;
   isBlocked(node: NodeId): boolean;
   /** Somebody says that it is a member of this cluster, and this node does not know of it. */
   strangerIsMember(): void;
@@ -39,14 +40,22 @@ export interface Judgement {
 const ACCEPTED: Judgement = { verdict: Verdict.accepted, reason: '' };
 
 /** The rules that need only the two identities. Epochs are judged by the link, which remembers them. */
-export function judgeHello(hello: Hello, identity: NodeIdentity | null, takesGuests: boolean): Judgement {
+export function judgeHello(
+  hello: Hello,
+  identity: NodeIdentity | null,
+  takesGuests: boolean,
+  isStarting = false,
+): Judgement {
   if (commonVersion(hello.versionMin, hello.versionMax) === 0) {
     const reason = `no common protocol version: offered ${hello.versionMin} to ${hello.versionMax}`;
     return { verdict: Verdict.version, reason };
   }
   if (hello.kind === HelloKind.guest)
     return takesGuests ? ACCEPTED : { verdict: Verdict.notReady, reason: 'this node takes no guests' };
-  if (identity === null) return { verdict: Verdict.notReady, reason: 'this node belongs to no cluster yet' };
+  if (identity === null) {
+    const reason = isStarting ? 'this node is still starting' : 'this node belongs to no cluster yet';
+    return { verdict: Verdict.notReady, reason };
+  }
   if (hello.clusterId !== identity.clusterId) {
     const reason = `wrong cluster: this node belongs to ${identity.clusterId}, the caller to ${hello.clusterId}`;
     return { verdict: Verdict.wrongCluster, reason };
@@ -114,7 +123,7 @@ export class Acceptor {
     }
     // It waits for an answer until it, or the timer, gives up.
     if (isMember && owner.isDeafTo(hello.from)) return;
-    const judgement = judgeHello(hello, owner.identity, owner.guestHandler() !== null);
+    const judgement = judgeHello(hello, owner.identity, owner.guestHandler() !== null, owner.isStarting);
     if (judgement.verdict !== Verdict.accepted) {
       this.#refuse(connection, timer, hello, judgement);
       return;

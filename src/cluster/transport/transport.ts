@@ -352,6 +352,10 @@ export class Transport {
     this.#callbacks.onUnknownMember?.();
   }
 
+  get isStarting(): boolean {
+    return this.#callbacks.isStarting?.() ?? false;
+  }
+
   isBusy(node: NodeId): boolean {
     return this.#callbacks.isBusy?.(node) ?? false;
   }

@@ -98,6 +98,8 @@ export interface TransportCallbacks {
   onPeerDown?(node: NodeId): void;
   /** A process that says that it is a member was refused, because this node does not know of it: what it knows may be old. */
   onUnknownMember?(): void;
+  /** Asked before `setIdentity`: true unless this node has found that its folder belongs to no cluster. */
+  isStarting?(): boolean;
   /** The peer turned this node's connection down; tried again later. */
   onRefused?(node: NodeId, reason: string, verdict: number): void;
   /** Whether the incarnation of a peer that was accepted last still gives signs of life. Then no other takes its place. */
