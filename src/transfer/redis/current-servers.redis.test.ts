@@ -83,6 +83,14 @@ describe.skipIf(!hasCurrent)('current servers (skipped without REDIS_8_BIN and V
     expect(await target.line('XAUTOCLAIM x g d 3600000 0 JUSTID')).toEqual(['0-0', ['3-0'], []]);
   });
 
+  test('a hash from before ziplists is refused with the advice to let Redis convert it', async () => {
+    const { folder, target, print } = await setUp(CURRENT.redis);
+    writeFileSync(join(folder, 'old.rdb'), 'REDIS0003\xfe\0\x09\x01h\x07\x01\x01f\x01\0v\xff\xff', 'latin1');
+    await expect(importRedisFile(join(folder, 'old.rdb'), at(target), print)).rejects.toMatchObject({
+      cure: expect.stringContaining('load it with a current Redis'),
+    });
+  });
+
   test('a file from before checksums is whole', async () => {
     const { folder, target, print } = await setUp(CURRENT.redis);
     writeFileSync(join(folder, 'old.rdb'), 'REDIS0003\xfe\0\xfd\xff\xff\xff\x7f\0\x01k\x01v\xff', 'latin1');

@@ -4,7 +4,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import type { Request } from '../../doors/redis/protocol/request.ts';
-import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import { RdbError, RdbUnsupportedError } from '../../doors/redis/rdb/rdb-error.ts';
 import { aofParts } from './aof-parts.ts';
 import { AofReader } from './aof-reader.ts';
 import { AofReplay } from './aof-replay.ts';
@@ -16,6 +16,8 @@ import { requireSingleEndpoint } from './source.ts';
 
 const BATCH_BYTES = 1_048_576;
 const RDB_CURE = 'Give a complete RDB file, or import from the running server.';
+const UNSUPPORTED_CURE =
+  'If an old Redis wrote it, load it with a current Redis, run SAVE there, and import the new RDB file.';
 const AOF_CURE =
   'Give a whole AOF: its folder, since Redis 7.0. redis-check-aof repairs one, and BGREWRITEAOF rids it of commands that cannot be replayed.';
 
@@ -29,6 +31,7 @@ export async function importRedisFile(path: string, to: RedisAddress, print: (li
   } catch (error) {
     if (!(error instanceof RdbError || 'syscall' in (error as Error))) throw error;
     const cause = `${importer.reading} cannot be read: ${(error as Error).message}.`;
+    if (error instanceof RdbUnsupportedError) throw new FolkmootError('BAD_REQUEST', cause, UNSUPPORTED_CURE);
     throw new FolkmootError('BAD_REQUEST', cause, isRdb ? RDB_CURE : AOF_CURE);
   } finally {
     target.close();

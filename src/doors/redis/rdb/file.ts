@@ -6,7 +6,7 @@
 import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { skipForeignValue, skipModuleData } from './foreign-value.ts';
 import { FUNCTION_MARK } from './functions.ts';
-import { RdbError } from './rdb-error.ts';
+import { RdbError, RdbUnsupportedError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
 import { isKnownForm, RDB_VERSION_VALKEY, readValue } from './value.ts';
 
@@ -67,7 +67,7 @@ export function readRecord(bytes: Buffer, version: number): { record: FileRecord
   const typeName = skipForeignValue(reader, mark, version);
   if (typeName !== undefined) return { record: { type: 'foreign', key, typeName }, size: reader.position };
   if (!isKnownForm(mark, version)) {
-    throw new RdbError(
+    throw new RdbUnsupportedError(
       `key ${JSON.stringify(key.slice(0, 200))} has type ${mark} of RDB version ${version}, which is not supported`,
     );
   }

@@ -5,3 +5,6 @@ export class RdbError extends Error {
 
 /** More bytes may complete it. */
 export class RdbCutOffError extends RdbError {}
+
+/** It may well be whole, in a form that only Redis reads. */
+export class RdbUnsupportedError extends RdbError {}
