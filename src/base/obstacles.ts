@@ -19,9 +19,9 @@ export interface PlannedOptions {
   readonly onWarning?: (warning: string) => void;
 }
 
-export function notChecked(what: string): Obstacle {
+export function notChecked(what: string, who = 'the primary'): Obstacle {
   return {
-    problem: `the primary did not tell in time ${what}`,
+    problem: `${who} did not tell in time ${what}`,
     cure: 'Try again.',
     isBlocking: false,
     isUnchecked: true,

@@ -27,7 +27,8 @@ export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): 
   const { settings = {}, version = 0 } = group.record ?? {};
   const databases = checkDatabases(group, clock);
   const living = group.view().servers.filter(({ isAlive }) => isAlive);
-  const servers = living.map(async ({ node, name }) => {
+  const silent: string[] = [];
+  const servers = living.map(async ({ node, name, role }) => {
     const [files, loaded] = await Promise.all([
       askInstalledFiles(rpc, node, version),
       askServer(
@@ -39,7 +40,9 @@ export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): 
         () => null,
       ),
     ]);
-    const missing = neededFiles(settings, await databases).filter((file) => lacks(files, file));
+    const takesQueries = role !== 'down' && role !== 'learner';
+    if (files === null || (loaded === null && takesQueries)) silent.push(`the server on ${name}`);
+    const missing = neededFiles(settings, await databases).filter((file) => files !== null && lacks(files, file));
     const unloaded = librariesSetIn(settings, PRELOADED).filter((library) => loaded?.includes(library) === false);
     return { node, name, missing: missing.map(describeFile), unloaded };
   });
@@ -52,7 +55,7 @@ export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): 
     servers: await Promise.all(servers),
     unguarded: thatAre('disabled'),
     isCronStopped,
-    unchecked,
+    unchecked: [...unchecked, ...silent],
   };
 }
 

@@ -47,6 +47,12 @@ export class Rpc {
     this.#handlers.set(procedure.name, (value, from) => (procedure.argument(value) ? handler(value, from) : null));
   }
 
+  /** Whether a connected node runs a release that does not have the procedure. */
+  isTooOld(node: NodeId, { since }: Pick<Procedure<unknown, unknown>, 'since'>): boolean {
+    const version = this.#options.versionOf(node);
+    return version > 0 && version < since;
+  }
+
   /**
    * `node` may be this one. Resolves with null when there is no result within `timeout_ms`: the node is unreachable,
    * too old or unable. It may have acted all the same.

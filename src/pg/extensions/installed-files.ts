@@ -27,14 +27,14 @@ export const LIBRARY_SUFFIX = /\.(?:so|dylib|dll)$/;
 export function serveInstalledFiles(rpc: Rpc, find: (version: number) => Promise<Binaries | undefined>): void {
   rpc.serve(INSTALLED_FILES, (version) =>
     find(version)
-      .then((binaries) => (binaries === undefined ? null : listFiles(binaries)))
-      .catch(() => null),
+      .then((binaries) => (binaries === undefined ? UNKNOWN : listFiles(binaries)))
+      .catch(() => UNKNOWN),
   );
 }
 
-/** Nothing is known of a node that is away or runs an older release. */
-export async function askInstalledFiles(rpc: Rpc, node: NodeId, version: number): Promise<InstalledFiles> {
-  return (await rpc.call(node, INSTALLED_FILES, version, TIMEOUT_MS)) ?? UNKNOWN;
+/** Null when the node does not answer. One of an older release cannot tell, so asking it again would not help. */
+export async function askInstalledFiles(rpc: Rpc, node: NodeId, version: number): Promise<InstalledFiles | null> {
+  return rpc.isTooOld(node, INSTALLED_FILES) ? UNKNOWN : await rpc.call(node, INSTALLED_FILES, version, TIMEOUT_MS);
 }
 
 async function listFiles(binaries: Binaries): Promise<InstalledFiles> {

@@ -41,9 +41,14 @@ export async function fileObstacles(
     ),
   ]);
   const obstacles = new Map<NodeId, Obstacle>();
+  const poorer: (Voter & { readonly files: InstalledFiles })[] = [];
+  for (const { files, ...server } of others) {
+    if (present === null) obstacles.set(server.node, notChecked('which extensions its machine has'));
+    else if (files === null) obstacles.set(server.node, notChecked('which extensions its machine has', server.name));
+    else if (!hasAll(files, present)) poorer.push({ ...server, files });
+  }
   // Machines are usually alike, and then no database has to be entered.
-  const poorer = others.filter(({ files }) => !hasAll(files, present));
-  if (poorer.length === 0) return obstacles;
+  if (present === null || poorer.length === 0) return obstacles;
   const answers = await askDatabases(ask, FILES_OF_DATABASE, clock, database);
   const needed = neededFiles(record.settings, answers).filter((file) => !lacks(present, file));
   for (const { node, name, files } of poorer) {
