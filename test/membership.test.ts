@@ -116,8 +116,9 @@ test('leadership moves where it is asked to, and back, without a lost write', as
 
 test('a change that makes no sense is refused with a reason', async () => {
   const [node] = cluster.nodes as [ClusterNode];
-  const [{ id }] = (await cluster.status()).tablets as [TabletStatus];
+  const [{ id, replicas }] = (await cluster.status()).tablets as [TabletStatus];
   await expect(post(node, `/api/tablets/${id}/replicas`, { add: 99 })).rejects.toThrow(/404 .*there is no node 99/s);
+  await expect(post(node, `/api/tablets/${id}/replicas`, { add: replicas[0] })).rejects.toThrow(/409 .*already/s);
   await expect(post(node, '/api/tablets/999/replicas', { add: 1 })).rejects.toThrow(/404 .*there is no tablet 999/s);
   await expect(post(node, `/api/tablets/${id}/replicas`, {})).rejects.toThrow(/400 /);
   await expect(post(node, `/api/tablets/${id}/replicas`, { add: 1, remove: 2 })).rejects.toThrow(/400 /);

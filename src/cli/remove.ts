@@ -5,6 +5,7 @@ import type { AdminClient } from '../admin/admin-client.ts';
 import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { LAST_RESORT } from '../base/last-resort.ts';
 import type { OptionValues } from '../base/options.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { ExitCode, type SingleCommand } from './command.ts';
@@ -143,8 +144,8 @@ function otherThan(status: ClusterStatus, node: NodeStatus, options: OptionValue
   if (other === undefined) {
     throw new FolkmootError(
       'CONFLICT',
-      `no other node than ${node.name} is alive`,
-      'Start another node first. If the others are lost for good, see "folkmoot recover --help".',
+      `no other node than ${node.name} answers`,
+      `Ask one of the other nodes, or start them. ${LAST_RESORT}`,
     );
   }
   return adminClientOf(options, other);

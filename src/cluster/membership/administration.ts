@@ -5,6 +5,7 @@
 
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { LAST_RESORT } from '../../base/last-resort.ts';
 import type { Logger } from '../../base/log.ts';
 import { isLoopback } from '../../base/loopback.ts';
 import { membersOf } from '../../tablet/conf-state-codec.ts';
@@ -70,6 +71,7 @@ const GUEST_TIMEOUT_MS = 2_000;
 const RETRY_MS = 50;
 const TRANSFER_TIMEOUT_MS = 5_000;
 const MOVED_PAUSE_MS = 2_000;
+const SEE_TABLETS = 'See "folkmoot tablets" and "folkmoot status", and try again.';
 /** Every release answers with these words. */
 const UNKNOWN_REQUEST = 'the request is not of this version';
 /** For the operator of a node that wants to join. */
@@ -204,7 +206,7 @@ export class Administration {
     return new FolkmootError(
       'UNAVAILABLE',
       `no leader has carried this out within ${TRANSFER_TIMEOUT_MS / 1_000} s: ${known}`,
-      'See "folkmoot status", and try again. If most nodes are lost for good, see "folkmoot recover --help".',
+      `Ask another node, or start the nodes that are down. ${LAST_RESORT}`,
     );
   }
 
@@ -225,7 +227,8 @@ export class Administration {
     const { clock, leaderOf } = this.#options;
     const deadline_ms = clock.monotonic_ms() + TRANSFER_TIMEOUT_MS;
     while (leaderOf(tablet) !== node) {
-      if (clock.monotonic_ms() > deadline_ms) throw new Error('the node did not become leader in time');
+      if (clock.monotonic_ms() > deadline_ms)
+        throw new FolkmootError('TIMED_OUT', 'the node did not become leader in time', SEE_TABLETS);
       await new Promise<void>((resolve) => clock.after(10, resolve));
     }
   }
@@ -430,9 +433,15 @@ export class Administration {
     const tablet = this.#options.host()?.get(request.tablet);
     if (tablet === undefined || !tablet.raft.isLeader) return this.#passOn(request.tablet, request, mayPassOn);
     const to = tablet.confState.voters.find((replica) => nodeOf(replica) === request.node);
-    if (to === undefined) throw new Error(`node ${request.node} has no voting replica of tablet ${request.tablet}`);
+    if (to === undefined)
+      throw new FolkmootError(
+        'CONFLICT',
+        `node ${request.node} has no voting replica of tablet ${request.tablet}`,
+        SEE_TABLETS,
+      );
     if (to === tablet.replica || to === tablet.transferee) return reply({});
-    if (!tablet.transferLeadership(to)) throw new Error('the tablet cannot be handed over now; try again');
+    if (!tablet.transferLeadership(to))
+      throw new FolkmootError('CONFLICT', 'the tablet cannot be handed over now', SEE_TABLETS);
     this.#options.host()?.markDirty(tablet);
     return reply({});
   }

@@ -37,7 +37,7 @@ export function metadataReplica(record: NodeRecord): ReplicaId {
 
 export function tabletOf({ tablets }: Metadata, id: TabletId): TabletRecord {
   const record = tablets.get(id);
-  if (record === undefined) throw new Error(`there is no tablet ${id}`);
+  if (record === undefined) throw new FolkmootError('NOT_FOUND', `there is no tablet ${id}`, 'See folkmoot tablets.');
   return record;
 }
 

@@ -3,6 +3,7 @@
  * refused with nothing changed. A dry run is the same without the storing.
  */
 import { FolkmootError } from '../../base/errors.ts';
+import { LAST_RESORT } from '../../base/last-resort.ts';
 import { canDoWithout, membershipVersion, tabletOf } from '../metadata/membership-changes.ts';
 import { type Metadata, type TabletRecord, withNode, withTablets } from '../metadata/metadata.ts';
 import {
@@ -105,7 +106,7 @@ function removal(
   throw new FolkmootError(
     'CONFLICT',
     `without node ${node} ${what} would have no majority of living replicas`,
-    'Start the nodes that are down, or let others join, then remove it. If they are lost for good, see "folkmoot recover --help".',
+    `Let other nodes join, or start those that are down, and then remove it. ${LAST_RESORT}`,
   );
 }
 
@@ -159,20 +160,20 @@ function refuseUnlessSettled({ state: { nodes, tablets }, conditions }: Draft): 
 
 function placed(draft: Draft, { type, tablet: id, node }: HandPlacement): TabletRecord {
   const { state } = draft;
-  if (!state.nodes.has(node)) throw new Error(`there is no node ${node}`);
+  if (!state.nodes.has(node)) throw new FolkmootError('NOT_FOUND', `there is no node ${node}`, 'See folkmoot status.');
   const tablet = { ...tabletOf(state, id), pinnedAt: membershipVersion(state) };
   if (type === 'addReplica') return added(draft, tablet, node);
-  if (!hasReplica(tablet, node)) throw new Error(`node ${node} has no replica of tablet ${id}`);
+  if (!hasReplica(tablet, node)) throw notPlaced(`node ${node} has no replica of tablet ${id}`);
   if (type === 'chooseLeader') return { ...tablet, chosenLeader: node };
-  if (tablet.replicas.length === 1) throw new Error(`node ${node} has the only replica of tablet ${id}`);
+  if (tablet.replicas.length === 1) throw notPlaced(`node ${node} has the only replica of tablet ${id}`);
   return withoutNode(tablet, node);
 }
 
 function added(draft: Draft, tablet: TabletRecord, node: NodeId): TabletRecord {
-  if (draft.siteOf(node).isLeaving) throw new Error(`node ${node} is being removed from the cluster`);
-  if (hasReplica(tablet, node)) throw new Error(`node ${node} has a replica of tablet ${tablet.id} already`);
+  if (draft.siteOf(node).isLeaving) throw notPlaced(`node ${node} is being removed from the cluster`);
+  if (hasReplica(tablet, node)) throw notPlaced(`node ${node} has a replica of tablet ${tablet.id} already`);
   if (isMember(tablet, node)) {
-    throw new Error(`node ${node} is still giving up an older replica of tablet ${tablet.id}; try again`);
+    throw notPlaced(`node ${node} is still giving up an older replica of tablet ${tablet.id}; try again`);
   }
   // An operator may place a replica on a node that is away, which gets it when it is back.
   if (draft.conditions.sizes.free.has(node) && !draft.loads.hasRoom(node, tablet, 'needed'))
@@ -195,6 +196,10 @@ function aligned(draft: Draft, tablet: TabletRecord, like: TabletRecord, isByHan
   const moved = onNodes(tablet, nodesOf(like));
   // Else the move would be called off where it brings the replicas closer together.
   return isByHand ? { ...moved, pinnedAt: membershipVersion(draft.state) } : moved;
+}
+
+function notPlaced(why: string): FolkmootError {
+  return new FolkmootError('CONFLICT', why, 'Nothing was changed. "folkmoot tablets" shows where the replicas are.');
 }
 
 function noRoomOn({ state }: Draft, { id }: TabletRecord, node: NodeId): FolkmootError {
