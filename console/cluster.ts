@@ -3,6 +3,7 @@ import { createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
 import type { Live, Session } from '../src/admin/console-api.ts';
+import { isCutOff } from '../src/admin/cut-off.ts';
 import type { Action } from './actions.ts';
 
 export type WholeLive = Live & { readonly tablets: readonly TabletStatus[] };
@@ -34,8 +35,8 @@ export function consoleOf({ host, ports }: NodeStatus): string {
   return `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${ports.admin}/${location.hash}`;
 }
 
-export function stateOf(node: NodeStatus): { readonly tone: Tone; readonly text: string } {
-  if (!node.alive) return { tone: 'bad', text: 'Down' };
+export function stateOf(node: NodeStatus, { status }: Live): { readonly tone: Tone; readonly text: string } {
+  if (!node.alive) return { tone: 'bad', text: isCutOff(status) ? 'No answer' : 'Down' };
   if (node.diskFull) return { tone: 'bad', text: 'Disk full' };
   if (node.leaving) return { tone: 'warning', text: 'Leaving' };
   if (node.sick) return { tone: 'warning', text: 'Sick' };
@@ -44,8 +45,9 @@ export function stateOf(node: NodeStatus): { readonly tone: Tone; readonly text:
 }
 
 /** As the exit code of `folkmoot doctor` has it: advice leaves a cluster healthy. */
-export function healthOf({ findings, tablets }: WholeLive): { readonly tone: Tone; readonly text: string } {
+export function healthOf({ status, findings, tablets }: WholeLive): { readonly tone: Tone; readonly text: string } {
   if (tablets.length === 0) return { tone: 'bad', text: 'Not formed' };
+  if (isCutOff(status)) return { tone: 'bad', text: 'No majority here: ask another node' };
   if (findings.some(({ code }) => code === 'no-majority')) return { tone: 'bad', text: 'No majority' };
   if (findings.some(({ severity }) => severity === 'error')) return { tone: 'bad', text: 'Needs attention' };
   if (findings.some(({ severity }) => severity === 'warning')) return { tone: 'warning', text: 'Warnings' };

@@ -87,7 +87,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.page.getByText('node-1 does not answer').waitFor();
       // It never gets ready.
       cluster.start(first).catch(() => undefined);
-      await ui.page.getByRole('status').filter({ hasText: 'No majority' }).waitFor();
+      await ui.page.getByRole('status').filter({ hasText: 'No majority here: ask another node' }).waitFor();
       await ui.button('Log in').click();
       await ui.logIn('folkmoot', 'folkmoot');
       await ui.button('Log out folkmoot').waitFor();

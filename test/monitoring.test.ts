@@ -57,6 +57,10 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     if (prometheus) await expect.poll(prometheus.alerts, POLL).toEqual(expect.arrayContaining([...alerts]));
   }
 
+  async function lacks(...codes: string[]): Promise<void> {
+    await expect.poll(async () => (await findings()).filter((code) => codes.includes(code)), POLL).toEqual([]);
+  }
+
   test('that is healthy has only advice, and no alert', async () => {
     await expect.poll(findings, POLL).toEqual(['no-backup']);
     if (prometheus === undefined) return;
@@ -167,15 +171,32 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     await shows(['disk-full'], ['FolkmootDiskFull']);
   });
 
+  test('is rid of each of those findings by its cure', async () => {
+    await cluster.setDiskFull(third, false);
+    await lacks('disk-full');
+    await cluster.slowDisk(third, 0);
+    await lacks('node-sick');
+    expect((await command('drain', third.name, '--undo')).code).toBe(0);
+    await lacks('node-drained');
+    await cluster.shiftClock(third, -60_000);
+    await lacks('clock-skew');
+    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
+    onTestFinished(() => redis.close());
+    const afterSpreadLoad = async (): Promise<string[]> => {
+      await Promise.all(Array.from({ length: 3_000 }, (_, at) => redis.send('GET', `key:${at}`)));
+      return await findings();
+    };
+    await expect.poll(afterSpreadLoad, POLL).not.toContain('hot-slot');
+  });
+
   test('that loses a node, and then its majority, says so too', async () => {
     await cluster.kill(third);
     await shows(['node-dead', 'under-replicated'], ['FolkmootNodeDown', 'FolkmootUnderReplicated']);
     await cluster.kill(second);
-    await shows(
-      ['no-majority', 'postgres-unavailable'],
-      ['FolkmootTabletsWithoutLeader', 'FolkmootPostgresUnavailable'],
-    );
+    await shows(['no-majority'], ['FolkmootTabletsWithoutLeader', 'FolkmootPostgresUnavailable']);
     const { code, stdout } = await command('doctor', '--json');
     expect([code, (JSON.parse(stdout) as DoctorReport).findings[0]?.code]).toEqual([1, 'no-majority']);
+    await Promise.all([cluster.start(second), cluster.start(third)]);
+    await lacks('no-majority', 'node-dead', 'under-replicated');
   });
 });

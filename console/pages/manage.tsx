@@ -63,7 +63,8 @@ export function ManagePage() {
 }
 
 function Nodes() {
-  const { nodes, self } = useCluster().live.status;
+  const { live } = useCluster();
+  const { nodes, self } = live.status;
   const own = nodes.find(({ id }) => id === self);
   return (
     <Card title="Nodes" tools={own && <ActionButton label="Add a node" action={actions.addNode(own)} />}>
@@ -72,7 +73,7 @@ function Nodes() {
         rows={nodes}
         columns={[
           ['Node', ({ name }) => <strong>{name}</strong>],
-          ['State', (node) => <Badge {...stateOf(node)} />],
+          ['State', (node) => <Badge {...stateOf(node, live)} />],
           [
             'Actions',
             (node) => (

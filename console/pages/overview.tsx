@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 import { type NodeStatus, type PostgresGroupStatus, postgresGroupsOf } from '../../src/admin/cluster-status.ts';
 import type { DoorName } from '../../src/admin/console-api.ts';
+import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
 import { healthOf, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
 import { capitalised, counted, DOOR_TITLES, DOORS, duration, NOTHING, number, percent, rate, size } from '../format.ts';
@@ -21,6 +22,14 @@ const SEVERITIES: Readonly<Record<Severity, { tone: Tone; text: string }>> = {
 export function OverviewPage() {
   const { status, tablets, missing } = useCluster().live;
   if (tablets.length === 0) return <Health />;
+  if (isCutOff(status)) {
+    return (
+      <>
+        <Health />
+        <Nodes />
+      </>
+    );
+  }
   const doors = DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
   return (
     <>
@@ -56,17 +65,19 @@ function Health() {
     <section class={`card health ${tone}`} aria-label="Health">
       <div class="health-head">
         <h2>{text}</h2>
-        <Figures
-          items={[
-            outOf('Nodes up', alive, status.nodes.length, 'bad'),
-            outOf('Tablets with a leader', led, tablets.length, 'bad'),
-            outOf('Fully replicated', whole, tablets.length, 'warning'),
-            [
-              'Last backup',
-              lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
-            ],
-          ]}
-        />
+        {!isCutOff(status) && (
+          <Figures
+            items={[
+              outOf('Nodes up', alive, status.nodes.length, 'bad'),
+              outOf('Tablets with a leader', led, tablets.length, 'bad'),
+              outOf('Fully replicated', whole, tablets.length, 'warning'),
+              [
+                'Last backup',
+                lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
+              ],
+            ]}
+          />
+        )}
       </div>
       {findings.length > 0 && (
         <ul class="findings">
@@ -137,7 +148,7 @@ function Nodes() {
   const usage = new Map(live.usage.map((each) => [each.node, each]));
   // In a list that scrolls, what is wrong comes first.
   const rank = (node: NodeStatus): number =>
-    Number(live.status.nodes.length > NODES_IN_SIGHT && stateOf(node).tone === 'good');
+    Number(live.status.nodes.length > NODES_IN_SIGHT && stateOf(node, live).tone === 'good');
   const nodes = live.status.nodes.toSorted(
     (a, b) => rank(a) - rank(b) || (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id,
   );
@@ -152,10 +163,10 @@ function Nodes() {
         rows={nodes}
         columns={[
           ['Node', ({ name }) => <strong>{name}</strong>],
-          ['State', (node) => <Badge {...stateOf(node)} />],
+          ['State', (node) => <Badge {...stateOf(node, live)} />],
           ['Zone', ({ zone }) => zone || NOTHING],
           ['Address', ({ host }) => host],
-          ['Leads', ({ id }) => number(leaders.get(id) ?? 0), 'number'],
+          ['Leads', ({ id, alive }) => (alive ? number(leaders.get(id) ?? 0) : NOTHING), 'number'],
           ['CPU', ({ id }) => percent(usage.get(id)?.cpu), 'number'],
           ['Memory', ({ id }) => size(usage.get(id)?.memory_bytes), 'number'],
           ['Free disk', ({ id }) => size(usage.get(id)?.disk?.free_bytes), 'number'],

@@ -77,7 +77,7 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
     throw new FolkmootError(
       'NOT_READY',
       'this node does not know the users yet, or cannot confirm them',
-      'Try again in a moment, or run the command on the machine of the node with --data.',
+      'It is starting, or reaches no majority. Ask another node, or run the command on its machine, as root or as its user.',
     );
   }
   if (isRequired) return entitled(await logIn(request, users, anybody), access);

@@ -1,6 +1,7 @@
 /** The probes that tell this node's readiness from the cluster's health. `/readyz` asks for both at once. */
 
 import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
+import { cutOffProblem, isCutOff } from './cut-off.ts';
 import { json, type Route, type RouteReply } from './route.ts';
 import { standbyProblems, standbyProblemsAtStart } from './standby-readiness.ts';
 
@@ -50,6 +51,7 @@ function verdict(reasons: readonly string[]): RouteReply {
 function clusterProblems(status: ClusterStatus): string[] {
   const { nodes, tablets, underReplicated, restoring } = status;
   if (tablets.length === 0) return ['the cluster is not formed yet'];
+  if (isCutOff(status)) return [cutOffProblem(status)];
   const problems = nodes.flatMap(({ name, alive, sick, diskFull, catalogBehind }) => [
     ...(alive ? [] : [`${name} is dead`]),
     ...(sick === undefined ? [] : [`${name} is sick: ${sick}`]),

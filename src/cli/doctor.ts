@@ -27,7 +27,9 @@ async function askForFindings(client: AdminClient): Promise<readonly Finding[]> 
     const { code } = describeError(error);
     // A node of an earlier release.
     if (code === 'NOT_FOUND') {
-      const checkup = { now_ms: Date.now(), status: await client.status(), vitals: [], lastSeal_ms: null };
+      const status = await client.status();
+      const silent = status.nodes.map(({ id }) => id);
+      const checkup = { now_ms: Date.now(), status, vitals: [], silent, lastSeal_ms: null };
       return findingsOf(checkup).filter((finding) => finding.code !== 'no-backup');
     }
     if (code !== 'NOT_READY') throw error;
@@ -36,9 +38,9 @@ async function askForFindings(client: AdminClient): Promise<readonly Finding[]> 
       {
         code: 'login-unavailable',
         severity: 'error',
-        problem: ['this node cannot check a login', ...reasons].join('; '),
+        problem: [...reasons, 'this node cannot check a login'].join('; '),
         effect: 'It is starting, or reaches no majority; until then it refuses clients.',
-        cure: 'Start the dead nodes. For all findings, run "folkmoot doctor" on its machine, as root or as its user.',
+        cure: 'Ask another node, and start those that are down. For its own findings, run "folkmoot doctor" on its machine, as root or as its user.',
       },
     ];
   }

@@ -9,6 +9,7 @@ import { cancelMove, chosenGroup, groups, move } from './pg-groups.ts';
 import { requestPlanned } from './pg-planned.ts';
 import { listSessions, terminateSessions } from './pg-sessions.ts';
 import { upgrade } from './pg-upgrade.ts';
+import { absenceIn, cutOffLines } from './status.ts';
 import { left, right, table } from './table.ts';
 
 /** Whoever gives transactions up writes it out. */
@@ -61,16 +62,20 @@ async function showStatus(client: AdminClient, _words: readonly string[], { opti
   const all = postgresGroupsOf(status);
   const shown = given.has('group') || options.json ? [chosen] : all;
   if (options.json) print(JSON.stringify(all.length > 1 ? chosen : status.postgres, undefined, 2));
-  else
-    print(shown.map((group) => groupLines(group, all.length > 1 ? `, group ${group.id}` : '').join('\n')).join('\n\n'));
+  else {
+    const texts = shown.map((group) =>
+      groupLines(group, all.length > 1 ? `, group ${group.id}` : '', absenceIn(status)).join('\n'),
+    );
+    print([...cutOffLines(status), texts.join('\n\n')].join('\n'));
+  }
   return shown.every(({ availability }) => availability === 'serving') ? ExitCode.ok : ExitCode.failed;
 }
 
-export function groupLines(group: PostgresStatus, which = ''): string[] {
+export function groupLines(group: PostgresStatus, which = '', absence = 'DEAD'): string[] {
   const rows = group.servers.map(({ node, name, role, alive, replayed, lag_bytes, note }) => [
     String(node),
     name,
-    alive ? role : 'DEAD',
+    alive ? role : absence,
     replayed,
     count(lag_bytes),
     note,
@@ -158,8 +163,10 @@ async function change(client: AdminClient, name: string, value: string | null, {
 
 /** Asked twice: what it would do is said first, and then it has to be asked for in so many words, for that epoch. */
 async function override(client: AdminClient, [epoch, words]: readonly string[], { options, print }: CommandContext) {
-  const group = chosenGroup(await client.status(), options.group);
+  const status = await client.status();
+  const group = chosenGroup(status, options.group);
   if (epoch === undefined) {
+    for (const line of cutOffLines(status)) print(line);
     print(`PostgreSQL: ${group.availability}: ${group.reason}; epoch ${group.epoch}`);
     print(
       'An override makes a primary of the servers that have answered. Acknowledged transactions that only the others',

@@ -32,6 +32,7 @@ const STATUS: ClusterStatus = {
     { id: 2, slots: [8_192, 16_383], leader: 0, replicas: [2, 9], lag: null },
   ],
   underReplicated: 2,
+  metadata: { voters: [1], leader: 1 },
   version: '1.2.3',
   viewVersion: 5,
 };
@@ -42,7 +43,9 @@ describe('what people see of a cluster', () => {
       [
         'cluster c1   folkmoot 1.2.3',
         '1 of 2 nodes alive; 2 tablets, 1 without a leader, 2 under-replicated',
-        'NO MAJORITY: start the dead nodes; if they are lost for good, see "folkmoot recover --help"',
+        'metadata voters node-1; leader node-1',
+        'AT RISK: the loss of node-1 would stop the metadata (changes of users and schemas, SQL failovers, healing)',
+        'NO MAJORITY: start the dead nodes. Only if they are lost for good, see "folkmoot recover --help": it loses the writes that only they have.',
         '',
         'id  name    host       zone  state  leads  replicas  redis  single   cql  admin',
         ' 1  node-1  127.0.0.1  east  alive      1         1   6379    6380  9042   7070',

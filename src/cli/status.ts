@@ -1,9 +1,11 @@
 /** `folkmoot status`: the cluster as one of its nodes sees it. */
 import type { ClusterStatus } from '../admin/cluster-status.ts';
+import { CUT_OFF_CURE, CUT_OFF_EFFECT, cutOffProblem, isCutOff } from '../admin/cut-off.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
 import { ledElsewhere } from '../admin/preferred-zone.ts';
 import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../admin/risks.ts';
 import { count } from '../base/count.ts';
+import { LAST_RESORT } from '../base/last-resort.ts';
 import { portList } from '../base/ports.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
@@ -32,19 +34,33 @@ export const statusCommand: Command = {
 };
 
 export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] = []): string[] {
-  const alive = status.nodes.filter((node) => node.alive).length;
+  const summary = isCutOff(status) ? [...cutOffLines(status), headline(status)] : summaryLines(status, waits);
+  return [...summary, '', ...nodeLines(status)];
+}
+
+/** What comes before anything else that a node without a majority tells; empty for any other. */
+export function cutOffLines(status: ClusterStatus): string[] {
+  return isCutOff(status) ? [`NO MAJORITY: ${cutOffProblem(status)}`, `  ${CUT_OFF_EFFECT}`, `  ${CUT_OFF_CURE}`] : [];
+}
+
+/** For a node that the answering one does not hear. */
+export function absenceIn(status: ClusterStatus): string {
+  return isCutOff(status) ? 'no answer' : 'DEAD';
+}
+
+function nodeLines(status: ClusterStatus): string[] {
   const shown = portList.filter(([, { column }]) => column !== undefined);
   const rows = status.nodes.map(({ id, name, host, zone, alive, leaving, drained, diskFull, catalogBehind, ports }) => [
     String(id),
     name,
     host,
     zone ?? '',
-    `${alive ? 'alive' : 'DEAD'}${leaving ? ', leaving' : ''}${drained ? ', drained' : ''}${diskFull ? ', disk full' : ''}${catalogBehind ? ', catalog behind' : ''}`,
-    count(status.tablets.filter((tablet) => tablet.leader === id).length),
+    `${alive ? 'alive' : absenceIn(status)}${leaving ? ', leaving' : ''}${drained ? ', drained' : ''}${diskFull ? ', disk full' : ''}${catalogBehind ? ', catalog behind' : ''}`,
+    !alive && isCutOff(status) ? '?' : count(status.tablets.filter((tablet) => tablet.leader === id).length),
     count(status.tablets.filter((tablet) => tablet.replicas.includes(id)).length),
     ...shown.map(([port]) => String(ports[port])),
   ]);
-  const nodes = table(
+  return table(
     [
       right('id'),
       left('name'),
@@ -57,6 +73,10 @@ export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] 
     ],
     rows,
   );
+}
+
+function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): string[] {
+  const alive = status.nodes.filter((node) => node.alive).length;
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
@@ -64,7 +84,7 @@ export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] 
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
-  return [...summary, ...upgradeLines(status), ...recoveryLines(status), '', ...nodes];
+  return [...summary, ...upgradeLines(status), ...recoveryLines(status)];
 }
 
 function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgradeWaitsFor }: ClusterStatus): string[] {
@@ -91,8 +111,7 @@ function recoveryLines({ recoveries = [], nodes, tablets }: ClusterStatus): stri
     const lost = emptied.length > 0 ? `; tablets ${emptied.join(', ')} began empty` : '';
     return `recovered ${new Date(at_ms).toISOString()} from nodes ${survivors.join(', ')} alone${lost}`;
   });
-  if (stoppedTablets({ nodes, tablets }) > 0)
-    lines.push('NO MAJORITY: start the dead nodes; if they are lost for good, see "folkmoot recover --help"');
+  if (stoppedTablets({ nodes, tablets }) > 0) lines.push(`NO MAJORITY: start the dead nodes. ${LAST_RESORT}`);
   return lines;
 }
 

@@ -5,7 +5,7 @@ import { count } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
-import { tabletSummary } from './status.ts';
+import { cutOffLines, tabletSummary } from './status.ts';
 import { left, right, table } from './table.ts';
 
 export const tabletsCommand: Command = {
@@ -69,6 +69,7 @@ export function tabletLines(status: ClusterStatus): string[] {
     term === undefined ? '' : count(term),
   ]);
   return [
+    ...cutOffLines(status),
     tabletSummary(status),
     '',
     ...table([right('id'), left('slots'), left('leader'), left('replicas'), right('lag'), right('term')], rows),

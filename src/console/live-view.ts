@@ -97,6 +97,7 @@ export class LiveView {
       now_ms,
       status,
       vitals: checkup?.vitals ?? [],
+      silent: checkup?.silent ?? status.nodes.filter(({ id }) => id !== status.self).map(({ id }) => id),
       waits: checkup?.waits ?? [],
       lastSeal_ms,
       backup: health,

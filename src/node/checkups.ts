@@ -46,12 +46,13 @@ export function serveVitals(
 }
 
 export async function gatherCheckup(cluster: Cluster, status: ClusterStatus): Promise<Checkup> {
-  const asked = status.nodes
-    .filter(({ id, alive }) => alive || isConnected(cluster, id))
-    .map(({ id }) => cluster.rpc.call(id, VITALS, true, TIMEOUT_MS));
-  const vitals = (await Promise.all(asked)).filter((answer) => answer !== null);
+  const asked = status.nodes.filter(({ id, alive }) => alive || isConnected(cluster, id));
+  const answers = await Promise.all(asked.map(({ id }) => cluster.rpc.call(id, VITALS, true, TIMEOUT_MS)));
+  const vitals = answers.filter((answer) => answer !== null);
+  const silent = asked.filter(({ alive }, at) => alive && answers[at] === null).map(({ id }) => id);
   const backup = cluster.backup.health;
-  return { now_ms: cluster.clock.wall_ms(), status, vitals, lastSeal_ms: backup.lastSeal?.time_ms ?? null, backup };
+  const lastSeal_ms = backup.lastSeal?.time_ms ?? null;
+  return { now_ms: cluster.clock.wall_ms(), status, vitals, silent, lastSeal_ms, backup };
 }
 
 function isConnected(cluster: Cluster, node: number): boolean {

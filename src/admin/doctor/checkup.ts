@@ -11,6 +11,8 @@ export interface Checkup {
   readonly status: ClusterStatus;
   /** Of the nodes that have answered. */
   readonly vitals: readonly NodeVitals[];
+  /** The nodes that were alive and have not answered. */
+  readonly silent?: readonly NodeId[];
   /** The newest restore point of a backup; null before the first. */
   readonly lastSeal_ms: number | null;
   /** Without it the age of that restore point is all that is known. */
@@ -36,7 +38,7 @@ export interface PostgresCheckup {
   readonly unguarded: readonly string[];
   /** pg_cron is installed, and the primary has no process for it. */
   readonly isCronStopped: boolean;
-  /** The databases that did not answer in time. */
+  /** The databases and servers that did not answer in time. */
   readonly unchecked: readonly string[];
 }
 
@@ -72,6 +74,7 @@ export type FindingCode =
   | 'node-dead'
   | 'heartbeat-unsent'
   | 'node-sick'
+  | 'node-unchecked'
   | 'node-drained'
   | 'catalog-behind'
   | 'no-majority'

@@ -2,7 +2,7 @@
 import { count } from '../../base/count.ts';
 import { type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
-import { extensionFindings } from './extension-findings.ts';
+import { extensionFindings, SWITCHOVER_LOSS } from './extension-findings.ts';
 
 const STANDBY_LAG_BYTES_MAX = 256e6;
 const IDLE_SLOT_BYTES_MAX = 1e9;
@@ -40,7 +40,7 @@ function* primaryFindings(groups: readonly PostgresGroupStatus[], mayLead: Reado
       node: primary,
       problem: `${primariesOn(primary)} groups of PostgreSQL servers have their primary on one node`,
       effect: 'Their writes share its processor and disk.',
-      cure: `Run "folkmoot pg switchover ${idle.name} --group=${id}".`,
+      cure: `Run "folkmoot pg switchover ${idle.name} --group=${id}". ${SWITCHOVER_LOSS}`,
     };
     return;
   }
@@ -68,7 +68,7 @@ function* groupFindings(postgres: PostgresGroupStatus): Iterable<Finding> {
       node,
       problem: `PostgreSQL on ${name} ${state}${note === '' ? '' : ` (${note})`}`,
       effect: reader ? 'The other servers take its reads.' : 'If another server fails, SQL waits for this one.',
-      cure: `See postgres${postgres.id === 1 ? '' : `.${postgres.id}`}/postgres.log in its data folder. "folkmoot pg reinit ${name}" copies it anew.`,
+      cure: `See postgres${postgres.id === 1 ? '' : `.${postgres.id}`}/postgres.log in its data folder. "folkmoot pg reinit ${name}" replaces its data by a copy of the primary's; meanwhile the group has one copy less.`,
     };
   }
   yield* readerFindings(postgres);
@@ -103,27 +103,28 @@ function* readerFindings({ servers, readersWanted = 0 }: PostgresStatus): Iterab
 
 function* slotFindings({ servers, slots = [], lostSlots = [] }: PostgresStatus): Iterable<Finding> {
   const lost = [
-    ...lostSlots.map(({ name }) => `the replication slot ${name} was lost with its primary`),
-    ...slots.filter(({ invalid }) => invalid).map(({ name }) => `the replication slot ${name} fell too far behind`),
+    ...lostSlots.map(({ name }) => ({
+      problem: `the replication slot ${name} was lost with its primary`,
+      cure: 'Make the slot anew, and let the consumer copy the tables again. This warning stays for a day after the loss.',
+    })),
+    ...slots
+      .filter(({ invalid }) => invalid)
+      .map(({ name }) => ({
+        problem: `the replication slot ${name} fell too far behind`,
+        cure: 'Drop the slot, make it anew, and let the consumer copy the tables again.',
+      })),
   ];
-  for (const problem of lost) {
-    yield {
-      code: 'postgres-slot-lost',
-      severity: 'warning',
-      problem,
-      effect: 'Its consumer misses changes.',
-      cure: 'Make the slot anew, and let the consumer copy the tables again.',
-    };
-  }
+  for (const { problem, cure } of lost)
+    yield { code: 'postgres-slot-lost', severity: 'warning', problem, effect: 'Its consumer misses changes.', cure };
   const standbys = servers.filter(({ role }) => role === 'standby').length;
-  for (const { name, active, retained_bytes, copies } of slots.filter(({ invalid }) => !invalid)) {
+  for (const { name, database, active, retained_bytes, copies } of slots.filter(({ invalid }) => !invalid)) {
     if (!active && retained_bytes > IDLE_SLOT_BYTES_MAX) {
       yield {
         code: 'postgres-slot-idle',
         severity: 'warning',
         problem: `the replication slot ${name} has no consumer and keeps ${count(Math.round(retained_bytes / 1e6))} MB of log`,
         effect: 'It is given up at max_slot_wal_keep_size, or at half of the free disk.',
-        cure: `Start its consumer, or run SELECT pg_drop_replication_slot('${name}').`,
+        cure: `Start its consumer. Or run SELECT pg_drop_replication_slot('${name}') in the database ${database}, which loses the changes that the consumer has not read.`,
       };
     }
     if (copies.length < standbys) {

@@ -3,6 +3,10 @@ import { listed } from '../../base/listed.ts';
 import { SUBSCRIPTION_GUARD } from '../../base/postgres-names.ts';
 import type { Finding, PostgresCheckup } from './checkup.ts';
 
+/** Goes with every advice to change the primary. */
+export const SWITCHOVER_LOSS = 'That empties unlogged tables, and loses replication slots that no standby has.';
+const RESTART_LOSS = `If it has the primary, a standby takes over. ${SWITCHOVER_LOSS}`;
+
 export function* extensionFindings({
   servers,
   unguarded,
@@ -17,7 +21,7 @@ export function* extensionFindings({
         node,
         problem: `PostgreSQL on ${name} lacks ${listed(missing)}`,
         effect: 'Statements that need those files fail on that server, and a failover may make it the primary.',
-        cure: 'Install the same packages as on the other machines. For a preloaded library, restart the node afterwards.',
+        cure: `Install the same packages as on the other machines. For a preloaded library, restart the node afterwards. ${RESTART_LOSS}`,
       };
     } else if (unloaded.length > 0) {
       yield {
@@ -26,7 +30,7 @@ export function* extensionFindings({
         node,
         problem: `PostgreSQL on ${name} has not loaded ${listed(unloaded)} of shared_preload_libraries`,
         effect: 'Such an extension does not work on that server, even when it becomes the primary.',
-        cure: 'Restart the node. If that does not help, its log says why PostgreSQL runs without your settings.',
+        cure: `Restart the node. If that does not help, its log says why PostgreSQL runs without your settings. ${RESTART_LOSS}`,
       };
     }
   }
@@ -36,7 +40,7 @@ export function* extensionFindings({
       severity: 'warning',
       problem: 'the scheduler of pg_cron does not run on the primary',
       effect: 'No job is started.',
-      cure: 'With pg_cron in shared_preload_libraries, run "folkmoot pg switchover" or restart the node of the primary.',
+      cure: `With pg_cron in shared_preload_libraries, run "folkmoot pg switchover". ${SWITCHOVER_LOSS}`,
     };
   }
   if (unguarded.length > 0) {
@@ -54,7 +58,7 @@ export function* extensionFindings({
       severity: 'advice',
       problem: `there was no answer in time from ${listed(unchecked)}`,
       effect: 'Extensions and event triggers were not checked there.',
-      cure: 'Try again when the primary is less busy, and no transaction locks a system catalog.',
+      cure: 'Try again when the servers are less busy, and no transaction locks a system catalog.',
     };
   }
 }

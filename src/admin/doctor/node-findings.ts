@@ -8,18 +8,31 @@ const DISK_FREE_BYTES_AMPLE = 50e9;
 const CLOCK_SKEW_MS_MAX = 1_000;
 const CERTIFICATE_DAYS = { warning: 30, error: 7 };
 
-export function* memberFindings({ status }: Checkup): Iterable<Finding> {
+export function* deadNodeFindings({ status }: Checkup): Iterable<Finding> {
+  for (const { id: node, name } of status.nodes.filter(({ alive }) => !alive)) {
+    yield {
+      code: 'node-dead',
+      severity: 'error',
+      node,
+      problem: `${name} is dead, or its peer port cannot be reached over both TCP and UDP`,
+      effect: 'Its replicas are missing, so another failure may stop the cluster.',
+      cure: `Start it. If it is lost for good, add a machine and run "folkmoot remove ${name}"; its data folder is of no use after that.`,
+    };
+  }
+}
+
+export function* memberFindings({ status, silent = [] }: Checkup): Iterable<Finding> {
   for (const { id: node, name, alive, sick, drained, leaving, diskFull, catalogBehind } of status.nodes) {
-    if (!alive) {
+    if (!alive) continue;
+    if (silent.includes(node)) {
       yield {
-        code: 'node-dead',
-        severity: 'error',
+        code: 'node-unchecked',
+        severity: 'warning',
         node,
-        problem: `${name} is dead, or its peer port cannot be reached over both TCP and UDP`,
-        effect: 'Its replicas are missing, so another failure may stop the cluster.',
-        cure: `Start it. If it is lost for good, add a machine and run "folkmoot remove ${name}".`,
+        problem: `${name} is alive, but has not answered in time`,
+        effect: 'Its disk, clock, certificate and load were not checked.',
+        cure: 'Try again. If it lasts, run "folkmoot doctor" on that node, and look there for a long script or a lack of CPU.',
       };
-      continue;
     }
     if (diskFull) {
       yield {
@@ -38,7 +51,7 @@ export function* memberFindings({ status }: Checkup): Iterable<Finding> {
         node,
         problem: `${name} cannot confirm its users and schemas with the other nodes`,
         effect: 'It refuses clients.',
-        cure: 'Repair its links, or start the nodes that are dead.',
+        cure: 'Repair its links, or start the nodes that are down.',
       };
     }
     if (sick !== undefined) {

@@ -29,7 +29,7 @@ export function* placementFindings({ status, waits = [] }: Checkup): Iterable<Fi
       severity: 'warning',
       problem: `${count(misplaced.length)} of ${count(tablets.length)} tablets have replicas that share a zone or a machine, and need not`,
       effect: 'One failure takes several of their replicas.',
-      cure: 'Balancing moves them once all nodes are alive and none is drained; "folkmoot tablets" shows where they are.',
+      cure: 'Balancing moves them once all nodes are alive and none is drained, unless --balance-after-ms is 0. "folkmoot tablets" shows where they are.',
     };
   }
   for (const { problem, cure } of waits) {

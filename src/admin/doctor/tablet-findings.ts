@@ -1,5 +1,6 @@
 /** Findings about tablets: their leaders, replicas and load. */
 import { count } from '../../base/count.ts';
+import { LAST_RESORT } from '../../base/last-resort.ts';
 import { stoppedTablets } from '../risks.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
@@ -20,7 +21,7 @@ export function* tabletFindings({ status: { nodes, tablets, underReplicated } }:
       severity: 'error',
       problem: `${share(lost)} have lost the majority of their replicas`,
       effect: 'Their keys and rows can be neither read nor written.',
-      cure: 'Start the dead nodes. If they are lost for good, see "folkmoot recover --help".',
+      cure: `Start the dead nodes. ${LAST_RESORT}`,
     };
   }
   if (leaderless > 0) {
@@ -55,7 +56,8 @@ export function* tabletFindings({ status: { nodes, tablets, underReplicated } }:
   }
 }
 
-export function* hotSlotFindings({ status, vitals }: Checkup): Iterable<Finding> {
+export function* hotSlotFindings({ status, vitals, silent = [] }: Checkup): Iterable<Finding> {
+  if (silent.length > 0) return;
   const total = vitals.reduce((sum, { load }) => sum + load.requests, 0);
   for (const { node, load } of status.nodes.length > 1 ? vitals : []) {
     if (load.topRequests < HOT_REQUESTS_MIN || load.topRequests < total * HOT_SHARE_MIN) continue;

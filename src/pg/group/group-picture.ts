@@ -142,7 +142,8 @@ function stateOf(input: PictureInput): Pick<GroupPicture, 'availability' | 'reas
   if (record === null) return { availability: 'starting', reason: 'the group of PostgreSQL servers is not formed yet' };
   const { phase, primary, hasServed } = record;
   if (phase === 'serving' || phase === 'switching') {
-    if (!isAlive(primary)) return { availability: 'failing-over', reason: `node ${primary}, the primary, is dead` };
+    if (!isAlive(primary))
+      return { availability: 'failing-over', reason: `node ${primary}, the primary, does not answer` };
     if (!hasServer(primary))
       return { availability: 'failing-over', reason: `node ${primary}, the primary, runs without PostgreSQL` };
     if (!mayServe)

@@ -78,7 +78,7 @@ export class NoRoom extends FolkmootError {
       'DISK_FULL',
       `the disk has no room for a copy of the primary's data (${needed} MB; ${left} MB are free)${hasData ? ', and what is there may be the last other copy' : ''}`,
       hasData
-        ? 'Make room on the disk, or start the other PostgreSQL servers of the group; folkmoot pg reinit deletes it.'
+        ? 'Make room on the disk, or start the other PostgreSQL servers of the group. folkmoot pg reinit deletes it first, which leaves the primary with the only copy.'
         : 'Make room on the disk.',
     );
   }
