@@ -11,7 +11,7 @@ import { ClusterLink } from '../src/backup/cluster-link.ts';
 import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { hasPostgres, needsPostgres } from '../src/doors/postgres/real-servers.test-support.ts';
 import { makeCertificates } from '../src/node/tls/make-certificates.ts';
-import { folkmoot } from './support/command.ts';
+import { folkmoot, isAlive } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 import { useLogicalDecoding } from './support/logical-consumer.ts';
 import { askServer, isWhole, runSql, untilGroup } from './support/postgres-load.ts';
@@ -59,6 +59,7 @@ async function watched({ options, hasAlerts, ...more }: ClusterOptions & { hasAl
     findings,
     alerts,
     finds: (code: string, node?: ClusterNode) => expect.poll(() => findings(node), COMMAND_POLL).toContain(code),
+    cured: (code: string, node?: ClusterNode) => expect.poll(() => findings(node), COMMAND_POLL).not.toContain(code),
     fires: (alert: string) => expect.poll(alerts, POLL).toContain(`Folkmoot${alert}`),
   };
 }
@@ -69,9 +70,9 @@ function redisAt({ host, ports }: ClusterNode) {
   return redis;
 }
 
-async function restartIn(cluster: Cluster, node: ClusterNode, zone: string): Promise<void> {
+async function restartIn(cluster: Cluster, node: ClusterNode, zone: string, flags = ''): Promise<void> {
   await cluster.stop(node);
-  await cluster.start(node, { launcher: ['env', `FOLKMOOT_ZONE=${zone}`] });
+  await cluster.start(node, { launcher: ['sh', '-c', `exec "$@" ${zone && `--zone=${zone}`} ${flags}`, 'sh'] });
 }
 
 describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'prometheus')}`, () => {
@@ -93,8 +94,23 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     await finds('no-redundancy');
   });
 
+  test('see too few nodes and too low a replication factor, until both are raised', async () => {
+    const { cluster, nodes, finds, cured } = await watched({ nodes: 1 });
+    await finds('no-redundancy');
+    await cluster.addNode();
+    await cluster.addNode();
+    await cured('no-redundancy');
+    await cured('under-replicated');
+    const setFactor = async (factor: string) => (await folkmoot('replication-factor', factor, hostFlag(nodes[0]))).code;
+    await expect.poll(() => setFactor('1'), COMMAND_POLL).toBe(0);
+    await finds('no-redundancy');
+    expect(await setFactor('3')).toBe(0);
+    await cured('no-redundancy');
+    await cured('node-majority');
+  });
+
   test('see a replica that lags', async () => {
-    const { cluster, nodes, findings } = await watched({});
+    const { cluster, nodes, findings, cured } = await watched({});
     const leader = await cluster.leaderOf('key');
     const slow = nodes.find((node) => node !== leader) as ClusterNode;
     const writers = Array.from({ length: 8 }, () => redisAt(leader));
@@ -111,6 +127,9 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       nodes.filter((node) => node !== slow),
     );
     await expect.poll(afterWrites, { ...POLL, timeout: 6 * WAIT_MS }).toContain('replica-lag');
+    await cluster.heal();
+    await cured('node-dead', leader);
+    await cured('replica-lag', leader);
   });
 
   test('see a slow disk, slow requests, and a node that is cut off', async () => {
@@ -135,32 +154,55 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
   });
 
   test('see a node that starts alone', async () => {
-    const { cluster, nodes, finds } = await watched({});
+    const { cluster, nodes, finds, cured } = await watched({});
     for (const node of nodes) await cluster.kill(node);
     await cluster.start(nodes[0], { ready: false });
     await finds('catalog-behind');
+    await cluster.start(nodes[1]);
+    await cured('catalog-behind');
+  });
+
+  test('see a node that cannot check a login, until it has a majority', async () => {
+    const { cluster, nodes } = await watched({ options: { 'admin-trust': 'none' } });
+    const login = ['--user=folkmoot', '--password=folkmoot'];
+    const codes = async (): Promise<string[]> => {
+      // The token in the data folder would let a command on this machine in.
+      rmSync(join(nodes[0].dataFolder, 'admin-token'), { force: true });
+      const { stdout } = await folkmoot('doctor', '--json', hostFlag(nodes[0]), ...login);
+      return (JSON.parse(stdout) as DoctorReport).findings.map(({ code }) => code);
+    };
+    for (const node of nodes.slice(1)) await cluster.kill(node);
+    await expect.poll(codes, COMMAND_POLL).toEqual(['login-unavailable']);
+    await cluster.start(nodes[1]);
+    await expect.poll(codes, COMMAND_POLL).toContain('node-dead');
   });
 
   test('see an election that does not end', async () => {
-    const { cluster, nodes, finds } = await watched({});
+    const { cluster, nodes, finds, cured } = await watched({});
     const leader = await cluster.leaderOf('key');
     const others = nodes.filter((node) => node !== leader);
     // A vote has to be on the disk.
     for (const node of others) await cluster.slowDisk(node, 30_000);
     await cluster.kill(leader);
     await finds('no-leader', others[0]);
+    for (const node of others) await cluster.slowDisk(node, 0);
+    await cured('no-leader', others[0]);
   });
 
   test('see replicas in too few zones', async () => {
-    const { cluster, nodes, finds } = await watched({ options: { 'balance-after-ms': 0 } });
+    const { cluster, nodes, finds, cured } = await watched({ options: { 'balance-after-ms': 0 } });
     await restartIn(cluster, nodes[2], 'b');
     await finds('zone-majority');
     await restartIn(cluster, await cluster.addNode(), 'c');
     await finds('misplaced-replicas');
+    for (const [at, zone] of ['', '', 'b', 'c'].entries())
+      await restartIn(cluster, cluster.nodes[at] as ClusterNode, zone, '--balance-after-ms=500');
+    await cured('misplaced-replicas');
+    await cured('zone-majority');
   });
 
   test('see a certificate end, after which the node is not ready', async () => {
-    const { cluster, nodes, finds, fires } = await watched({ nodes: 1, tls: true, hasAlerts: true });
+    const { cluster, nodes, finds, cured, fires } = await watched({ nodes: 1, tls: true, hasAlerts: true });
     const [{ host, ports }] = nodes;
     const ca = cluster.ca ?? '';
     await makeCertificates({ folder: dirname(ca), hosts: [host], days: 5 });
@@ -180,37 +222,47 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       ]);
       expect(stdout).toMatch(/503$/);
     }
+    await makeCertificates({ folder: dirname(ca), hosts: [host], days: 90 });
+    await expect.poll(advice, COMMAND_POLL).toBe('');
+    await cured('certificate-expiry');
   });
 
   const canMount = works('unshare', ...ON_LOW_DISK, folder, 'true');
   test.skipIf(!canMount)(`see a disk that is nearly full${needs(canMount, 'root on Linux')}`, async () => {
-    const { cluster, nodes, finds, fires } = await watched({ nodes: 1, hasAlerts: true });
+    const { cluster, nodes, finds, cured, fires } = await watched({ nodes: 1, hasAlerts: true });
     await cluster.stop(nodes[0]);
     await cluster.start(nodes[0], { launcher: ['unshare', ...ON_LOW_DISK, nodes[0].dataFolder] });
     await finds('disk-low');
     await fires('DiskLow');
+    rmSync(`/proc/${nodes[0].pid}/root${nodes[0].dataFolder}/ballast`);
+    await cured('disk-low');
   });
 
   test.skipIf(!hasPostgres)(
     `see a missing reader, and a slot that is not copied, idle, and lost${needsPostgres}`,
     async () => {
-      const { cluster, finds } = await watched({ options: { postgres: 'on' } });
+      const { cluster, finds, cured } = await watched({ options: { postgres: 'on' } });
       await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
       const primary = await useLogicalDecoding(cluster);
       expect(await folkmoot('pg', 'readers', '1', hostFlag(primary))).toMatchObject({ code: 0 });
       await finds('postgres-readers', primary);
+      expect(await folkmoot('pg', 'readers', '0', hostFlag(primary))).toMatchObject({ code: 0 });
+      await cured('postgres-readers', primary);
       await runSql(primary, "SELECT FROM pg_create_logical_replication_slot('idle', 'test_decoding')");
       await finds('postgres-slot-uncopied', primary);
       for (let part = 0; part < 52; part += 1)
         await runSql(primary, "SELECT pg_logical_emit_message(true, 'a', repeat('b', 20000000))");
       await finds('postgres-slot-idle', primary);
+      await runSql(primary, "SELECT FROM pg_create_logical_replication_slot('fresh', 'test_decoding')");
+      await runSql(primary, "SELECT pg_drop_replication_slot('idle')");
+      await cured('postgres-slot-idle', primary);
       expect(await folkmoot('pg', 'switchover', hostFlag(primary))).toMatchObject({ code: 0 });
       await finds('postgres-slot-lost', primary);
     },
   );
 
   test.skipIf(!hasPostgres)(`see a standby that falls behind${needsPostgres}`, async () => {
-    const { cluster, nodes, finds } = await watched({ options: { postgres: 'on' } });
+    const { cluster, nodes, finds, cured } = await watched({ options: { postgres: 'on' } });
     const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
     const standby = nodes.find((node) => node !== primary) as ClusterNode;
     const { stdout } = await run('pgrep', [
@@ -239,10 +291,25 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       for (let part = 0; part < 14; part += 1)
         await runSql(primary, "SELECT pg_logical_emit_message(true, 'a', repeat('b', 20000000))");
       await finds('postgres-standby', primary);
+      expect(await folkmoot('pg', 'reinit', standby.name, hostFlag(primary))).toMatchObject({ code: 0 });
+      await cured('postgres-standby', primary);
+      await untilGroup(cluster, 'a whole group again', isWhole, WAIT_MS);
     } finally {
-      process.kill(receiver, 'SIGCONT');
+      if (isAlive(receiver)) process.kill(receiver, 'SIGCONT');
     }
     await expect.poll(() => probe('replicas'), POLL).toBe(200);
+  });
+
+  test.skipIf(!hasPostgres)(`see SQL stand still, until a second server is back${needsPostgres}`, async () => {
+    const { cluster, nodes, finds, cured } = await watched({ options: { postgres: 'on' } });
+    const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+    const [standby, witness] = nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
+    await restartIn(cluster, standby, '', '--postgres=off');
+    await cluster.kill(primary);
+    await finds('postgres-unavailable', witness);
+    expect((await folkmoot('pg', 'status', hostFlag(witness))).stdout).toMatch(`${primary.name}  DEAD`);
+    await cluster.start(primary);
+    await cured('postgres-unavailable', witness);
   });
 
   test.skipIf(!hasPostgres)(

@@ -50,6 +50,7 @@ test.skipIf(!hasScript)(
     const { code, screen } = await initTyping(host, 'hush-1', 'hush-1');
     expect([code, screen.includes('hush')]).toEqual([0, false]);
     await node.ready();
+    expect((await folkmoot('doctor', host)).stdout).toContain('fewer than 3 nodes');
     const headers = { Authorization: `Basic ${btoa('admin:hush-1')}` };
     expect((await fetch(`http://127.0.0.1:${ports.admin}/api/login`, { method: 'POST', headers })).status).toBe(200);
     expect((await folkmoot('backup', '--now', host)).stderr).toContain('this cluster does not back itself up');

@@ -160,5 +160,6 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     if (schedulers === '0') expect(await doctor()).toMatch(/Group 2: the scheduler of pg_cron.*switchover --group=2/s);
     expect(await succeeds('pg', 'switchover', '--group=2')).toMatch(/warning: .*unlogged.*shop/);
     await expect.poll(ticks, WAIT).toBeGreaterThan(before);
+    expect(await findings()).not.toContain('postgres-cron-stopped');
   });
 });

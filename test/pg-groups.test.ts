@@ -165,6 +165,12 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
       return (await commandAt(one, 'doctor', '--json')).stdout;
     };
     await expect.poll(findings, { timeout: 200_000 }).toContain('postgres-primaries');
+    const followAdvice = async (): Promise<string | undefined> => {
+      const advice = /"folkmoot (pg switchover \S+ --group=\d+)"/.exec((await commandAt(one, 'doctor')).stdout)?.[1];
+      if (advice !== undefined) await commandAt(one, ...advice.split(' '));
+      return advice;
+    };
+    await expect.poll(followAdvice, { timeout: 200_000 }).toBeUndefined();
     expect(await valueIn(two, 'blog', 'SELECT count(*)::int FROM posts')).toBe(0);
   });
 

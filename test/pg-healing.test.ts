@@ -45,6 +45,7 @@ test.skipIf(!hasPostgres)(
       'a group without the dead node',
       (group) => isWhole(group) && group.voters?.includes(primary.id) === false,
     );
+    await expect.poll(async () => warningsOf(spare), POLL).not.toHaveProperty('placement-waits');
     const data = join(primary.dataFolder, 'postgres', 'data');
     expect(existsSync(data)).toBe(true);
     await cluster.start(primary);

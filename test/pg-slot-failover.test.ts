@@ -58,6 +58,9 @@ test.skipIf(!hasNewest)(
     const rows = new Set((await runSql(primary, 'SELECT id FROM ledger')).map(({ id }) => id));
     expect([...consumer.ids].filter((id) => !rows.has(id))).toEqual([]);
     expect((await groupOf(cluster)).lostSlots).toEqual([]);
+    const doctor = async () =>
+      (await folkmoot('doctor', '--json', `--host=${primary.host}:${primary.ports.admin}`)).stdout;
+    await expect.poll(doctor, { timeout: SETTLE_MS }).not.toContain('postgres-slot-uncopied');
     await consumer.stop();
     // Its copies would keep old transactions for the next slot.
     await expect.poll(() => runSql(primary, "SELECT pg_drop_replication_slot('changes')")).toHaveLength(1);
