@@ -3,6 +3,7 @@ import { count } from '../base/count.ts';
 import { listed } from '../base/listed.ts';
 import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
 import type { Checkup, Finding } from './doctor/checkup.ts';
+import { SWITCHOVER_LOSS } from './doctor/extension-findings.ts';
 
 /** In words; empty when all is in the zone. */
 export function ledElsewhere(status: ClusterStatus): string {
@@ -28,7 +29,7 @@ export function* preferredZoneFindings({ status }: Checkup): Iterable<Finding> {
     problem: `nodes outside the preferred zone "${preferredZone}" lead ${elsewhere}`,
     effect: 'Clients in that zone wait for one more round trip.',
     cure: hasNodes
-      ? 'They return within a minute of a healthy node there. If SQL does not, "folkmoot pg switchover NODE" says what is in the way.'
+      ? `They return within a minute of a healthy node there. If SQL does not, run "folkmoot pg switchover NODE", which says what is in the way. ${SWITCHOVER_LOSS}`
       : 'No node is in that zone: add one, or run "folkmoot prefer-zone none".',
   };
 }

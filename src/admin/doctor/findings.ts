@@ -25,7 +25,7 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   backupFindings,
 ];
 /** What a node without a majority still knows: the state of the nodes that it reaches. */
-const CHECKS_WHEN_CUT_OFF: typeof CHECKS = [cutOffFindings, memberFindings, machineFindings];
+const CHECKS_WHEN_CUT_OFF: typeof CHECKS = [cutOffFindings, heartbeatFindings, memberFindings, machineFindings];
 const ORDER: readonly Severity[] = ['error', 'warning', 'advice'];
 
 const NOT_FORMED: Finding = {
