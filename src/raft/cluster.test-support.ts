@@ -61,6 +61,7 @@ const ordinary = {
   read: 15,
   compact: 10,
   transfer: 2,
+  yield: 6,
   members: 4,
   crash: 1,
   restart: 8,
@@ -175,6 +176,9 @@ export class SimCluster {
         break;
       case 'transfer':
         this.#transfer(node);
+        break;
+      case 'yield':
+        this.#yield(node);
         break;
       case 'members':
         this.#changeMembers(node);
@@ -423,6 +427,13 @@ export class SimCluster {
   #transfer(node: SimNode): void {
     if (this.calm) return;
     node.raft?.transferLeader(this.prng.pick(this.nodes).id);
+  }
+
+  /** A leader gives up some of what has not committed, and may be wrong about who lives. */
+  #yield({ raft }: SimNode): void {
+    if (this.calm || raft === null || raft.lastIndex === raft.commitIndex) return;
+    const index = raft.lastIndex - this.prng.below(raft.lastIndex - raft.commitIndex);
+    raft.yieldEntry(index, () => this.prng.chance(0.7));
   }
 
   #changeMembers(node: SimNode): void {
