@@ -161,3 +161,18 @@ test('a load that has just begun on one node does not keep the others from eveni
   model.conditions = { sizes: { tablets: new Map(), free: new Map(), loads, earlierLoads: new Map() } };
   expect(model.plan().changes.map(({ id }) => nodesOf(model.tablet(id))[0])).toEqual([2]);
 });
+
+test('a preferred zone also gets the tablets that were placed by hand before it was named', () => {
+  const model = new Model('abcd', 3, 1);
+  model.wish({ type: 'chooseLeader', tablet: 0, node: 2 });
+  model.wish({ type: 'setPreferredZone', zone: 'd' });
+  expect(model.settle().leaders).toEqual([0, 0, 0, 1]);
+});
+
+test('a lower replication factor keeps the replicas in the preferred zone', () => {
+  const model = new Model('abc', 3);
+  model.wish({ type: 'setPreferredZone', zone: 'c' });
+  model.settle();
+  model.wish({ type: 'setReplicationFactor', factor: 1 });
+  expect(model.settle()).toMatchObject({ replicas: [0, 0, 12], copies: 0 });
+});

@@ -64,7 +64,7 @@ export function hasPreferred(sites: readonly Site[]): boolean {
   return sites.some(({ isPreferred }) => isPreferred);
 }
 
-function preferredFirst(a: Site, b: Site): number {
+export function preferredFirst(a: Site, b: Site): number {
   return Number(b.isPreferred === true) - Number(a.isPreferred === true);
 }
 

@@ -20,7 +20,7 @@ import {
 import type { NodeId, TabletId } from '../view.ts';
 import type { Conditions } from './conditions.ts';
 import { Draft, type Wait } from './draft.ts';
-import { without } from './members.ts';
+import { preferredFirst, without } from './members.ts';
 import { planMoves } from './planner.ts';
 import { crowding, spread } from './spread.ts';
 import { explainWaits } from './waits.ts';
@@ -124,22 +124,26 @@ function withFactor(draft: Draft, factor: number): Metadata {
     const { pinnedAt: _lifted, ...unpinned } = before;
     const members = draft.membersOf(before).sort((a, b) => loads.weight(a.id) - loads.weight(b.id));
     const count = Math.min(factor, members.length);
-    const kept = spread(members, count).map(({ id }) => id);
+    const kept = spread(members.sort(preferredFirst), count).map(({ id }) => id);
     const tablet = count < members.length ? onNodes(unpinned, kept) : unpinned;
     draft.change(before, { ...tablet, vacant: Math.min(tablet.vacant ?? 0, factor - count) });
   }
   return { ...withTablets(state, draft.changes.values()), cluster: { ...state.cluster, replicationFactor: factor } };
 }
 
-/** It takes the place of the leaders that were chosen by hand before. */
+/** It takes the place of the leaders that were chosen by hand before, and of such placements as leave the zone out. */
 function withPreferredZone({ state, staying }: Draft, zone: string | null): Metadata {
   const zones = [...new Set(staying.map((site) => site.zone))].filter((each) => each !== '');
   if (state.cluster === null || (zone !== null && !zones.includes(zone))) {
     const cure = zones.length === 0 ? 'Start the nodes with --zone.' : `Name one of ${zones.join(', ')}.`;
     throw new FolkmootError('NOT_FOUND', `no node is in the zone "${zone}"`, cure);
   }
-  const chosen = [...state.tablets.values()].filter(({ chosenLeader }) => zone !== null && chosenLeader !== undefined);
-  const freed = chosen.map((tablet) => ({ ...tablet, chosenLeader: undefined }));
+  const placed = [...state.tablets.values()].filter((tablet) => zone !== null && tablet.pinnedAt !== undefined);
+  const freed = placed.map((tablet) => {
+    const { pinnedAt: _lifted, ...unpinned } = tablet;
+    const isInZone = nodesOf(tablet).some((node) => state.nodes.get(node)?.zone === zone);
+    return { ...(isInZone ? tablet : unpinned), chosenLeader: undefined };
+  });
   return { ...withTablets(state, freed), cluster: { ...state.cluster, preferredZone: zone ?? undefined } };
 }
 
