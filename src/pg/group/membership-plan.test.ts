@@ -196,3 +196,14 @@ test('a sound server is not exchanged for one that lacks its extensions, though 
   const lost = { ...poor, sites: { 3: { isLost: true } } };
   expect(votersOf(completed(planned(THREE, [1, 2, 3, 4], { 3: null }, lost)))).toEqual([1, 2, 4]);
 });
+
+test('a group says why it gets no server in the preferred zone, and blames no other node', () => {
+  const waitOf = (more: Circumstances) =>
+    wantedVoters(planInput(THREE, FIVE, { zones: 'abcde', sites: { 4: { isPreferred: true } }, ...more })).wait;
+  expect(waitOf({})).toBeNull();
+  expect(waitOf({ hasRoom: () => false })).toMatchObject({ cause: 'no-room', nodes: [{ id: 4 }] });
+  expect(waitOf({ hasRoom: (node) => node !== 5, hasFiles: () => false })).toMatchObject({
+    cause: 'no-extensions',
+    nodes: [{ id: 4 }],
+  });
+});

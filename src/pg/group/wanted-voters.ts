@@ -5,7 +5,7 @@
  * The primary is named first, so it stays when servers move apart: whatever its zone, one server belongs there.
  */
 import type { Urgency } from '../../cluster/placement/loads.ts';
-import { chooseMembers, type Site, without } from '../../cluster/placement/members.ts';
+import { chooseMembers, hasPreferred, type Site, without } from '../../cluster/placement/members.ts';
 import { crowding } from '../../cluster/placement/spread.ts';
 import { bestSurvival } from '../../cluster/placement/survival.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -91,13 +91,19 @@ export function wantedVoters(input: PlanInput): WantedVoters {
   const poor = roomy.filter((_, at) => files[at] === false);
   const unchecked = roomy.filter((_, at) => files[at] === null);
   const voters = among(without(roomy, [...poor, ...unchecked]));
-  if (!isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal))) return { voters, wait: null };
-  if (cramped.length > 0) return { voters, wait: { cause: 'no-room', nodes: cramped } };
-  if (unmeasured.length > 0) return { voters, wait: { cause: 'unmeasured', nodes: unmeasured } };
-  if (poor.length > 0) return { voters, wait: { cause: 'no-extensions', nodes: poor } };
-  if (unchecked.length > 0) return { voters, wait: { cause: 'unchecked', nodes: unchecked } };
-  const down = outsiders.filter(({ isAlive }) => !isAlive);
-  return { voters, wait: down.length > 0 ? { cause: 'down', nodes: down } : null };
+  const isSafe = !isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal));
+  if (isSafe && (isRepair || hasPreferred(voters) || !hasPreferred(ideal))) return { voters, wait: null };
+  const waits: ServerWait[] = [
+    { cause: 'no-room', nodes: cramped },
+    { cause: 'unmeasured', nodes: unmeasured },
+    { cause: 'no-extensions', nodes: poor },
+    { cause: 'unchecked', nodes: unchecked },
+    { cause: 'down', nodes: outsiders.filter(({ isAlive }) => !isAlive) },
+  ];
+  // A safe group lacks only a server in the preferred zone.
+  const wouldHelp = ({ isPreferred }: Site): boolean => !isSafe || isPreferred === true;
+  const relevant = waits.map(({ cause, nodes }) => ({ cause, nodes: nodes.filter(wouldHelp) }));
+  return { voters, wait: relevant.find(({ nodes }) => nodes.length > 0) ?? null };
 }
 
 /** The voters that the group can have at once, with the newcomers that have caught up. */
