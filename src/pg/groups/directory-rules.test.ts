@@ -110,3 +110,9 @@ test('new groups take the emptiest nodes, in different zones, and primaries go t
   expect(groups[1]?.voters.map(({ node }) => node)).toEqual([4, 5, 6]);
   expect(new Set(groups.map(({ primary }) => primary)).size).toBe(nodes.length);
 });
+
+test('a new group has its primary in the preferred zone, however many are there', () => {
+  const nodes = [...'abcd'].map((zone, at) => ({ id: at + 1, zone, host: zone }));
+  const [primary] = placeGroup(nodes, [readGroup(new TestCatalog().now) as GroupRecord], [1]);
+  expect(primary?.id).toBe(1);
+});

@@ -3,7 +3,6 @@ import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
 import { ClusterVersion, versionObstacle } from '../../cluster/cluster-version.ts';
-import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId, NodeView } from '../../cluster/view.ts';
 import type { GroupCluster } from '../group/group-link.ts';
 import type { GroupId, GroupRecord, Voter } from '../group/group-record.ts';
@@ -15,6 +14,7 @@ import { DatabaseSql } from './database-sql.ts';
 import { type ListedRecords, readGroups, STANDARD_DATABASES } from './directory.ts';
 import type { DirectoryRequest } from './directory-rules.ts';
 import { placeGroup } from './group-placement.ts';
+import type { PlacingCluster } from './server-placement.ts';
 
 interface Groups {
   readonly first: PostgresGroup;
@@ -25,7 +25,7 @@ interface Groups {
   change(request: DirectoryRequest): Promise<unknown>;
 }
 
-type Cluster = GroupCluster & { readonly rpc: Rpc };
+type Cluster = GroupCluster & PlacingCluster;
 
 export class GroupsOperations {
   readonly #groups: Groups;
@@ -105,10 +105,14 @@ export class GroupsOperations {
     const rooms = await Promise.all(able.map(({ id }) => this.#groups.first.ask(id, { type: 'room' })));
     const needed = roomForCopy(bytes, 'optional');
     const records = readGroups(this.#groups.records).map(([, record]) => record);
+    const { balancer } = this.#cluster;
+    const preferred = [...balancer.sites().values()]
+      .filter(({ id, isPreferred }) => isPreferred && balancer.isFit(id))
+      .map(({ id }) => id);
     const lacking: NodeView[] = [];
     for (;;) {
       const candidates = able.filter((node) => !lacking.includes(node));
-      const chosen = placeGroup(candidates, records);
+      const chosen = placeGroup(candidates, records, preferred);
       if (chosen.length < wanted) {
         const text = `each server of the new group needs ${Math.ceil(needed / 1e6)} MB, which ${lacking.map(({ name }) => name).join(' and ')} cannot give`;
         throw new FolkmootError('DISK_FULL', text, 'Make room on the disks, or add nodes.');
