@@ -1,17 +1,16 @@
 /** What is led from outside the zone that an operator prefers, for `status` and `doctor`. */
 import { count } from '../base/count.ts';
 import { listed } from '../base/listed.ts';
-import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
+import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from './cluster-status.ts';
 import type { Checkup, Finding } from './doctor/checkup.ts';
 import { SWITCHOVER_LOSS } from './doctor/extension-findings.ts';
 
 /** In words; empty when all is in the zone. */
 export function ledElsewhere(status: ClusterStatus): string {
-  const { nodes, tablets, preferredZone } = status;
-  const isOutside = (leader: number): boolean => nodes.some(({ id, zone }) => id === leader && zone !== preferredZone);
-  const led = tablets.filter(({ leader }) => isOutside(leader)).length;
+  const { tablets } = status;
+  const led = tablets.filter(({ leader }) => isOutside(status, leader)).length;
   const groups = postgresGroupsOf(status);
-  const primaries = groups.filter(({ primary }) => isOutside(primary));
+  const primaries = groups.filter(({ primary }) => isOutside(status, primary));
   return listed([
     ...(led > 0 ? [`${count(led)} of ${count(tablets.length)} tablets`] : []),
     ...primaries.map(({ id }) => (groups.length === 1 ? 'SQL' : `SQL group ${id}`)),
@@ -19,17 +18,39 @@ export function ledElsewhere(status: ClusterStatus): string {
 }
 
 export function* preferredZoneFindings({ status }: Checkup): Iterable<Finding> {
-  const { nodes, preferredZone } = status;
+  const { preferredZone } = status;
   const elsewhere = preferredZone === undefined ? '' : ledElsewhere(status);
   if (elsewhere === '') return;
-  const hasNodes = nodes.some(({ zone }) => zone === preferredZone);
   yield {
     code: 'outside-preferred-zone',
     severity: 'warning',
     problem: `nodes outside the preferred zone "${preferredZone}" lead ${elsewhere}`,
     effect: 'Clients in that zone wait for one more round trip.',
-    cure: hasNodes
-      ? `They return within a minute of a healthy node there. If SQL does not, run "folkmoot pg switchover NODE", which says what is in the way. ${SWITCHOVER_LOSS}`
-      : 'No node is in that zone: add one, or run "folkmoot prefer-zone none".',
+    cure: cureOf(status),
   };
+}
+
+function cureOf(status: ClusterStatus): string {
+  const { nodes, tablets, preferredZone } = status;
+  const inZone = nodes.filter(({ zone, leaving }) => zone === preferredZone && leaving !== true);
+  if (inZone.length === 0) return 'No node is in that zone: add one, or run "folkmoot prefer-zone none".';
+  const unable = inZone.flatMap((node) => (hindranceOf(node) === '' ? [] : `${node.name} is ${hindranceOf(node)}`));
+  if (unable.length > 0) return `Bring the zone's nodes back into service: ${listed(unable)}.`;
+  if (tablets.some(({ leader }) => isOutside(status, leader)))
+    return `Tablets return once they have a replica there, which takes room and balancing. "folkmoot prefer-zone ${preferredZone}" also brings those that were placed by hand.`;
+  return inZone.some(({ ports }) => ports.postgres !== 0)
+    ? `SQL returns once a standby there has caught up. If it does not, run "folkmoot pg switchover NODE", which says what is in the way. ${SWITCHOVER_LOSS}`
+    : 'No node there runs PostgreSQL: start one with it, or run "folkmoot prefer-zone none".';
+}
+
+/** Empty when the node may lead. */
+function hindranceOf({ alive, drained, diskFull, sick }: NodeStatus): string {
+  if (!alive) return 'down';
+  if (drained) return 'drained';
+  if (diskFull) return 'full';
+  return sick ? 'sick' : '';
+}
+
+function isOutside({ nodes, preferredZone }: ClusterStatus, leader: number): boolean {
+  return nodes.some(({ id, zone }) => id === leader && zone !== preferredZone);
 }

@@ -1,0 +1,24 @@
+import { expect, test } from 'vitest';
+import { NO_PORTS } from '../base/ports.ts';
+import type { NodeStatus } from './cluster-status.ts';
+import type { Checkup } from './doctor/checkup.ts';
+import { preferredZoneFindings } from './preferred-zone.ts';
+
+test.each<[Partial<NodeStatus>, 'tablet' | 'SQL', string]>([
+  [{ zone: 'c' }, 'tablet', 'No node is in that zone'],
+  [{ leaving: true }, 'tablet', 'No node is in that zone'],
+  [{ drained: true }, 'tablet', 'db-1 is drained'],
+  [{ alive: false }, 'SQL', 'db-1 is down'],
+  [{ ports: NO_PORTS }, 'SQL', 'No node there runs PostgreSQL'],
+  [{}, 'tablet', 'folkmoot prefer-zone a'],
+  [{}, 'SQL', 'folkmoot pg switchover'],
+])('the node of the zone is %j, and another leads %s: %s', (own, led, cure) => {
+  const node = { host: '', alive: true, ports: { ...NO_PORTS, postgres: 5432 } };
+  const nodes = [
+    { ...node, id: 1, name: 'db-1', zone: 'a', ...own },
+    { ...node, id: 2, name: 'db-2', zone: 'b' },
+  ];
+  const what = led === 'SQL' ? { tablets: [], postgres: { primary: 2 } } : { tablets: [{ leader: 2 }] };
+  const checkup = { status: { nodes, preferredZone: 'a', ...what } } as unknown as Checkup;
+  expect([...preferredZoneFindings(checkup)][0]?.cure).toContain(cure);
+});
