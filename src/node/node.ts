@@ -576,6 +576,7 @@ export class Node implements NodeApi, AdminSource {
     const peer = this.#cluster.metadata.nodes.get(node);
     if (peer === undefined) throw new FolkmootError('NOT_FOUND', `there is no node ${node}`, 'See folkmoot status.');
     this.#delays?.set(LinkDelays.keyOf(peer.host, peer.ports.peer), roundTrip_ms / 2);
+    this.#liveness.delayDatagrams(node, roundTrip_ms / 2);
   }
 
   shiftClock(by_ms: number): void {

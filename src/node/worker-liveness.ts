@@ -3,7 +3,7 @@ import { extname } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import type { Clock } from '../base/clock.ts';
-import type { LinkDelays } from '../base/link-delays.ts';
+import { LinkDelays } from '../base/link-delays.ts';
 import { AddressError } from '../base/network.ts';
 import {
   emptyLivenessStats,
@@ -25,17 +25,36 @@ export class WorkerLiveness extends LivenessMain {
   /** The system refuses datagrams for that address with that code, or takes them again: then it is empty. */
   onSendError: (address: string, code: string) => void = () => undefined;
   readonly #loss: Float64Array;
+  readonly #delays: LinkDelays | undefined;
+  /** By node, since the address at which a peer is reached may change. */
+  readonly #delays_ms = new Map<number, number>();
 
   /** `clock` is a `RealClock`: its monotonic time must be the worker's. */
   constructor(clock: Clock, options: Partial<LivenessOptions> = {}, delays?: LinkDelays) {
     const loss = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
     super(clock, options, (...rest) => startWorker(this, { loss, delays: delays?.memory }, ...rest));
     this.#loss = loss;
+    this.#delays = delays;
   }
 
   override setPeers(peers: readonly LivenessPeer[], seal?: Seal): void {
     const withSecond = peers.map((peer) => ({ ...peer, secondHost: peer.ipv4Name && knownIPv4Of(peer.ipv4Name) }));
+    this.#applyDelays(withSecond);
     super.setPeers(withSecond, seal);
+  }
+
+  /** Fault injection: datagrams to the node leave so much later. */
+  delayDatagrams(node: number, delay_ms: number): void {
+    this.#delays_ms.set(node, delay_ms);
+    this.#applyDelays(this.peers);
+  }
+
+  #applyDelays(peers: readonly LivenessPeer[]): void {
+    for (const { node, host, secondHost = host, port } of peers) {
+      const delay_ms = this.#delays_ms.get(node);
+      if (delay_ms === undefined) continue;
+      for (const each of [host, secondHost]) this.#delays?.set(LinkDelays.keyOf(each, port), delay_ms);
+    }
   }
 
   /** Fault injection: this share of the datagrams that arrive is lost. */
