@@ -1,6 +1,7 @@
 /** Four zones for three replicas, with delayed links, and one of them preferred. The tests build on each other. */
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { freeAddresses } from '../src/node/launch/addresses.ts';
 import { command, warningsOf } from './support/asking.ts';
 import { isWhole, PostgresWriters, untilGroup } from './support/postgres-load.ts';
 import { hasPostgres } from './support/probes.ts';
@@ -77,4 +78,34 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
     await cluster.delayLink(first, preferred, 0);
     await expect.poll(isAlive, POLL).toBe(true);
   });
+});
+
+test('while one node of the preferred zone is away, tablets return to the other', async () => {
+  await using cluster = await createCluster({ tablets: 4, zones: [...'aab'], options: { 'balance-after-ms': 500 } });
+  const [drained, other, outside] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+  const leadersAre = (...nodes: ClusterNode[]) =>
+    cluster.waitFor(({ tablets }) =>
+      nodes.every(({ id }) => tablets.filter(({ leader }) => leader === id).length === 4 / nodes.length),
+    );
+  await command(outside, 'prefer-zone', 'a');
+  await leadersAre(drained, other);
+  expect(await command(outside, 'drain', drained.name)).toMatchObject({ code: 0 });
+  await cluster.stop(other);
+  await leadersAre(outside);
+  await cluster.start(other);
+  await leadersAre(other);
+});
+
+test('heartbeats are delayed between nodes that have names', async () => {
+  const addresses = (await Promise.all([freeAddresses(1), freeAddresses(1)]))
+    .flat()
+    .map((address) => ({ ...address, host: 'localhost' }));
+  await using cluster = await createCluster({ nodes: 2, tablets: 1, addresses });
+  const [a, b] = cluster.nodes as [ClusterNode, ClusterNode];
+  await cluster.delayLink(a, b, 200);
+  const roundTrip_s = async (): Promise<number> => {
+    const metrics = await (await fetch(`http://${a.host}:${a.ports.admin}/metrics`)).text();
+    return Number(/^folkmoot_liveness_rtt_seconds\S* (\S+)/m.exec(metrics)?.[1]);
+  };
+  await expect.poll(roundTrip_s, { timeout: 15_000 }).toBeGreaterThan(0.19);
 });

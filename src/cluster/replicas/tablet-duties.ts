@@ -9,6 +9,7 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Administration } from '../membership/administration.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { isConfirmed, preferredLeader } from '../metadata/tablet-record.ts';
+import { betterLeaders } from '../placement/preferred-zone.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { PeerWatch } from '../routing/peer-watch.ts';
 import type { NodeId } from '../view.ts';
@@ -96,8 +97,13 @@ export class TabletDuties {
       const preferred = nodeOf(preferredLeader(record) ?? tablet.replica);
       if (preferred === self && isConfirmed(record)) settled += 1;
       if (transfers === 0 || record.attempt !== undefined || preferred === self) continue;
-      const mayReturn = this.#watch.hearsThisNode(preferred) && this.#isWell(preferred);
-      if (!mayReturn || !this.#tabletMembers.returnLeadership(tablet, record)) continue;
+      const hasReturned = betterLeaders(metadata, record, self).some(
+        (heir) =>
+          this.#watch.hearsThisNode(nodeOf(heir)) &&
+          this.#isWell(nodeOf(heir)) &&
+          this.#tabletMembers.returnLeadership(tablet, heir),
+      );
+      if (!hasReturned) continue;
       transfers -= 1;
       host.markDirty(tablet);
     }

@@ -9,7 +9,7 @@ import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
-import { isConfirmed, preferredLeader } from '../metadata/tablet-record.ts';
+import { isConfirmed } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
 /**
@@ -83,11 +83,9 @@ export class TabletMembers {
     return false;
   }
 
-  /** Gives leadership to the preferred leader. True when a transfer was started. */
-  returnLeadership(tablet: Tablet, record: TabletRecord): boolean {
-    const preferred = preferredLeader(record);
-    if (preferred === undefined || preferred === tablet.replica || tablet.transferee !== 0) return false;
-    if (!tablet.confState.voters.includes(preferred)) return false;
+  /** Gives leadership to a replica that is preferred to this one. True when a transfer was started. */
+  returnLeadership(tablet: Tablet, preferred: ReplicaId): boolean {
+    if (tablet.transferee !== 0 || !tablet.confState.voters.includes(preferred)) return false;
     if (this.#aliveFor_ms(nodeOf(preferred)) < STEADY_MS || !isCaughtUp(tablet.raft, preferred)) return false;
     this.#log.info({ tablet: tablet.id, to: nodeOf(preferred) }, 'giving leadership back to the preferred leader');
     return tablet.transferLeadership(preferred);
