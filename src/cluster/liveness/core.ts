@@ -104,6 +104,7 @@ export class LivenessCore {
   readonly #in = newDatagram();
   readonly #out = newDatagram();
   #malformed = 0;
+  #badSeals = 0;
   #strange = 0;
   #stale = 0;
   #stalls = 0;
@@ -204,6 +205,7 @@ export class LivenessCore {
       this.#malformed++;
       return;
     }
+    if (check === DatagramCheck.badSeal) this.#badSeals++;
     const peer = this.#states.get(datagram.from);
     if (
       check !== DatagramCheck.good ||
@@ -256,6 +258,7 @@ export class LivenessCore {
       peers,
       malformed: this.#malformed,
       strange: this.#strange,
+      badSeals: this.#badSeals,
       stale: this.#stale,
       stalls: this.#stalls,
       stall_ms_worst: this.#stall_ms_worst,

@@ -115,6 +115,8 @@ export interface LivenessStats {
   /** Datagrams that were not understood, not for this node, of another cluster, or of a node that is no peer. */
   readonly malformed: number;
   readonly strange: number;
+  /** Those of the strange ones that were sealed with another key. */
+  readonly badSeals: number;
   /** Late or repeated ones. */
   readonly stale: number;
   /** Times that the engine's own loop was late by more than two intervals, and the longest delay. */
@@ -187,6 +189,7 @@ export const emptyLivenessStats: LivenessStats = {
   peers: [],
   malformed: 0,
   strange: 0,
+  badSeals: 0,
   stale: 0,
   stalls: 0,
   stall_ms_worst: 0,

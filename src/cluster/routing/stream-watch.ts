@@ -1,7 +1,7 @@
 /**
  * Finds peers whose datagrams arrive while their TCP stream does not. Their leaders would keep this node's support, and could not
  * replicate. So liveness is made deaf to them until the stream is heard again, which makes it an ordinary partition. That is always
- * safe: it is no more than a loss of datagrams.
+ * safe: it is no more than a loss of datagrams. The opposite case is logged when its cause is a different key.
  */
 
 import type { Logger } from '../../base/log.ts';
@@ -21,6 +21,8 @@ const REPORTED_WITHIN_MS = 900;
 const MUTE_MARGIN_MS = 100;
 /** Peers come to the same verdict up to a step apart, and then need an election. */
 const WITHHOLD_MARGIN_MS = 400;
+/** A change of keys makes bad seals too, but takes no support away. */
+const BAD_SEAL_LOOKS = 3;
 
 export class StreamWatch {
   readonly #transport: Transport;
@@ -29,6 +31,8 @@ export class StreamWatch {
   readonly #unheard_ms_max: number;
   readonly #unreported_ms_max: number;
   readonly #streams = new Map<NodeId, { received_bytes: number; unheard_ms: number }>();
+  /** For peers that are heard by TCP alone: the last count of bad seals, and how often it has changed. */
+  readonly #badSeals = new Map<NodeId, { count: number; looks: number }>();
   readonly #ignored = new Set<NodeId>();
   /** The generation of support that is to run out, by node. */
   readonly #ending = new Map<NodeId, number>();
@@ -69,6 +73,7 @@ export class StreamWatch {
       this.#streams.set(node, stream);
       const isHeard = received_bytes !== stream.received_bytes;
       stream.received_bytes = received_bytes;
+      if (isHeard) this.#lookForBadSeals(node);
       if (isHeard || this.#liveness.supportFor(node) === 0) stream.unheard_ms = 0;
       else if (!this.#liveness.isBusy(node)) stream.unheard_ms += interval_ms;
       if (isHeard && this.#ignored.delete(node)) this.#tellLiveness();
@@ -82,6 +87,19 @@ export class StreamWatch {
       this.#ignored.add(node);
       this.#tellLiveness();
     }
+  }
+
+  #lookForBadSeals(node: NodeId): void {
+    if (this.#liveness.supportFor(node) !== 0) return void this.#badSeals.delete(node);
+    const count = this.#liveness.stats().badSeals;
+    const before = this.#badSeals.get(node) ?? { count, looks: 0 };
+    const looks = before.looks + Number(count !== before.count);
+    this.#badSeals.set(node, { count, looks });
+    if (looks !== BAD_SEAL_LOOKS || before.looks === looks) return;
+    this.#log.warn(
+      { peer: node },
+      'a connected node counts as dead, and heartbeats with another key arrive: give all nodes the same peers.key',
+    );
   }
 
   /** Exchanges no datagrams until every promise to this node has run out. */
