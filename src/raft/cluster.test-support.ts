@@ -61,7 +61,7 @@ const ordinary = {
   read: 15,
   compact: 10,
   transfer: 2,
-  yield: 6,
+  yield: 4,
   members: 4,
   crash: 1,
   restart: 8,
@@ -116,6 +116,8 @@ export class SimCluster {
   leases = 0;
   reads = 0;
   elections = 0;
+  /** Votes that a leader gave to a shorter log than its own. */
+  heirs = 0;
   /** Committed entries by index; the first two places are the beginning that all share. */
   readonly committed: (Entry | null)[] = [null, null];
   /** The term of the leader that committed each. */
@@ -178,7 +180,7 @@ export class SimCluster {
         this.#transfer(node);
         break;
       case 'yield':
-        this.#yield(node);
+        for (const each of this.nodes) this.#yield(each);
         break;
       case 'members':
         this.#changeMembers(node);
@@ -381,7 +383,17 @@ export class SimCluster {
       return;
     }
     if (message.type === MessageType.snapshot) this.#deliverSnapshot(node, node.raft, message);
-    else node.raft.step(message);
+    else this.#stepMessage(node.raft, message);
+  }
+
+  #stepMessage(raft: Raft, message: Message): void {
+    const isShorter =
+      raft.isLeader &&
+      message.type === MessageType.vote &&
+      message.logTerm === raft.term &&
+      message.index < raft.lastIndex;
+    raft.step(message);
+    if (isShorter && raft.status().vote === message.from) this.heirs++;
   }
 
   #deliverSnapshot(node: SimNode, raft: Raft, message: Message): void {

@@ -58,3 +58,13 @@ test.each([
     expect(answer?.reject).toBe(!isGranted);
   },
 );
+
+test('a leader that has committed nothing yet refuses a shorter log: its predecessor may have committed the rest', () => {
+  const raft = makeLeader({ voters: [1, 2, 3] }, {});
+  const { term, commitIndex } = raft;
+  expect([commitIndex < raft.lastIndex, raft.transferLeader(2)]).toEqual([true, true]);
+  drain(raft);
+  raft.step(message(MessageType.vote, 2, term + 1, { index: commitIndex, logTerm: term - 1, context: 1 }));
+  const { messagesAfterAppend } = raft.ready();
+  expect(messagesAfterAppend.find(({ type }) => type === MessageType.voteResponse)?.reject).toBe(true);
+});
