@@ -17,6 +17,8 @@ const STEADY_MS = 5_000;
 /** After each attempt, and twice as long after each further one, since it holds clients for a moment. */
 const REST_MS = 30_000;
 const REST_MS_MAX = 30 * 60_000;
+/** When no attempt was due for so long after the rest, the last one has lasted, and the rests begin anew. */
+const CALM_MS = 2 * 60_000;
 
 interface Watch {
   due_ms: number;
@@ -34,7 +36,7 @@ export function watchPreferredZone(cluster: Cluster, groups: PostgresGroups, clo
     watches.set(group, watch);
     if (groups.move !== null || successorOf(cluster, group) !== self) watch.due_ms = now_ms + STEADY_MS;
     if (now_ms < Math.max(watch.due_ms, watch.triedAt_ms + watch.rest_ms)) return;
-    const hasRested = now_ms - watch.triedAt_ms > 2 * REST_MS_MAX;
+    const hasRested = now_ms - watch.triedAt_ms > watch.rest_ms + CALM_MS;
     watch.rest_ms = hasRested ? REST_MS : Math.min(REST_MS_MAX, Math.max(REST_MS, 2 * watch.rest_ms));
     watch.triedAt_ms = now_ms;
     logger.info({ group: group.id, zone }, 'taking over as the primary of PostgreSQL, in the preferred zone');
