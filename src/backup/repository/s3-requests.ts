@@ -25,6 +25,11 @@ export interface S3Request {
   readonly body?: Buffer;
 }
 
+interface Signed {
+  readonly url: string;
+  readonly headers: Record<string, string>;
+}
+
 export class S3Requests {
   readonly #location: string;
   readonly #options: S3Options;
@@ -48,7 +53,8 @@ export class S3Requests {
     let attempts = 0;
     let attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.silent;
     const attempt = async (): Promise<Buffer | null> => {
-      const { status, body } = await this.#exchange(request, idle_ms).catch((cause: Error) => {
+      const signed = await this.#sign(request);
+      const { status, body } = await this.#exchange(request, signed, idle_ms).catch((cause: Error) => {
         if (cause.name === 'TimeoutError') idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
         throw this.#explained(0, cause.message);
       });
@@ -65,10 +71,7 @@ export class S3Requests {
     });
   }
 
-  async #exchange(
-    { method, key, query = {}, body }: S3Request,
-    idle_ms: number,
-  ): Promise<{ status: number; body: Buffer }> {
+  async #sign({ method, key, query = {}, body }: S3Request): Promise<Signed> {
     const { region, accessKey: accessKeyId, secretKey: secretAccessKey, sessionToken } = this.#options;
     const search = Object.entries(query)
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
@@ -82,9 +85,24 @@ export class S3Requests {
       ...(body && { 'content-md5': createHash('md5').update(body).digest('base64') }),
     };
     const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
-    const signed = await new AwsV4Signer({ method, url, headers, region, service: 's3', ...keys }).sign();
-    return await new Promise((resolve, reject) => {
-      const options = { method, headers: Object.fromEntries(signed.headers), timeout: idle_ms };
+    try {
+      const signed = await new AwsV4Signer({ method, url, headers, region, service: 's3', ...keys }).sign();
+      return { url, headers: Object.fromEntries(signed.headers) };
+    } catch {
+      // The signer's own error quotes the key.
+      const text = `${this.#location} cannot be used: a request cannot be signed`;
+      const cure = 'Look for a line break or another stray character in the keys, the session token and --s3-region.';
+      throw new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
+    }
+  }
+
+  #exchange(
+    { method, body }: S3Request,
+    { url, headers }: Signed,
+    idle_ms: number,
+  ): Promise<{ status: number; body: Buffer }> {
+    return new Promise((resolve, reject) => {
+      const options = { method, headers, timeout: idle_ms };
       const outgoing = (url.startsWith('https:') ? secureRequest : plainRequest)(url, options, (incoming) => {
         buffer(incoming).then((bytes) => resolve({ status: incoming.statusCode ?? 0, body: bytes }), reject);
       });
