@@ -10,7 +10,7 @@ import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { AdminClient } from '../src/admin/admin-client.ts';
 import type { Live } from '../src/admin/console-api.ts';
 import type { DoctorReport, Finding } from '../src/admin/doctor/checkup.ts';
-import { openTarget } from '../src/backup/repository/repository.ts';
+import { openRepository, openTarget } from '../src/backup/repository/repository.ts';
 import { makeVerifier, verifierText } from '../src/cluster/access/scram.ts';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
 import { folkmoot, killCommands, RunningCommand } from './support/command.ts';
@@ -122,6 +122,23 @@ test('a folder that has vanished is not made anew until it is forgotten', async 
   expect(readdirSync(target)).toEqual([]);
   expect(await run(...commandIn(finding))).toMatchObject({ code: 0 });
   await expect.poll(async () => (await folkmoot('backup', 'verify', target)).code, POLL).toBe(0);
+  await isContent();
+});
+
+test("another cluster's backups that are moved out of the way are no lost history", async () => {
+  const target = newTarget();
+  const writer = await (await openRepository({ target }, { create: true })).openWriter('another');
+  await writer.commit({ chain: writer.newChain(1), parent: null, time_ms: 1, pause_ms: 0, parts: {} });
+  await writer.close();
+  const [, node] = await started();
+  const { follow, isContent } = operatorOf(node);
+  const refused = follow(target);
+  await refused.ended;
+  expect(refused.stderr).toContain('another cluster');
+  renameSync(target, `${target}.old`);
+  const command = follow(target);
+  await command.printed(/sealed|no longer there/, WAIT_MS);
+  expect(command.stdout).toContain('sealed');
   await isContent();
 });
 

@@ -52,6 +52,8 @@ async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void
   const writer = await options.repository.openWriter(options.link.clusterId);
   try {
     options.follow?.onWriter?.(true);
+    // Not before: the target may be another cluster's, whose backups are not this one's to miss.
+    await options.notes?.note('opened');
     await work({
       ...options,
       writer,

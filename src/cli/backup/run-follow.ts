@@ -58,7 +58,6 @@ async function follow({ argument, options, print }: CommandContext): Promise<voi
     try {
       const repository = await openRepository(target, { create: true, history, onSilence: onFailure });
       hasOpened = true;
-      await notes.note('opened');
       await backUp({
         ...backupOptionsOf(options, { link, repository, signal, report }),
         retention,
