@@ -14,8 +14,8 @@ import type { TabletsPart } from './tablets-part.ts';
 export const RETRY_MS = 5_000;
 
 export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient' | 'attempts'> {
-  /** The longest that an attempt at a seal may hold writes. */
-  readonly hold_ms_max?: number;
+  /** The longest that an attempt at a seal may hold writes. Without it: a few round trips. */
+  readonly hold_ms_max?: number | undefined;
   /** Without it: one full backup. */
   readonly follow?: Schedule | undefined;
   /** Applied after each full backup. Without it nothing is deleted. */

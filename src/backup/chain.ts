@@ -137,7 +137,7 @@ export class Chain {
     const end_ms = performance.now() + SEAL_PATIENCE_MS[isPatient ? 'continuous' : 'single'];
     for (;;) {
       try {
-        const moment = await this.#capture.seal({ hold_ms: attempts.begin() });
+        const moment = await this.#capture.seal({ hold_ms: attempts.begin(), fitsRoundTrips: attempts.fitsRoundTrips });
         if (moment !== null) attempts.succeeded(moment);
         return moment;
       } catch (error) {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { HOLD_TOO_SHORT } from '../cluster/backup/seal.ts';
 import { SealAttempts } from './seal-attempts.ts';
 
@@ -30,4 +30,19 @@ test('a collision leaves the hold as it is, and is followed by rests that differ
   const attempts = new SealAttempts();
   const rests = Array.from({ length: 10 }, () => attempts.failed(new Error('another seal is under way')));
   expect([attempts.begin(), new Set(rests).size]).toEqual([15, 10]);
+});
+
+test('one leader that stood still while it held does no more than double the hold', () => {
+  const attempts = new SealAttempts();
+  attempts.succeeded({ pause_ms: 1_900 });
+  expect(attempts.begin()).toBe(30);
+});
+
+test('an attempt that has failed at once is not followed by the rest of a long hold', () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const attempts = new SealAttempts();
+  for (let failure = 0; failure < 10; failure += 1) attempts.failed(new Error(HOLD_TOO_SHORT));
+  attempts.begin();
+  expect(attempts.failed(new Error('tablet 2 has no leader'))).toBeLessThan(1_000);
 });

@@ -16,11 +16,14 @@ const DECAY = 0.9;
 export class SealAttempts {
   /** When the last attempt began, by `performance.now`. */
   began_ms = 0;
+  /** No operator has chosen a ceiling, so the nodes keep each hold within a few round trips. */
+  readonly fitsRoundTrips: boolean;
   readonly #hold_ms_max: number;
   #hold_ms = HOLD_MS_FIRST;
 
-  constructor(hold_ms_max = HOLD_MS_MAX) {
-    this.#hold_ms_max = hold_ms_max;
+  constructor(hold_ms_max?: number) {
+    this.fitsRoundTrips = hold_ms_max === undefined;
+    this.#hold_ms_max = hold_ms_max ?? HOLD_MS_MAX;
     this.#setHold(HOLD_MS_FIRST);
   }
 
@@ -31,13 +34,16 @@ export class SealAttempts {
   }
 
   succeeded({ pause_ms }: Pick<Moment, 'pause_ms'>): void {
-    this.#setHold(Math.max(Math.floor(DECAY * this.#hold_ms), Math.ceil(2 * pause_ms)));
+    // A pause beyond the limit means that a leader has stood still, and says nothing about the next one.
+    const needed_ms = Math.ceil(2 * Math.min(pause_ms, this.#hold_ms));
+    this.#setHold(Math.max(Math.floor(DECAY * this.#hold_ms), needed_ms));
   }
 
   /** Gives the rest before the next attempt. It is random, or backups whose holds have collided would collide again. */
   failed({ message }: Error): number {
-    const holds = message === HOLD_TAKEN ? REST_PER_COLLIDED_HOLD : REST_PER_HOLD;
-    const rest_ms = Math.max(REST_MS_MIN, holds * this.#hold_ms) * (0.5 + Math.random());
+    const held_ms = Math.min(this.#hold_ms, performance.now() - this.began_ms);
+    const mean_ms = message === HOLD_TAKEN ? REST_PER_COLLIDED_HOLD * this.#hold_ms : REST_PER_HOLD * held_ms;
+    const rest_ms = Math.max(REST_MS_MIN, mean_ms) * (0.5 + Math.random());
     if (message === HOLD_TOO_SHORT) this.#setHold(2 * this.#hold_ms);
     return rest_ms;
   }

@@ -36,12 +36,12 @@ export const BACKUP_OPTIONS = {
     ...BACKUP,
     commands: ['backup', 'start', 'up'],
     type: 'integer',
-    default: 5_000,
-    min: 1,
+    default: 0,
+    min: 0,
     max: 5_000,
     placeholder: 'MS',
     description:
-      'A ceiling for how long a restore point may pause writes. The limit in use begins at 15 ms and grows as needed.',
+      'A ceiling for how long a restore point may pause writes. The limit in use begins at 15 ms and grows as needed; with 0, up to six round trips or 100 ms, whichever is more.',
   },
   'copy-percent': {
     ...BACKUP,

@@ -38,7 +38,7 @@ export function backupOptionsOf(
   return {
     ...shared,
     sql: (chain, parent) => new PostgresCapture(shared, chain, parent),
-    hold_ms_max: options['max-pause-ms'],
+    hold_ms_max: options['max-pause-ms'] || undefined,
   };
 }
 

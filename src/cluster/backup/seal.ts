@@ -25,10 +25,12 @@ export const HOLD_TAKEN = 'another seal is under way';
 /** How long an answer is waited for beyond the hold. Clients do not wait with it. */
 const PATIENCE_MS = 2_000;
 const COMMIT_POLL_MS = 5;
+/** What a hold may take when it has to fit the round trips: so many of them, and on a busy machine at least so long. */
+const FITTED_HOLD = { roundTrips: 6, ms_min: 100 };
 
 /** Data that does not live in tablets. */
 export interface SealGuest {
-  /** Runs before anything is held. */
+  /** Runs before anything is held, and makes the round trips that `mark` will make. */
   prepare?(request: SealRequest): Promise<void>;
   /** Marks this instant under a unique name, and resolves with JSON that says where. Writes wait meanwhile. */
   mark(name: string, request: SealRequest): Promise<unknown>;
@@ -53,6 +55,8 @@ export interface Moment {
 
 export interface SealRequest {
   readonly hold_ms: number;
+  /** The hold is shorter where round trips do not justify `hold_ms`. Nodes before 0.4 ignore it. */
+  readonly fitsRoundTrips?: boolean;
   /** The command stores every group of PostgreSQL servers. Those before 0.3 store only the first. */
   readonly knowsGroups?: boolean;
   /** The newest cluster version that the command can mark a backup with. Those before 0.4 leave it out. */
@@ -61,12 +65,14 @@ export interface SealRequest {
 
 /** One attempt, on any node. Rejects with UNAVAILABLE when it is given up. */
 export async function seal(requests: Requests, guest: SealGuest | null, request: SealRequest): Promise<Moment> {
-  const { hold_ms } = request;
+  const hold_ms = await prepare(requests, guest, request);
   const { clock } = requests.node;
   const step = <T>(what: string, work: Promise<T>): Promise<T> => inTime(clock, hold_ms + PATIENCE_MS, what, work);
-  await guest?.prepare?.(request);
+  const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
+  // Beside the arguments, where leaders before 0.4 ignore it.
+  const data = Buffer.from(name);
   const holds = tabletsByLeader(requests).map(async ([node, tablets]) => {
-    const { result } = await requests.ask<Cut[]>('hold', { tablets, hold_ms }, { node });
+    const { result } = await requests.ask<Cut[]>('hold', { tablets, hold_ms }, { node, data });
     return { node, cuts: result };
   });
   const answers = await step('holding the tablets', Promise.allSettled(holds));
@@ -74,20 +80,32 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
   const refusal = answers.find((answer) => answer.status === 'rejected');
   // Holds that are left to run out would keep writes waiting, and refuse the next attempt.
   const giveUp = async (reason: unknown): Promise<never> => {
-    const ended = held.map(({ node }) => requests.ask('release', [], { node }));
+    const ended = held.map(({ node }) => requests.ask('release', [], { node, data }));
     await step('ending the holds', Promise.allSettled(ended));
     throw reason;
   };
   if (refusal !== undefined) return giveUp(refusal.reason);
-  const name = `folkmoot-${requests.node.view().self}-${Math.floor(clock.wall_ms())}-${clock.monotonic_ms().toFixed(3)}`;
   const mark =
     guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request)).catch(giveUp);
   const time_ms = Math.ceil(clock.wall_ms());
-  const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node }));
+  const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node, data }));
   const pauses = await step('confirming the seal', Promise.all(releases));
   const cuts = held.flatMap(({ cuts }) => cuts);
   refuseOlderCommand(request, versionOfCuts(cuts));
   return { time_ms, mark, cuts, pause_ms: Math.max(...pauses.map(({ result }) => result)) };
+}
+
+/** Gives the limit of the hold. Round trips are timed while nothing is held, so a step that hangs later cannot lengthen it. */
+async function prepare(requests: Requests, guest: SealGuest | null, request: SealRequest): Promise<number> {
+  const { clock } = requests.node;
+  const began_ms = clock.monotonic_ms();
+  await guest?.prepare?.(request);
+  if (!request.fitsRoundTrips) return request.hold_ms;
+  // Nodes of all releases answer this one from memory.
+  const answers = tabletsByLeader(requests).map(([node]) => requests.ask('last-seal', null, { node }));
+  await inTime(clock, PATIENCE_MS, 'reaching the leaders', Promise.all(answers));
+  const fitted_ms = Math.ceil(FITTED_HOLD.roundTrips * (clock.monotonic_ms() - began_ms));
+  return Math.min(request.hold_ms, Math.max(FITTED_HOLD.ms_min, fitted_ms));
 }
 
 /** 0 when no leader has named one. */
@@ -116,35 +134,43 @@ function tabletsByLeader(requests: Requests): [NodeId, TabletId[]][] {
 }
 
 function tooShort(): FolkmootError {
-  const cure = 'Raise --max-pause-ms or leave it out, and look for a slow node or link with "folkmoot status".';
+  const cure = 'Raise --max-pause-ms to allow longer pauses, or look for a slow node or link with "folkmoot status".';
   return new FolkmootError('UNAVAILABLE', HOLD_TOO_SHORT, cure);
+}
+
+interface Hold {
+  /** The name of its seal; empty from nodes before 0.4. */
+  readonly name: string;
+  readonly tablets: readonly Tablet[];
+  readonly timer: Timer;
+  readonly since_ms: number;
 }
 
 /** A leader's part in a seal. */
 export class Holds {
   readonly #node: Requests['node'];
-  #held: { readonly tablets: readonly Tablet[]; readonly timer: Timer; readonly since_ms: number } | null = null;
+  #held: Hold | null = null;
   #pause_ms = 0;
 
   constructor(requests: Requests) {
     this.#node = requests.node;
-    requests.serve('hold', ({ tablets, hold_ms }: SealRequest & { tablets: TabletId[] }) => ({
-      result: this.#hold(tablets, hold_ms),
+    requests.serve('hold', ({ tablets, hold_ms }: SealRequest & { tablets: TabletId[] }, name) => ({
+      result: this.#hold(String(name), tablets, hold_ms),
     }));
-    requests.serve('release', async (cuts: Cut[]) => {
-      this.letGo();
+    requests.serve('release', async (cuts: Cut[], name) => {
+      if (this.#held?.name === String(name)) this.letGo();
       await Promise.all(cuts.map((cut) => this.#confirm(cut)));
       return { result: this.#pause_ms };
     });
   }
 
-  #hold(ids: readonly TabletId[], hold_ms: number): Cut[] {
+  #hold(name: string, ids: readonly TabletId[], hold_ms: number): Cut[] {
     if (!(hold_ms > 0 && hold_ms <= HOLD_MS_MAX)) throw malformed(`a hold lasts at most ${HOLD_MS_MAX} ms`);
     if (this.#held !== null) throw unavailable(HOLD_TAKEN);
     const { clock } = this.#node;
     const tablets = ids.map((id) => ledTablet(this.#node, id));
     for (const tablet of tablets) tablet.isHeld = true;
-    this.#held = { tablets, timer: clock.after(hold_ms, () => this.letGo()), since_ms: clock.monotonic_ms() };
+    this.#held = { name, tablets, timer: clock.after(hold_ms, () => this.letGo()), since_ms: clock.monotonic_ms() };
     const clusterVersion = clusterVersionOf(this.#node.view());
     return tablets.map(({ id, raft }) => ({ tablet: id, term: raft.term, index: raft.lastIndex, clusterVersion }));
   }

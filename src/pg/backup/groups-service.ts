@@ -3,6 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { BackupService } from '../../cluster/backup/backup-service.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { SealRequest } from '../../cluster/backup/seal.ts';
+import type { NodeId } from '../../cluster/view.ts';
 import type { GroupId } from '../group/group-record.ts';
 import { readDatabases, STANDARD_DATABASES } from '../groups/directory.ts';
 import type { PostgresGroups } from '../groups/postgres-groups.ts';
@@ -62,7 +63,10 @@ export class GroupsService {
 
   /** Before the tablets hold for a seal. */
   async prepare(request: SealRequest): Promise<void> {
-    await Promise.all(this.#groupsFor(request).map((id) => this.#captureOf(id).prepare()));
+    const groups = this.#groupsFor(request);
+    await Promise.all(groups.map((id) => this.#captureOf(id).prepare()));
+    if (request.fitsRoundTrips && this.#pausesClients(groups))
+      await Promise.all(this.#liveNodes().map((node) => this.#backup.ask('last-seal', null, { node })));
   }
 
   /** While they hold. Null for a cluster without SQL. */
@@ -73,16 +77,24 @@ export class GroupsService {
       if (first === null || others.length === 0) return first;
       return { ...first, others: Object.fromEntries(others.map((mark, at) => [groups[at + 1], mark])) };
     };
-    if (groups.length === 1 && this.#groups.move === null) return markAll();
-    const nodes = this.#backup.node.view().nodes.filter(({ alive }) => alive);
+    if (!this.#pausesClients(groups)) return markAll();
+    const nodes = this.#liveNodes();
     const askAll = (call: string) =>
-      Promise.all(nodes.map(({ id }) => this.#backup.ask(call, { name, groups }, { node: id })));
+      Promise.all(nodes.map((node) => this.#backup.ask(call, { name, groups }, { node })));
     try {
       await askAll('sql-pause');
       return await markAll();
     } finally {
       await askAll('sql-go-on');
     }
+  }
+
+  #pausesClients(groups: readonly GroupId[]): boolean {
+    return groups.length !== 1 || this.#groups.move !== null;
+  }
+
+  #liveNodes(): NodeId[] {
+    return this.#backup.node.view().nodes.flatMap(({ id, alive }) => (alive ? [id] : []));
   }
 
   #groupsFor({ knowsGroups }: SealRequest): readonly GroupId[] {
