@@ -185,7 +185,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
     const counting = (async () => {
       while (isCounting) for (const client of clients) await client.query('UPDATE counter SET n = n + 1');
     })();
-    expect(await commandAt(source, 'backup', target, '--max-pause-ms=2000')).toMatchObject({ code: 0 });
+    expect(await commandAt(source, 'backup', target)).toMatchObject({ code: 0 });
     isCounting = false;
     await counting;
     await cluster.close();
