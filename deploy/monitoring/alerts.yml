@@ -59,7 +59,7 @@ groups:
         expr: max by (job) (folkmoot_backup_stale) > 0
         for: 10m
         labels: { severity: warning }
-        annotations: { summary: "The newest restore point is old" }
+        annotations: { summary: "The newest restore point or full backup is old" }
       - alert: FolkmootRequestErrors
         expr: sum by (job, door) (rate(folkmoot_request_errors_total{class=~"unavailable|overloaded|unknown_outcome|internal"}[2m])) > 0.1
         for: 5m

@@ -57,6 +57,15 @@ function* scheduleFindings(schedule: ScheduleHealth, now_ms: number): Iterable<F
       cure: `Find out what deletes or changes files there; "folkmoot backup verify" says what is left. Then run "${forgetCommand(schedule)}".`,
     };
   }
+  if (schedule.oldFull_ms !== null) {
+    yield {
+      code: 'backup-stale',
+      severity: 'warning',
+      problem: `the backup to ${target} has completed no full backup for ${spanOf(now_ms - schedule.oldFull_ms)}`,
+      effect: 'Restore points go on, but a restore takes ever longer, and the chain keeps growing.',
+      cure: 'Its log says why. See that the target has room for one more full backup; a higher --copy-percent copies faster under load.',
+    };
+  }
   const lack = `the backup to ${target} has made no restore point ${lastSeal_ms === null ? 'yet' : `for ${spanOf(now_ms - lastSeal_ms)}`}`;
   const effect = lastSeal_ms === null ? 'Nothing of it can be restored.' : 'A restore would lose everything since.';
   const wait = 'Wait for it; "folkmoot backup status" shows when it is there.';

@@ -37,7 +37,12 @@ export async function scheduleOf(
   runBy: Schedule['runBy'],
 ): Promise<Schedule> {
   await openTarget(repository);
-  return { ...targetNameOf(repository.target, repository.s3?.endpoint), runBy, every_ms: options['seal-every-ms'] };
+  return {
+    ...targetNameOf(repository.target, repository.s3?.endpoint),
+    runBy,
+    every_ms: options['seal-every-ms'],
+    fullEvery_ms: options['full-every-hours'] * 3_600_000,
+  };
 }
 
 async function passphraseOf({ passphrase: given, 'passphrase-file': file }: OptionValues): Promise<string | undefined> {

@@ -18,8 +18,8 @@ const LOST = failureOf('BACKUP_HISTORY_LOST', true);
 function cluster() {
   const catalog = new MemoryCatalog();
   catalog.serve('backup', (request, records) => {
-    const note = request as Partial<ScheduleNote> & { schedule: Schedule };
-    if (note.event === undefined) noteSeal(records, note.schedule, { time_ms: records.now_ms, chain: 'a' });
+    const note = request as Partial<ScheduleNote> & { schedule: Schedule; chain: string };
+    if (note.event === undefined) noteSeal(records, note.schedule, { time_ms: records.now_ms, chain: note.chain });
     else noteEvent(records, note as ScheduleNote);
   });
   const health = (more: Partial<BackupRecords> = {}) => {
@@ -33,7 +33,7 @@ function cluster() {
       health(more)
         .schedules.map(({ state }) => state)
         .join(),
-    seal: (schedule = SCHEDULE) => catalog.change('backup', { schedule }),
+    seal: (schedule = SCHEDULE, chain = 'a') => catalog.change('backup', { schedule, chain }),
     note: (event: ScheduleNote['event'], failure?: Failure, schedule = SCHEDULE) =>
       catalog.change('backup', { schedule, event, failure }),
     wait(seconds: number): void {
@@ -116,4 +116,18 @@ test('a seal of 0.3 counts for a schedule, and one of a single backup or another
     { ...last, schedule: { ...SCHEDULE, target: '/x' } },
   ];
   expect(seals.map((lastSeal) => state({ lastSeal, admitsOlder: true }))).toEqual(['ok', 'ok', 'failing', 'failing']);
+});
+
+test('seals on an old chain do not hide that full backups fail', async () => {
+  const { catalog, seal, note, wait, health } = cluster();
+  const daily = { ...SCHEDULE, fullEvery_ms: 86_400_000 };
+  const lastSeal = { time_ms: catalog.now_ms, chain: 'a' };
+  const states: string[] = [];
+  for (const chain of 'aaaab') {
+    await note('failed', failureOf('BACKUP_TARGET_FULL'), daily);
+    await seal(daily, chain);
+    states.push(health({ lastSeal }).state);
+    wait(86_400);
+  }
+  expect(states).toEqual(['ok', 'ok', 'ok', 'stale', 'ok']);
 });

@@ -28,6 +28,8 @@ export interface ScheduleHealth extends Schedule {
   readonly failure: ScheduleRecord['failure'];
   /** Earlier backups are incomplete, whatever the state of the new ones. */
   readonly damage: string | null;
+  /** Seals go on, but on a full backup of this time, after which two more have been due. */
+  readonly oldFull_ms: number | null;
 }
 
 export interface BackupHealth {
@@ -51,7 +53,7 @@ function stateOf(
   if (isCutOff) return 'unknown';
   if (schedules.some(({ state, damage }) => state === 'failing' || state === 'history-lost' || damage !== null))
     return 'failing';
-  if (schedules.some(({ state }) => state === 'copying')) return 'stale';
+  if (schedules.some(({ state, oldFull_ms }) => state === 'copying' || oldFull_ms !== null)) return 'stale';
   if (lastSeal === null) return 'none';
   return schedules.length === 0 && now_ms - lastSeal.time_ms > UNSCHEDULED_AGE_MS_MAX ? 'stale' : 'ok';
 }
@@ -70,7 +72,11 @@ function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: 
     if (failure?.isLasting || now_ms > due_ms + GRACE_MS) return 'failing';
     return lastSeal_ms === null ? 'starting' : 'ok';
   };
-  return { target, endpoint, runBy, every_ms, state: stateOfSchedule(), lastSeal_ms, due_ms, failure, damage };
+  const state = stateOfSchedule();
+  const { chainSince_ms = now_ms, fullEvery_ms = Number.POSITIVE_INFINITY } = record;
+  const isFullLate = state === 'ok' && unrecorded_ms === null && now_ms - chainSince_ms > 2 * fullEvery_ms;
+  const oldFull_ms = isFullLate ? chainSince_ms : null;
+  return { target, endpoint, runBy, every_ms, state, lastSeal_ms, due_ms, failure, damage, oldFull_ms };
 }
 
 /** A seal that may be this backup's, and has gone through a node or command that keeps no such records. */

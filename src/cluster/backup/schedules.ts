@@ -26,6 +26,8 @@ export interface Schedule extends TargetName {
   /** `nodes`: by `--backup-to`. `command`: by `backup --follow`. */
   readonly runBy: 'nodes' | 'command';
   readonly every_ms: number;
+  /** Between full backups. */
+  readonly fullEvery_ms?: number | undefined;
 }
 
 export interface SealName {
@@ -47,6 +49,8 @@ export interface ScheduleRecord extends Schedule {
   readonly isOpened: boolean;
   /** The newest that this backup has stored. */
   readonly seal: SealName | null;
+  /** When it first sealed that chain. */
+  readonly chainSince_ms?: number | undefined;
   /** What was found missing or damaged in the target. The backup has gone on with a new chain, and no seal ends this. */
   readonly damage: string | null;
   /** When it was last seen to advance with a copy. */
@@ -72,6 +76,7 @@ export const isSchedule: Shape<Schedule> = recordOf({
   endpoint: text,
   runBy: oneOf('nodes', 'command'),
   every_ms: count,
+  fullEvery_ms: optional(count),
 });
 export const isScheduleNote: Shape<ScheduleNote> = recordOf({
   schedule: isSchedule,
@@ -89,8 +94,12 @@ export function readSchedule(records: CatalogRecords, name: TargetName): Schedul
 
 export function noteSeal(records: CatalogRecords, schedule: Schedule, seal: SealName): void {
   for (const other of replacedBy(records, schedule)) records.delete(other);
-  const { since_ms = records.now_ms, damage = null } = readSchedule(records, schedule) ?? {};
-  records.put(scheduleKey(schedule), { ...newRecord(schedule, since_ms), isOpened: true, seal, damage });
+  const stored = readSchedule(records, schedule);
+  const { since_ms = records.now_ms, damage = null } = stored ?? {};
+  const chainSince_ms = stored?.seal?.chain === seal.chain ? (stored.chainSince_ms ?? seal.time_ms) : seal.time_ms;
+  const { fullEvery_ms } = schedule;
+  const sealed = { isOpened: true, seal, chainSince_ms, damage, ...(fullEvery_ms !== undefined && { fullEvery_ms }) };
+  records.put(scheduleKey(schedule), { ...newRecord(schedule, since_ms), ...sealed });
 }
 
 export function noteEvent(records: CatalogRecords, { schedule, event, failure }: ScheduleNote): void {
