@@ -28,8 +28,8 @@ async function askForFindings(client: AdminClient): Promise<readonly Finding[]> 
     // A node of an earlier release.
     if (code === 'NOT_FOUND') {
       const status = await client.status();
-      const silent = status.nodes.map(({ id }) => id);
-      const checkup = { now_ms: Date.now(), status, vitals: [], silent, lastSeal_ms: null };
+      const tooOld = status.nodes.map(({ id }) => id);
+      const checkup = { now_ms: Date.now(), status, vitals: [], tooOld, lastSeal_ms: null };
       return findingsOf(checkup).filter((finding) => finding.code !== 'no-backup');
     }
     if (code !== 'NOT_READY') throw error;

@@ -13,6 +13,10 @@ export interface Checkup {
   readonly vitals: readonly NodeVitals[];
   /** The nodes that were alive and have not answered. */
   readonly silent?: readonly NodeId[];
+  /** The nodes that were not asked, since their release has no vitals. */
+  readonly tooOld?: readonly NodeId[];
+  /** The console does not wait for all answers, and then has none of them. */
+  readonly isPending?: boolean;
   /** The newest restore point of a backup; null before the first. */
   readonly lastSeal_ms: number | null;
   /** Without it the age of that restore point is all that is known. */

@@ -9,12 +9,14 @@ import { heartbeatFindings } from './heartbeat-findings.ts';
 import { deadNodeFindings, machineFindings, memberFindings } from './node-findings.ts';
 import { placementFindings } from './placement-findings.ts';
 import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
+import { uncheckedFindings } from './unchecked-findings.ts';
 import { versionFindings } from './version-findings.ts';
 
 const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   heartbeatFindings,
   tabletFindings,
   deadNodeFindings,
+  uncheckedFindings,
   memberFindings,
   postgresFindings,
   machineFindings,
@@ -25,7 +27,13 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   backupFindings,
 ];
 /** What a node without a majority still knows: the state of the nodes that it reaches. */
-const CHECKS_WHEN_CUT_OFF: typeof CHECKS = [cutOffFindings, heartbeatFindings, memberFindings, machineFindings];
+const CHECKS_WHEN_CUT_OFF: typeof CHECKS = [
+  cutOffFindings,
+  uncheckedFindings,
+  heartbeatFindings,
+  memberFindings,
+  machineFindings,
+];
 const ORDER: readonly Severity[] = ['error', 'warning', 'advice'];
 
 const NOT_FORMED: Finding = {

@@ -21,19 +21,9 @@ export function* deadNodeFindings({ status }: Checkup): Iterable<Finding> {
   }
 }
 
-export function* memberFindings({ status, silent = [] }: Checkup): Iterable<Finding> {
+export function* memberFindings({ status }: Checkup): Iterable<Finding> {
   for (const { id: node, name, alive, sick, drained, leaving, diskFull, catalogBehind } of status.nodes) {
     if (!alive) continue;
-    if (silent.includes(node)) {
-      yield {
-        code: 'node-unchecked',
-        severity: 'warning',
-        node,
-        problem: `${name} is alive, but has not answered in time`,
-        effect: 'Its disk, clock, certificate and load were not checked.',
-        cure: 'Try again. If it lasts, run "folkmoot doctor" on that node, and look there for a long script or a lack of CPU.',
-      };
-    }
     if (diskFull) {
       yield {
         code: 'disk-full',
