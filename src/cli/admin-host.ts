@@ -26,8 +26,7 @@ export function adminClientOf(options: OptionValues, { host, ports }: NodeStatus
 function clientAt(options: OptionValues, host: string, port: number): AdminClient {
   const login = (): Promise<AdminLogin | null> => {
     // The password in a file may have been changed since. A pipe can be read only once.
-    if (hasPasswordFile(options)) return loginOf(options);
-    const known = logins.get(options) ?? loginOf(options);
+    const known = hasPasswordFile(options) ? loginOf(options) : (logins.get(options) ?? loginOf(options));
     logins.set(options, known);
     return known;
   };

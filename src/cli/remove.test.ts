@@ -9,7 +9,7 @@ import { removeCommand } from './remove.ts';
 afterEach(() => void vi.restoreAllMocks());
 
 function statusOf(ids: readonly number[]): ClusterStatus {
-  const nodes = ids.map((id) => ({ id, name: `db-${id}`, ports: {} }));
+  const nodes = ids.map((id) => ({ id, name: `db-${id}`, host: `10.0.0.${id}`, ports: {} }));
   return { self: 1, nodes, tablets: [], underReplicated: 0 } as unknown as ClusterStatus;
 }
 

@@ -30,7 +30,12 @@ function serviceWith(parts: Partial<ConsoleNode> = {}): ConsoleService {
   };
   const nodes = [1, 2].map((id) => ({ id, name: `node-${id}`, alive: id === 1 }));
   return new ConsoleService({
-    cluster: { clock: new TestClock(), rpc, view: () => ({ nodes, tablets: [] }), backup: {} },
+    cluster: {
+      clock: new TestClock(),
+      rpc,
+      view: () => ({ nodes, tablets: [] }),
+      backup: { health: { state: 'none', lastSeal: null, schedules: [] } },
+    },
     doors: [],
     logger: silentLogger,
     dataFolder,
