@@ -11,7 +11,7 @@ import type { ConsoleSource } from './console-api.ts';
 import type { Checkup, PostgresCheckup } from './doctor/checkup.ts';
 import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 
-/** Whom a cluster begins with. */
+/** Whom and what a cluster begins with. */
 export interface FirstAccess {
   /** `auto`: users are asked who they are if there is a superuser; else not, where nobody but this machine can connect. */
   readonly auth: 'auto' | 'on' | 'off';
@@ -19,6 +19,8 @@ export interface FirstAccess {
   readonly superuser?: { readonly name: string; readonly verifier: string } | undefined;
   /** The superusers of local clusters instead. */
   readonly local: boolean;
+  /** How Redis database 0 is laid out; left out: as the node that forms the cluster was told. */
+  readonly redisKeys?: 'spread' | 'together' | undefined;
 }
 
 export interface StoreStatus {

@@ -23,6 +23,8 @@ export interface ClusterStatus {
   readonly replicationFactor?: number | undefined;
   /** The zone that is to have the leaders and the primaries of PostgreSQL, where one is preferred. */
   readonly preferredZone?: string | undefined;
+  /** Whether Redis database 0 is spread over all tablets, or together on one. Left out before 0.4. */
+  readonly redisKeys?: 'spread' | 'together' | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
   readonly restoring?: string | undefined;
   /** Each time that `folkmoot recover` went on with the `survivors` alone; no replica was left of the `emptied` tablets. */

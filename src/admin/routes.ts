@@ -93,7 +93,7 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/init',
     summary:
-      '`{"auth": "auto", "superuser": {"name": ..., "verifier": "SCRAM-SHA-256$..."}}`, or `{}`: forms the cluster, once in its life.',
+      '`{"auth": "auto", "superuser": {"name": ..., "verifier": "SCRAM-SHA-256$..."}}`, or `{}`: forms the cluster, once in its life. `"redisKeys"` is as `--redis-keys`.',
     answer: async (source, { body }) => {
       const { clusterId } = source.status();
       if (clusterId !== '') {
@@ -382,11 +382,14 @@ function nodeIn({ nodes }: ClusterStatus, { parameters }: RouteRequest): number 
   throw new FolkmootError('NOT_FOUND', `there is no node ${parameters['id']}`, 'See /api/status.');
 }
 
-function firstAccess({ auth = 'auto', superuser }: RouteRequest['body']): FirstAccess {
+function firstAccess({ auth = 'auto', superuser, redisKeys }: RouteRequest['body']): FirstAccess {
   if (auth !== 'auto' && auth !== 'on' && auth !== 'off') {
     throw new FolkmootError('BAD_REQUEST', '"auth" is none of auto, on and off', 'Send {"auth": "on"}.');
   }
-  if (superuser === undefined) return { auth, local: false };
+  if (redisKeys !== undefined && redisKeys !== 'spread' && redisKeys !== 'together') {
+    throw new FolkmootError('BAD_REQUEST', '"redisKeys" is neither spread nor together', 'Leave it out, or send one.');
+  }
+  if (superuser === undefined) return { auth, local: false, redisKeys };
   const { name, verifier } = (superuser ?? {}) as Record<string, unknown>;
   if (typeof name !== 'string' || typeof verifier !== 'string') {
     throw new FolkmootError(
@@ -395,7 +398,7 @@ function firstAccess({ auth = 'auto', superuser }: RouteRequest['body']): FirstA
       'Use `folkmoot init --superuser`.',
     );
   }
-  return { auth, local: false, superuser: { name, verifier } };
+  return { auth, local: false, redisKeys, superuser: { name, verifier } };
 }
 
 /** Whom a request is for. What there is not is told to users: others need not know what there is. */

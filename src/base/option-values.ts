@@ -6,7 +6,7 @@ import { canonicalHost } from './address.ts';
 import { FolkmootError } from './errors.ts';
 import type { CommandName, OptionSpec } from './options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, type OptionValues, optionList, optionsOf } from './options.ts';
-import { portList } from './ports.ts';
+import { allPorts } from './ports.ts';
 
 export interface OptionSources {
   /** By option name. */
@@ -197,7 +197,7 @@ function checkTogether(command: CommandName, values: OptionValues): void {
       'Raise the first or lower the second: one late heartbeat must not cost a node its leadership.',
     );
   }
-  const ports = portList.map(([, { option }]) => option);
+  const ports = allPorts.map(([, { option }]) => option);
   for (const [index, name] of ports.entries()) {
     const twin = ports.slice(0, index).find((other) => values[other] === values[name]);
     if (twin === undefined) continue;

@@ -55,6 +55,7 @@ describe('the option table', () => {
       'announce-postgres-port',
       'announce-postgres-read-port',
       'announce-admin-port',
+      'announce-sentinel-port',
       'announce-peer-port',
       'join',
       'auto-init',

@@ -63,16 +63,36 @@ export const PORTS = {
   },
 } as const satisfies Record<string, PortSpec>;
 
-export type NodePorts = { readonly [Name in keyof typeof PORTS]: number };
+/** Closed unless their option is given, and then missing from `NodePorts`. */
+const OPTIONAL_PORTS = {
+  sentinel: {
+    option: 'sentinel-port',
+    default: 0,
+    description: 'Redis Sentinel protocol, usually 26379: tells clients which single-endpoint port to use. 0: closed.',
+  },
+} as const satisfies Record<string, PortSpec>;
+
+export const ALL_PORTS = { ...PORTS, ...OPTIONAL_PORTS };
+
+export type NodePorts = { readonly [Name in keyof typeof PORTS]: number } & {
+  readonly [Name in keyof typeof OPTIONAL_PORTS]?: number;
+};
 export type PortName = keyof NodePorts;
-export type PortOption = (typeof PORTS)[PortName]['option'];
+export type PortOption = (typeof ALL_PORTS)[PortName]['option'];
+type PortList<Name> = readonly (readonly [Name, PortSpec & { readonly option: PortOption }])[];
 
-/** The table as a list, in its order. */
-export const portList: readonly (readonly [PortName, PortSpec & { readonly option: PortOption }])[] = Object.entries(
-  PORTS,
-) as [PortName, (typeof PORTS)[PortName]][];
+/** The tables as lists, in their order. */
+export const portList = Object.entries(PORTS) as unknown as PortList<keyof typeof PORTS>;
+export const allPorts = Object.entries(ALL_PORTS) as unknown as PortList<PortName>;
 
-export function portsBy(read: (spec: (typeof PORTS)[PortName]) => number): NodePorts {
+/** Those that `ports` has. */
+export function portsIn(ports: NodePorts): { name: PortName; option: PortOption; port: number }[] {
+  return allPorts.flatMap(([name, { option }]) =>
+    ports[name] === undefined ? [] : { name, option, port: ports[name] },
+  );
+}
+
+export function portsBy(read: (spec: (typeof PORTS)[keyof typeof PORTS]) => number): NodePorts {
   return Object.fromEntries(portList.map(([name]) => [name, read(PORTS[name])])) as NodePorts;
 }
 

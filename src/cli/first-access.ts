@@ -3,16 +3,20 @@ import type { FirstAccess } from '../admin/admin-source.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { OptionValues } from '../base/options.ts';
 import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
+import type { CommandContext } from './command.ts';
 import { findPassword } from './password.ts';
 
+type Given = Pick<CommandContext, 'options' | 'given'>;
+
 /** `mayAsk`: somebody sits in front of this terminal. */
-export async function accessRequest(options: OptionValues, mayAsk: boolean): Promise<FirstAccess> {
+export async function accessRequest({ options, given }: Given, mayAsk: boolean): Promise<FirstAccess> {
   const auth = options.auth as FirstAccess['auth'];
   const local = options['local-users'];
+  const redisKeys = given.has('redis-keys') ? (options['redis-keys'] as FirstAccess['redisKeys']) : undefined;
   const name = options.superuser;
-  if (name === undefined) return { auth, local };
+  if (name === undefined) return { auth, local, redisKeys };
   const password = await passwordOf(options, mayAsk);
-  return { auth, local, superuser: { name, verifier: verifierText(await makeVerifier(password)) } };
+  return { auth, local, redisKeys, superuser: { name, verifier: verifierText(await makeVerifier(password)) } };
 }
 
 async function passwordOf(options: OptionValues, mayAsk: boolean): Promise<string> {

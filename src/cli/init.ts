@@ -11,8 +11,8 @@ export const initCommand: Command = {
   folkmoot init --host=10.0.0.1 --superuser=admin
 
 asks for the password of the first user, unless FOLKMOOT_SUPERUSER_PASSWORD or --superuser-password-file has it. Without a user nobody is asked who they are, which only addresses of this machine (127.0.0.0/8) allow unless you say --auth=off.`,
-  async run({ options, print }) {
-    const access = await accessRequest(options, process.stdin.isTTY === true);
+  async run({ options, given, print }) {
+    const access = await accessRequest({ options, given }, process.stdin.isTTY === true);
     const { clusterId, next } = await adminClient(options).init(access);
     print(`cluster ${clusterId} is formed`);
     if (access.superuser !== undefined) print(`its first user is ${access.superuser.name}`);

@@ -53,7 +53,7 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
   try {
     // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
     const { Node } = await import('../node/node.ts');
-    const access = await accessRequest(options, false);
+    const access = await accessRequest(context, false);
     const asked = nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access);
     const backup = await scheduledBackup(options, asked.logger);
     const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given));

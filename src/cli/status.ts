@@ -80,6 +80,10 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
+  if (status.redisKeys !== undefined)
+    summary.push(
+      `Redis database 0 is ${status.redisKeys === 'spread' ? 'spread over all tablets' : 'together on one tablet'}`,
+    );
   if (status.preferredZone !== undefined) summary.push(zoneLine(status));
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { flagsFor } from '../base/option-values.ts';
 import type { OptionValues } from '../base/options.ts';
-import { type NodePorts, portList } from '../base/ports.ts';
+import { allPorts, type NodePorts } from '../base/ports.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import { checkAddresses, type NodeAddress, standardAddresses } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
@@ -114,7 +114,7 @@ async function localCertificates(folder: string, hosts: readonly string[]): Prom
 
 /** Options that every node takes over; who and where it is, `localNodes` says. */
 function nodeFlags({ options, given }: CommandContext): string[] {
-  const ports = portList.map(([, { option }]) => option).join('|');
+  const ports = allPorts.map(([, { option }]) => option).join('|');
   const own = new RegExp(`^--(data|tls|name|listen|join|auto-init|supervised|${ports})\\b`);
   const flags = flagsFor(options, 'start', given).filter((flag) => !own.test(flag));
   // What three nodes tell each other while they form a cluster is not what somebody in front of a terminal waits for.

@@ -9,6 +9,7 @@ import { awaitingNodes, incoming, rebuildingNodes, recallable } from '../cluster
 import { misplacedTablets } from '../cluster/placement/balance.ts';
 import { replicasWanted } from '../cluster/placement/replication-factor.ts';
 import type { NodeId } from '../cluster/view.ts';
+import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/execution/database-map.ts';
 import { nodeOf } from '../tablet/replica-id.ts';
 
 export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus {
@@ -63,6 +64,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     metadata: { voters: voters.sort((a, b) => a - b), leader: alive.has(metadataLeader) ? metadataLeader : 0 },
     replicationFactor: metadata.cluster?.replicationFactor,
     preferredZone: metadata.cluster?.preferredZone,
+    redisKeys: tablets.length === 0 ? undefined : redisKeysOf(cluster),
     version: VERSION,
     clusterVersion: cluster.version.current,
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
@@ -72,6 +74,10 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,
   };
+}
+
+function redisKeysOf({ catalog }: Cluster): 'spread' | 'together' {
+  return physicalDatabasesIn(catalog.section(DATABASES_SECTION).records)[0] === 0 ? 'spread' : 'together';
 }
 
 /** By the voters that it has, whatever it is to have. `behind`: how many followers its leader finds behind, copies under way among them. */

@@ -51,6 +51,7 @@ export function makeDoors(parts: DoorParts): {
 
 function redisDoor({ options, budget, memory, cluster, clock, certificates, prng }: DoorParts): RedisDoor {
   const { logger } = options;
+  const { sentinel } = options.ports;
   return new RedisDoor({
     router: cluster,
     access: cluster.access,
@@ -68,6 +69,7 @@ function redisDoor({ options, budget, memory, cluster, clock, certificates, prng
     host: options.host,
     clusterPort: options.ports.redis,
     singlePort: options.ports.redisSingle,
+    sentinel: sentinel === undefined ? undefined : { port: sentinel, names: options.sentinelNames ?? ['mymaster'] },
     deadline_ms: options.requestTimeout_ms,
     configuration: {
       'proto-max-bulk-len': String(options.bulkLength_bytes_max),

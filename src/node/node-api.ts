@@ -25,6 +25,8 @@ export interface NodeOptions {
   readonly host: string;
   /** What clients are told instead, where they reach the node at another address or other ports. */
   readonly announce?: Announce | undefined;
+  /** What the master is called at the sentinel port, which is open where `ports` has `sentinel`. */
+  readonly sentinelNames?: readonly string[] | undefined;
   /** Replicas of a tablet are spread over zones. */
   readonly zone: string;
   /** `host` or `host:peerPort` of the initial members, this one included; empty for a node that is a cluster alone. */

@@ -37,6 +37,7 @@ import type { Door } from '../doors/common/door.ts';
 import { divideOffline } from '../doors/cql/routing/sections/offline.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
+import { keysTogether } from '../doors/redis/execution/database-map.ts';
 import { serveSqlBackups } from '../pg/backup/serve.ts';
 import { serveInstalledFiles } from '../pg/extensions/installed-files.ts';
 import { FIRST_GROUP, GROUP_SECTION } from '../pg/group/group-record.ts';
@@ -683,7 +684,11 @@ export class Node implements NodeApi, AdminSource {
   async #form(access: FirstAccess): Promise<void> {
     const { host, join: members, ports } = this.#options;
     const hosts = [host, ...members.map((member) => parseMember(member, ports.peer).host)];
-    await this.#cluster.form(await decideAccess(access, hosts));
+    const isTogether = (access.redisKeys ?? this.#options.access.redisKeys) === 'together';
+    await this.#cluster.form({
+      ...(await decideAccess(access, hosts)),
+      ...(isTogether && { sections: keysTogether() }),
+    });
   }
 
   /** The first of the initial members forms the cluster once all of them answer; the others wait to be taken in. */
@@ -744,7 +749,7 @@ function addressOf({ host, announce }: NodeOptions): string {
 /** A door that is closed here is closed there, too. */
 function announcedOf({ host, announce }: NodeOptions, open: NodePorts): Announced | undefined {
   if (announce === undefined) return undefined;
-  const ports = Object.entries(announce.ports ?? {}).filter(([name]) => open[name as keyof NodePorts] !== 0);
+  const ports = Object.entries(announce.ports ?? {}).filter(([name]) => (open[name as keyof NodePorts] ?? 0) !== 0);
   return { host: announce.host ?? host, ports: { ...open, ...Object.fromEntries(ports) } };
 }
 

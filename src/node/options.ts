@@ -8,7 +8,7 @@ import { type Logger, silentLogger } from '../base/log.ts';
 import { type OptionSources, type ResolvedOptions, resolveOptions } from '../base/option-values.ts';
 import type { CommandName } from '../base/options/option-spec.ts';
 import { OPTIONS, type OptionValues } from '../base/options.ts';
-import { type NodePorts, portsBy } from '../base/ports.ts';
+import { allPorts, type NodePorts, portsBy } from '../base/ports.ts';
 import { NO_USERS } from './first-access.ts';
 import { fittedToMemory, memoryLimit_bytes } from './machine-limits.ts';
 import type { Announce, NodeOptions } from './node-api.ts';
@@ -63,6 +63,7 @@ export function nodeOptionsFrom(
     host: values.listen,
     announce: announceFrom(values),
     zone: values.zone,
+    sentinelNames: values['sentinel-names'],
     join: values.join,
     ports: portsFrom(values),
     logger,
@@ -106,8 +107,8 @@ export function nodeOptionsFrom(
 }
 
 function announceFrom(values: OptionValues): Announce | undefined {
-  const announced = portsBy(({ option }) => values[`announce-${option}`]);
-  const ports = Object.fromEntries(Object.entries(announced).filter(([, port]) => port !== 0));
+  const announced = allPorts.map(([name, { option }]) => [name, values[`announce-${option}`]]);
+  const ports = Object.fromEntries(announced.filter(([, port]) => port !== 0));
   return values.announce === undefined && Object.keys(ports).length === 0
     ? undefined
     : { host: values.announce, ports };
@@ -115,7 +116,8 @@ function announceFrom(values: OptionValues): Announce | undefined {
 
 /** Where a node listens; 0 for doors that are closed. */
 export function portsFrom(values: OptionValues): NodePorts {
-  return portsBy((spec) => ('closedBy' in spec && values[spec.closedBy] === 'off' ? 0 : values[spec.option]));
+  const ports = portsBy((spec) => ('closedBy' in spec && values[spec.closedBy] === 'off' ? 0 : values[spec.option]));
+  return values['sentinel-port'] === 0 ? ports : { ...ports, sentinel: values['sentinel-port'] };
 }
 
 /** What a program that embeds a node must say; the rest comes from the option table. */

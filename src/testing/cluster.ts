@@ -30,6 +30,8 @@ export interface ClusterOptions {
   readonly tls?: boolean;
   /** Further options of `folkmoot start` by name, such as `{ 'request-timeout-ms': 2_000 }`. */
   readonly options?: Readonly<Record<string, string | number>>;
+  /** Each node is also a Redis Sentinel, at `ports.sentinel`. */
+  readonly sentinel?: boolean;
   /** The `--zone` of each node, in order, those that are added later included. */
   readonly zones?: readonly string[];
   /** Where nodes are, in order, those that are added later included; free addresses of this machine when left out. */
@@ -151,7 +153,7 @@ const POLL_MS_MAX = 100;
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
   const folder = options.dataFolder ?? (await mkdtemp(join(tmpdir(), 'folkmoot-test-')));
   for (let attempt = 1; ; attempt++) {
-    const addresses = options.addresses ?? (await freeAddresses(options.nodes ?? 3, SPARE_NODES));
+    const addresses = options.addresses ?? (await freeAddresses(options.nodes ?? 3, SPARE_NODES, options.sentinel));
     const certificates = options.tls === true ? await certificatesFor(folder, addresses) : null;
     const cluster = new TestCluster(options, folder, addresses, certificates);
     try {

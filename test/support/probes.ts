@@ -131,6 +131,7 @@ export function rubyWith(library: string): string | undefined {
 export const jarsOf = (folder: string): string | undefined => installed(`${folder}/target/dependency`);
 export const nodeOfLine = (line: number): string | undefined => installed(`node_modules/node-${line}/bin/node`);
 export const RUST_SHOP = installed('node_modules/.cargo-target/debug/shop');
+export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
 export const CQLSH = installed('node_modules/.cqlsh');
 
 // Tools and privileges

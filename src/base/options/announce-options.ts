@@ -1,5 +1,5 @@
 /** What clients are told in place of the address and the ports that a node listens on. */
-import { type PortOption, portList } from '../ports.ts';
+import { allPorts, type PortOption } from '../ports.ts';
 import { type OptionSpec, START } from './option-spec.ts';
 
 function announcedPort(option: PortOption) {
@@ -17,7 +17,7 @@ function announcedPort(option: PortOption) {
 }
 
 const ANNOUNCED_PORTS = Object.fromEntries(
-  portList.filter(([name]) => name !== 'peer').map(([, { option }]) => [`announce-${option}`, announcedPort(option)]),
+  allPorts.filter(([name]) => name !== 'peer').map(([, { option }]) => [`announce-${option}`, announcedPort(option)]),
 ) as Record<`announce-${Exclude<PortOption, 'peer-port'>}`, ReturnType<typeof announcedPort>>;
 
 export const ANNOUNCE_OPTIONS = {

@@ -94,6 +94,26 @@ export const CLUSTER_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'redis-keys': {
+    group: 'Cluster',
+    type: 'choice',
+    default: 'spread',
+    choices: ['spread', 'together'],
+    placeholder: 'HOW',
+    description:
+      'Redis database 0 of a new cluster. `spread`: over all tablets, as in Redis Cluster. `together`: on one tablet, so that any keys can be used in one command, as on a single Redis.',
+    commands: ['up', 'start', 'init'],
+    reloadable: false,
+  },
+  'sentinel-names': {
+    group: 'Cluster',
+    type: 'list',
+    default: ['mymaster'],
+    placeholder: 'NAME,...',
+    description: 'The names under which clients of --sentinel-port ask for the master. Use the same on all nodes.',
+    commands: LOCAL,
+    reloadable: false,
+  },
   'hold-cluster-version': {
     group: 'Cluster',
     type: 'integer',

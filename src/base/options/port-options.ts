@@ -1,5 +1,5 @@
 /** Ports. */
-import { type PortOption, portList } from '../ports.ts';
+import { allPorts, type PortOption } from '../ports.ts';
 import { CLIENT, type CommandName, LOCAL, type OptionSpec } from './option-spec.ts';
 
 export interface PortOptionSpec {
@@ -15,13 +15,13 @@ export interface PortOptionSpec {
 }
 
 export const PORT_OPTIONS = Object.fromEntries(
-  portList.map(([name, { option, default: port, description }]) => [
+  allPorts.map(([name, { option, default: port, description }]) => [
     option,
     {
       group: 'Ports',
       type: 'integer',
       default: port,
-      min: 1,
+      min: Math.min(1, port),
       max: 65_535,
       placeholder: 'PORT',
       description,

@@ -22,6 +22,8 @@ export interface AccessExchange {
 /** What a cluster begins with. */
 export interface InitialAccess extends AccessSettings {
   readonly roles: readonly Role[];
+  /** Records of other sections of the catalog that are written together with the first users, by section and key. */
+  readonly sections?: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
 }
 
 export function putInitialAccess(records: CatalogRecords, access: InitialAccess): void {

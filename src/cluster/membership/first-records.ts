@@ -45,6 +45,11 @@ export class FirstRecords {
         const records = new TransactionRecords(transaction, ACCESS_SECTION);
         putInitialAccess(records, access);
         records.commit();
+        for (const [section, values] of Object.entries(access.sections ?? {})) {
+          const first = new TransactionRecords(transaction, section);
+          for (const [key, value] of Object.entries(values)) first.put(key, value);
+          first.commit();
+        }
       })
       .catch((error: unknown) => this.#log.warn({ error: String(error) }, 'the first records could not be written'))
       .finally(() => {

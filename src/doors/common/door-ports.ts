@@ -3,7 +3,7 @@ import { createServer as createPlainServer, type Server, type ServerOpts, type S
 import type { Clock } from '../../base/clock.ts';
 import { listenError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
-import { type NodePorts, PORTS, type PortName } from '../../base/ports.ts';
+import { ALL_PORTS, type NodePorts, type PortName } from '../../base/ports.ts';
 import { ClientMemory } from './client-memory.ts';
 import type { ConnectionBudget } from './connection-budget.ts';
 import type { DoorState } from './door.ts';
@@ -71,7 +71,7 @@ export class DoorPorts {
     } catch (error) {
       // Not awaited: a client of another port may be connected already, until the door is stopped.
       void this.close();
-      throw listenError(error, host, port, PORTS[name].option);
+      throw listenError(error, host, port, ALL_PORTS[name].option);
     }
     server.on('error', (error) => logger.error({ error: error.message }, `${name} port failed`));
     this.#servers.set(name, server);

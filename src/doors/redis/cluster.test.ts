@@ -60,7 +60,9 @@ describe('three nodes', () => {
 
   test('what cannot be split is refused', async () => {
     for (const line of ['MSET a 1 b 2', 'MSETNX a 1 b 2', 'RENAME a b', 'COPY a b', 'LCS a b', 'MSETEX 2 a 1 b 2']) {
-      expect(await single.line(line)).toBe("-CROSSSLOT Keys in request don't hash to the same slot");
+      expect(await single.line(line)).toMatch(
+        /^-CROSSSLOT Keys in request don't hash to the same slot: .*--redis-keys/,
+      );
     }
     expect(await clustered.line('DEL a b')).toBe("-CROSSSLOT Keys in request don't hash to the same slot");
   });

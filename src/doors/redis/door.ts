@@ -1,5 +1,5 @@
 /**
- * The Redis door of a node: the two ports, everything from socket bytes to `router.submit` and back.
+ * The Redis door of a node: its ports, everything from socket bytes to `router.submit` and back.
  */
 
 import { randomBytes } from 'node:crypto';
@@ -42,6 +42,7 @@ import { TurnBudget } from './protocol/turn-budget.ts';
 import { PubSub } from './pubsub/pubsub.ts';
 import { KeyLoader } from './restore/key-loader.ts';
 import { Scripts } from './scripting/scripts.ts';
+import { SentinelPort } from './sentinel/sentinel-port.ts';
 import { ClientRegistry } from './server/client-registry.ts';
 import { ClusterSettings, SETTINGS_SECTION } from './server/cluster-settings.ts';
 import { Configuration } from './server/configuration.ts';
@@ -62,6 +63,8 @@ export interface RedisDoorOptions extends ListenOptions {
   readonly clusterPort: number | undefined;
   /** Single-endpoint port; 0 takes any free one, undefined leaves it closed. */
   readonly singlePort: number | undefined;
+  /** Sentinel port, as the others, and the names that its master has. */
+  readonly sentinel?: { readonly port: number; readonly names: readonly string[] } | undefined;
   /** How long a command waits for a leader before it is answered with CLUSTERDOWN. Default 5,000 ms. */
   readonly deadline_ms?: number;
   /** Settings by their Redis names, as CONFIG SET takes them. */
@@ -92,6 +95,7 @@ export class RedisDoor implements Door {
   readonly #host: ConnectionContext;
   readonly #background: RedisBackground;
   readonly #evictor: Evictor;
+  readonly #sentinel: SentinelPort;
   readonly #startUp: StartUp;
   readonly #opened = new Set<PortKind>();
   readonly #connections = new Set<Connection>();
@@ -194,6 +198,7 @@ export class RedisDoor implements Door {
       awaitLogin: () => this.#idleCheck.wake(),
       closed: (connection) => this.#closed(connection),
     };
+    this.#sentinel = new SentinelPort(this.#services, options.sentinel?.names ?? []);
     this.#background = new RedisBackground(this.#services);
     this.#evictor = new Evictor(this.#services, () => isRestoring(options.catalog));
     this.#idleCheck = new Repeater(clock, IDLE_CHECK_MS, () => this.#closeIdle());
@@ -261,12 +266,15 @@ export class RedisDoor implements Door {
   }
 
   async start(): Promise<void> {
-    const { clusterPort, singlePort } = this.#options;
+    const { clusterPort, singlePort, sentinel } = this.#options;
     if (clusterPort !== undefined)
       await this.#ports.listen('redis', clusterPort, (socket) => this.#accept('cluster', socket));
     if (singlePort !== undefined)
       await this.#ports.listen('redisSingle', singlePort, (socket) => this.#accept('single', socket));
+    if (sentinel !== undefined)
+      await this.#ports.listen('sentinel', sentinel.port, (socket) => this.#acceptAtSentinel(socket));
     this.#unwatch = this.#options.access.watch(() => {
+      this.#sentinel.accessChanged();
       for (const connection of this.#connections) connection.accessChanged();
     });
     void this.#startUp.run().then(() => this.#evictor.start());
@@ -311,6 +319,7 @@ export class RedisDoor implements Door {
   /** Takes no new connections, answers what was asked, then closes; gives up after `patience_ms`. */
   async drain(patience_ms = 5_000): Promise<void> {
     this.#background.stop();
+    this.#sentinel.stop();
     for (const connection of this.#connections) connection.closeAfterReplies();
     await this.#ports.drain(patience_ms, () => this.#connections.size === 0);
   }
@@ -322,6 +331,7 @@ export class RedisDoor implements Door {
     this.#services.executor.blocking.stop();
     this.#background.stop();
     this.#evictor.stop();
+    this.#sentinel.stop();
     this.#idleCheck.stop();
     this.#unwatch();
     for (const connection of this.#connections) connection.destroy();
@@ -344,6 +354,12 @@ export class RedisDoor implements Door {
     this.clients.add(connection);
     this.#idleCheck.wake();
     return connection;
+  }
+
+  /** A node that is starting knows neither users nor leaders. The end of the connection sends the client to the next sentinel. */
+  #acceptAtSentinel(socket: Socket): void {
+    if (this.#opened.has('single')) this.#sentinel.accept(socket, this.#ports.isOutOfFiles);
+    else socket.destroy();
   }
 
   #closed(connection: Connection): void {

@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 import { FolkmootError, listenError } from '../../base/errors.ts';
-import { type NodePorts, portList, portsBy } from '../../base/ports.ts';
+import { allPorts, type NodePorts, portsBy, portsIn } from '../../base/ports.ts';
 
 export interface NodeAddress {
   readonly host: string;
@@ -21,7 +21,7 @@ export async function standardAddresses(count: number, ports: NodePorts): Promis
   const isOne = await onlyOneLoopback();
   return Array.from({ length: count }, (_, index) => {
     if (!isOne) return { host: `127.0.0.${index + 1}`, ports };
-    const shifted = portList.map(([name]) => [name, ports[name] && ports[name] + index * PORT_STEP]);
+    const shifted = portsIn(ports).map(({ name, port }) => [name, port && port + index * PORT_STEP]);
     return { host: '127.0.0.1', ports: Object.fromEntries(shifted) as NodePorts };
   });
 }
@@ -29,7 +29,7 @@ export async function standardAddresses(count: number, ports: NodePorts): Promis
 /** Rejects with the error of the first port that cannot be had; binds and lets go. */
 export async function checkAddresses(addresses: readonly NodeAddress[]): Promise<void> {
   for (const { host, ports } of addresses) {
-    for (const [name, { option }] of portList) await tryListen(host, ports[name], option);
+    for (const { port, option } of portsIn(ports)) await tryListen(host, port, option);
   }
 }
 
@@ -41,10 +41,10 @@ const PORT_LAST = 30_000;
  * A block of addresses that nothing else uses, chosen at random so that clusters that start at the same moment do not meet.
  * `spare` addresses more than `count` are checked too, for nodes that join later.
  */
-export async function freeAddresses(count: number, spare = 0): Promise<NodeAddress[]> {
+export async function freeAddresses(count: number, spare = 0, hasSentinel = false): Promise<NodeAddress[]> {
   let last: unknown;
   for (let attempt = 0; attempt < 50; attempt++) {
-    const addresses = randomBlock(count + spare, attempt >= 25 || (await onlyOneLoopback()));
+    const addresses = randomBlock(count + spare, attempt >= 25 || (await onlyOneLoopback()), hasSentinel);
     try {
       await checkAddresses(addresses);
       return addresses;
@@ -57,13 +57,13 @@ export async function freeAddresses(count: number, spare = 0): Promise<NodeAddre
   });
 }
 
-function randomBlock(count: number, oneAddress: boolean): NodeAddress[] {
-  const base = randomInt(PORT_FIRST, PORT_LAST - portList.length * count);
+function randomBlock(count: number, oneAddress: boolean, hasSentinel: boolean): NodeAddress[] {
+  const base = randomInt(PORT_FIRST, PORT_LAST - allPorts.length * count);
   // 127.0.x.y is left to people, 127.255.255.255 is a broadcast address to some systems.
   const net = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`;
   return Array.from({ length: count }, (_, index) => {
-    let port = oneAddress ? base + portList.length * index : base;
-    const ports = portsBy(() => port++);
+    let port = oneAddress ? base + allPorts.length * index : base;
+    const ports = { ...portsBy(() => port++), ...(hasSentinel && { sentinel: port }) };
     return { host: oneAddress ? '127.0.0.1' : `${net}.${index + 1}`, ports };
   });
 }

@@ -9,7 +9,7 @@ import { appendFileSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { COMMAND } from '../../base/package.ts';
-import { portList } from '../../base/ports.ts';
+import { portsIn } from '../../base/ports.ts';
 import type { NodeAddress } from './addresses.ts';
 import { type ChildReport, isChildReport, type ParentOrder } from './supervision.ts';
 
@@ -98,7 +98,7 @@ export class ChildNode {
         `--data=${dataFolder}`,
         `--listen=${host}`,
         // 0: the door is closed.
-        ...portList.flatMap(([port, { option }]) => (ports[port] === 0 ? [] : [`--${option}=${ports[port]}`])),
+        ...portsIn(ports).flatMap(({ option, port }) => (port === 0 ? [] : [`--${option}=${port}`])),
         ...flags,
       ],
       { stdio: ['ignore', 'ignore', log === 'inherit' ? 'inherit' : 'pipe', 'ipc'], env: childEnvironment() },

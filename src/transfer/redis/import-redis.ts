@@ -4,7 +4,8 @@ import { FolkmootError } from '../../base/errors.ts';
 import { CopiedKeys } from './copied-keys.ts';
 import { BATCH_KEYS, copyKeys, PROGRESS_MS, Tally } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
-import { findPrimaries, type Primary, requireSingleEndpoint } from './source.ts';
+import { findPrimaries, isCluster, type Primary, requireSingleEndpoint } from './source.ts';
+import { spreadWarning } from './spread-warning.ts';
 
 export interface RedisImport {
   readonly source: RedisAddress;
@@ -30,10 +31,19 @@ export async function importRedis(job: RedisImport): Promise<boolean> {
   const copied = job.follow === undefined ? undefined : new CopiedKeys();
   try {
     await requireSingleEndpoint(target);
+    await warnOfSlots(job, primaries, target);
     return await new Importer(job, primaries, target, copied).run();
   } finally {
     for (const each of [target, ...primaries]) each.close();
     await copied?.close();
+  }
+}
+
+async function warnOfSlots(job: RedisImport, [first]: readonly Primary[], target: RedisServer): Promise<void> {
+  if (first === undefined || (await isCluster(first.server))) return;
+  for (const database of await first.databases()) {
+    const warning = await spreadWarning(target, job.target.database ?? database, first.server);
+    if (warning !== null) job.print(warning);
   }
 }
 

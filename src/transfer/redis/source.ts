@@ -7,7 +7,7 @@ import type { RespValue } from '../../clients/redis/resp-connection.ts';
 import { BATCH_KEYS } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 
-const isCluster = async (server: RedisServer): Promise<boolean> =>
+export const isCluster = async (server: RedisServer): Promise<boolean> =>
   String(await server.ask(0, 'INFO', 'cluster')).includes('cluster_enabled:1');
 
 export async function requireSingleEndpoint(server: RedisServer): Promise<void> {

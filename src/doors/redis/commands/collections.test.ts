@@ -195,7 +195,7 @@ describe('several keys', () => {
       'ZUNION 2 a b',
       'SORT a STORE b',
     ]) {
-      expect(await client.line(line)).toBe("-CROSSSLOT Keys in request don't hash to the same slot");
+      expect(await client.line(line)).toMatch(/^-CROSSSLOT Keys in request don't hash to the same slot/);
     }
     expect(await client.line('SORT a BY w*')).toMatch(/^-ERR BY option of SORT denied in cluster mode/);
   });

@@ -95,7 +95,7 @@ function authenticate(
       if (isRight) comeIn();
       else {
         connection.noteDenial('auth', 'AUTH', user);
-        pending.finishError('WRONGPASS invalid username-password pair or user is disabled.');
+        pending.finishError(ErrorText.wrongPassword);
       }
     })
     .catch((error: unknown) => pending.finishError(`ERR ${error instanceof Error ? error.message : String(error)}`));
@@ -114,9 +114,7 @@ export const auth = {
     if (request.count > 3) throw replyError(ErrorText.syntax);
     const { acl } = connection.door;
     if (request.count === 2 && acl.isOpen) {
-      throw replyError(
-        'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?',
-      );
+      throw replyError(ErrorText.noDefaultPassword);
     }
     const [user, password] = request
       .rest(1)
@@ -147,9 +145,7 @@ function helloOptions(connection: ClientConnection, request: Request): HelloOpti
     } else throw replyError(`ERR Syntax error in HELLO option '${request.string(index)}'`);
   }
   if (credentials === undefined && !connection.authenticated) {
-    throw replyError(
-      'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
-    );
+    throw replyError(ErrorText.helloWithoutLogin);
   }
   return { name, credentials };
 }

@@ -101,5 +101,5 @@ export const sentinel = refused(
   '2.8.4',
   -2,
   ['admin'],
-  'ERR there is no Sentinel: connect to any node of the cluster',
+  'ERR this port is no Sentinel: use that of --sentinel-port',
 );

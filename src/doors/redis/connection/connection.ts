@@ -28,7 +28,7 @@ import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
 import { queuedHeapBytes, TransactionState } from '../execution/transaction-state.ts';
 import type { TrackedClient } from '../notifications/tracking.ts';
 import { CommandOrder, Effect } from '../order/command-order.ts';
-import { clientErrorText, ErrorText, oneLine } from '../protocol/errors.ts';
+import { clientErrorText, crossSlotText, oneLine } from '../protocol/errors.ts';
 import type { OutputAssembler } from '../protocol/output.ts';
 import { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
@@ -482,7 +482,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   #blockAgain(command: ConnectionCommand, request: Request, reply: PendingReply): void {
     const slot = commonSlot(command, request, this.physicalDatabase);
-    const refusal = slot === CROSS_SLOT ? ErrorText.crossSlot : this.refusalOf(command, request);
+    const refusal = slot === CROSS_SLOT ? crossSlotText(this) : this.refusalOf(command, request);
     if (this.#closing || this.#ended) reply.finishWith(Constant.empty);
     else if (refusal !== undefined) reply.finishError(refusal);
     else this.block(command, request, slot, reply);

@@ -9,7 +9,7 @@ import { CROSS_SLOT, commonSlot, hasKeysIn } from '../execution/routing.ts';
 import type { TransactionContext, TransactionState } from '../execution/transaction-state.ts';
 import { Effect } from '../order/command-order.ts';
 import { MessageStep, type Publisher } from '../order/message-step.ts';
-import { arityText, clientErrorText, ErrorText } from '../protocol/errors.ts';
+import { arityText, clientErrorText, crossSlotText } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
@@ -122,7 +122,7 @@ export class Dispatcher implements Publisher {
     if (slot === CROSS_SLOT) {
       if (this.#maySplit(command))
         startSplit(connection, command, request, connection.newReply(request.weight()), effect === Effect.tablet);
-      else connection.replyError(ErrorText.crossSlot);
+      else connection.replyError(crossSlotText(connection));
       return;
     }
     if (command.mayBlock?.(request) === true) {

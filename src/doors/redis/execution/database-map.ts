@@ -24,6 +24,12 @@ type MapChange = { readonly swap: readonly [number, number] } | { readonly epoch
 
 const UNSWAPPED: MapRecord = { physical: [...Array(DATABASE_COUNT).keys()], epoch: 0, epoch_min: 0 };
 
+/** The first records of a cluster whose database 0 is on one tablet: as after SWAPDB 0 15, which makes 15 the spread one. */
+export function keysTogether(): Record<string, Record<string, MapRecord>> {
+  const swapped = changed(UNSWAPPED, { swap: [0, DATABASE_COUNT - 1] });
+  return { [DATABASES_SECTION]: { [RECORD]: changed(swapped, { epoch_min: swapped.epoch }) } };
+}
+
 export class DatabaseMap {
   current = UNSWAPPED;
   onSwap: () => void = () => undefined;

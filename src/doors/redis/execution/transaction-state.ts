@@ -12,7 +12,7 @@
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { DATABASE_COUNT, databaseOf, slotOfDatabase } from '../keys/databases.ts';
 import { Effect } from '../order/command-order.ts';
-import { ErrorText } from '../protocol/errors.ts';
+import { crossSlotText, ErrorText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
@@ -209,7 +209,7 @@ export class TransactionState {
     if (selected !== database && selected >= 0 && selected < DATABASE_COUNT)
       return 'ERR a transaction stays in one database: send SELECT before MULTI';
     if (!command.hasKeys) return undefined;
-    return commonSlot(command, request, physicalDatabase) === CROSS_SLOT ? ErrorText.crossSlot : undefined;
+    return commonSlot(command, request, physicalDatabase) === CROSS_SLOT ? crossSlotText(this.#connection) : undefined;
   }
 
   #runsInDatabase({ spec }: ConnectionCommand): boolean {
@@ -260,7 +260,7 @@ export class TransactionState {
     );
     const slot = slots[0] as number;
     if (slots.some((other) => other !== slot)) {
-      connection.replyError(ErrorText.crossSlot);
+      connection.replyError(crossSlotText(connection));
       return;
     }
     const reply = connection.newReply(0);
@@ -327,7 +327,7 @@ export class TransactionState {
     const common = transactionSlot(queue, watched, connection.physicalDatabase);
     const slot = common === NO_SLOT && queue.some(isRun) ? connection.door.topology.ownSlot() : common;
     if (slot === CROSS_SLOT) {
-      connection.replyError(ErrorText.crossSlot);
+      connection.replyError(crossSlotText(connection));
       return;
     }
     const weight = queue.reduce((sum, { request }) => sum + request.weight(), 0);

@@ -15,10 +15,10 @@ afterEach(() => doors.stop());
 describe('a search by position', () => {
   test('that stores at a key of another slot is refused, and stores nothing', async () => {
     await client.line('GEOADD {a}set 1 1 m');
-    const crossSlot = "-CROSSSLOT Keys in request don't hash to the same slot";
-    expect(await client.line('GEORADIUS {a}set 1 1 1 km STORE {b}set')).toBe(crossSlot);
-    expect(await client.line('GEORADIUSBYMEMBER {a}set m 1 km STOREDIST {b}set')).toBe(crossSlot);
-    expect(await client.line('GEOSEARCHSTORE {b}set {a}set FROMMEMBER m BYRADIUS 1 km')).toBe(crossSlot);
+    const crossSlot = /^-CROSSSLOT Keys in request don't hash to the same slot/;
+    expect(await client.line('GEORADIUS {a}set 1 1 1 km STORE {b}set')).toMatch(crossSlot);
+    expect(await client.line('GEORADIUSBYMEMBER {a}set m 1 km STOREDIST {b}set')).toMatch(crossSlot);
+    expect(await client.line('GEOSEARCHSTORE {b}set {a}set FROMMEMBER m BYRADIUS 1 km')).toMatch(crossSlot);
     expect(await client.line('EXISTS {b}set')).toBe(0);
     expect(await client.line('GEORADIUS {a}set 1 1 1 km STORE {a}other')).toBe(1);
   });

@@ -59,6 +59,11 @@ export const ErrorText = {
   noSuchKey: 'ERR no such key',
   sameObject: 'ERR source and destination objects are the same',
   indexRange: 'ERR index out of range',
+  wrongPassword: 'WRONGPASS invalid username-password pair or user is disabled.',
+  noDefaultPassword:
+    'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?',
+  helloWithoutLogin:
+    'NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time',
   crossSlot: "CROSSSLOT Keys in request don't hash to the same slot",
   execAbort: 'EXECABORT Transaction discarded because of previous errors.',
   nestedMulti: 'ERR MULTI calls can not be nested',
@@ -94,6 +99,12 @@ export const ErrorText = {
   outOfMemory: "OOM command not allowed when used memory > 'maxmemory'.",
   noSuchDatabase: 'ERR DB index is out of range',
 } as const;
+
+/** Clients of the single-endpoint port may know nothing of slots, so they are told the ways out. */
+export function crossSlotText({ kind }: { readonly kind: 'cluster' | 'single' }): string {
+  const ways = 'give them one {hash tag}, select another database, or form the cluster with --redis-keys=together';
+  return kind === 'cluster' ? ErrorText.crossSlot : `${ErrorText.crossSlot}: ${ways}`;
+}
 
 export function unavailableText(slot: number, deadline_ms: number): string {
   return `CLUSTERDOWN no leader for slot ${slot} within ${deadline_ms} ms; nothing was executed`;

@@ -1,0 +1,33 @@
+/** Warns who moves a program for one Redis into a database whose keys are spread, where its commands would get CROSSSLOT. */
+import { RespError } from '../../clients/redis/resp-connection.ts';
+import type { RedisServer } from './server.ts';
+
+/** They take several keys, and the single-endpoint port does not split them. */
+const SEVERAL_KEYS = new Set(
+  `exec eval evalsha fcall mset msetnx rename renamenx copy rpoplpush brpoplpush lmove blmove blpop brpop lmpop blmpop smove sunion
+  sinter sdiff sintercard sunionstore sinterstore sdiffstore zunion zinter zdiff zunionstore zinterstore zdiffstore zrangestore
+  bzpopmin bzpopmax zmpop bzmpop pfmerge bitop geosearchstore xread xreadgroup`.split(/\s+/),
+);
+
+/** `source`: a server that is no cluster. Null when there is nothing to say. */
+export async function spreadWarning(
+  target: RedisServer,
+  database: number,
+  source: RedisServer,
+): Promise<string | null> {
+  // Reads nothing unless these keys exist, whose slots differ.
+  const [probe] = await target.batch(database, [['SINTERCARD', '2', '{a}folkmoot-import', '{b}folkmoot-import']]);
+  if (!(probe instanceof RespError) || probe.prefix !== 'CROSSSLOT') return null;
+  const [statistics] = await source.batch(0, [['INFO', 'commandstats']]);
+  const isKnown = typeof statistics === 'string';
+  const run = isKnown ? [...statistics.matchAll(/^cmdstat_(\w+):/gm)].map(([, name = '']) => name) : [];
+  const used = run.filter((name) => SEVERAL_KEYS.has(name)).sort();
+  if (isKnown && used.length === 0) return null;
+  const what = isKnown
+    ? `The source has run ${used.join(', ').toUpperCase()}`
+    : 'Programs may use several keys at once';
+  return (
+    `warning: database ${database} of the target is spread over slots. ${what}, which gets CROSSSLOT there unless the keys share a hash tag. ` +
+    'Import into another database, or into a cluster that was formed with --redis-keys=together.'
+  );
+}
