@@ -220,8 +220,9 @@ export class TransactionState {
   }
 
   #seemsElsewhere(command: ConnectionCommand, request: Request): boolean {
-    const { kind, door } = this.#connection;
-    if (kind !== 'cluster' || !command.hasKeys || isFree({ command, request })) return false;
+    const { kind, door, physicalDatabase } = this.#connection;
+    // Commands of a database that is on one tablet are forwarded, whatever the slots of their keys.
+    if (kind !== 'cluster' || physicalDatabase !== 0 || !command.hasKeys || isFree({ command, request })) return false;
     const leader = door.topology.tabletOf(commonSlot(command, request, 0))?.leader ?? 0;
     return leader !== 0 && leader !== door.topology.view().self;
   }

@@ -181,6 +181,14 @@ test('what a node of 0.1 would misread waits for the upgrade', async () => {
   expect(await last('SET a 1|INFO keyspace')).toContain('db0:keys=1,');
 });
 
+test('at every cluster port a transaction takes any keys of a database 0 that is on one tablet', async () => {
+  await last('SWAPDB 0 15');
+  for (const node of [1, 2, 3]) {
+    const master = await doors.clustered(node);
+    expect(await master.last('MULTI|INCR a|INCR b|INCR c|EXEC')).toEqual([node, node, node]);
+  }
+});
+
 test('after SWAPDB no master scans the former database 0', async () => {
   await last('DEBUG POPULATE 50|SWAPDB 0 2');
   for (const node of [1, 2, 3]) expect(await (await doors.clustered(node)).line('SCAN 0')).toEqual(['0', []]);
