@@ -250,3 +250,25 @@ test('init chooses for the cluster that it forms', async () => {
   await node.ready();
   expect(await connect(address.host, address.ports.redisSingle).send('MSET', 'a', '1', 'b', '2')).toBe('OK');
 });
+
+test('a whole restore brings back the choice of the cluster that was backed up', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'folkmoot-keys-'));
+  onTestFinished(() => rm(folder, { recursive: true }));
+  for (const [step, formed] of ['together', 'spread', 'spread', 'together'].entries()) {
+    const cluster = await createCluster({ nodes: 1, tablets: 2, options: { postgres: 'off', 'redis-keys': formed } });
+    onTestFinished(() => cluster.close());
+    const [node] = cluster.nodes as [ClusterNode];
+    const ask = (...words: [string, ...string[]]) => connect(node.host, node.ports.redisSingle).send(...words);
+    if (step % 2 === 0) {
+      await ask('SET', 'a', formed);
+      expect(await command(node, 'backup', join(folder, formed))).toMatchObject({ code: 0 });
+    } else {
+      const saved = formed === 'spread' ? 'together' : 'spread';
+      expect(await command(node, 'restore', join(folder, saved))).toMatchObject({ code: 0 });
+      expect(await ask('GET', 'a')).toBe(saved);
+      expect((await ask('MSET', 'a', '1', 'b', '2')) === 'OK').toBe(saved === 'together');
+      expect(await cluster.status()).toMatchObject({ redisKeys: saved });
+    }
+    await cluster.close();
+  }
+});
