@@ -6,13 +6,16 @@ import { silentLogger } from '../../src/base/log.ts';
 import { type RigRouter, RouterRig } from '../../src/cluster/routing/router-rig.test-support.ts';
 import type { CqlDoor } from '../../src/doors/cql/door.ts';
 import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
-import { RedisDoor } from '../../src/doors/redis/door.ts';
+import { RedisDoor, type RedisDoorOptions } from '../../src/doors/redis/door.ts';
 import { adminUsers } from '../../src/node/admin-users.ts';
 import type { TestUsers } from './users.test-support.ts';
 
 type Listening = { readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server };
 
-export async function openRedis({ clock, access, catalog }: TestUsers, listening: Listening = {}): Promise<RedisDoor> {
+export async function openRedis(
+  { clock, access, catalog }: TestUsers,
+  listening: Partial<RedisDoorOptions> = {},
+): Promise<RedisDoor> {
   const cluster = await RouterRig.start({ clock, nodes: 1, tablets: 1 });
   const door = new RedisDoor({
     router: cluster.routers[0] as RigRouter,

@@ -3,11 +3,12 @@
  * `FUZZ_SEED` says where it begins; a finding names its seed, and `FUZZ_SEED=n FUZZ_RUNS=1` shows it again.
  */
 import { expect, test } from 'vitest';
+import { ClientMemory } from '../../src/doors/common/client-memory.ts';
 import { adminSurface } from './admin.test-support.ts';
 import { cqlSurface } from './cql.test-support.ts';
 import { datagramSurface, peerSurface } from './peers.test-support.ts';
 import { postgresSurface } from './postgres.test-support.ts';
-import { redisSurface } from './redis.test-support.ts';
+import { redisSurface, sentinelSurface } from './redis.test-support.ts';
 import { type Finding, Search } from './search.test-support.ts';
 import type { Surface } from './surface.test-support.ts';
 import { tlsSurface } from './tls.test-support.ts';
@@ -18,6 +19,7 @@ const SEED = Number(process.env['FUZZ_SEED'] ?? 1);
 
 const surfaces: readonly [string, () => Surface | Promise<Surface>][] = [
   ['the Redis ports', redisSurface],
+  ['the sentinel port', sentinelSurface],
   ['the Cassandra port', cqlSurface],
   ['the PostgreSQL ports', postgresSurface],
   ['the admin port', adminSurface],
@@ -51,6 +53,7 @@ test.each(surfaces)('%s take anything from strangers', { timeout: 60_000 + 2_000
 /** Announces a megabyte, which a user may send and a stranger has no use for. */
 const LONG: readonly [string, () => Surface | Promise<Surface>, string, string][] = [
   ['the Redis ports', redisSurface, '*2\r\n$4\r\nAUTH\r\n$1048576\r\n', 'unauthenticated bulk length'],
+  ['the sentinel port', sentinelSurface, '*2\r\n$4\r\nAUTH\r\n$20000\r\n', 'unauthenticated bulk length'],
   ['the Cassandra port', cqlSurface, '\x04\0\0\x01\x01\0\x10\0\0', 'Request is too big'],
   ['the PostgreSQL ports', postgresSurface, '\0\x10\0\0\0\x03\0\0', 'invalid length'],
   ['the admin port', adminSurface, `GET / HTTP/1.1\r\nX: ${'x'.repeat(20_000)}`, '400 Bad Request'],
@@ -72,5 +75,38 @@ test('a connection to a Redis port that never logs in is closed', async () => {
   // Each connection of this surface lets a second go by.
   for (let second = 0; second < 61; second += 1) surface.connect();
   while (!wire.destroyed) await surface.turn();
+  await surface.stop();
+});
+
+test('a pipeline at the sentinel port lets the event loop go on, and is answered to its end', async () => {
+  const surface = await sentinelSurface();
+  const wire = surface.connect();
+  const answered = (): number => wire.received.toString().split('NOAUTH').length - 1;
+  for (let chunk = 0; chunk < 10; chunk += 1) wire.deliver(Buffer.from(`PING ${'x'.repeat(400)}\r\n`.repeat(100)));
+  wire.deliver(null);
+  await surface.turn();
+  expect(answered()).toBeLessThan(100);
+  while (!wire.destroyed) await surface.turn();
+  expect(answered()).toBe(1_000);
+  await surface.stop();
+});
+
+test('one request at the sentinel port cannot ask for thousands of replies', async () => {
+  const surface = await sentinelSurface();
+  const wire = surface.connect();
+  wire.deliver(Buffer.from(`AUTH admin right\r\nUNSUBSCRIBE${' a'.repeat(20_000)}\r\nQUIT\r\n`));
+  while (!wire.destroyed) await surface.turn();
+  expect(wire.received.toString().slice(0, 100)).toMatch(/^\+OK\r\n-ERR .*\r\n\+OK\r\n$/);
+  await surface.stop();
+});
+
+test('what strangers leave at the sentinel port counts as client buffers', async () => {
+  const surface = await sentinelSurface({ memory: new ClientMemory(200_000) });
+  const wires = Array.from({ length: 20 }, () => surface.connect());
+  for (const wire of wires) {
+    wire.deliver(Buffer.alloc(60_000, 'x'));
+    await surface.turn();
+  }
+  expect(wires.filter(({ destroyed }) => !destroyed)).toHaveLength(3);
   await surface.stop();
 });

@@ -1,3 +1,4 @@
+import type { RedisDoorOptions } from '../../src/doors/redis/door.ts';
 import { skipReply } from '../../src/doors/redis/protocol/resp-reader.ts';
 import { encode } from '../../src/doors/redis/raw-client.test-support.ts';
 import { openRedis } from './doors.test-support.ts';
@@ -20,10 +21,10 @@ const DIALOGUES = [
 /** What QUIT and RESET are answered. */
 const HARMLESS = /^\+(OK|RESET)\r\n$/;
 
-export async function redisSurface(): Promise<Surface> {
+export async function redisSurface(options: Partial<RedisDoorOptions> = {}): Promise<Surface> {
   const users = await withUsers('right');
   const port = new MemoryPort();
-  const door = await openRedis(users, port);
+  const door = await openRedis(users, { createServer: port.createServer, ...options });
   await door.whenServing();
   return {
     name: 'redis',
@@ -46,4 +47,14 @@ export async function redisSurface(): Promise<Surface> {
     },
     stop: () => door.stop(),
   };
+}
+
+export async function sentinelSurface(options: Partial<RedisDoorOptions> = {}): Promise<Surface> {
+  // A `MemoryPort` connects to the port that was opened last.
+  const surface = await redisSurface({ sentinel: { port: 0, names: ['mymaster'] }, ...options });
+  const asking = [
+    words('SENTINEL MASTERS', 'SENTINEL GET-MASTER-ADDR-BY-NAME mymaster'),
+    words('ROLE', 'PSUBSCRIBE *'),
+  ];
+  return { ...surface, name: 'sentinel', dialogues: [...DIALOGUES, asking] };
 }

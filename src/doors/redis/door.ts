@@ -198,7 +198,7 @@ export class RedisDoor implements Door {
       awaitLogin: () => this.#idleCheck.wake(),
       closed: (connection) => this.#closed(connection),
     };
-    this.#sentinel = new SentinelPort(this.#services, options.sentinel?.names ?? []);
+    this.#sentinel = new SentinelPort(this.#services, this.#ports.memory, options.sentinel?.names ?? []);
     this.#background = new RedisBackground(this.#services);
     this.#evictor = new Evictor(this.#services, () => isRestoring(options.catalog));
     this.#idleCheck = new Repeater(clock, IDLE_CHECK_MS, () => this.#closeIdle());

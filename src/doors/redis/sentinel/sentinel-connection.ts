@@ -4,6 +4,7 @@
  */
 import type { Socket } from 'node:net';
 import { NO_LEASE_TEXT } from '../../../cluster/catalog/catalog-lease.ts';
+import type { BufferingClient } from '../../common/client-memory.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import { Authentication } from '../connection/authentication.ts';
 import { globMatches } from '../keys/glob.ts';
@@ -14,7 +15,7 @@ import { ProtocolError, RespParser } from '../protocol/resp-parser.ts';
 import { REDIS_VERSION } from '../protocol/version.ts';
 import { answerSentinel, infoOf, type Sentinel, writeTexts } from './sentinel-replies.ts';
 
-/** Of one argument, of requests that wait, and of replies that the client has not read. */
+/** Of one argument, and of replies that the client has not read. A request may have twice as many. */
 const BYTES_MAX = 64 * 1024;
 const SUBSCRIPTIONS_MAX = 64;
 const CHANNEL_LENGTH_MAX = 128;
@@ -23,7 +24,7 @@ const BEFORE_LOGIN = ['AUTH', 'HELLO', 'QUIT'];
 
 const writer = new ReplyWriter();
 
-export class SentinelConnection {
+export class SentinelConnection implements BufferingClient {
   readonly login: Authentication;
   readonly #sentinel: Sentinel;
   readonly #socket: Socket;
@@ -45,6 +46,7 @@ export class SentinelConnection {
     socket.on('error', () => undefined);
     socket.on('end', () => void this.#serve());
     socket.on('data', (chunk: Buffer) => {
+      sentinel.memory.noteTraffic(chunk.length);
       this.#parser.push(chunk);
       void this.#serve();
     });
@@ -52,6 +54,14 @@ export class SentinelConnection {
 
   get subscriptions(): number {
     return this.#channels.size + this.#patterns.size;
+  }
+
+  get bufferedBytes(): number {
+    return this.#parser.heldBytes + this.#socket.readableLength + this.#socket.writableLength;
+  }
+
+  evict(): void {
+    this.destroy();
   }
 
   destroy(): void {
@@ -65,21 +75,27 @@ export class SentinelConnection {
       if (globMatches(pattern, channel)) this.#push(['pmessage', pattern, channel, text]);
   }
 
+  /** One request in a turn of the event loop, and the socket is not read meanwhile. */
   async #serve(): Promise<void> {
+    if (this.#isBusy) return;
+    this.#isBusy = true;
     const socket = this.#socket;
-    if (!this.#isBusy) {
-      this.#isBusy = true;
-      try {
-        for (let request = this.#next(); request !== undefined; request = this.#next()) await this.#answer(request);
-      } catch (error) {
-        if (!(error instanceof ProtocolError)) this.#sentinel.door.logger.warn({ error }, 'sentinel: a request failed');
-        this.#send((reply) => reply.error(`ERR ${error instanceof Error ? error.message : error}`));
-        socket.destroySoon();
+    const { clock, logger } = this.#sentinel.door;
+    socket.pause();
+    try {
+      for (let request = this.#next(); request !== undefined; request = this.#next()) {
+        await this.#answer(request);
+        await new Promise<void>((resolve) => clock.endOfTurn(resolve));
       }
-      this.#isBusy = false;
-      if (socket.readableEnded) socket.destroySoon();
+    } catch (error) {
+      if (error instanceof ProtocolError) this.#send((reply) => reply.error(`ERR Protocol error: ${error.message}`));
+      else logger.warn({ error }, 'sentinel: a request failed');
+      socket.destroySoon();
     }
+    this.#isBusy = false;
     if (this.#parser.heldBytes > 2 * BYTES_MAX) this.destroy();
+    else if (socket.readableEnded) socket.destroySoon();
+    else socket.resume();
   }
 
   #next(): Request | undefined {
@@ -100,6 +116,7 @@ export class SentinelConnection {
   #run(command: string, request: Request): Promise<void> | void {
     if (!this.login.isAuthenticated && !BEFORE_LOGIN.includes(command))
       throw replyError('NOAUTH Authentication required.');
+    if (request.count > 1 + SUBSCRIPTIONS_MAX) throw replyError(`ERR at most ${SUBSCRIPTIONS_MAX} arguments`);
     const words = request.rest(1).map((bytes) => bytes.latin1Slice());
     const upper = words.map((word) => word.toUpperCase());
     switch (command) {

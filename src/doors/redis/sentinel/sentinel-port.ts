@@ -2,6 +2,7 @@
 import type { Socket } from 'node:net';
 import { Lobby } from '../../../base/lobby.ts';
 import { Repeater } from '../../../base/repeater.ts';
+import type { ClientMemory } from '../../common/client-memory.ts';
 import { turnAway } from '../../common/door-ports.ts';
 import { ErrorText } from '../protocol/errors.ts';
 import type { DoorServices } from '../server/connection-view.ts';
@@ -20,9 +21,10 @@ export class SentinelPort {
   readonly #looks: Repeater;
   #lastId = 0;
 
-  constructor(door: DoorServices, names: readonly string[]) {
+  constructor(door: DoorServices, memory: ClientMemory, names: readonly string[]) {
     const watch = new MasterWatch(door, (event) => this.#publish(event));
-    this.#sentinel = { door, watch, names };
+    this.#sentinel = { door, memory, watch, names };
+    memory.watch(() => this.#connections);
     this.#looks = new Repeater(door.clock, LOOK_MS, () => {
       watch.look();
       return this.#connections.size > 0;

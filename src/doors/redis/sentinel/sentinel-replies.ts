@@ -1,5 +1,6 @@
 /** What SENTINEL, ROLE and INFO answer at the sentinel port. */
 import type { NodeView } from '../../../cluster/view.ts';
+import type { ClientMemory } from '../../common/client-memory.ts';
 import { arityText, replyError, unknownSubcommandText } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
@@ -9,6 +10,7 @@ import type { MasterWatch } from './master-watch.ts';
 
 export interface Sentinel {
   readonly door: DoorServices;
+  readonly memory: ClientMemory;
   readonly watch: MasterWatch;
   /** Of the master; all mean this cluster. */
   readonly names: readonly string[];
