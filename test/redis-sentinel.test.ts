@@ -144,12 +144,15 @@ describe('a cluster with sentinel ports, and database 0 on one tablet', () => {
     await command(before, 'drain', before.name, '--undo');
   });
 
-  test('a node that is cut off names no master', async () => {
+  test('a node that is cut off names no master, and lets its subscribers go', async () => {
     const sentinel = await logIn(first);
+    const subscriber = await logIn(first);
+    await subscriber.send('SUBSCRIBE', '+switch-master');
     await cluster.partition([first], cluster.nodes.slice(1));
     await expect.poll(() => sentinel.send('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'), POLL).toBeNull();
     expect(await sentinel.send('SENTINEL', 'MASTER', 'mymaster')).toContain('s_down,master');
     await expect(logIn(first)).rejects.toThrow();
+    await expect.poll(() => subscriber.send('PING').catch(() => 'closed'), POLL).toBe('closed');
     await cluster.heal();
     await agreedMaster();
   });

@@ -27,6 +27,8 @@ export class SentinelPort {
     memory.watch(() => this.#connections);
     this.#looks = new Repeater(door.clock, LOOK_MS, () => {
       watch.look();
+      // They would never hear of the next master. So they subscribe at another node.
+      if (watch.isUnsure) for (const each of this.#connections) if (each.subscriptions > 0) each.destroy();
       return this.#connections.size > 0;
     });
   }
