@@ -111,7 +111,7 @@ tests:
         alertname: FolkmootBackupStale
         exp_alerts:
           - exp_labels: { job: db, severity: warning }
-            exp_annotations: { summary: "The newest restore point is old" }
+            exp_annotations: { summary: "The newest restore point or full backup is old" }
   - interval: 1m
     input_series:
       - {
