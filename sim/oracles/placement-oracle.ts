@@ -51,10 +51,12 @@ export class PlacementOracle {
     if (metadata === before) return;
     const isTrusted = (node: number): boolean =>
       now_ms - (seen.doubtedAt_ms.get(node) ?? seen.leadingSince_ms) > PLAN_MS;
+    // A node whose join is applied together with a plan may have joined after that was made.
+    const nodes = new Map([...metadata.nodes].filter(([id]) => before.nodes.has(id)));
     for (const record of metadata.tablets.values()) {
       const earlier = before.tablets.get(record.id);
       if (earlier === undefined) continue;
-      this.#checkNoVoterGivenUp(metadata, earlier, record, isTrusted);
+      this.#checkNoVoterGivenUp({ ...metadata, nodes }, earlier, record, isTrusted);
       const cramped = newcomers(earlier, record).find(
         (node) => now_ms - (seen.roomyAt_ms.get(node) ?? seen.leadingSince_ms) > SURVEY_MS,
       );
