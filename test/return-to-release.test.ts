@@ -81,9 +81,11 @@ async function writeRows(cql: cassandra.Client, round: number): Promise<void> {
       { logged: false },
     );
   await cql.execute(`DELETE FROM k.wide WHERE p = ${round} AND c > 10 AND c < ${ROWS - 10}`);
-  const row = `p = ${round} AND c = 1.50`;
-  await cql.execute(`UPDATE k.t SET v = ${round}, l = [1, 2], m = {'a': 1}, s = {'x'} WHERE ${row}`);
-  await cql.execute(`UPDATE k.t SET l = [0] + l, m['b'] = 2, s = s - {'x'} WHERE ${row}`);
+  const rows = `p = ${round} AND c IN (1.50, 2.5)`;
+  await cql.execute(`UPDATE k.t SET v = ${round}, l = [1, 2], m = {'a': 1}, s = {'x'} WHERE ${rows}`);
+  await cql.execute(`UPDATE k.t SET l = [0] + l, m['b'] = 2, s = s - {'x'} WHERE ${rows}`);
+  // After a write with a TTL, 0.3 reads the key 1.50 as 1.5, also if it has made that write itself.
+  const row = `p = ${round} AND c = 2.5`;
   await cql.execute(`UPDATE k.t USING TTL 1 SET m['gone'] = 3 WHERE ${row}`);
   await cql.execute(`UPDATE k.t USING TTL 1 SET l = l + [9] WHERE ${row}`);
   await cql.batch([0, 9].map((p) => `INSERT INTO k.t (p, c, v) VALUES (${p}, ${round}.0, 7)`));
@@ -133,7 +135,9 @@ describe.skipIf(!hasRelease)(`a data folder at cluster version 3${needsRelease}`
       await atDoors((_redis, cql) =>
         cql.execute(`INSERT INTO k.t (p, c, v) VALUES (${at + 1}, 8, 0) USING TIMESTAMP 1`),
       );
-      expect(await read()).toEqual(written);
+      const [keys, rows] = await read();
+      expect(rows).toEqual(written[1]);
+      expect(keys).toEqual(written[0]);
     }
   });
 });
