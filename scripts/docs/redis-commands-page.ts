@@ -2,6 +2,7 @@
 
 import { KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
 import { QUEUED_BYTES_MAX, QUEUED_HEAP_BYTES } from '../../src/doors/redis/execution/transaction-state.ts';
+import * as json from '../../src/doors/redis/json/limits.ts';
 import {
   ARGUMENT_HEAP_BYTES,
   INLINE_BYTES_MAX,
@@ -35,6 +36,7 @@ const GROUP_TITLES: Readonly<Record<string, string>> = {
   bitmap: 'Bitmaps',
   hyperloglog: 'HyperLogLog',
   geo: 'Geo',
+  json: 'JSON',
   sentinel: 'Sentinel',
 };
 
@@ -81,6 +83,17 @@ function limits(): string {
     ],
     ['memory of a script', `${MEMORY_BYTES_MAX / MEBIBYTE} MB`, 'an error of Lua: `not enough memory`'],
     ['time of a script', '5 s (`busy-reply-threshold`)', 'an error; nothing of it was executed'],
+    [
+      'a JSON document',
+      `${json.DOCUMENT_BYTES_MAX / MEBIBYTE} MB, ${json.DOCUMENT_VALUES_MAX} values, ${json.DOCUMENT_DEPTH_MAX} levels`,
+      'an error that names the limit; nothing is written',
+    ],
+    ['a JSON path', `${json.PATH_LENGTH_MAX} characters, ${json.PATH_DEPTH_MAX} levels of filters`, 'the same'],
+    [
+      'values that a JSON command visits',
+      `${json.STEPS_MAX}; ${json.CHARACTERS_PER_STEP} characters of text count as one`,
+      'the same',
+    ],
     ['unsent bytes of a subscriber', '32 MB (`client-output-buffer-limit pubsub`, the hard limit)', 'closed'],
     [
       'wait for a leader',

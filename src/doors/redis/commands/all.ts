@@ -32,6 +32,10 @@ import * as hashWriting from './hash-write.ts';
 import * as hyperloglog from './hyperloglog.ts';
 import * as hyperloglogDebug from './hyperloglog-debug.ts';
 import * as internal from './internal.ts';
+import * as jsonArrays from './json-array.ts';
+import * as jsonReading from './json-read.ts';
+import * as jsonScalars from './json-scalar.ts';
+import * as jsonWriting from './json-write.ts';
 import * as listEnds from './list-ends.ts';
 import * as listPlaces from './list-places.ts';
 import * as pubsub from './pubsub.ts';
@@ -112,6 +116,10 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   streamPending,
   streamRelease,
   streamInfo,
+  jsonWriting,
+  jsonReading,
+  jsonScalars,
+  jsonArrays,
   transactions,
   connection,
   client,

@@ -14,6 +14,8 @@ import {
 import { readLargeHead } from '../collections/payload.ts';
 import { FREQUENCY_NEW } from '../eviction/access-table.ts';
 import type { CommandContext } from '../execution/context.ts';
+import { parseJson } from '../json/json-parser.ts';
+import { printDocument } from '../json/json-printer.ts';
 import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
@@ -21,6 +23,7 @@ import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
 import { dumpStream, restoreStream } from '../streams/dump.ts';
 import { RedisStream } from '../streams/stream.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
+import { putDocument, textOf } from './json-document.ts';
 
 /** The whole value at a key that is there. */
 export function readValue(context: CommandContext, key: string, raw: Buffer): RdbValue {
@@ -53,6 +56,7 @@ export function readValue(context: CommandContext, key: string, raw: Buffer): Rd
     return { type: 'list', elements };
   }
   if (type === ValueType.stream) return dumpStream(new RedisStream(context, key, raw));
+  if (type === ValueType.json) return { type: 'json', text: raw.subarray(payloadStart(raw)) };
   return { type: 'string', value: raw.subarray(payloadStart(raw)) };
 }
 
@@ -127,12 +131,16 @@ export function writeValue(context: CommandContext, key: string, value: RdbValue
     keyspace.putString(slot, key, value.value, 0, value.value.length, expire_ms);
     return;
   }
+  if (value.type === 'json') {
+    putDocument(context, key, printDocument(parseJson(textOf(value.text))), expire_ms);
+    return;
+  }
   const collection = build(context, key, value);
   collection.expire_ms = expire_ms;
   collection.save();
 }
 
-function build(context: CommandContext, key: string, value: Exclude<RdbValue, { type: 'string' }>) {
+function build(context: CommandContext, key: string, value: Exclude<RdbValue, { type: 'string' | 'json' }>) {
   const { slot } = context;
   if (value.type === 'stream') return restoreStream(new RedisStream(context, key), value);
   if (value.type === 'list') {
@@ -165,7 +173,7 @@ export const restore = {
   flags: ['write', 'denyoom'],
   categories: ['keyspace', 'dangerous'],
   keys: [oneKey(1, 'OW', 'update')],
-  note: 'Takes strings, lists, sets, sorted sets, hashes and streams of Redis up to 8.8 and of Valkey.',
+  note: 'Takes strings, lists, sets, sorted sets, hashes, streams and JSON documents of Redis up to 8.8 and of Valkey.',
   run(context: CommandContext): void {
     const { keyspace, slot } = context;
     const options = parseOptions(context);

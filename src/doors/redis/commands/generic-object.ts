@@ -16,6 +16,7 @@ const EMBEDDED_BYTES_MAX = 44;
 export function encodingOf(value: Buffer): string {
   const type = typeOf(value);
   if (type === ValueType.stream) return 'stream';
+  if (type === ValueType.json) return 'raw';
   if (type !== ValueType.string) return ENCODING_NAMES[encodingOfCollection(value)];
   const from = payloadStart(value);
   if (hasFlag(value, ValueFlag.changedInPlace)) return 'raw';

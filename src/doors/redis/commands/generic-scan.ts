@@ -46,7 +46,8 @@ function parseScanOptions(request: Request): ScanOptions {
       const pattern = request.string(index + 1);
       options.pattern = pattern === '*' ? '' : pattern;
     } else if (word === 'TYPE') {
-      options.type = request.string(index + 1).toLowerCase();
+      const type = request.string(index + 1).toLowerCase();
+      options.type = TYPE_NAMES.find((name) => name.toLowerCase() === type) ?? type;
     } else throw replyError(ErrorText.syntax);
   }
   return options;

@@ -43,7 +43,9 @@ export function startSplit(
     return [...parts.values()];
   };
   const keys: number[] = [];
-  for (let index = 1; index < request.count; index += 1) keys.push(index);
+  const rest: number[] = [];
+  const keysEnd = command.splitKeysEnd(request);
+  for (let index = 1; index < request.count; index += 1) (index < keysEnd ? keys : rest).push(index);
   const operations = gather(byTablet(keys), {
     requester: connection,
     regroup: ({ indexes }) => byTablet(indexes),
@@ -52,7 +54,7 @@ export function startSplit(
         owner,
         executor,
         command,
-        withKeys(request, indexes),
+        withKeys(request, indexes.concat(rest)),
         slot,
         resp3,
         stale,
@@ -66,7 +68,7 @@ export function startSplit(
         mergeArray(
           replies,
           parts.map(({ indexes }) => indexes),
-          request.count - 1,
+          keys.length,
           resp3,
           reply,
         );

@@ -453,12 +453,12 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 }
 
-/** Of a command whose keys are all its arguments: their slots beside `keySlot`, if there are any. */
+/** Of a command that may be split: the slots of its keys beside `keySlot`, if there are any. */
 function otherSlotsOf({ command, request, keySlot }: Evaluation): number[] | undefined {
   if (command.singleKeyIndex !== 0 || request.count <= 2 || command.spec.split === undefined || isDatabaseSlot(keySlot))
     return undefined;
   const slots: number[] = [];
-  for (let index = 1; index < request.count; index += 1) {
+  for (let index = 1, end = command.splitKeysEnd(request); index < end; index += 1) {
     const slot = slotOf(request.buffer, request.start(index), request.end(index));
     if (slot !== keySlot) slots.push(slot);
   }

@@ -4,7 +4,7 @@
  *   0       type (high four bits) | flags (low four bits)
  *   1 - 8   stamp: term u24, sequence u40: different after every write of the key
  *   9 - 16  expire_ms u64, only with the flag HAS_EXPIRE
- *   then    payload: a string's bytes; a small collection, packed; for a large one version, count and more
+ *   then    payload: a string's bytes; a document's text; a small collection, packed; for a large one version, count and more
  *
  * The stamp is what WATCH compares: equal stamps mean that nobody has written the key in between, also after it was
  * deleted and made again. Sequence numbers of one term come round after 10^12 writes.
@@ -16,11 +16,12 @@ export const ValueType = {
   set: 4,
   sortedSet: 5,
   stream: 6,
+  json: 7,
 } as const;
 export type ValueType = (typeof ValueType)[keyof typeof ValueType];
 
 /** What TYPE answers, by `ValueType`. */
-export const TYPE_NAMES = ['none', 'string', 'hash', 'list', 'set', 'zset', 'stream'] as const;
+export const TYPE_NAMES = ['none', 'string', 'hash', 'list', 'set', 'zset', 'stream', 'ReJSON-RL'] as const;
 
 export const ValueFlag = {
   hasExpire: 1,

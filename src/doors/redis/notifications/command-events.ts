@@ -18,7 +18,7 @@ export interface KeyChange {
 export type KeyEvent = readonly [letter: string, name: string];
 
 /** By `ValueType`. */
-const TYPE_CLASSES = ' $hlszt';
+const TYPE_CLASSES = ' $hlsztd';
 const DELETED: KeyEvent = ['g', 'del'];
 const EXPIRES: KeyEvent = ['g', 'expire'];
 
@@ -46,6 +46,7 @@ const CAUSES = {
   expire: 'pexpire expireat pexpireat getex persist',
   copy_to: 'copy',
   rename: 'renamenx',
+  'json.del': 'json.forget',
 };
 const EVENT_OF = new Map(
   Object.entries(CAUSES).flatMap(([event, names]) => names.split(' ').map((name) => [name, event])),
@@ -99,6 +100,7 @@ function eventsOf(command: string, request: Request, { before, after }: KeyChang
   const name = eventName(command, request, isSource);
   if (name === 'rename' || name === 'move') return [['g', `${name}_${after === undefined ? 'from' : 'to'}`]];
   const event: KeyEvent = [TYPE_CLASSES[typeOf(after ?? (before as Buffer))] as string, name];
+  if (name === 'json.del') return [event];
   if (after === undefined) return REPLACING.test(name) ? [DELETED] : [event, DELETED];
   if (name === 'expire') return [expireOf(after) === 0 ? ['g', 'persist'] : EXPIRES];
   if (name === 'copy_to' || name === 'restore') return [['g', name]];

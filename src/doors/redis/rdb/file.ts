@@ -6,6 +6,7 @@
 import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
 import { skipForeignValue, skipModuleData } from './foreign-value.ts';
 import { FUNCTION_MARK } from './functions.ts';
+import { isJsonId, MODULE_FORM } from './json.ts';
 import { RdbError, RdbUnsupportedError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
 import { isKnownForm, RDB_VERSION_VALKEY, readValue } from './value.ts';
@@ -64,9 +65,10 @@ export function readRecord(bytes: Buffer, version: number): { record: FileRecord
   const record = readMarked(reader, mark);
   if (record !== undefined) return { record, size: reader.position };
   const key = reader.string();
-  const typeName = skipForeignValue(reader, mark, version);
+  const isJson = mark === MODULE_FORM && isJsonId(bytes.subarray(reader.position));
+  const typeName = isJson ? undefined : skipForeignValue(reader, mark, version);
   if (typeName !== undefined) return { record: { type: 'foreign', key, typeName }, size: reader.position };
-  if (!isKnownForm(mark, version)) {
+  if (!isJson && !isKnownForm(mark, version)) {
     throw new RdbUnsupportedError(
       `key ${JSON.stringify(key.slice(0, 200))} has type ${mark} of RDB version ${version}, which is not supported`,
     );

@@ -1,10 +1,10 @@
 /** Values of types that the door lacks. They are passed over, so that the rest of a file can be read. */
+import { MODULE_FORM, ModuleItem } from './json.ts';
 import { RdbError } from './rdb-error.ts';
 import type { RdbReader } from './rdb-reader.ts';
 import { RDB_VERSION_VALKEY } from './value.ts';
 
-const Form = { module: 7, array: 28 } as const;
-const ModuleItem = { end: 0, signed: 1, unsigned: 2, float: 3, double: 4, string: 5 } as const;
+const Form = { module: MODULE_FORM, array: 28 } as const;
 const ArrayItem = { string: 0, integer: 1, double: 2, shortString: 3 } as const;
 const NAME_LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 

@@ -2,12 +2,13 @@
  * Values as DUMP gives and RESTORE takes them: one value in the RDB format, then u16 version and CRC-64.
  *
  * Written are the plainest forms, which every Redis since 4.0 reads: 0 string, 1 list, 2 set, 4 hash, 5 sorted set. A
- * stream gets Redis 7.0's form 19, a hash with fields that expire Valkey 9's form 22. Read are these, all that Redis
+ * document gets the form of a module, 7, a stream Redis 7.0's form 19, a hash with fields that expire Valkey 9's form 22. Read are these, all that Redis
  * up to 8.8 writes for the same types, and ziplists of older ones. The form decides, not the version.
  */
 
 import { crc64 } from './crc64.ts';
 import { DumpWriter, TRAILER_BYTES } from './dump-writer.ts';
+import { MODULE_FORM, type RdbJson, readJson, writeJson } from './json.ts';
 import { readIntset, readListpack, readZiplist } from './packed-formats.ts';
 import { RdbError } from './rdb-error.ts';
 import { RdbReader } from './rdb-reader.ts';
@@ -24,6 +25,7 @@ const NEVER = -1n;
 
 export type RdbValue =
   | RdbStream
+  | RdbJson
   | { readonly type: 'string'; readonly value: Buffer }
   | { readonly type: 'list'; readonly elements: readonly string[] }
   | { readonly type: 'set'; readonly members: ReadonlySet<string> }
@@ -78,12 +80,14 @@ export function readDump(bytes: Buffer): RdbValue {
   return value;
 }
 
+/** Of the types that are Redis's own. */
 export function isKnownForm(form: number, version: number): boolean {
   const isValkey = version >= RDB_VERSION_VALKEY;
   return FORMS.has(form) && (form <= Form.stream3 || isValkey === (form === Form.valkeyHashWithExpiry));
 }
 
 export function readValue(reader: RdbReader, form: number, version: number): RdbValue {
+  if (form === MODULE_FORM) return readJson(reader);
   if (!isKnownForm(form, version)) throw new RdbError(`type ${form} of RDB version ${version} is not supported`);
   if (form === Form.string) return { type: 'string', value: reader.blob() };
   if (form === Form.list) return list(strings(reader, reader.count()));
@@ -235,6 +239,9 @@ export function writeDump(value: RdbValue, dialect: Dialect = 'valkey'): Buffer 
       writer.text(member);
       writer.double(score);
     }
+  } else if (value.type === 'json') {
+    writer.byte(MODULE_FORM);
+    writeJson(writer, value);
   } else if (value.type === 'stream') {
     writer.byte(Form.stream2);
     writeStream(writer, value);

@@ -29,6 +29,7 @@ export const ACL_CATEGORIES: readonly string[] = [
   'connection',
   'transaction',
   'scripting',
+  'json',
 ];
 
 /** Categories that follow from flags, and those the command names itself, in Redis's order. */

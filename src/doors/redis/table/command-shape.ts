@@ -30,6 +30,7 @@ export type CommandGroup =
   | 'bitmap'
   | 'hyperloglog'
   | 'geo'
+  | 'json'
   | 'sentinel';
 
 export type CommandFlag =

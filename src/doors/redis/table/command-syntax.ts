@@ -38,6 +38,19 @@ incrbyfloat: key increment
 increx: key [BYINT amount|BYFLOAT increment] [LBOUND min] [UBOUND max] [SATURATE] [${EXPIRY}|PERSIST] [ENX]
 getrange substr lrange ltrim zremrangebyrank: key start stop
 setrange: key offset value
+json.set: key path value [NX|XX]
+json.get: key [INDENT indent] [NEWLINE newline] [SPACE space] [path...]
+json.merge json.numincrby json.nummultby: key path value
+json.mset: (key path value)...
+json.mget: key... path
+json.del json.forget json.clear json.type json.strlen json.arrlen json.objlen json.objkeys json.resp json.debug|memory: key [path]
+json.toggle: key path
+json.strappend: key [path] value
+json.arrappend: key path value...
+json.arrinsert: key path index value...
+json.arrindex: key path value [start [stop]]
+json.arrpop: key [path [index]]
+json.arrtrim: key path start stop
 lcs: key other-key [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]
 getbit: key offset
 setbit: key offset bit

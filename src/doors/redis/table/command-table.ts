@@ -100,6 +100,11 @@ export class Command<Connection = unknown> {
     return this.arity >= 0 ? count === this.arity : count >= -this.arity;
   }
 
+  /** Of a command that may be split: its keys are the arguments before this one. */
+  splitKeysEnd(request: Request): number {
+    return request.count + 1 + (this.spec.keys?.[0]?.last ?? -1);
+  }
+
   /** Indexes of the arguments that are keys. undefined when the arguments do not make sense. */
   keyIndexes(request: Request): { index: number; flags: readonly KeyFlag[] }[] | undefined {
     const found: { index: number; flags: readonly KeyFlag[] }[] = [];

@@ -1,0 +1,80 @@
+/**
+ * What JSON.SET, MERGE and DEL do to a document in memory. A value that is put into several places is shared by them, so a
+ * document is printed before it is edited again.
+ */
+import { replyError } from '../protocol/errors.ts';
+import type { JsonDocument } from './document.ts';
+import type { JsonObject, JsonValue } from './json-model.ts';
+import { JsonPath, type Match } from './json-path.ts';
+import type { Budget } from './limits.ts';
+import type { Step } from './path-parser.ts';
+
+export type Condition = 'NX' | 'XX' | undefined;
+
+/** False when nothing was set. */
+export function setAt(document: JsonDocument, path: JsonPath, value: JsonValue, condition?: Condition): boolean {
+  const matches = document.matches(path);
+  if (condition === 'NX' || matches.length === 0)
+    return condition !== 'XX' && addMember(document, path, value, matches.length > 0);
+  for (const match of matches) document.replace(match, value);
+  return true;
+}
+
+/** RFC 7396. False when the path leads nowhere. */
+export function mergeAt(document: JsonDocument, path: JsonPath, patch: JsonValue): boolean {
+  const matches = document.matches(path);
+  if (matches.length === 0) return addMember(document, path, patch, false);
+  // Inner values first, so that a patch of an outer one has the last word.
+  for (const match of matches.toReversed())
+    document.replace(match, merged(document.valueAt(match), patch, document.budget));
+  return true;
+}
+
+function merged(target: JsonValue | undefined, patch: JsonValue, budget: Budget): JsonValue {
+  if (!(patch instanceof Map)) return patch;
+  budget.spend(1 + patch.size);
+  const object: JsonObject = target instanceof Map ? target : new Map();
+  for (const [name, member] of patch) {
+    if (member === null) object.delete(name);
+    else object.set(name, merged(object.get(name), member, budget));
+  }
+  return object;
+}
+
+/** Only a path that names one place can add to a document, and only its last member. */
+function addMember(document: JsonDocument, path: JsonPath, value: JsonValue, isTaken: boolean): boolean {
+  if (!path.steps.every(namesOnePlace)) throw replyError('ERR wrong static path');
+  if (isTaken) return false;
+  const last = path.steps.at(-1);
+  if (last?.kind !== 'names') throw replyError('ERR array index out of range');
+  const parent = document.matches(new JsonPath(path.text, path.steps.slice(0, -1), false))[0]?.value;
+  if (parent instanceof Map) parent.set(last.names[0] as string, value);
+  return parent instanceof Map;
+}
+
+function namesOnePlace(step: Step): boolean {
+  return step.kind === 'names' ? step.names.length === 1 : step.kind === 'indexes' && step.indexes.length === 1;
+}
+
+/** Returns how many values were removed, not counting those inside others that were. The path is not the root. */
+export function deleteAt(document: JsonDocument, path: JsonPath): number {
+  const doomed = new Map<JsonValue | undefined, Set<Match['key']>>();
+  for (const { parent, key } of document.matches(path)) doomed.set(parent, (doomed.get(parent) ?? new Set()).add(key));
+  let count = 0;
+  const prune = (value: JsonValue): void => {
+    if (!(value instanceof Map || Array.isArray(value))) return;
+    const keys = doomed.get(value);
+    count += keys?.size ?? 0;
+    if (value instanceof Map) for (const name of keys ?? []) value.delete(name as string);
+    else if (keys !== undefined) removeElements(value, keys);
+    for (const child of value.values()) prune(child);
+  };
+  prune(document.root);
+  return count;
+}
+
+function removeElements(array: JsonValue[], indexes: ReadonlySet<unknown>): void {
+  let kept = 0;
+  for (const [index, element] of array.entries()) if (!indexes.has(index)) array[kept++] = element;
+  array.length = kept;
+}
