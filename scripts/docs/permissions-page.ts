@@ -22,6 +22,7 @@ const REDIS: readonly (readonly [CommandAccess, string, string])[] = [
   ['writes keys', 'writes keys', '`~pattern` or `%W~pattern`'],
   ['reads and writes keys', 'reads and writes keys', '`~pattern`, or `%R~` and `%W~` for what is read and written'],
   ['all keys', 'about all keys, **whatever the patterns of the user**', ''],
+  ['indexes', 'about search indexes', 'all keys with the prefixes of the index, except for `ft._list`'],
   ['channels', 'about channels', 'channels: `&pattern`'],
   ['other connections', 'about other connections', ''],
   ['the node', 'about the node and the cluster', ''],

@@ -16,7 +16,13 @@ import {
   SCRIPTS_MAX,
   SENT_PER_MINUTE_MAX,
 } from '../../src/doors/redis/scripting/script-store.ts';
+import { INDEXED_BYTES_MAX, TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
+import { CONDITIONS_MAX, QUERY_BYTES_MAX, QUERY_DEPTH_MAX } from '../../src/doors/redis/search/query-parser.ts';
+import { RESULT_BYTES_MAX } from '../../src/doors/redis/search/ranking.ts';
+import { DEFINITION_BYTES_MAX, DIMENSIONS_MAX, FIELDS_MAX } from '../../src/doors/redis/search/schema.ts';
+import { RESULTS_MAX } from '../../src/doors/redis/search/search-request.ts';
 import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from '../../src/doors/redis/server/configuration.ts';
+import { INDEXES_MAX } from '../../src/doors/redis/server/search-indexes.ts';
 import type { CommandSpec } from '../../src/doors/redis/table/command-spec.ts';
 
 const GROUP_TITLES: Readonly<Record<string, string>> = {
@@ -37,6 +43,7 @@ const GROUP_TITLES: Readonly<Record<string, string>> = {
   hyperloglog: 'HyperLogLog',
   geo: 'Geo',
   json: 'JSON',
+  search: 'Search',
   sentinel: 'Sentinel',
 };
 
@@ -93,6 +100,22 @@ function limits(): string {
       'values that a JSON command visits',
       `${json.STEPS_MAX}; ${json.CHARACTERS_PER_STEP} characters of text count as one`,
       'the same',
+    ],
+    [
+      'search indexes',
+      `${INDEXES_MAX}, each of ${FIELDS_MAX} fields and ${DEFINITION_BYTES_MAX / 1_024} KB of definition; vectors of ${DIMENSIONS_MAX} dimensions`,
+      'the same',
+    ],
+    [
+      'a query of FT.SEARCH',
+      `${QUERY_BYTES_MAX / MEBIBYTE} MB, ${CONDITIONS_MAX} conditions, ${QUERY_DEPTH_MAX} levels`,
+      'an error that names the limit',
+    ],
+    ['its results', `${RESULTS_MAX} with the offset, ${RESULT_BYTES_MAX / MEBIBYTE} MB`, 'the same'],
+    [
+      'what is indexed of one document',
+      `${INDEXED_BYTES_MAX / MEBIBYTE} MB, ${TERMS_MAX} different words, tags and numbers`,
+      'the document is still found, but every search of its index reads it',
     ],
     ['unsent bytes of a subscriber', '32 MB (`client-output-buffer-limit pubsub`, the hard limit)', 'closed'],
     [

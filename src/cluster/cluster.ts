@@ -469,7 +469,7 @@ export class Cluster implements Router, Tunnels {
   }
 
   serveDivisions(divider: SectionDivider): void {
-    this.#sources.divider = divider;
+    this.#sources.dividers.push(divider);
   }
 
   readLocal(slot: Slot, read: (transaction: Transaction) => void): boolean {

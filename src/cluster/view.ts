@@ -175,7 +175,7 @@ export interface Router {
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
   /** A node that is being removed stays a member as long as `isNeeded` says so on the leader of the metadata. */
   holdRemovals?(isNeeded: (node: NodeId) => boolean): void;
-  /** Registers the one door that keeps state by section. */
+  /** Registers a door that keeps state by section. */
   serveDivisions?(divider: SectionDivider): void;
   /** Runs `read` on what this node's replica of the slot's tablet has applied; false when it has none to read. */
   readLocal(slot: Slot, read: (transaction: Transaction) => void): boolean;

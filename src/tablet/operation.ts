@@ -76,6 +76,9 @@ export interface Transaction {
    * when a handover waits already, or has just happened.
    */
   deferHandover?(): (() => void) | undefined;
+  /** On a leader: the slots of the tablet. */
+  readonly slotFirst?: number;
+  readonly slotLast?: number;
   /** On a leader: the calls of `put` in all transactions of this replica so far. */
   readonly puts?: number;
   /** Clients' writes are slowed down until the store has caught up, or soon would be (write-pace.ts). */

@@ -37,7 +37,7 @@ export async function cutByBytes(tablet: Span, store: Store): Promise<Slot | nul
 }
 
 /**
- * Without what CQL has under the first slot of a section. Most of that is about the rows of all its slots, and follows them in a
+ * Without what the doors have under the first slot of a section. Most of that is about the rows of all its slots, and follows them in a
  * split: counted, large indexes would have one slot after the other cut off.
  */
 function rangesOf({ slotFirst, sections = [] }: Span, first: Slot, last: Slot, store: Store): KeyRange[] {

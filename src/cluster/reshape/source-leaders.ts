@@ -66,12 +66,12 @@ export interface SourceLeadersOptions {
 }
 
 export class SourceLeaders {
-  /** Of the door that keeps state by section. */
-  divider: SectionDivider | null = null;
+  /** Of the doors that keep state by section. */
+  readonly dividers: SectionDivider[] = [];
   readonly #options: SourceLeadersOptions;
   /** The attempt that each tablet's mark names, as of a term in which this node leads; 0 for none. */
   readonly #marks = new WeakMap<Tablet, { readonly term: number; readonly attempt: number }>();
-  readonly #divisions = new Map<Tablet, { readonly attempt: number; readonly division: Division }>();
+  readonly #divisions = new Map<Tablet, { readonly attempt: number; readonly divisions: readonly Division[] }>();
 
   constructor(options: SourceLeadersOptions) {
     this.#options = options;
@@ -117,7 +117,7 @@ export class SourceLeaders {
     const running = this.#divisions.get(tablet);
     if (running === undefined || this.#source(tablet.id, running.attempt)?.tablet === tablet) return;
     this.#divisions.delete(tablet);
-    running.division.end();
+    for (const division of running.divisions) division.end();
   }
 
   /** Only the leader of the term in which the attempt began takes part in it: what it has prepared is in its memory. */
@@ -141,7 +141,7 @@ export class SourceLeaders {
         continue;
       }
       const { tablet, record } = source;
-      isDivided = this.#divisionOf(tablet, record, attempt, at)?.isCopied ?? true;
+      isDivided = this.#divisionsOf(tablet, record, attempt, at).every(({ isCopied }) => isCopied);
       behind = record.replicas.filter((replica) => !isCaughtUp(tablet.raft, replica));
       if (!isDivided || behind.length > 0) continue;
       // What is flushed now need not be while the tablet is frozen. The followers do the same (local-replicas.ts).
@@ -152,11 +152,14 @@ export class SourceLeaders {
     return knowsSlow ? { slow: behind.map(nodeOf) } : Preparation.lagging;
   }
 
-  #divisionOf(tablet: Tablet, record: TabletRecord, attempt: number, at: number | null): Division | undefined {
-    if (at === null || this.divider === null || sectionStart(record, at) === at) return undefined;
-    const running = this.#divisions.get(tablet) ?? { attempt, division: this.divider.divide(tablet.id, at) };
+  #divisionsOf(tablet: Tablet, record: TabletRecord, attempt: number, at: number | null): readonly Division[] {
+    if (at === null || sectionStart(record, at) === at) return [];
+    const running = this.#divisions.get(tablet) ?? {
+      attempt,
+      divisions: this.dividers.map((each) => each.divide(tablet.id, at)),
+    };
     this.#divisions.set(tablet, running);
-    return running.division;
+    return running.divisions;
   }
 
   async #freeze({ tablet: id, attempt, at, knowsSlow }: Request): Promise<TypeOf<typeof FREEZE.result> | null> {
@@ -172,8 +175,8 @@ export class SourceLeaders {
       }
       return false;
     };
-    const division = this.#divisionOf(tablet, record, attempt, at);
-    if (division !== undefined && !(await until(() => division.finish()))) return null;
+    for (const division of this.#divisionsOf(tablet, record, attempt, at))
+      if (!(await until(() => division.finish()))) return null;
     let outcome: Outcome | undefined;
     tablet.whenNotDeferred(() => {
       if (this.#source(id, attempt) !== undefined) this.#mark(tablet, record, attempt, (ended) => (outcome = ended));

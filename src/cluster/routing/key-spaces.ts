@@ -6,8 +6,11 @@
  */
 import type { ByteKey, KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 
-/** The spaces below are those of Redis. */
+/** The spaces below have Redis's keys. In the others, what is under the first slot of a section may be about all its slots. */
 export const CQL_SPACE_FIRST = 16;
+/** The search indexes of Redis: which parts there are, and their content. */
+export const SEARCH_PARTS_SPACE = 20;
+export const SEARCH_DATA_SPACE = 21;
 /** That the tablet is frozen for a split or merge. */
 export const FREEZE_SPACE = 29;
 /** The oldest catalog version that the tablet's leader grants a lease for. */
@@ -19,7 +22,27 @@ export const RESTORE_SPACE = 31;
  * Redis: keys, expiry index, counters, reclaim queue, index of fields that expire; the same for databases 1 to 15.
  * CQL: expiry index, batch log, applied batches, sweeps.
  */
-const FIXED_SPACES = [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 16, 17, 18, 19, FREEZE_SPACE, CATALOG_FENCE_SPACE, RESTORE_SPACE];
+const FIXED_SPACES = [
+  0,
+  1,
+  2,
+  3,
+  4,
+  5,
+  6,
+  7,
+  8,
+  9,
+  16,
+  17,
+  18,
+  19,
+  SEARCH_PARTS_SPACE,
+  SEARCH_DATA_SPACE,
+  FREEZE_SPACE,
+  CATALOG_FENCE_SPACE,
+  RESTORE_SPACE,
+];
 
 /** Every table and every index of the CQL door has a space of its own from here on; the numbers come from the catalog. */
 export const TABLE_SPACE_FIRST = 256;

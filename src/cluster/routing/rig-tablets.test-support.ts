@@ -31,6 +31,7 @@ export class RigTablet {
     this.#slotLast = slotLast;
     this.#host = host;
     this.replica = host.get(id) as Tablet;
+    this.replica.limitWrites(slotFirst, slotLast);
     this.slotFirst = slotFirst;
   }
 

@@ -1,12 +1,13 @@
 /**
  * What the Redis door does on the tablets that this node leads while no client asks for it: removing keys and fields whose time has come
- * (expiry.ts) and the elements of collections that are gone (reclaim.ts).
+ * (expiry.ts) and the elements of collections that are gone (reclaim.ts), and building search indexes (index-sweeps.ts).
  */
 
 import { SLOT_COUNT, type TabletView } from '../../cluster/view.ts';
 import { Background, type NamedSweep } from '../common/background.ts';
 import { RecountSweep } from './eviction/recount-sweep.ts';
 import { ExpirySweep } from './execution/expiry.ts';
+import { INDEX_JOB, IndexSweeps } from './execution/index-sweeps.ts';
 import { databaseSlotsIn } from './keys/databases.ts';
 import { FIELD_MOMENTS, KEY_MOMENTS } from './keys/key-layout.ts';
 import { ReclaimSweep } from './keys/reclaim.ts';
@@ -14,10 +15,13 @@ import type { DoorServices } from './server/connection-view.ts';
 
 export class RedisBackground extends Background {
   readonly #door: DoorServices;
+  readonly #indexes: IndexSweeps;
 
   constructor(door: DoorServices) {
     super(door);
     this.#door = door;
+    this.#indexes = new IndexSweeps(door.executor.indexes, (tablet) => this.wake({ tablet, name: INDEX_JOB }, 0));
+    door.router.serveDivisions?.(this.#indexes);
   }
 
   protected sweepsOf(tablet: TabletView): readonly NamedSweep[] {
@@ -32,6 +36,6 @@ export class RedisBackground extends Background {
       ['redis_elements', new ExpirySweep(range, FIELD_MOMENTS, this.#door)],
       ['redis_reclaim', new ReclaimSweep(range)],
     ]);
-    return [['redis_recount', new RecountSweep(tablet, this.#door.executor)], ...removals];
+    return [['redis_recount', new RecountSweep(tablet, this.#door.executor)], ...removals, ...this.#indexes.of(tablet)];
   }
 }

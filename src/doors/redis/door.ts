@@ -29,6 +29,7 @@ import { Connection, type ConnectionContext } from './connection/connection.ts';
 import { ImmediateReads } from './connection/immediate-reads.ts';
 import { Evictor } from './eviction/evictor.ts';
 import { DATABASES_SECTION, DatabaseMap } from './execution/database-map.ts';
+import { INDEX_JOB } from './execution/index-sweeps.ts';
 import { Executor } from './execution/operation.ts';
 import { RunServer } from './execution/run-server.ts';
 import { ScanShares } from './execution/scan-shares.ts';
@@ -47,6 +48,7 @@ import { ClientRegistry } from './server/client-registry.ts';
 import { ClusterSettings, SETTINGS_SECTION } from './server/cluster-settings.ts';
 import { Configuration } from './server/configuration.ts';
 import type { ClientConnection, DoorServices, PortKind } from './server/connection-view.ts';
+import { INDEXES_SECTION, SearchIndexes } from './server/search-indexes.ts';
 import { StartUp } from './start-up.ts';
 import { registerRedisMetrics } from './stats/metrics.ts';
 import { DoorStatistics } from './stats/statistics.ts';
@@ -144,6 +146,7 @@ export class RedisDoor implements Door {
       scripts,
       pubsub,
       databases: new DatabaseMap(options.catalog),
+      indexes: new SearchIndexes(options.catalog, topology, (user) => acl.permissionsOf(user)),
       blocking: new Blocking(router, topology, life),
     });
     new RunServer(executor, table).start();
@@ -200,6 +203,7 @@ export class RedisDoor implements Door {
     };
     this.#sentinel = new SentinelPort(this.#services, this.#ports.memory, options.sentinel?.names ?? []);
     this.#background = new RedisBackground(this.#services);
+    options.catalog.watch(INDEXES_SECTION, () => this.#background.wake({ name: INDEX_JOB }, 0));
     this.#evictor = new Evictor(this.#services, () => isRestoring(options.catalog));
     this.#idleCheck = new Repeater(clock, IDLE_CHECK_MS, () => this.#closeIdle());
     configuration.onChange = () => {
@@ -290,7 +294,7 @@ export class RedisDoor implements Door {
 
   async #catchUp(): Promise<boolean> {
     const { catalog, catchUp } = this.#options;
-    const sections = [DATABASES_SECTION, SETTINGS_SECTION].map((name) => catalog.catchUp(name));
+    const sections = [DATABASES_SECTION, SETTINGS_SECTION, INDEXES_SECTION].map((name) => catalog.catchUp(name));
     return (await Promise.all([catchUp(), ...sections])).every(Boolean);
   }
 

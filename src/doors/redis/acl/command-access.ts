@@ -8,7 +8,7 @@ import type { KeyFlag } from '../table/command-shape.ts';
 import { type Command, CommandKind } from '../table/command-table.ts';
 
 /** What a command without keys is about. */
-export type Subject = 'itself' | 'all keys' | 'channels' | 'other connections' | 'the node' | 'users';
+export type Subject = 'itself' | 'all keys' | 'indexes' | 'channels' | 'other connections' | 'the node' | 'users';
 
 /** As in Redis, where rules for keys do not bound them either. */
 const KEYLESS: Readonly<Record<Subject, string>> = {
@@ -17,6 +17,7 @@ const KEYLESS: Readonly<Record<Subject, string>> = {
     client|setname client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof debug|sleep`,
   'all keys':
     'client|tracking cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan swapdb debug|populate',
+  indexes: 'ft.create ft.dropindex ft.info ft.search ft._list',
   channels: `
     psubscribe publish pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe subscribe
     unsubscribe`,

@@ -81,6 +81,15 @@ export class Permissions {
     return this.#channels?.some((pattern) => (isPattern ? pattern === name : globMatches(pattern, name))) ?? true;
   }
 
+  /** Whether one pattern gives the right to every key that begins so. */
+  coversPrefix(prefix: string, right: 'read' | 'write'): boolean {
+    // A last star that no backslash escapes and no bracket takes.
+    const isOpenEnded = (pattern: string): boolean => /^(?:\\.|\[(?:\\.|[^\]\\])*\]|[^[\\])*\*$/s.test(pattern);
+    const covers = (key: KeyPattern): boolean =>
+      key[right] && isOpenEnded(key.pattern) && globMatches(key.pattern, prefix);
+    return this.#keys?.some(covers) ?? true;
+  }
+
   /** As in Redis: which keys a pattern makes is known only when it has been read. */
   #readsAll(): boolean {
     return this.#keys?.some(({ pattern, read }) => pattern === '*' && read) ?? true;

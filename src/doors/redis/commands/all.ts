@@ -41,6 +41,8 @@ import * as listPlaces from './list-places.ts';
 import * as pubsub from './pubsub.ts';
 import * as refused from './refused.ts';
 import * as scripting from './scripting.ts';
+import * as search from './search.ts';
+import * as searchSteps from './search-steps.ts';
 import * as config from './server-config.ts';
 import { debug } from './server-debug.ts';
 import { latency } from './server-latency.ts';
@@ -120,6 +122,8 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   jsonReading,
   jsonScalars,
   jsonArrays,
+  search,
+  search.refusedSearchCommands,
   transactions,
   connection,
   client,
@@ -135,6 +139,7 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   scripting,
   functions,
   internal,
+  searchSteps,
   eviction,
 ];
 

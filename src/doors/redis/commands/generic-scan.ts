@@ -20,6 +20,7 @@ import type { ClientConnection } from '../server/connection-view.ts';
 import type { KeyCounts } from '../server/info.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { flushSlots, keyNear, listKeys, scanOwnDatabase } from './internal.ts';
+import { changeErrorText } from './scripting.ts';
 
 const merging = new ReplyWriter();
 const COUNT_DEFAULT = 10;
@@ -340,14 +341,21 @@ function checkFlush(request: Request): void {
 
 function startFlush(connection: ClientConnection, request: Request, reply: PendingReply): void {
   checkFlush(request);
+  const { door, physicalDatabase } = connection;
   const isAll = request.word(0) === 'FLUSHALL';
-  runOnRanges(
-    connection.door,
-    rangesInScope(connection, isAll ? 0 : connection.physicalDatabase),
-    (_replies, error) => (error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(error)),
-    '@FLUSH',
-    ...(isAll ? ['ALL'] : []),
-  );
+  const flush = (): void =>
+    runOnRanges(
+      door,
+      rangesInScope(connection, isAll ? 0 : physicalDatabase),
+      (_replies, error) => (error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(error)),
+      '@FLUSH',
+      ...(isAll ? ['ALL'] : []),
+    );
+  // As in Redis, search indexes go with their keys.
+  const { indexes } = door.executor;
+  const definitions = indexes.definitions(isAll ? undefined : physicalDatabase);
+  if (definitions.length === 0) flush();
+  else indexes.drop(definitions).then(flush, (error: unknown) => reply.finishError(changeErrorText(error)));
 }
 
 const flushShared = {

@@ -16,6 +16,7 @@ import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
 import { Request } from '../protocol/request.ts';
+import { clearParts } from '../search/tablet-parts.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
@@ -158,6 +159,7 @@ export const databasesStep = {
 
 export function flushSlots({ keyspace, effects }: CommandContext, first: number, last: number): void {
   for (const { lo, hi } of slotRanges(first, last)) keyspace.transaction.deleteRange(lo, hi);
+  clearParts(keyspace.transaction, { first, last });
   keyspace.forgetReads();
   countsDeleted(keyspace.transaction, first);
   effects.slotsFlushed(first, last);

@@ -58,7 +58,7 @@ export function changesAll(pending: PendingReply, change: Promise<Buffer>): void
   );
 }
 
-function changeErrorText(error: unknown): string {
+export function changeErrorText(error: unknown): string {
   const known = clientErrorText(error);
   if (known !== undefined) return known;
   const { name, message } = error as Error;

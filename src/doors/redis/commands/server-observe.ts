@@ -4,6 +4,7 @@ import { ErrorText, replyError } from '../protocol/errors.ts';
 import { type ReplyTree, writeTree } from '../protocol/reply-tree.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import { MODULES } from '../protocol/version.ts';
 import { memoryNow } from '../server/info.ts';
 import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
@@ -12,7 +13,6 @@ import { type Answer, serverSubcommand } from './server-subcommand.ts';
 
 const administrative: readonly CommandFlag[] = ['admin', 'loading', 'stale'];
 
-const emptyArray: Answer = (_connection, _request, reply) => reply.array(0);
 const ok: Answer = (_connection, _request, reply) => reply.ok();
 
 export const monitor = {
@@ -168,13 +168,24 @@ export const moduleCommand = {
   name: 'MODULE',
   group: 'server',
   since: '4.0.0',
-  summary: 'Modules: there are none.',
+  summary: 'Modules: JSON and search are built in, and no others can be loaded.',
   complexity: 'Depends on subcommand.',
   arity: -2,
   flags: [],
   subcommands: [
-    helpCommand('MODULE', 'server', '5.0.0', ['LIST', 'Always empty.']),
-    serverSubcommand('LIST', '4.0.0', 2, 'Always empty.', ['admin', 'noscript'], emptyArray),
+    helpCommand('MODULE', 'server', '5.0.0', ['LIST', 'List what is built in.']),
+    serverSubcommand(
+      'LIST',
+      '4.0.0',
+      2,
+      'Lists what is built in.',
+      ['admin', 'noscript'],
+      (_connection, _request, reply) =>
+        writeTree(
+          reply,
+          MODULES.map(({ name, version }) => ({ name, ver: version, path: '', args: [] })),
+        ),
+    ),
     refusedModule('LOAD', '4.0.0', -3),
     refusedModule('LOADEX', '7.0.0', -3),
     refusedModule('UNLOAD', '4.0.0', 3),

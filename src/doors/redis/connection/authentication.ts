@@ -56,7 +56,7 @@ export class Authentication {
 
   /** A script may run on another node, and what it does there is what its user may do. */
   withRights(command: Command<ClientConnection>, request: Request): Request {
-    if (!command.isScript || this.permissions === null) return request;
+    if (this.permissions === null || !(command.isScript || command.spec.checksRights)) return request;
     return Request.from(['@ASUSER', Buffer.from(this.user, 'utf8'), ...request.rest(0)]);
   }
 }

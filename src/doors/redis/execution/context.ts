@@ -14,6 +14,7 @@ import { ErrorText, invalidExpireText, keyTooLongText, replyError } from '../pro
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { parseSmallInteger, Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
+import type { SearchIndexes } from '../server/search-indexes.ts';
 
 /** Limits that commands obey; changed by CONFIG SET. */
 export interface CommandLimits extends CollectionLimits {
@@ -70,6 +71,8 @@ export class CommandContext {
   /** Draws of SPOP and its kind. */
   readonly prng: Prng;
   readonly scripts: ScriptRunner;
+  /** Undefined outside of a cluster. */
+  indexes: SearchIndexes | undefined;
   /** Whose rights the commands of a script have; null: all. */
   user: string | null = null;
   readonly effects: Effects;

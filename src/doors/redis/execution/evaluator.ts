@@ -19,6 +19,7 @@ import type { TurnBudget } from '../protocol/turn-budget.ts';
 import type { Message } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Configuration } from '../server/configuration.ts';
+import type { SearchIndexes } from '../server/search-indexes.ts';
 import { SlowLog } from '../stats/slow-log.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
 import { Histogram, Timings } from '../stats/timings.ts';
@@ -61,6 +62,7 @@ export interface EvaluatorParts {
   readonly blocking: Blocking;
   readonly databases: DatabaseMap;
   readonly pubsub: PubSub;
+  readonly indexes: SearchIndexes;
 }
 
 export class Evaluator {
@@ -74,6 +76,7 @@ export class Evaluator {
   readonly blocking: Blocking;
   readonly configuration: Configuration;
   readonly databases: DatabaseMap;
+  readonly indexes: SearchIndexes;
   readonly timings: Timings;
   /** Undefined while neither `maxmemory` nor a policy is set. */
   meter: MemoryMeter | undefined;
@@ -96,10 +99,12 @@ export class Evaluator {
     this.blocking = parts.blocking;
     this.configuration = parts.configuration;
     this.databases = parts.databases;
+    this.indexes = parts.indexes;
     this.timings = new Timings(parts.configuration);
     this.slowLog = new SlowLog(parts.configuration);
     const find = (request: Request): RunnableCommand | undefined => runnable(parts.table, request);
     this.#context = new CommandContext(parts.configuration, parts.prng, find, parts.scripts, new Effects(this));
+    this.#context.indexes = parts.indexes;
     this.settingsChanged();
   }
 

@@ -4,7 +4,7 @@
  */
 
 import { copyBytes } from '../../../base/copy-bytes.ts';
-import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
+import { isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { ErrorText } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
@@ -179,7 +179,8 @@ function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): Comma
 }
 
 /** The range cut where tablets begin. */
-function rangesByTablet({ topology }: DoorServices, { first, last }: SlotRange): SlotRange[] {
+export function rangesByTablet({ topology }: DoorServices, { first, last }: SlotRange): SlotRange[] {
+  if (isDatabaseSlot(first)) return [{ first, last }];
   const ranges: SlotRange[] = [];
   for (let from = first; from <= last; ) {
     const to = Math.min(last, topology.tabletOf(from)?.slotLast ?? last);

@@ -2,7 +2,7 @@
 import type { Request } from '../protocol/request.ts';
 
 const REMOVALS: ReadonlySet<string> = new Set([
-  ...['DEL', 'UNLINK', 'GETDEL', 'DELEX', 'DELIFEQ', 'FLUSHDB', '@FLUSH', '@EVICT'],
+  ...['DEL', 'UNLINK', 'GETDEL', 'DELEX', 'DELIFEQ', 'FLUSHDB', '@FLUSH', '@EVICT', '@FT.PURGE'],
   ...['HDEL', 'HGETDEL', 'SREM', 'SPOP', 'XDEL', 'XDELEX', 'XACKDEL', 'XTRIM'],
   ...['LPOP', 'RPOP', 'LMPOP', 'BLPOP', 'BRPOP', 'BLMPOP', 'LREM', 'LTRIM'],
   ...['ZREM', 'ZREMRANGEBYLEX', 'ZREMRANGEBYRANK', 'ZREMRANGEBYSCORE'],

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { type Audience, Effects } from '../notifications/effects.ts';
 import { AbsentKeys, MARK_MS } from './absent-keys.ts';
+import { Keyspace } from './keyspace.ts';
 import { headerBytes, ValueType, writeHeader } from './value.ts';
 
 function stringValue(expire_ms: number): Buffer {
@@ -25,7 +26,8 @@ test('only the write of a key that was absent or had expired looks for its mark'
     expiring: stringValue(1001),
     expired: stringValue(1000),
   };
-  for (const [key, stored] of Object.entries(before)) effects.keyChanged(1, key, stored, stringValue(0));
+  for (const [key, stored] of Object.entries(before))
+    effects.keyChanged(1, key, stored, stringValue(0), new Keyspace());
   expect(created.mock.calls.map(([, key]) => key)).toEqual(['absent', 'expired']);
 });
 

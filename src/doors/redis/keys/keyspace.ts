@@ -72,7 +72,13 @@ const noTransaction: Transaction = {
 
 /** Is told of each write of a key's metadata, inside the transaction. Undefined: there is no entry. */
 export interface KeyObserver {
-  keyChanged(slot: number, key: string, before: Buffer | undefined, after: Buffer | undefined): void;
+  keyChanged(
+    slot: number,
+    key: string,
+    before: Buffer | undefined,
+    after: Buffer | undefined,
+    keyspace: Keyspace,
+  ): void;
   /** Of `amend`. */
   keyAmended?(slot: number, key: string, before: Buffer, after: Buffer): void;
 }
@@ -207,7 +213,7 @@ export class Keyspace {
     this.#moveMoment(KEY_MOMENTS, slot, key, raw === undefined ? 0 : expireOf(raw), expire_ms);
     this.#moveMoment(FIELD_MOMENTS, slot, key, raw === undefined ? 0 : nextExpiryOf(raw), nextExpiryOf(value));
     this.#cachedRaw = value;
-    this.observer?.keyChanged(slot, key, raw, value);
+    this.observer?.keyChanged(slot, key, raw, value, this);
   }
 
   /** Changes bookkeeping in the metadata of a key that is there. Its stamp stays, so clients see no write. */
@@ -267,7 +273,7 @@ export class Keyspace {
     this.#moveMoment(FIELD_MOMENTS, slot, key, nextExpiryOf(raw), 0);
     this.#changeCount(slot, -1);
     this.#cachedRaw = undefined;
-    this.observer?.keyChanged(slot, key, raw, undefined);
+    this.observer?.keyChanged(slot, key, raw, undefined, this);
   }
 
   #moveMoment(index: MomentIndex, slot: number, key: string, before_ms: number, after_ms: number): void {

@@ -1,17 +1,18 @@
 /**
- * What an operation means to other clients. Blocked ones are woken at once, since their commands go through the log
- * behind it. Messages (of scripts, keyspace events, invalidations) are collected, to be sent when it is committed.
+ * What an operation means to other clients. Search indexes change with it, and blocked clients are woken at once, since their
+ * commands go through the log behind it. Messages (of scripts, keyspace events, invalidations) are collected, to be sent when it is committed.
  */
 import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import type { AbsentKeys } from '../keys/absent-keys.ts';
 import { databaseOf } from '../keys/databases.ts';
-import type { KeyObserver } from '../keys/keyspace.ts';
+import type { KeyObserver, Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, ValueFlag } from '../keys/value.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import type { Request } from '../protocol/request.ts';
 import { CHANGED_KEYS, changedBy, FLUSHED, type Message, type MessageKind, memoryOf } from '../pubsub/kinds.ts';
+import { updateIndexes } from '../search/tablet-parts.ts';
 import { type KeyChange, nameEvents } from './command-events.ts';
 
 export interface Audience {
@@ -67,8 +68,15 @@ export class Effects implements KeyObserver {
     this.messages.push({ kind, channel, bytes });
   }
 
-  keyChanged(slot: number, key: string, stored: Buffer | undefined, after: Buffer | undefined): void {
+  keyChanged(
+    slot: number,
+    key: string,
+    stored: Buffer | undefined,
+    after: Buffer | undefined,
+    keyspace: Keyspace,
+  ): void {
     const { blocking, configuration, pubsub, meter } = this.audience;
+    updateIndexes(keyspace, slot, key, stored, after);
     meter?.keyChanged(slot, key, stored, after, this.#now_ms);
     blocking.queues.keyChanged(slot, key);
     const hasExpired = stored !== undefined && expireOf(stored) !== 0 && expireOf(stored) <= this.#now_ms;

@@ -1,7 +1,7 @@
 /** INFO: the sections and fields that clients and tools read. */
 
 import { commandsByName } from '../acl/command-access.ts';
-import { REDIS_VERSION } from '../protocol/version.ts';
+import { MODULES, REDIS_VERSION } from '../protocol/version.ts';
 import { clusterNodes } from './cluster-replies.ts';
 import type { ClientConnection } from './connection-view.ts';
 
@@ -230,7 +230,11 @@ const SECTIONS: readonly Section[] = [
   { title: 'Stats', usual: true, fields: stats },
   { title: 'Replication', usual: true, fields: replication },
   { title: 'CPU', usual: true, fields: cpu },
-  { title: 'Modules', usual: true, fields: () => [] },
+  {
+    title: 'Modules',
+    usual: true,
+    fields: () => MODULES.map(({ name, version }) => ['module', `name=${name},ver=${version},api=1`]),
+  },
   { title: 'Commandstats', usual: false, fields: commandStats },
   {
     title: 'Errorstats',

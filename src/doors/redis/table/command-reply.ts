@@ -29,6 +29,7 @@ export const ACL_CATEGORIES: readonly string[] = [
   'connection',
   'transaction',
   'scripting',
+  'search',
   'json',
 ];
 

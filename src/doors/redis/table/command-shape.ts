@@ -31,6 +31,7 @@ export type CommandGroup =
   | 'hyperloglog'
   | 'geo'
   | 'json'
+  | 'search'
   | 'sentinel';
 
 export type CommandFlag =
@@ -115,6 +116,8 @@ export interface CommandShape<Connection> {
    * only afterwards: without the flag `readonly` it counts as a write.
    */
   readonly isScript?: boolean;
+  /** It names no keys, and checks itself that `context.user` may have those that it finds. */
+  readonly checksRights?: boolean;
   /** Whether this request waits when `run` sets `context.wait`. */
   readonly mayBlock?: (request: Request) => boolean;
   /** Which arguments are channels, from the second on: for whoever checks what a user may listen to. */

@@ -22,6 +22,10 @@ const REFERENCES = '[KEEPREF|DELREF|ACKED]';
 const CALL = 'numkeys [key...] [argument...]';
 
 const TABLE = `
+ft.create: index [ON (HASH|JSON)] [PREFIX count prefix...] [STOPWORDS count [word...]] SCHEMA field type [option...]
+ft.search: index query [NOCONTENT] [VERBATIM] [INKEYS count key...] [RETURN count name...] [SORTBY field [ASC|DESC]] ${LIMIT} [PARAMS count argument...] [TIMEOUT milliseconds] [DIALECT dialect]
+ft.info: index
+ft.dropindex: index [DD]
 get getdel digest strlen incr decr type dump ttl pttl expiretime pexpiretime persist hgetall hkeys hvals hlen llen scard: key
 smembers zcard xlen xinfo|groups object|encoding object|freq object|idletime object|refcount debug|object: key
 del unlink exists touch mget watch sinter sunion sdiff pfcount: key...

@@ -1,0 +1,51 @@
+/** The names and values that a result carries. */
+import { scoreOfBytes } from '../collections/element-keys.ts';
+import { documentOf, type JsonValue, numberOf, printJson } from '../json/json-value.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { payloadStart } from '../keys/value.ts';
+import { formatDouble } from '../protocol/number-format.ts';
+import { hashOf, type StoredKey } from './extraction.ts';
+import type { Hit } from './ranking.ts';
+import type { SearchRequest } from './search-request.ts';
+import { toUtf8 } from './words.ts';
+
+/** From this dialect on, a value of a JSON document is the list of all that its path finds. */
+const LIST_DIALECT = 3;
+const DISTANCE_DIGITS = 12;
+
+export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: StoredKey, hit: Hit): Hit['content'] {
+  const content: (string | undefined)[] = [];
+  const hash = request.schema.isJson ? undefined : hashOf(keyspace, stored);
+  const isList = request.dialect >= LIST_DIALECT;
+  let root: JsonValue | undefined;
+  for (const { label, source, isDistance } of request.columns) {
+    if (typeof source === 'object') {
+      root ??= documentOf(stored.value);
+      const values = source.values(root);
+      if (values.length > 0) content.push(label, isList ? toUtf8(printJson(values)) : textOf(values[0] as JsonValue));
+      continue;
+    }
+    const text = isDistance ? distanceText(hit.distance) : source && hash?.get(source);
+    if (text !== undefined) content.push(label, text);
+  }
+  if (!request.isWhole) return content;
+  if (hash !== undefined)
+    hash.visit((field, { buffer, start, end }) => content.push(field, buffer.latin1Slice(start, end)) > 0);
+  else {
+    const text = stored.value.latin1Slice(payloadStart(stored.value));
+    content.push('$', isList ? `[${text}]` : text);
+  }
+  return content;
+}
+
+function distanceText(bytes: string): string | undefined {
+  return bytes === '' ? undefined : formatDouble(Number(scoreOfBytes(bytes).toPrecision(DISTANCE_DIGITS)));
+}
+
+function textOf(value: JsonValue): string | undefined {
+  if (value === null) return undefined;
+  if (typeof value === 'string') return toUtf8(value);
+  if (typeof value === 'boolean') return value ? '1' : '0';
+  const text = toUtf8(printJson(value));
+  return numberOf(value) === undefined ? text : text.replace(/\.0$/, '');
+}

@@ -1,0 +1,98 @@
+/** Takes the values of an index's fields from a hash or a JSON document. */
+import { scoreBytes } from '../collections/element-keys.ts';
+import { RedisHash } from '../collections/hash.ts';
+import type { CollectionLimits } from '../collections/limits.ts';
+import { nextExpiryOf } from '../collections/payload.ts';
+import { documentOf, type JsonValue, numberOf } from '../json/json-value.ts';
+import type { Keyspace } from '../keys/keyspace.ts';
+import { expireOf } from '../keys/value.ts';
+import { ReplyError } from '../protocol/errors.ts';
+import { parseScore } from '../protocol/number-format.ts';
+import { Document, type FieldValues } from './document.ts';
+import type { Field, Schema } from './schema.ts';
+import { blobBytes, storedBlob, storedVector, type VectorShape } from './vectors.ts';
+import { toUtf8 } from './words.ts';
+
+const LATITUDE_MAX = 85.05112878;
+/** Only writes look at them. */
+const NO_LIMITS = {} as CollectionLimits;
+
+/** Thrown for a value that its field cannot take. */
+const UNFIT = new ReplyError('unfit');
+
+/** A key with its metadata value. */
+export interface StoredKey {
+  readonly slot: number;
+  readonly key: string;
+  readonly value: Buffer;
+}
+
+export function hashOf(keyspace: Keyspace, { slot, key, value }: StoredKey): RedisHash {
+  return new RedisHash({ keyspace, limits: NO_LIMITS }, slot, key, value);
+}
+
+/** `schema` covers the key. */
+export function extractDocument(keyspace: Keyspace, schema: Schema, stored: StoredKey): Document {
+  const { key, value } = stored;
+  const hash = schema.isJson ? undefined : hashOf(keyspace, stored);
+  const facts = {
+    key,
+    expire_ms: expireOf(value),
+    freshUntil_ms: (hash && nextExpiryOf(value)) || Number.POSITIVE_INFINITY,
+    valueBytes: hash?.bytes ?? value.length,
+  };
+  try {
+    return Document.of(facts, hash === undefined ? fromJson(schema, documentOf(value)) : fromHash(schema, hash));
+  } catch (error) {
+    // A path also refuses a document in which it would have to visit too much.
+    if (!(error instanceof ReplyError)) throw error;
+    return Document.of(facts, undefined);
+  }
+}
+
+function fromHash({ fields }: Schema, hash: RedisHash): FieldValues {
+  return fields.map((field) => {
+    const text = hash.get(field.identifier);
+    return text === undefined ? undefined : [ofText(field, text)];
+  });
+}
+
+function ofText({ type, vector }: Field, text: string): string {
+  if (type === 'NUMERIC') return scoreBytes(parseScore(text) ?? unfit());
+  if (type === 'GEO') return ofPosition(text);
+  if (vector === undefined) return text;
+  return text.length === blobBytes(vector) ? storedBlob(vector, text) : unfit();
+}
+
+function ofPosition(text: string): string {
+  const parts = text.length > 128 ? [] : text.trim().split(/[, ] */);
+  const [longitude = Number.NaN, latitude = Number.NaN] = parts.map(parseScore);
+  const isOnEarth = parts.length === 2 && Math.abs(longitude) <= 180 && Math.abs(latitude) <= LATITUDE_MAX;
+  return isOnEarth ? scoreBytes(latitude) + scoreBytes(longitude) : unfit();
+}
+
+function fromJson({ fields }: Schema, root: JsonValue): FieldValues {
+  return fields.map((field) => {
+    const found = field.path?.values(root) ?? [];
+    if (found.length === 0) return undefined;
+    const { vector } = field;
+    const values = (vector === undefined ? found.flat() : found).filter((value) => value !== null);
+    return values.map((value) => (vector === undefined ? ofScalar(field, value) : ofArray(vector, value)));
+  });
+}
+
+function ofScalar(field: Field, value: JsonValue): string {
+  if (field.type === 'NUMERIC') return scoreBytes(numberOf(value) ?? unfit());
+  if (field.type === 'TAG' && typeof value === 'boolean') return String(value);
+  return typeof value === 'string' ? ofText(field, toUtf8(value)) : unfit();
+}
+
+function ofArray(shape: VectorShape, value: JsonValue): string {
+  if (!Array.isArray(value) || value.length !== shape.dimensions) unfit();
+  const elements = value.map((element) => numberOf(element) ?? unfit());
+  return storedVector(shape, elements);
+}
+
+function unfit(): never {
+  throw UNFIT;
+}

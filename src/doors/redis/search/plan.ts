@@ -1,0 +1,116 @@
+/** Which terms name the candidates of a query. Of the conditions that all matches fulfil, the one with the fewest entries is taken. */
+import type { Transaction } from '../../../tablet/operation.ts';
+import { scoreBytes } from '../collections/element-keys.ts';
+import { degrees, EARTH_RADIUS_M } from '../geo/distance.ts';
+import { afterPrefix } from '../keys/key-layout.ts';
+import type { Condition } from './query.ts';
+import type { Field } from './schema.ts';
+import { beginningWith, fieldStart, OVERSIZED_TERM, STEM_MARK, type TermRange, textStart, textTerm } from './terms.ts';
+
+const PLANS_MAX = 32;
+/** Entries are counted up to each of these in turn, so the count costs little more than the best plan has entries. */
+const PROBES = [64, 1_024, 16_384, 131_072];
+/** Rounding must not put a position on the circle outside of its band of latitudes. */
+const LATITUDE_MARGIN = 1e-9;
+
+interface FieldRange extends TermRange {
+  readonly field: Field;
+}
+
+export class Plan {
+  /** In order, and apart from each other. */
+  readonly ranges: TermRange[] = [];
+  readonly fields: ReadonlySet<Field>;
+  /** No document has two entries in it. */
+  readonly isOneTerm: boolean;
+
+  constructor(ranges: readonly FieldRange[]) {
+    this.fields = new Set(ranges.map(({ field }) => field));
+    const [only] = ranges;
+    const isText = only?.field.type === 'TAG' || only?.field.type === 'TEXT';
+    this.isOneTerm = ranges.length === 1 && isText && only.lo.length > 2 && only.lo.endsWith('\0');
+    const sorted = ranges.filter(({ lo, hi }) => lo < hi).sort((a, b) => (a.lo < b.lo ? -1 : 1));
+    for (const { lo, hi } of [...sorted, beginningWith(OVERSIZED_TERM)]) {
+      const last = this.ranges.at(-1);
+      if (last === undefined || last.hi < lo) this.ranges.push({ lo, hi });
+      else if (last.hi < hi) this.ranges.splice(-1, 1, { lo: last.lo, hi });
+    }
+  }
+
+  includes(term: string): boolean {
+    let [low, high] = [0, this.ranges.length];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if ((this.ranges[middle] as TermRange).hi <= term) low = middle + 1;
+      else high = middle;
+    }
+    return low < this.ranges.length && (this.ranges[low] as TermRange).lo <= term;
+  }
+
+  /** Undefined beyond `limit`. A range counts like an entry. */
+  size(transaction: Transaction, entries: string, limit: number): number | undefined {
+    let size = this.ranges.length;
+    for (const { lo, hi } of this.ranges) {
+      if (size > limit || transaction.keyAt(entries + lo, entries + hi, limit - size) !== undefined) return undefined;
+      size += transaction.count(entries + lo, entries + hi);
+    }
+    return size;
+  }
+}
+
+/** Each finds all matches. None: every document is a candidate. The list is the same on every node. */
+export function plansOf(condition: Condition): Plan[] {
+  return choices(condition).map((ranges) => new Plan(ranges));
+}
+
+/** The index of the cheapest. `entries`: what the keys of the part's entries begin with. */
+export function choosePlan(transaction: Transaction, entries: string, plans: readonly Plan[]): number {
+  for (const limit of plans.length > 1 ? PROBES : []) {
+    const sizes = plans.map((plan) => plan.size(transaction, entries, limit) ?? Number.POSITIVE_INFINITY);
+    const least = Math.min(...sizes);
+    if (least <= limit) return sizes.indexOf(least);
+  }
+  return 0;
+}
+
+function choices(condition: Condition): FieldRange[][] {
+  if (condition.kind === 'and') return condition.parts.flatMap(choices).slice(0, PLANS_MAX);
+  if (condition.kind === 'or') {
+    const ofParts = condition.parts.map(choices);
+    if (ofParts.some((each) => each.length === 0)) return [];
+    const length = ofParts.reduce((most, each) => Math.max(most, each.length), 1);
+    return Array.from({ length }, (_, at) => ofParts.flatMap((each) => each[at] ?? (each[0] as FieldRange[])));
+  }
+  if (!('field' in condition)) return [];
+  const { field } = condition;
+  const exactly = (text: string): FieldRange => ({ field, ...beginningWith(textTerm(field, text)) });
+  switch (condition.kind) {
+    case 'missing':
+      return [];
+    case 'empty':
+      return [[exactly('')]];
+    case 'tags':
+      return [[...condition.tags].map(exactly)];
+    case 'pattern': {
+      const { text, isOpenBefore } = condition.pattern;
+      return isOpenBefore ? [] : [[{ field, ...beginningWith(textStart(field, text)) }]];
+    }
+    case 'word': {
+      const { word, stem } = condition;
+      return [(stem === undefined ? [word] : [word, stem, STEM_MARK + stem]).map(exactly)];
+    }
+    case 'phrase':
+      return condition.words.slice(0, PLANS_MAX).map((word) => [exactly(word)]);
+    case 'numbers':
+      return [[between(field, condition.lo, condition.hi)]];
+    case 'circle': {
+      const { latitude } = condition.centre;
+      const reach = degrees(condition.radius_m / EARTH_RADIUS_M) + LATITUDE_MARGIN;
+      return [[between(field, scoreBytes(latitude - reach), afterPrefix(scoreBytes(latitude + reach)))]];
+    }
+  }
+}
+
+function between(field: Field, lo: string, hi: string): FieldRange {
+  return { field, lo: fieldStart(field) + lo, hi: fieldStart(field) + hi };
+}

@@ -1,0 +1,259 @@
+/**
+ * The query language of FT.SEARCH, by recursive descent. From dialect 2 on:
+ *
+ *   query    any [=>[KNN ...]]
+ *   any      every (| every)*
+ *   every    unary+
+ *   unary    -unary  |  (any)  |  @field:unary  |  @field:{tags}  |  @field:[numbers]  |  word  |  "phrase"  |  *
+ *
+ * In dialect 1, `|` binds more tightly than a space, except between plain words. A minus takes all that follows it, and a field
+ * all alternatives.
+ *
+ * A stop word is parsed as undefined, and counts as not written.
+ */
+import { replyError } from '../protocol/errors.ts';
+import { quoted, unsupported } from './arguments.ts';
+import { ALL, type Condition, type Measure, NOTHING, type Query } from './query.ts';
+import * as clauses from './query-clauses.ts';
+import { QueryText } from './query-text.ts';
+import type { Field, FieldType, Schema } from './schema.ts';
+import { fold, stemOfQuery, wordsOf } from './words.ts';
+
+export const QUERY_BYTES_MAX = 1_048_576;
+export const CONDITIONS_MAX = 10_000;
+export const QUERY_DEPTH_MAX = 256;
+
+export interface QueryOptions {
+  readonly dialect: number;
+  readonly parameters: ReadonlyMap<string, string>;
+  /** Without stems. */
+  readonly isVerbatim: boolean;
+}
+
+type Parsed = Condition | undefined;
+
+const ENDS = /$|[)|]|=>/y;
+const WORD_START = /\*?[\w\x80-\xff\\$]/y;
+const MISSING = /ismissing\s*\(\s*@/iy;
+const COMPARISON = /[=!<>]=|[<>]/y;
+const VECTOR_RANGE = /\s*VECTOR_RANGE\s/iy;
+const KNN = /\s*KNN\s/iy;
+
+/** Throws `ReplyError`. */
+export function parseQuery(schema: Schema, text: string, options: QueryOptions): Query {
+  if (text.length > QUERY_BYTES_MAX) throw replyError(`ERR a query has at most ${QUERY_BYTES_MAX} bytes`);
+  return new QueryParser(schema, new QueryText(text, options.parameters), options).query();
+}
+
+function joined(kind: 'and' | 'or', parsed: readonly Parsed[]): Parsed {
+  const parts = parsed.filter((part) => part !== undefined);
+  return parts.length <= 1 ? parts[0] : { kind, parts };
+}
+
+class QueryParser {
+  readonly #schema: Schema;
+  readonly #text: QueryText;
+  readonly #options: QueryOptions;
+  /** Where words are looked for. */
+  #scope: readonly Field[];
+  #size = 0;
+  #depth = 0;
+  #distance: Query['distance'];
+
+  constructor(schema: Schema, text: QueryText, options: QueryOptions) {
+    this.#schema = schema;
+    this.#text = text;
+    this.#options = options;
+    this.#scope = schema.fields.filter(({ type, flags }) => type === 'TEXT' && !flags.has('NOINDEX'));
+  }
+
+  query(): Query {
+    const text = this.#text;
+    const condition = (text.skipSpaces().next === '' ? undefined : this.#expression()) ?? NOTHING;
+    const nearest = text.accept('=>') ? this.#nearest() : undefined;
+    if (text.skipSpaces().next !== '') text.fail();
+    return { condition, nearest, size: this.#size, distance: this.#distance };
+  }
+
+  #expression(): Parsed {
+    return this.#options.dialect === 1
+      ? this.#every(() => this.#any(() => this.#unary()))
+      : this.#any(() => this.#every(() => this.#unary()));
+  }
+
+  #any(part: () => Parsed): Parsed {
+    const parts = [part()];
+    while (this.#text.skipSpaces().accept('|')) parts.push(part());
+    return joined('or', parts);
+  }
+
+  #every(part: () => Parsed): Parsed {
+    const parts = [part()];
+    while (!this.#text.skipSpaces().sees(ENDS)) parts.push(part());
+    return joined('and', parts);
+  }
+
+  #unary(): Parsed {
+    this.#depth += 1;
+    if (this.#depth > QUERY_DEPTH_MAX) throw replyError(`ERR a query is nested at most ${QUERY_DEPTH_MAX} levels deep`);
+    const parsed = this.#operand(this.#text.skipSpaces());
+    // Those of VECTOR_RANGE are taken already.
+    if (clauses.attributes(this.#text) !== undefined) throw unsupported('YIELD_DISTANCE_AS without VECTOR_RANGE');
+    this.#depth -= 1;
+    return parsed;
+  }
+
+  #operand(text: QueryText): Parsed {
+    if (text.accept('-')) {
+      const part = this.#options.dialect === 1 ? this.#expression() : this.#unary();
+      return part && { kind: 'not', part };
+    }
+    if (text.accept('(')) {
+      const inner = this.#expression();
+      text.expect(')');
+      return inner;
+    }
+    if (text.accept('@')) return this.#ofField(text);
+    if (text.match(MISSING) !== undefined) return this.#missing(text);
+    if (text.accept('"')) return this.#phrase(text);
+    if (text.next === '%') throw unsupported('fuzzy matching with %');
+    if (text.next === '~') throw unsupported('the optional term ~');
+    if (text.sees(WORD_START)) return this.#words(text);
+    this.#count();
+    return text.accept('*') ? ALL : text.fail();
+  }
+
+  #count(more = 1): void {
+    this.#size += more;
+    if (this.#size > CONDITIONS_MAX) throw replyError(`ERR a query has at most ${CONDITIONS_MAX} conditions`);
+  }
+
+  /** Undefined for one that matches nothing. As in Redis, dialect 1 is silent about mistakes. */
+  #field(name: string, type: FieldType): Field | undefined {
+    const field = this.#schema.field(name);
+    if (field?.type === type) return field.flags.has('NOINDEX') ? undefined : field;
+    if (this.#options.dialect === 1 && type !== 'VECTOR') return undefined;
+    throw replyError(field ? `ERR Expected a ${type} field at ${quoted(name)}` : `ERR Unknown field ${quoted(name)}`);
+  }
+
+  #ofField(text: QueryText): Parsed {
+    const names = [text.word() ?? text.fail()];
+    while (text.accept('|')) names.push(text.word() ?? text.fail());
+    const of = (type: FieldType, condition: (field: Field) => Condition): Condition => {
+      if (names.length > 1) throw replyError(`ERR only TEXT fields can be listed with |, not ${type} fields`);
+      const field = this.#field(names[0] as string, type);
+      this.#count();
+      return field === undefined ? NOTHING : condition(field);
+    };
+    const sign = text.skipBlanks().match(COMPARISON);
+    if (sign !== undefined) {
+      const value = text.number();
+      return of('NUMERIC', (field) => clauses.comparison(field, sign, value));
+    }
+    text.expect(':');
+    if (text.skipBlanks().accept('{')) {
+      const patterns = clauses.tagPatterns(text, () => this.#count());
+      return of('TAG', (field) => clauses.tagCondition(field, patterns));
+    }
+    if (!text.accept('[')) return this.#inFields(names);
+    if (text.match(VECTOR_RANGE) !== undefined) return of('VECTOR', (field) => this.#vectorRange(text, field));
+    const bracket = clauses.bracket(text);
+    return of(bracket.unit_m === undefined ? 'NUMERIC' : 'GEO', (field) => clauses.bracketCondition(field, bracket));
+  }
+
+  #inFields(names: readonly string[]): Parsed {
+    const outer = this.#scope;
+    this.#scope = [...new Set(names)].flatMap((name) => this.#field(name, 'TEXT') ?? []);
+    const parsed = this.#options.dialect === 1 ? this.#any(() => this.#unary()) : this.#unary();
+    this.#scope = outer;
+    return parsed;
+  }
+
+  #inScope(condition: (field: Field) => Condition): Condition {
+    this.#count(Math.max(1, this.#scope.length));
+    return joined('or', this.#scope.map(condition)) ?? NOTHING;
+  }
+
+  #words(text: QueryText): Parsed {
+    const words = [this.#word(text)];
+    const isRun = this.#options.dialect === 1;
+    while (isRun && text.skipSpaces().sees(WORD_START) && !text.sees(MISSING)) words.push(this.#word(text));
+    return joined('and', words);
+  }
+
+  #word(text: QueryText): Parsed {
+    if (text.sees(clauses.WILDCARD)) throw unsupported("the wildcard query w'...'");
+    const isOpenBefore = text.accept('*');
+    const word = fold(text.parameter() ?? text.word() ?? text.fail());
+    const pattern = { text: word, isOpenBefore, isOpenAfter: text.accept('*') };
+    if (isOpenBefore || pattern.isOpenAfter) return this.#inScope((field) => ({ kind: 'pattern', field, pattern }));
+    if (word === '') return this.#empty();
+    if (this.#schema.stopWords.has(word)) return undefined;
+    const stem = this.#options.isVerbatim ? undefined : stemOfQuery(word);
+    return this.#inScope((field) => ({
+      kind: 'word',
+      field,
+      word,
+      stem: field.flags.has('NOSTEM') ? undefined : stem,
+    }));
+  }
+
+  #phrase(text: QueryText): Condition {
+    const phrase = text.until('"');
+    text.accept('"');
+    if (phrase === '') return this.#empty();
+    const words = wordsOf(phrase, this.#schema.stopWords);
+    this.#count(words.length);
+    return words.length === 0 ? NOTHING : this.#inScope((field) => ({ kind: 'phrase', field, words }));
+  }
+
+  #empty(): Condition {
+    const [first] = this.#scope;
+    if (first !== undefined && !this.#scope.some(({ flags }) => flags.has('INDEXEMPTY'))) clauses.requireEmpty(first);
+    return this.#inScope((field) => (field.flags.has('INDEXEMPTY') ? { kind: 'empty', field } : NOTHING));
+  }
+
+  #missing(text: QueryText): Condition {
+    const name = text.word() ?? text.fail();
+    text.expect(')');
+    const field = this.#schema.field(name);
+    if (field === undefined) throw replyError(`ERR Unknown field ${quoted(name)}`);
+    if (!field.flags.has('INDEXMISSING'))
+      throw replyError(`ERR 'ismissing' requires field ${quoted(name)} to be defined with 'INDEXMISSING'`);
+    this.#count();
+    return { kind: 'missing', field };
+  }
+
+  #vectorRange(text: QueryText, field: Field): Condition {
+    const radius = text.number();
+    if (radius < 0) throw replyError('ERR Error parsing vector similarity query: negative radius');
+    const measure = clauses.measure(text, field);
+    text.expect(']');
+    const name = clauses.attributes(text);
+    if (name !== undefined) this.#yield(measure, name);
+    return { kind: 'near', measure, radius };
+  }
+
+  /** After the arrow. */
+  #nearest(): number {
+    const text = this.#text;
+    text.expect('[');
+    if (text.match(KNN) === undefined) text.fail();
+    const count = text.number();
+    if (!Number.isSafeInteger(count) || count < 0) throw replyError('ERR the K of KNN is a whole number, not negative');
+    text.expect('@');
+    const field = this.#field(text.word() ?? text.fail(), 'VECTOR') as Field;
+    const measure = clauses.measure(text, field);
+    let name = `__${field.name}_score`;
+    while (!text.skipBlanks().accept(']')) name = clauses.vectorAttribute(text, text.word() ?? text.fail()) ?? name;
+    this.#yield(measure, clauses.attributes(text) ?? name);
+    return count;
+  }
+
+  #yield(measure: Measure, name: string): void {
+    if (this.#distance !== undefined) throw unsupported('more than one named distance in a query');
+    if (this.#schema.field(name) !== undefined)
+      throw replyError(`ERR Property ${quoted(name)} already exists in schema`);
+    this.#distance = { ...measure, name };
+  }
+}

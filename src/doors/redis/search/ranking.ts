@@ -1,0 +1,86 @@
+/** The best results of a search so far. Ties are decided by the key, so pages follow each other without gaps. */
+import { replyError } from '../protocol/errors.ts';
+import type { SearchRequest } from './search-request.ts';
+
+/** Of the keys and values that a search holds at a time. */
+export const RESULT_BYTES_MAX = 256 * 1_048_576;
+const HIT_BYTES = 100;
+
+/** `distance` and `sortKey` order as texts. Each is empty for a document without one, which comes last. */
+export interface Rank {
+  readonly key: string;
+  readonly distance: string;
+  readonly sortKey: string;
+}
+
+export interface Hit extends Rank {
+  /** Names and values in turn. Undefined is JSON's null. */
+  content: readonly (string | undefined)[];
+}
+
+type Order = (a: Rank, b: Rank) => number;
+
+function compare(a: string, b: string, isDescending = false): number {
+  if (a === b) return 0;
+  if (a === '' || b === '') return a === '' ? 1 : -1;
+  return a < b === isDescending ? 1 : -1;
+}
+
+const byDistance: Order = (a, b) => compare(a.distance, b.distance) || compare(a.key, b.key);
+
+const bytesOf = ({ key, sortKey, content }: Hit): number =>
+  content.reduce((sum, text) => sum + (text?.length ?? 0), HIT_BYTES + key.length + sortKey.length);
+
+export class Ranking {
+  /** What is not before this cannot be a result. */
+  bound: Rank | undefined;
+  readonly #request: SearchRequest;
+  readonly #order: Order;
+  readonly #size: number;
+  /** By key: a document that changes during a search may be met twice. */
+  #hits = new Map<string, Hit>();
+  #bytes = 0;
+
+  constructor(request: SearchRequest, bound?: Rank) {
+    const { query, offset, count, isDescending } = request;
+    this.#request = request;
+    this.bound = bound;
+    this.#size = count === 0 ? 0 : (query.nearest ?? offset + count);
+    this.#order =
+      query.nearest === undefined
+        ? (a, b) => compare(a.sortKey, b.sortKey, isDescending) || compare(a.key, b.key)
+        : byDistance;
+  }
+
+  admits(rank: Rank): boolean {
+    return this.#size > 0 && (this.bound === undefined || this.#order(rank, this.bound) < 0);
+  }
+
+  /** One that it admits. */
+  add(hit: Hit): void {
+    this.#hits.set(hit.key, hit);
+    this.#bytes += bytesOf(hit);
+    if (this.#hits.size < 2 * this.#size && this.#bytes < 2 * RESULT_BYTES_MAX) return;
+    this.best();
+  }
+
+  /** In order. */
+  best(): Hit[] {
+    const hits = [...this.#hits.values()].sort(this.#order).slice(0, this.#size);
+    this.#hits = new Map(hits.map((hit) => [hit.key, hit]));
+    this.#bytes = hits.reduce((sum, hit) => sum + bytesOf(hit), 0);
+    if (this.#bytes > RESULT_BYTES_MAX)
+      throw replyError(`ERR the results have more than ${RESULT_BYTES_MAX} bytes: lower LIMIT, or use RETURN`);
+    if (hits.length === this.#size) this.bound = hits.at(-1);
+    return hits;
+  }
+
+  /** What LIMIT asks for. */
+  page(): Hit[] {
+    const { query, sortBy, isDescending, offset, count } = this.#request;
+    const hits = this.best();
+    if (query.nearest !== undefined && sortBy !== undefined)
+      hits.sort((a, b) => compare(a.sortKey, b.sortKey, isDescending));
+    return hits.slice(offset, offset + count);
+  }
+}

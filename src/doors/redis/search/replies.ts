@@ -1,0 +1,108 @@
+/** The replies of FT.SEARCH and FT.INFO, which differ between RESP2 and RESP3 in more than their types. */
+import { oneLine } from '../protocol/errors.ts';
+import type { ReplyWriter } from '../protocol/reply-writer.ts';
+import type { PartCounts } from './index-part.ts';
+import type { Hit } from './ranking.ts';
+import type { Field, Schema } from './schema.ts';
+import type { SearchRequest } from './search-request.ts';
+import { STOP_WORDS } from './words.ts';
+
+export interface Results {
+  readonly matches: number;
+  readonly hits: readonly Hit[];
+}
+
+export function writeResults(reply: ReplyWriter, request: SearchRequest, { matches, hits }: Results): void {
+  const { hasContent, query } = request;
+  const total = Math.min(matches, query.nearest ?? matches);
+  if (reply.resp3) {
+    const results = hits.map(({ key, content }) => ({
+      id: Buffer.from(key, 'latin1'),
+      ...(hasContent ? { extra_attributes: () => writeContent(reply, content) } : {}),
+      values: [],
+    }));
+    write(reply, { attributes: [], total_results: total, format: 'STRING', results, warning: [] });
+    return;
+  }
+  reply.array(1 + hits.length * (hasContent ? 2 : 1));
+  reply.integer(total);
+  for (const { key, content } of hits) {
+    reply.text(key);
+    if (hasContent) writeContent(reply, content);
+  }
+}
+
+function writeContent(reply: ReplyWriter, content: Hit['content']): void {
+  reply.map(content.length / 2);
+  for (const text of content) {
+    if (text === undefined) reply.null();
+    else reply.text(text);
+  }
+}
+
+export function writeNames(reply: ReplyWriter, names: readonly string[]): void {
+  reply.set(names.length);
+  for (const name of names) write(reply, name);
+}
+
+export interface IndexState extends PartCounts {
+  /** The share of the parts that is complete. */
+  readonly built: number;
+}
+
+export function writeInfo(reply: ReplyWriter, schema: Schema, { documents, unfit, built }: IndexState): void {
+  const decimal = (text: string) => () => reply.decimal(text);
+  const stopWords = [...schema.stopWords].map((word) => Buffer.from(word, 'latin1'));
+  write(reply, {
+    index_name: schema.name,
+    index_options: schema.hints,
+    index_definition: {
+      key_type: schema.isJson ? 'JSON' : 'HASH',
+      prefixes: schema.prefixes,
+      default_score: decimal(schema.score),
+    },
+    attributes: schema.fields.map((field) => {
+      const options = optionsOf(field, decimal(field.weight));
+      return reply.resp3
+        ? { ...options, flags: [...field.flags] }
+        : [...Object.entries(options).flat(), ...field.flags];
+    }),
+    num_docs: documents,
+    hash_indexing_failures: unfit,
+    indexing: built < 1 ? 1 : 0,
+    percent_indexed: () => reply.double(built),
+    ...(schema.stopWords === STOP_WORDS ? {} : { stopwords_list: stopWords }),
+    'Index Errors': { 'indexing failures': unfit },
+  });
+}
+
+function optionsOf({ identifier, name, type, separator, vector }: Field, weight: Tree): Record<string, Tree> {
+  const common = { identifier, attribute: name, type };
+  if (type === 'TEXT') return { ...common, WEIGHT: weight };
+  if (type === 'TAG') return { ...common, SEPARATOR: separator };
+  if (vector === undefined) return common;
+  const { algorithm, dimensions, metric, tuning } = vector;
+  const graph = { M: Number(tuning.get('M') ?? 16), ef_construction: Number(tuning.get('EF_CONSTRUCTION') ?? 200) };
+  const shape = { algorithm, data_type: vector.type, dim: dimensions, distance_metric: metric };
+  return { ...common, ...shape, ...(algorithm === 'HNSW' ? graph : {}) };
+}
+
+/** A function writes its part itself. */
+type Tree = string | number | Buffer | (() => void) | readonly Tree[] | { readonly [name: string]: Tree };
+
+/** As in Redis, a text is a status line wherever it can be one: clients that do not decode bulk strings rely on it. */
+function write(reply: ReplyWriter, tree: Tree): void {
+  if (typeof tree === 'string') {
+    if (oneLine(tree) === tree && !/[\x80-\xff]/.test(tree)) reply.status(tree);
+    else reply.text(tree);
+  } else if (typeof tree === 'number') reply.integer(Math.trunc(tree));
+  else if (typeof tree === 'function') tree();
+  else if (Buffer.isBuffer(tree)) reply.bulk(tree);
+  else if (Array.isArray(tree)) {
+    reply.array(tree.length);
+    for (const child of tree) write(reply, child);
+  } else {
+    reply.map(Object.keys(tree).length);
+    for (const child of Object.entries(tree).flat()) write(reply, child);
+  }
+}

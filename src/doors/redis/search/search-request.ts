@@ -1,0 +1,133 @@
+/** The arguments of FT.SEARCH. */
+import { compilePath, type JsonPath } from '../json/json-path.ts';
+import { replyError } from '../protocol/errors.ts';
+import { Arguments, quoted, unsupported } from './arguments.ts';
+import type { Query } from './query.ts';
+import { parseQuery } from './query-parser.ts';
+import type { Field, Schema } from './schema.ts';
+import { fromUtf8 } from './words.ts';
+
+/** The offset and the number of LIMIT together, and the K of KNN. */
+export const RESULTS_MAX = 1_000_000;
+const RETURNED_MAX = 4_096;
+const DIALECT_MAX = 4;
+
+const UNSUPPORTED =
+  `WITHSCORES SCORER EXPLAINSCORE WITHPAYLOADS PAYLOAD WITHSORTKEYS FILTER GEOFILTER INFIELDS SUMMARIZE HIGHLIGHT
+  SLOP INORDER EXPANDER NOSTOPWORDS FORMAT`.split(/\s+/);
+
+/** A value that results carry. */
+export interface Column {
+  /** What the reply calls it. */
+  readonly label: string;
+  /** A field of the hash, or a path; undefined for the distance, and for a name that documents cannot have. */
+  readonly source: string | JsonPath | undefined;
+  readonly isDistance: boolean;
+}
+
+export class SearchRequest {
+  readonly schema: Schema;
+  /** From the query on. */
+  readonly args: readonly string[];
+  readonly query: Query;
+  /** With `isWhole`, what precedes the document. */
+  readonly columns: readonly Column[];
+  /** There is no RETURN. */
+  readonly isWhole: boolean;
+  /** Undefined: by the distance of KNN, or else by key. */
+  readonly sortBy: Field | 'distance' | undefined;
+  hasContent = true;
+  isDescending = false;
+  offset = 0;
+  count = 10;
+  dialect = 1;
+  /** 0: none. */
+  timeout_ms = 0;
+  /** INKEYS. */
+  keys: readonly string[] | undefined;
+  #isVerbatim = false;
+  #returned: string[] | undefined;
+  #sortName: string | undefined;
+  readonly #parameters = new Map<string, string>();
+
+  /** Throws `ReplyError`. */
+  constructor(schema: Schema, args: readonly string[]) {
+    this.schema = schema;
+    this.args = args;
+    const reader = new Arguments(args);
+    const text = reader.text('the query');
+    while (!reader.isDone) this.#option(reader);
+    const options = { dialect: this.dialect, parameters: this.#parameters, isVerbatim: this.#isVerbatim };
+    this.query = parseQuery(schema, text, options);
+    if (Math.max(this.offset + this.count, this.query.nearest ?? 0) > RESULTS_MAX)
+      throw replyError(`ERR LIMIT exceeds maximum of ${RESULTS_MAX}`);
+    this.sortBy = this.#sortName === undefined ? undefined : this.#sortable(this.#sortName);
+    this.isWhole = this.#returned === undefined;
+    this.hasContent &&= this.#returned?.length !== 0 && this.count > 0;
+    this.columns = this.#returned === undefined ? this.#usualColumns() : this.#columnsOf(this.#returned);
+  }
+
+  #option(args: Arguments): void {
+    const option = args.text('').toUpperCase();
+    if (option === 'NOCONTENT') this.hasContent = false;
+    else if (option === 'VERBATIM') this.#isVerbatim = true;
+    else if (option === 'RETURN') this.#returned = args.list(option);
+    else if (option === 'INKEYS') this.keys = [...new Set(args.list(option))];
+    else if (option === 'LIMIT') [this.offset, this.count] = [args.count(option), args.count(option)];
+    else if (option === 'TIMEOUT') this.timeout_ms = args.count(option);
+    else if (option === 'LANGUAGE') args.english();
+    else if (option === 'DIALECT') this.dialect = dialectOf(args);
+    else if (option === 'PARAMS') this.#takeParameters(new Arguments(args.list(option)));
+    else if (option === 'SORTBY') {
+      this.#sortName = args.text(option).replace(/^@/, '');
+      this.isDescending = !args.accept('ASC') && args.accept('DESC');
+    } else if (UNSUPPORTED.includes(option)) throw unsupported(`${option} of FT.SEARCH`);
+    // The count is always exact.
+    else if (option !== 'WITHCOUNT' && option !== 'WITHOUTCOUNT')
+      throw replyError(`ERR Unknown argument ${quoted(option)}`);
+  }
+
+  #takeParameters(pairs: Arguments): void {
+    while (!pairs.isDone) this.#parameters.set(pairs.text('PARAMS'), pairs.text('PARAMS'));
+  }
+
+  #sortable(name: string): Field | 'distance' {
+    if (name === this.query.distance?.name) return 'distance';
+    const field = this.schema.field(name);
+    if (field === undefined) throw replyError(`ERR Property ${quoted(name)} not loaded nor in schema`);
+    if (field.type === 'VECTOR') throw replyError(`ERR results cannot be sorted by the vector ${quoted(name)}`);
+    return field;
+  }
+
+  #usualColumns(): Column[] {
+    const { sortBy, query, schema } = this;
+    const names = [query.distance?.name, schema.isJson && typeof sortBy === 'object' ? sortBy.name : undefined];
+    return names.flatMap((name) => (name === undefined ? [] : this.#column(name, name)));
+  }
+
+  #columnsOf(words: readonly string[]): Column[] {
+    if (words.length > RETURNED_MAX) throw replyError(`ERR RETURN takes at most ${RETURNED_MAX} arguments`);
+    const args = new Arguments(words);
+    const columns = new Map<string, Column>();
+    while (!args.isDone) {
+      const name = args.text('RETURN');
+      const label = args.accept('AS') ? args.text('AS') : name;
+      if (!columns.has(label)) columns.set(label, this.#column(name, label));
+    }
+    return [...columns.values()];
+  }
+
+  #column(name: string, label: string): Column {
+    if (name === this.query.distance?.name) return { label, source: undefined, isDistance: true };
+    const field = this.schema.field(name);
+    if (!this.schema.isJson) return { label, source: field?.identifier ?? name, isDistance: false };
+    const source = field?.path ?? (name.startsWith('$') ? compilePath(fromUtf8(name)) : undefined);
+    return { label, source, isDistance: false };
+  }
+}
+
+function dialectOf(args: Arguments): number {
+  const dialect = args.count('DIALECT');
+  if (dialect < 1 || dialect > DIALECT_MAX) throw replyError(`ERR DIALECT is a number from 1 to ${DIALECT_MAX}`);
+  return dialect;
+}

@@ -1,0 +1,239 @@
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { LongWork } from '../../../tablet/long-work.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import type { Decoded, RawClient } from '../raw-client.test-support.ts';
+import { TERMS_MAX } from './index-part.ts';
+import { blobOf } from './model.test-support.ts';
+
+const WAIT = { timeout: 20_000 };
+let doors: TestDoors;
+let client: RawClient;
+
+beforeEach(async () => {
+  doors = await startDoors(2, 3, { configuration: { 'busy-reply-threshold': '0' } });
+  client = await doors.single();
+});
+afterEach(async () => {
+  await doors.stop();
+  vi.restoreAllMocks();
+});
+
+const search = (query: string, options = '', ...last: Buffer[]) =>
+  client.call('FT.SEARCH', 'i', query, ...options.split(' ').filter(Boolean), ...last);
+const keysOf = async (query: string) => ((await search(query, 'NOCONTENT DIALECT 2')) as Decoded[]).slice(1);
+const stored = () => [...doors.cluster.entries().keys()].filter((key) => key[3] === '\x14' || key[3] === '\x15');
+
+async function infoOf(name: string): Promise<Decoded | undefined> {
+  const info = (await client.line('FT.INFO i')) as Decoded[];
+  return info[info.indexOf(name) + 1];
+}
+
+/** `{p}1` and so on, each with its number, and that modulo ten. */
+async function fill(count: number): Promise<void> {
+  const script = `for i = 1, ${count} do redis.call('HSET', '{p}' .. i, 'n', i, 'digit', i % 10) end`;
+  expect(await client.call('EVAL', script, 1, '{p}')).toBeNull();
+}
+
+describe.for([0, 1])('in database %i', (database) => {
+  beforeEach(() => client.call('SELECT', database));
+
+  test('results carry what is asked for, in both protocols', async () => {
+    await client.last('FT.CREATE i ON JSON SCHEMA $.name AS name TEXT $.n AS n NUMERIC $.tags[*] AS tags TAG');
+    const document = '{"name":"Ann","n":2.0,"tags":["a","b"],"ok":true,"none":null}';
+    await client.call('JSON.SET', 'k', '$', document);
+    expect(await search('ann')).toEqual([1, 'k', ['$', document]]);
+    expect(await search('ann', 'SORTBY n')).toEqual([1, 'k', ['n', '2', '$', document]]);
+    expect(await search('ann', 'RETURN 8 tags $.tags AS all $.ok $.none $.absent name')).toEqual([
+      1,
+      'k',
+      ['tags', 'a', 'all', '["a","b"]', '$.ok', '1', '$.none', null, 'name', 'Ann'],
+    ]);
+    expect(await search('ann', 'RETURN 1 tags DIALECT 3')).toEqual([1, 'k', ['tags', '["a","b"]']]);
+    expect(await search('ann', 'LIMIT 0 0')).toEqual([1]);
+    await client.line('HELLO 3');
+    expect(await client.raw('FT.SEARCH', 'i', 'ann', 'RETURN', 1, 'n')).toBe(
+      '%5 +attributes *0 +total_results :1 +format +STRING +results *1 %3 +id $1 k +extra_attributes %1 $1 n $1 2 +values *0 +warning *0 '.replaceAll(
+        ' ',
+        '\r\n',
+      ),
+    );
+  });
+
+  test('a key with a value that does not fit is stored, counted and not found, until it fits', async () => {
+    await client.last('HSET a n 1|FT.CREATE i SCHEMA n NUMERIC|HSET b n many|SET c 1');
+    expect([await keysOf('*'), await infoOf('num_docs'), await infoOf('hash_indexing_failures')]).toEqual([
+      ['a'],
+      1,
+      1,
+    ]);
+    await client.line('HSET b n 2');
+    expect([await keysOf('*'), await infoOf('hash_indexing_failures')]).toEqual([['a', 'b'], 0]);
+  });
+
+  test('existing keys are found while the index is built, and a selective search then reads few entries', async () => {
+    await fill(5_000);
+    await client.line('FT.CREATE i SCHEMA n NUMERIC digit TAG');
+    expect(await search('@digit:{3}', 'LIMIT 0 0')).toEqual([500]);
+    await expect.poll(() => infoOf('indexing'), WAIT).toBe(0);
+    expect(await infoOf('num_docs')).toBe(5_000);
+    const step = vi.spyOn(LongWork.prototype, 'step');
+    expect(await keysOf('@digit:{3} @n:[100 120]')).toEqual(['{p}103', '{p}113']);
+    expect(step.mock.calls.length).toBeLessThan(100);
+    expect(await search('*', 'SORTBY n DESC LIMIT 3000 2 RETURN 1 digit')).toEqual([
+      5_000,
+      '{p}2000',
+      ['digit', '0'],
+      '{p}1999',
+      ['digit', '9'],
+    ]);
+  });
+
+  test('others are served during a long search', async () => {
+    await client.line('FT.CREATE i SCHEMA n NUMERIC');
+    await fill(8_000);
+    const [here, there] = [await doors.single(1), await doors.single(2)];
+    for (const [searcher, other] of [
+      [here, await doors.single(1)],
+      [there, await doors.single(2)],
+    ] as const) {
+      await searcher.call('SELECT', database);
+      let pings = 0;
+      let reply: Decoded | undefined;
+      void searcher.line('FT.SEARCH i * LIMIT 0 0').then((value) => (reply = value));
+      for (; reply === undefined; pings += 1) await other.line('PING');
+      expect([reply, pings > 2]).toEqual([[8_000], true]);
+    }
+  });
+
+  test('DROPINDEX keeps the keys, and with DD removes those of the index', async () => {
+    await fill(1_500);
+    await client.last('HSET other n 1|FT.CREATE i PREFIX 1 {p} SCHEMA n NUMERIC|FT.DROPINDEX i');
+    expect(await client.line('DBSIZE')).toBe(1_501);
+    await expect.poll(stored, WAIT).toEqual([]);
+    expect(await client.last('FT.CREATE i PREFIX 1 {p} SCHEMA n NUMERIC|FT.DROPINDEX i DD')).toBe('OK');
+    expect([await client.line('KEYS *'), await client.line('FT._LIST')]).toEqual([['other'], []]);
+    await expect.poll(stored, WAIT).toEqual([]);
+  });
+
+  test.for(['FLUSHDB', 'FLUSHALL'])('%s drops the indexes', async (command) => {
+    await client.last(`FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|${command}`);
+    expect(await search('*')).toMatch(/^-ERR Unknown index name `i`: no such index/);
+    await expect.poll(stored, WAIT).toEqual([]);
+  });
+
+  test('an evicted key leaves the index', async () => {
+    await client.line('FT.CREATE i SCHEMA n NUMERIC');
+    await fill(500);
+    await client.line('CONFIG SET maxmemory 10000 maxmemory-policy allkeys-random');
+    await expect.poll(() => client.line('DBSIZE'), WAIT).toBeLessThan(400);
+    await client.line('CONFIG SET maxmemory 0');
+    const counts = async () => [
+      await client.line('DBSIZE'),
+      await search('@n>0', 'LIMIT 0 0'),
+      await infoOf('num_docs'),
+    ];
+    await expect.poll(async () => new Set((await counts()).flat()).size, WAIT).toBe(1);
+  });
+
+  test('a user needs the right to all keys with the prefixes', async () => {
+    await client.last('FT.CREATE i PREFIX 1 app:doc: SCHEMA n NUMERIC|HSET app:doc:1 n 1');
+    const as = async (keys: string, line: string) => {
+      await client.line(`ACL SETUSER u reset on nopass +@search +select +multi +exec +eval ${keys}`);
+      const user = await doors.single();
+      return user.last(`AUTH u x|SELECT ${database}|${line}`);
+    };
+    for (const keys of ['~app:*', '%R~app:doc:*', '~a?p*'])
+      expect(await as(keys, 'FT.SEARCH i * LIMIT 0 0')).toEqual([1]);
+    for (const keys of ['~app:doc:1*', '~app:doc:', '%W~app:*', '~app:*:', '~app:doc[:*'])
+      expect(await as(keys, 'FT.SEARCH i *'), keys).toMatch(/^-NOPERM/);
+    for (const line of ['FT.INFO i', 'FT.DROPINDEX i', 'FT.CREATE j SCHEMA n NUMERIC'])
+      expect(await as('~other:*', line)).toMatch(/^-NOPERM/);
+    expect(await as('%R~*', 'FT.DROPINDEX i DD')).toMatch(/^-NOPERM .* write/);
+    if (database === 0) return;
+    expect(await as('~app:*', 'MULTI|FT.SEARCH i * LIMIT 0 0|EXEC')).toEqual([[1]]);
+    expect(String(await as('~other:*', 'MULTI|FT.SEARCH i *|EXEC'))).toMatch(/^-NOPERM/);
+    expect(await as('~other:*', "EVAL return(redis.call('FT.SEARCH','i','*')) 0")).toMatch(/NOPERM/);
+  });
+});
+
+test('an index belongs to its database, and follows it through SWAPDB', async () => {
+  await client.last('SELECT 1|FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|HSET b n 2|MOVE b 2');
+  expect(await client.line('FT.CREATE i SCHEMA x TAG')).toBe('-ERR Index already exists');
+  expect(await client.last('SELECT 2|FT._LIST')).toEqual([]);
+  await client.last('COPY b c DB 1|SWAPDB 1 2');
+  expect(await keysOf('@n:[1 2]')).toEqual(['a', 'c']);
+});
+
+test('a transaction or script in a database on one tablet finds its own writes', async () => {
+  await client.last('SELECT 1|FT.CREATE i SCHEMA n NUMERIC');
+  expect(await client.last('MULTI|HSET a n 1|FT.SEARCH i @n>0|FLUSHDB|FT.SEARCH i *|EXEC')).toEqual([
+    1,
+    [1, 'a', ['n', '1']],
+    'OK',
+    [0],
+  ]);
+  const script = "redis.call('HSET', 'b', 'n', 2) return redis.call('FT.SEARCH', 'i', '@n>1', 'NOCONTENT')";
+  expect(await client.call('EVAL', script, 0)).toEqual([1, 'b']);
+});
+
+test('the cluster port searches all tablets', async () => {
+  await client.last('FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|HSET b n 2|HSET c n 3');
+  expect(await (await doors.clustered(2)).line('FT.SEARCH i * NOCONTENT')).toEqual([3, 'a', 'b', 'c']);
+});
+
+test.for([
+  ['L2', 'FLOAT32', blobOf([3, 4]), blobOf([1, 0]), '20'],
+  ['IP', 'FLOAT64', Buffer.from(Float64Array.of(3, 4).buffer), Buffer.from(Float64Array.of(1, 0).buffer), '-2'],
+  ['COSINE', 'INT8', Buffer.of(0xfd, 4), Buffer.of(0, 2), '0.20000000298'],
+  ['L2', 'UINT8', Buffer.of(0xfd, 4), Buffer.of(0xff, 4), '4'],
+  ['L2', 'FLOAT16', Buffer.of(0, 0x3e, 0, 0xc0), Buffer.alloc(4), '6.25'],
+  ['L2', 'BFLOAT16', Buffer.of(0xc0, 0x3f, 0, 0xc0), Buffer.alloc(4), '6.25'],
+] as const)('the distance by %s between vectors of %s', async ([metric, type, vector, target, distance]) => {
+  await client.line(`FT.CREATE i SCHEMA v VECTOR HNSW 8 TYPE ${type} DIM 2 DISTANCE_METRIC ${metric} M 8`);
+  await client.call('HSET', 'a', 'v', vector);
+  const options = 'RETURN 1 d DIALECT 2 PARAMS 4 k 3 b';
+  for (const query of [
+    '*=>[KNN $k @v $b EF_RUNTIME 9 AS d]',
+    '@v:[VECTOR_RANGE 50 $b]=>{$YIELD_DISTANCE_AS: d; $EPSILON: 0.1}',
+  ])
+    expect(await search(query, options, target)).toEqual([1, 'a', ['d', distance]]);
+});
+
+test('a document with too many words for the index is found all the same', async () => {
+  await client.last('FT.CREATE i SCHEMA t TEXT|HSET small t w7');
+  await client.call('HSET', 'large', 't', Array.from({ length: TERMS_MAX + 1 }, (_, at) => `w${at}`).join(' '));
+  expect([await keysOf('w7'), await keysOf('w4999*'), await keysOf('absent')]).toEqual([
+    ['large', 'small'],
+    ['large'],
+    [],
+  ]);
+  expect(stored().length).toBeLessThan(20);
+});
+
+test('tags and words that differ only far from their start, or in bytes that are no text, stay apart', async () => {
+  await client.line('FT.CREATE i SCHEMA g TAG');
+  const tags = [`${'x'.repeat(3_000)}a`, `${'x'.repeat(3_000)}b`, 'a\0b', 'a\x01b', '\xfe', '\xff'];
+  for (const [at, tag] of tags.entries()) await client.call('HSET', `k${at}`, 'g', tag);
+  for (const [at, tag] of tags.entries())
+    expect(await client.call('FT.SEARCH', 'i', '@g:{$t}', 'NOCONTENT', 'PARAMS', 2, 't', tag)).toEqual([1, `k${at}`]);
+});
+
+test.for([
+  ['FT.AGGREGATE i *', 'FT.AGGREGATE'],
+  ['FT.SEARCH i * WITHSCORES', 'WITHSCORES'],
+  ['FT.SEARCH i %dog%', 'fuzzy'],
+  ['FT.SEARCH i dog=>{$weight:2}', 'weight'],
+  ['FT.CREATE j FILTER x SCHEMA t TEXT', 'FILTER'],
+  ['FT.CREATE j LANGUAGE finnish SCHEMA t TEXT', 'finnish'],
+  ['FT.CREATE j SCHEMA s GEOSHAPE', 'GEOSHAPE'],
+] as const)('%s is refused by name', async ([line, name]) => {
+  expect(await client.last(`FT.CREATE i SCHEMA t TEXT|${line}`)).toMatch(
+    new RegExp(`^-ERR .*${name}.* is not supported`),
+  );
+});
+
+test('no index is made while a node of 0.3 may return', async () => {
+  doors.cluster.upgrade = { from: ClusterVersion.v0_3, waitsFor: ['node-2'] };
+  expect(await client.line('FT.CREATE i SCHEMA t TEXT')).toMatch(/^-ERR .*search indexes/);
+});

@@ -1,0 +1,55 @@
+/** How texts become words and tags, in documents and queries alike. Texts are latin1, one char a byte. */
+import { isUtf8 } from 'node:buffer';
+import { stem } from 'porter2';
+
+/** Those of an index that names none. */
+export const STOP_WORDS: ReadonlySet<string> = new Set(
+  `a an and are as at be but by for if in into is it no not of on or such that the their then there these they this to was
+  will with`.split(/\s+/),
+);
+
+/** Letters, digits, the underscore, bytes beyond ASCII, and whatever a backslash escapes. */
+export const WORD = /(?:[\w\x80-\xff]|\\[\s\S]){1,4096}/g;
+const BEYOND_ASCII = /[\x80-\xff]/;
+/** Shorter words of a document have no stem. */
+const STEMMED_LENGTH_MIN = 4;
+const STEMMED_LENGTH_MAX = 64;
+
+export const fromUtf8 = (bytes: string): string =>
+  BEYOND_ASCII.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes;
+
+export const toUtf8 = (text: string): string =>
+  Buffer.byteLength(text) === text.length ? text : Buffer.from(text).latin1Slice();
+
+/** In small letters. Bytes that are not UTF-8 stay as they are. */
+export function fold(text: string): string {
+  if (!BEYOND_ASCII.test(text)) return text.toLowerCase();
+  const bytes = Buffer.from(text, 'latin1');
+  if (isUtf8(bytes)) return toUtf8(bytes.toString().toLowerCase());
+  return text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+}
+
+export const unescaped = (text: string): string => (text.includes('\\') ? text.replace(/\\([\s\S])/g, '$1') : text);
+
+/** In their order, without the stop words. */
+export function wordsOf(text: string, stopWords: ReadonlySet<string>): string[] {
+  return (fold(text).match(WORD) ?? []).map(unescaped).filter((word) => !stopWords.has(word));
+}
+
+export const stemOfQuery = (word: string): string => (word.length > STEMMED_LENGTH_MAX ? word : stem(word));
+
+export const stemOfDocument = (word: string): string => (word.length < STEMMED_LENGTH_MIN ? word : stemOfQuery(word));
+
+/** Without a separator the text is one tag, spaces included. */
+export function tagsOf(text: string, separator: string, isCaseSensitive: boolean): string[] {
+  const tags = separator === '' ? [text] : text.split(separator).map(trimmed);
+  return isCaseSensitive ? tags : tags.map(fold);
+}
+
+/** Not `trim`, which takes the byte A0 of a letter for a space. */
+function trimmed(text: string): string {
+  let [start, end] = [0, text.length];
+  while (start < end && text.charCodeAt(start) <= 0x20) start += 1;
+  while (end > start && text.charCodeAt(end - 1) <= 0x20) end -= 1;
+  return text.slice(start, end);
+}
