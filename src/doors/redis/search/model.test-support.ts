@@ -65,7 +65,7 @@ export function randomItem(prng: Prng): Item {
 }
 
 /** With capitals, stop words and punctuation that must make no difference. */
-export function valueOf(prng: Prng, item: Item, field: keyof Item, isJson: boolean): unknown {
+export function fieldValue(prng: Prng, item: Item, field: keyof Item, isJson: boolean): unknown {
   const value = item[field];
   const capital = (text: string) => (prng.chance(0.3) ? text.replace(/^\w/, (first) => first.toUpperCase()) : text);
   if (field === 'title' || field === 'body')
@@ -78,7 +78,7 @@ export function valueOf(prng: Prng, item: Item, field: keyof Item, isJson: boole
 export function writeArguments(prng: Prng, key: string, item: Item, isJson: boolean): (string | Buffer)[] {
   const fields = FIELD_NAMES.filter((field) => field in item).map((field) => [
     field,
-    valueOf(prng, item, field, isJson),
+    fieldValue(prng, item, field, isJson),
   ]);
   if (isJson) return ['JSON.SET', key, '$', Buffer.from(JSON.stringify(Object.fromEntries(fields)))];
   const bytes = fields.flat().map((each) => (Buffer.isBuffer(each) ? each : Buffer.from(String(each))));

@@ -83,7 +83,7 @@ class Store {
     const field = prng.pick(model.FIELD_NAMES);
     const fresh = model.randomItem(prng);
     if (field in fresh) {
-      const value = model.valueOf(prng, fresh, field, this.#isJson);
+      const value = model.fieldValue(prng, fresh, field, this.#isJson);
       if (this.#isJson) await this.#call('JSON.SET', key, `$.${field}`, Buffer.from(JSON.stringify(value)));
       else await this.#call('HSET', key, field, Buffer.isBuffer(value) ? value : Buffer.from(String(value)));
       Object.assign(item, { [field]: fresh[field] });
