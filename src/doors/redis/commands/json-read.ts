@@ -98,8 +98,11 @@ export const mget = {
       else {
         budget.spendOnText(stored.length);
         const values = path.values(documentOf(stored), budget);
-        if (path.isLegacy && values.length === 0) reply.null();
-        else reply.utf8(printJson(path.isLegacy ? (values[0] as JsonValue) : values));
+        const answer = path.isLegacy ? values[0] : values;
+        const text = answer === undefined ? undefined : printJson(answer);
+        budget.spendOnText(text?.length ?? 0);
+        if (text === undefined) reply.null();
+        else reply.utf8(text);
       }
     }
   },

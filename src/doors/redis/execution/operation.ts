@@ -175,7 +175,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (tablet === undefined) return false;
     const { lastSlotArgument } = command.spec;
     if (lastSlotArgument !== undefined) return Number(request.string(lastSlotArgument)) > tablet.slotLast;
-    for (let index = 1; index < request.count; index += 1) {
+    for (let index = 1, end = command.splitKeysEnd(request); index < end; index += 1) {
       const slot = slotOf(request.buffer, request.start(index), request.end(index));
       if (slot < tablet.slotFirst || slot > tablet.slotLast) return true;
     }
