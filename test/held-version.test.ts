@@ -208,6 +208,8 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
     await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
     const preferNone = () => command(THIS_BUILD, member(2), 'prefer-zone', 'none');
     expect(await preferNone()).toMatchObject(refusal(/held at 3: "folkmoot upgrade finish"/));
+    const setDocument = () => withDoors(doorsOf(member(0)), 'admin', (redis) => redis.call('JSON.SET', 'j', '$', '1'));
+    await expect(setDocument()).rejects.toThrow(/JSON documents.*held at 3/);
 
     expect(await finish(member(1))).toMatchObject({
       code: 0,
@@ -218,6 +220,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
       expect(await statusOf(at)).not.toHaveProperty('clusterVersionHeld');
     }
     expect(await preferNone()).toMatchObject({ code: 0 });
+    expect(await setDocument()).toBe('OK');
     expect(await versionFindings(member(0))).toEqual({});
     expect(await finish(member(0))).toMatchObject({ code: 0, stdout: expect.stringContaining('was finished already') });
     await write(member(0));

@@ -12,7 +12,8 @@ const EXPECTED = 'not an array';
 /** Answers with the new lengths. */
 function editArrays(context: CommandContext, added: number, edit: (array: JsonValue[]) => void): void {
   const path = pathArgument(context, 2);
-  const lengths = editMatches(context, path, EXPECTED, (value, _match, document) => {
+  // By the value that matched: an edit of an outer array moves the inner ones.
+  const lengths = editMatches(context, path, EXPECTED, (_now, { value }, document) => {
     if (!Array.isArray(value)) return undefined;
     document.budget.spend(value.length + added);
     edit(value);

@@ -1,8 +1,7 @@
 /** JSON commands that put values of any type into documents, or take them out. */
 import type { CommandContext } from '../execution/context.ts';
 import { JsonDocument } from '../json/document.ts';
-import { type Condition, deleteAt, mergeAt, setAt } from '../json/edits.ts';
-import { numberOf } from '../json/json-model.ts';
+import { type Condition, clearAt, deleteAt, isEmpty, mergeAt, setAt } from '../json/edits.ts';
 import { parseJson } from '../json/json-parser.ts';
 import { printDocument } from '../json/json-printer.ts';
 import { Budget } from '../json/limits.ts';
@@ -125,7 +124,8 @@ function deleteValues(context: CommandContext): number {
   if (path.isRoot) return Number(context.keyspace.remove(context.slot, key));
   const document = new StoredDocument(context, key, stored);
   const count = deleteAt(document, path);
-  if (count > 0) document.save();
+  if (count > 0 && isEmpty(document.root)) context.keyspace.remove(context.slot, key);
+  else if (count > 0) document.save();
   return count;
 }
 
@@ -149,15 +149,7 @@ export const clear = {
   run(context: CommandContext): void {
     limitArguments(context, 3);
     const document = requireDocument(context);
-    let count = 0;
-    for (const match of document.matches(pathArgument(context, 2))) {
-      const value = document.valueAt(match);
-      if (value instanceof Map && value.size > 0) value.clear();
-      else if (Array.isArray(value) && value.length > 0) value.length = 0;
-      else if ((numberOf(value) ?? 0) !== 0) document.replace(match, 0);
-      else continue;
-      count += 1;
-    }
+    const count = clearAt(document, pathArgument(context, 2));
     if (count > 0) document.save();
     context.reply.integer(count);
   },

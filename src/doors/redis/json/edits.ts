@@ -1,10 +1,10 @@
 /**
- * What JSON.SET, MERGE and DEL do to a document in memory. A value that is put into several places is shared by them, so a
+ * What JSON.SET, MERGE, DEL and CLEAR do to a document in memory. A value that is put into several places is shared by them, so a
  * document is printed before it is edited again.
  */
 import { replyError } from '../protocol/errors.ts';
 import type { JsonDocument } from './document.ts';
-import type { JsonObject, JsonValue } from './json-model.ts';
+import { type JsonObject, type JsonValue, numberOf } from './json-model.ts';
 import { JsonPath, type Match } from './json-path.ts';
 import type { Budget } from './limits.ts';
 import type { Step } from './path-parser.ts';
@@ -56,24 +56,60 @@ function namesOnePlace(step: Step): boolean {
   return step.kind === 'names' ? step.names.length === 1 : step.kind === 'indexes' && step.indexes.length === 1;
 }
 
-/** Returns how many values were removed, not counting those inside others that were. The path is not the root. */
+/** Returns how many values were removed. The path is not the root. */
 export function deleteAt(document: JsonDocument, path: JsonPath): number {
-  const doomed = new Map<JsonValue | undefined, Set<Match['key']>>();
-  for (const { parent, key } of document.matches(path)) doomed.set(parent, (doomed.get(parent) ?? new Set()).add(key));
   let count = 0;
-  const prune = (value: JsonValue): void => {
-    if (!(value instanceof Map || Array.isArray(value))) return;
-    const keys = doomed.get(value);
-    count += keys?.size ?? 0;
-    if (value instanceof Map) for (const name of keys ?? []) value.delete(name as string);
-    else if (keys !== undefined) removeElements(value, keys);
-    for (const child of value.values()) prune(child);
-  };
-  prune(document.root);
+  editInwards(document, path, (parent, matches) => {
+    if (parent === undefined) return;
+    count += matches.size;
+    if (parent instanceof Map) for (const name of matches.keys()) parent.delete(name as string);
+    else removeElements(parent, matches);
+  });
   return count;
 }
 
-function removeElements(array: JsonValue[], indexes: ReadonlySet<unknown>): void {
+/** Returns how many values were not empty or 0 already. */
+export function clearAt(document: JsonDocument, path: JsonPath): number {
+  let count = 0;
+  editInwards(document, path, (_parent, matches) => {
+    for (const match of matches.values()) {
+      const { value } = match;
+      if (value instanceof Map && value.size > 0) value.clear();
+      else if (Array.isArray(value) && value.length > 0) value.length = 0;
+      else if ((numberOf(value) ?? 0) !== 0) document.replace(match, 0);
+      else continue;
+      count += 1;
+    }
+  });
+  return count;
+}
+
+type Siblings = Map<Match['key'], Match>;
+
+/** Calls `edit` once for the matches in each parent, outer ones first, and not for those that an earlier call has removed. */
+function editInwards(
+  document: JsonDocument,
+  path: JsonPath,
+  edit: (parent: Match['parent'], matches: Siblings) => void,
+): void {
+  const byParent = new Map<Match['parent'], Siblings>();
+  for (const match of document.matches(path))
+    byParent.set(match.parent, (byParent.get(match.parent) ?? new Map()).set(match.key, match));
+  const visit = (parent: Match['parent']): void => {
+    if (parent !== undefined && isEmpty(parent)) return;
+    const matches = byParent.get(parent);
+    if (matches !== undefined) edit(parent, matches);
+    for (const child of parent?.values() ?? [document.root])
+      if (child instanceof Map || Array.isArray(child)) visit(child);
+  };
+  visit(undefined);
+}
+
+export function isEmpty(value: JsonValue): boolean {
+  return value instanceof Map ? value.size === 0 : Array.isArray(value) && value.length === 0;
+}
+
+function removeElements(array: JsonValue[], indexes: Siblings): void {
   let kept = 0;
   for (const [index, element] of array.entries()) if (!indexes.has(index)) array[kept++] = element;
   array.length = kept;

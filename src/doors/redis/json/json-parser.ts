@@ -126,7 +126,7 @@ class JsonParser {
     }
     const written = text.slice(start, this.#at);
     const value = Number(written);
-    if (!Number.isFinite(value)) this.#fail('number out of range');
+    if (!Number.isFinite(value)) this.#refuse('number out of range');
     if (this.#at > integerEnd || Object.is(value, -0)) return floatOf(value);
     if (Number.isSafeInteger(value)) return value;
     const exact = BigInt(written);
@@ -163,10 +163,13 @@ class JsonParser {
   }
 
   #fail(reason: string): never {
+    return this.#refuse(this.#at < this.#text.length ? reason : 'EOF while parsing a value');
+  }
+
+  #refuse(reason: string): never {
     const read = this.#text.slice(0, this.#at + 1);
     let line = 1;
     for (let at = read.indexOf('\n'); at >= 0; at = read.indexOf('\n', at + 1)) line += 1;
-    const said = this.#at < this.#text.length ? reason : 'EOF while parsing a value';
-    throw replyError(`ERR ${said} at line ${line} column ${read.length - read.lastIndexOf('\n') - 1}`);
+    throw replyError(`ERR ${reason} at line ${line} column ${read.length - read.lastIndexOf('\n') - 1}`);
   }
 }

@@ -9,7 +9,7 @@ export const DOCUMENT_DEPTH_MAX = 128;
 export const PATH_LENGTH_MAX = 65_536;
 /** Filters and brackets inside each other. */
 export const PATH_DEPTH_MAX = 32;
-export const STEPS_MAX = 5_000_000;
+export const STEPS_MAX = 2_000_000;
 /** Text costs one step for so many characters. */
 export const CHARACTERS_PER_STEP = 32;
 
