@@ -110,7 +110,7 @@ test('nothing is written from an AOF that cannot be replayed whole', async () =>
   write('good.aof', good);
   for (const [name, content, error] of [
     ['a.aof', `${good}garbage${good}`, `at byte ${good.length}`],
-    ['a.aof', good + logOf('JSON.SET a $ 1'), '"JSON.SET" fails'],
+    ['a.aof', good + logOf('BF.ADD a 1'), '"BF.ADD" fails'],
     ['a.aof', good + logOf('EVAL return 0'), 'effects of scripts'],
     ['a.aof', good + logOf('SELECT'), 'invalid DB index'],
     ['a.aof', good + logOf('SELECT 16') + good, 'above 15'],

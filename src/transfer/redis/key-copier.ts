@@ -3,6 +3,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 import { TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts';
+import { isJsonDump } from '../../doors/redis/rdb/json.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import { isKnownForm, readDump } from '../../doors/redis/rdb/value.ts';
 import type { CopiedKeys } from './copied-keys.ts';
@@ -60,7 +61,7 @@ export const versionOf = (dump: string): number => Buffer.from(dump.slice(-TRAIL
 
 function needsPlainRead(dump: RespValue): boolean {
   if (dump instanceof RespError) return /unknown command|to run the 'dump'/i.test(dump.text);
-  return typeof dump === 'string' && !isKnownForm(dump.charCodeAt(0), versionOf(dump));
+  return typeof dump === 'string' && !isKnownForm(dump.charCodeAt(0), versionOf(dump)) && !isJsonDump(dump);
 }
 
 /** Without what depends on the server that made the dump, or changes when a consumer merely polls. */

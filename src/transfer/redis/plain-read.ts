@@ -15,6 +15,7 @@ const READS: Readonly<Record<string, (key: string) => string[]>> = {
   zset: (key) => ['ZRANGE', key, '0', '-1', 'WITHSCORES'],
   hash: (key) => ['HGETALL', key],
   stream: (key) => ['XINFO', 'STREAM', key, 'FULL', 'COUNT', '0'],
+  'ReJSON-RL': (key) => ['JSON.GET', key],
 };
 const FIELDS_PER_CALL = 1_000;
 
@@ -44,6 +45,7 @@ function pairsOf<T>(words: readonly T[]): [T, T][] {
 function toValue(type: string, reply: RespValue): RdbValue {
   const words = reply as string[];
   if (type === 'string') return { type, value: Buffer.from(String(reply), 'latin1') };
+  if (type === 'ReJSON-RL') return { type: 'json', text: Buffer.from(String(reply), 'latin1') };
   if (type === 'list') return { type, elements: words };
   if (type === 'set') return { type, members: new Set(words) };
   if (type === 'stream') return streamOf(reply);

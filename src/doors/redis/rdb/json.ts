@@ -18,6 +18,11 @@ export function isJsonId(bytes: Buffer): boolean {
   return bytes.length >= 9 && bytes[0] === 0x81 && bytes.readBigUInt64BE(1) === JSON_ID;
 }
 
+/** `dump` is latin1 text. */
+export function isJsonDump(dump: string): boolean {
+  return dump.charCodeAt(0) === MODULE_FORM && isJsonId(Buffer.from(dump.slice(1, 10), 'latin1'));
+}
+
 export function readJson(reader: RdbReader): RdbJson {
   if (reader.bigLength() !== JSON_ID) throw new RdbError('the type of this module is not supported');
   if (reader.length() !== ModuleItem.string) throw new RdbError('a document has no text');
