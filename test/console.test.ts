@@ -105,6 +105,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       ['SADD set m', 'Memberm'],
       ['ZADD zset 1.5 m', 'm1.5'],
       ['XADD stream 1-1 f v', '1-1fv'],
+      ['JSON.SET json $ [1.0,true]', 'Document[1.0,true]'],
     ]) {
       await ui.run(written);
       await ui.button(written.split(' ')[1] ?? '').click();

@@ -19,6 +19,7 @@ type Ask = <Value extends string | number | readonly (string | readonly (string 
 ) => Promise<Value>;
 
 interface RedisType {
+  /** The words before the key. */
   readonly lengthCommand: string;
   readonly noun: string;
   readonly columns: readonly string[];
@@ -92,6 +93,12 @@ const TYPES: Readonly<Record<string, RedisType>> = {
         const items = entries.flatMap(([id, fields]) => pairs(fields).map((pair) => [id, ...pair]));
         return { items, next: entries.length < count ? undefined : `(${entries.at(-1)?.[0]}` };
       },
+  },
+  'ReJSON-RL': {
+    lengthCommand: 'JSON.DEBUG MEMORY',
+    noun: 'byte',
+    columns: ['Document'],
+    loader: (ask, key) => async () => ({ items: [[await ask<string>('JSON.GET', key)]], next: undefined }),
   },
 };
 
@@ -185,7 +192,7 @@ function Value({ database, name }: { readonly database: string; readonly name: s
     const [typeName, life_ms] = await Promise.all([ask<string>('TYPE', name), ask<number>('PTTL', name)]);
     const type = TYPES[typeName];
     return type
-      ? { typeName, type, life_ms: Number(life_ms), length: await ask<number>(type.lengthCommand, name) }
+      ? { typeName, type, life_ms: Number(life_ms), length: await ask<number>(...type.lengthCommand.split(' '), name) }
       : null;
   });
   if (error) return <Problem error={error} />;
@@ -198,7 +205,7 @@ function Value({ database, name }: { readonly database: string; readonly name: s
         <LongText text={textOf(name)} first={200} />
       </h3>
       <p class="muted">
-        {typeName} · {typeName === 'string' ? size(length) : counted(length, type.noun)} ·{' '}
+        {typeName} · {type.noun === 'byte' ? size(length) : counted(length, type.noun)} ·{' '}
         {life_ms < 0 ? 'does not expire' : `expires in ${duration(life_ms)}`}
       </p>
       <Content type={type} load={type.loader(ask, name, length)} />
@@ -213,7 +220,10 @@ function Content({ type: { columns, noun }, load }: { readonly type: RedisType; 
     return (
       <>
         <RowTable label="Value" columns={columns} rows={items} decode={textOf} />
-        <PiecesEnd pieces={pieces} loaded={counted(new Set(items.map(([first]) => first)).size, noun)} />
+        <PiecesEnd
+          pieces={pieces}
+          loaded={counted(new Set(items.map(([first]) => first)).size, noun === 'byte' ? 'document' : noun)}
+        />
       </>
     );
   }
