@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
-import { encode } from '../src/clients/redis/resp-connection.ts';
+import { encode } from '../src/doors/redis/raw-client.test-support.ts';
 import { killCommands, RunningCommand } from './support/command.ts';
 
 const DOCUMENT = '{"2":1.0,"1":9007199254740993,"é":["😀"]}';
@@ -15,6 +15,8 @@ async function start() {
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as (typeof cluster.nodes)[number];
   const redis = new Redis({ host, port: ports.redisSingle });
+  // It connects anew during the restore, and is told LOADING.
+  redis.on('error', () => undefined);
   onTestFinished(() => redis.disconnect());
   return { redis, url: `redis://${host}:${ports.redisSingle}`, admin: `--host=${host}:${ports.admin}` };
 }
@@ -39,7 +41,7 @@ test('documents survive export, import, backup and restore, with their expiry', 
     ['JSON.NUMMULTBY', 'doc', '$.2', '2'],
     ['PEXPIREAT', 'doc', String(Date.now() + 9_000_000)],
   ];
-  writeFileSync(aof, log.map((words) => encode(words)).join(''), 'latin1');
+  writeFileSync(aof, Buffer.concat(log.map(encode)));
 
   for (const args of [
     ['restore', backups, target.admin],
