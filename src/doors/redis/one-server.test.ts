@@ -96,6 +96,18 @@ test('Lua has os.clock, and tables from cjson.new have settings of their own', a
   expect(await (await doors.single()).call('EVAL', script, 0)).toEqual(['number', 'deep', '[[1]]', 1, '[[2]]']);
 });
 
+test('cjson encodes invalid numbers as it is told', async () => {
+  const client = await doors.single();
+  const encoded = (setting: string) =>
+    client.call('EVAL', `return { cjson.encode_invalid_numbers(${setting}), cjson.encode({1/0, -1/0, 0/0}) }`, 0);
+  for (const setting of ['true', "'on'"]) expect(await encoded(setting)).toEqual([1, '[inf,-inf,nan]']);
+  expect(await encoded("'null'")).toEqual(['null', '[null,null,null]']);
+  for (const setting of ['', 'nil', 'false', "'off'"])
+    expect(await encoded(setting)).toContain('must not be NaN or Inf');
+  expect(await encoded("'x'")).toContain("bad argument #1 to 'encode_invalid_numbers' (invalid option 'x')");
+  expect(await client.call('EVAL', "return cjson.decode_invalid_numbers('off')", 0)).toBeNull();
+});
+
 test('MAXLEN ~ keeps few large entries', async () => {
   const client = await doors.single();
   for (let count = 0; count < 20; count += 1) await client.line(`XADD large MAXLEN ~ 5 * f ${'v'.repeat(5_000)}`);

@@ -112,7 +112,12 @@ export class JsonEncoder {
     const machine = this.#machine;
     const { lua } = machine;
     const value = lua.lua_tonumber(this.#state, -1);
-    if (!Number.isFinite(value)) this.#fail('number', 'must not be NaN or Inf');
+    if (!Number.isFinite(value)) {
+      const { encodeInvalidNumbers } = this.#settings;
+      if (encodeInvalidNumbers === false) this.#fail('number', 'must not be NaN or Inf');
+      this.out.text(encodeInvalidNumbers === 'null' ? 'null' : String(value).replace('Infinity', 'inf').toLowerCase());
+      return;
+    }
     if (Number.isSafeInteger(value) && Math.abs(value) < 1e14 && !Object.is(value, -0)) {
       this.out.text(String(value));
       return;

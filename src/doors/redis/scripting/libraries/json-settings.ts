@@ -3,6 +3,7 @@ export interface JsonSettings {
   encodeDepth_max: number;
   decodeDepth_max: number;
   decodeInvalidNumbers: boolean;
+  encodeInvalidNumbers: boolean | 'null';
   /** Has no effect. */
   keepsBuffer: boolean;
   sparseConvert: boolean;
@@ -17,6 +18,7 @@ export function newJsonSettings(): JsonSettings {
     encodeDepth_max: DEPTH_DEFAULT,
     decodeDepth_max: DEPTH_DEFAULT,
     decodeInvalidNumbers: true,
+    encodeInvalidNumbers: false,
     keepsBuffer: true,
     sparseConvert: false,
     sparseRatio: 2,

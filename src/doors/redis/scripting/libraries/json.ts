@@ -1,7 +1,7 @@
 /** The library `cjson`. Its settings last for one script: nothing that a script does is seen by another. */
-import type { LuaFunction } from '../lua/exports.ts';
+import { type LuaFunction, LuaType } from '../lua/exports.ts';
 import type { LuaMachine } from '../lua/machine.ts';
-import { argumentError, bytesArgument, numberArgument } from './arguments.ts';
+import { argumentError, bytesArgument, numberArgument, textArgument } from './arguments.ts';
 import { JsonDecoder } from './json-decode.ts';
 import { JsonEncoder } from './json-encode.ts';
 import { type JsonSettings, newJsonSettings } from './json-settings.ts';
@@ -58,11 +58,25 @@ function jsonFunctions(machine: LuaMachine, settings: () => JsonSettings): Recor
       lua.lua_pushnumber(state, settings()[key]);
       return 1;
     };
+  /** As `depth`. It takes a boolean, `on`, `off` or one of `words`. */
   const flag =
-    (key: 'decodeInvalidNumbers' | 'keepsBuffer'): LuaFunction =>
+    (
+      name: string,
+      key: 'decodeInvalidNumbers' | 'encodeInvalidNumbers' | 'keepsBuffer',
+      ...words: string[]
+    ): LuaFunction =>
     (state) => {
-      if (lua.lua_gettop(state) > 0) settings()[key] = lua.lua_toboolean(state, 1) !== 0;
-      lua.lua_pushboolean(state, settings()[key] ? 1 : 0);
+      if (lua.lua_gettop(state) > 1) argumentError(machine, state, 2, name, 'found too many arguments');
+      const type = lua.lua_type(state, 1);
+      if (type === LuaType.boolean) settings()[key] = lua.lua_toboolean(state, 1) !== 0;
+      else if (type > LuaType.nil) {
+        const word = textArgument(machine, state, 1, name);
+        if (!['on', 'off', ...words].includes(word)) argumentError(machine, state, 1, name, `invalid option '${word}'`);
+        Object.assign(settings(), { [key]: words.includes(word) ? word : word === 'on' });
+      }
+      const value = settings()[key];
+      if (typeof value === 'string') machine.pushText(state, value);
+      else lua.lua_pushboolean(state, value ? 1 : 0);
       return 1;
     };
   return {
@@ -93,7 +107,8 @@ function jsonFunctions(machine: LuaMachine, settings: () => JsonSettings): Recor
       lua.lua_pushnumber(state, now.sparseSafe);
       return 3;
     },
-    decode_invalid_numbers: flag('decodeInvalidNumbers'),
-    encode_keep_buffer: flag('keepsBuffer'),
+    decode_invalid_numbers: flag('decode_invalid_numbers', 'decodeInvalidNumbers'),
+    encode_invalid_numbers: flag('encode_invalid_numbers', 'encodeInvalidNumbers', 'null'),
+    encode_keep_buffer: flag('encode_keep_buffer', 'keepsBuffer'),
   };
 }
