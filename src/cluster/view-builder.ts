@@ -45,6 +45,7 @@ export function buildView(from: {
         term: leadership?.term ?? 0,
         replicas: tablet.replicas.map(nodeOf),
         rebuilding: rebuildingNodes(tablet),
+        ...(tablet.origin && { origin: tablet.origin }),
       };
     });
   const { clusterId, node: self } = identity;

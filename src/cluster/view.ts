@@ -56,6 +56,8 @@ export interface TabletView extends SlotSpan {
   readonly replicas: readonly NodeId[];
   /** Nodes whose replica is not whole yet: it was lost and is rebuilt, or it is new. */
   readonly rebuilding: readonly NodeId[];
+  /** After a split or merge: the term before its first election, and the last terms of the tablets that it comes from. */
+  readonly origin?: { readonly term: number; readonly sources: readonly (SlotSpan & { readonly term: number })[] };
 }
 
 /**

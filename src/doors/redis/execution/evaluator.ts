@@ -66,7 +66,7 @@ export interface EvaluatorParts {
 }
 
 export class Evaluator {
-  readonly absentKeys = new AbsentKeys();
+  readonly absentKeys = new AbsentKeys((slot) => this.topology.tabletOf(slot));
   readonly router: Router;
   readonly clock: Clock;
   readonly topology: Topology;

@@ -1,7 +1,10 @@
 /**
  * Keys that were watched while they did not exist. They have no stamp of their own, so their leader gives each a mark and withdraws it
- * when the key is written. A mark that is not known any more, as to another leader, counts as a change.
+ * when the key is written. A mark that is not known any more, as to another leader, counts as a change. It outlasts a
+ * split or merge if this node has led before and after, and no other in between.
  */
+import type { TabletView } from '../../../cluster/view.ts';
+import { homeSlot } from './databases.ts';
 import { STAMP_ABSENT } from './value.ts';
 
 /** Of the keys, with an allowance for each entry. Beyond it the older half is forgotten. */
@@ -21,6 +24,11 @@ export class AbsentKeys {
   #bytes = 0;
   #count = 0;
   #newerSince_ms = 0;
+  readonly #tabletOf: (slot: number) => TabletView | undefined;
+
+  constructor(tabletOf: (slot: number) => TabletView | undefined = () => undefined) {
+    this.#tabletOf = tabletOf;
+  }
 
   watch(slot: number, key: string, term: number, now_ms: number): string {
     const name = `${slot} ${key}`;
@@ -34,7 +42,15 @@ export class AbsentKeys {
   markOf(slot: number, key: string, term: number): string | undefined {
     const name = `${slot} ${key}`;
     const mark = this.#newer.get(name) ?? this.#older.get(name);
-    return mark?.term === term ? mark.text : undefined;
+    return mark !== undefined && (mark.term === term || this.#succeeds(slot, mark.term, term)) ? mark.text : undefined;
+  }
+
+  /** Whether `term` is the first of a tablet, and `earlier` the last of the one that had the slot before it. */
+  #succeeds(slot: number, earlier: number, term: number): boolean {
+    const origin = this.#tabletOf(slot)?.origin;
+    const home = homeSlot(slot);
+    const source = origin?.sources.find(({ slotFirst, slotLast }) => slotFirst <= home && home <= slotLast);
+    return source?.term === earlier && origin?.term === term - 1;
   }
 
   created(slot: number, key: string, now_ms: number): void {
