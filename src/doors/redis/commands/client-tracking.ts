@@ -1,5 +1,6 @@
 /** CLIENT TRACKING, CACHING and TRACKINGINFO. The table of keys is in notifications/tracking.ts. */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { refuseOverlaps } from '../notifications/prefixes.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
@@ -59,6 +60,10 @@ function switchOff(connection: ClientConnection, request: Request): void {
 }
 
 export function startTracking(connection: ClientConnection, request: Request, pending: PendingReply): void {
+  if (request.word(2) === 'SYNC') {
+    sync(connection, request, pending);
+    return;
+  }
   if (request.word(2) !== 'ON') {
     switchOff(connection, request);
     pending.finishWith(Constant.ok);
@@ -73,9 +78,17 @@ export function startTracking(connection: ClientConnection, request: Request, pe
   connection.door.tracking.add(connection.tracked, () => pending.finishWith(Constant.ok));
 }
 
+/** Other nodes report their changes without anybody waiting, so no other reply proves that all reports have come. */
+function sync({ door, tracked }: ClientConnection, request: Request, pending: PendingReply): void {
+  if (request.count > 3) throw replyError(ErrorText.syntax);
+  if (tracked === undefined) throw replyError('ERR CLIENT TRACKING SYNC needs CLIENT TRACKING ON');
+  requireUpgraded(door.router, 'CLIENT TRACKING SYNC', ClusterVersion.v0_4);
+  door.pubsub.syncInvalidations(() => pending.finishWith(Constant.ok));
+}
+
 /** A transaction cannot wait for the other nodes. */
 export const trackingInTransaction: Answer = (connection, request, reply) => {
-  if (request.word(2) === 'ON') throw replyError(ErrorText.notInMulti);
+  if (['ON', 'SYNC'].includes(request.word(2))) throw replyError(ErrorText.notInMulti);
   switchOff(connection, request);
   reply.ok();
 };

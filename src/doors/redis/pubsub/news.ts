@@ -17,6 +17,7 @@ export const Word = {
   debts: 'DEBTS',
   askDebts: 'DEBTS?',
   settle: 'SETTLE',
+  sync: 'SYNC',
   keepers: 'KEEPERS',
   kept: 'KEPT',
   commit: 'COMMIT',

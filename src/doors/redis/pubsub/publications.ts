@@ -69,6 +69,11 @@ export class Publications {
     }
   }
 
+  /** Tells `sender` when all that is reserved now has left. */
+  afterAll(sender: Sender): void {
+    this.commit(this.reserve([], { tablet: 0, term: 0 }, ...this.#last.values()), sender);
+  }
+
   cancel(publication: Publication): void {
     publication.messages = [];
     this.commit(publication);

@@ -9,7 +9,7 @@ import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts'
 import { type NodeId, type Router, Service, type TabletId } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { globMatches } from '../keys/glob.ts';
-import type { Request } from '../protocol/request.ts';
+import { Request } from '../protocol/request.ts';
 import { Debts, SETTLED, Witness } from './debts.ts';
 import { ANYTHING, encodeKeepers, encodeKept, GapGuard, type HasGap } from './gap-guard.ts';
 import { Inbox } from './inbox.ts';
@@ -178,6 +178,9 @@ export class PubSub {
       case Word.settle:
         this.#settle(request, respond);
         break;
+      case Word.sync:
+        this.#whenReported(from, (hasArrived) => respond(hasArrived ? SETTLED : DONE));
+        break;
       case Word.commit:
       case Word.renew:
         this.#inbox.prepared.take(request);
@@ -237,6 +240,36 @@ export class PubSub {
     const { version } = this.#router.view();
     if (version !== this.#viewVersion) this.onInvalidation(undefined);
     this.#viewVersion = version;
+  }
+
+  /** Calls `done` when the invalidations of all writes so far have arrived here, or all caches have been declared void. */
+  syncInvalidations(done: () => void): void {
+    const { nodes, tablets, self } = this.#router.view();
+    const leaders = new Set(tablets.map(({ leader }) => leader));
+    const asked = nodes.filter(({ id, alive }) => id !== self && (alive || leaders.has(id)));
+    let isWhole = !leaders.has(0);
+    let missing = asked.length + 1;
+    const answered = (hasArrived: boolean): void => {
+      isWhole &&= hasArrived;
+      if (--missing > 0) return;
+      if (isWhole) this.#coverLostInvalidations();
+      else this.onInvalidation(undefined);
+      done();
+    };
+    const request = encodeRequest(Request.of(Word.sync), 0, false);
+    for (const { id } of asked)
+      this.#router.call(id, Service.redisPubSub, request, (reply) => answered(reply?.equals(SETTLED) === true));
+    this.#whenReported(self, answered);
+  }
+
+  /** Calls `done` when that node has what the operations evaluated here so far have made for it, or is away. */
+  #whenReported(node: NodeId, done: (hasArrived: boolean) => void): void {
+    const finish = (): void => {
+      const outbox = this.#outboxes.get(node);
+      if (outbox !== undefined) this.#unconfirmed.add(outbox);
+      this.afterDelivery({ finish: () => done(true), finishInDoubt: () => done(false), needsArrival: true });
+    };
+    this.publications.afterAll({ finish, finishInDoubt: finish });
   }
 
   /** Whether somebody in the cluster may listen to the keyspace events of commands. */
