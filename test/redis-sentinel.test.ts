@@ -92,6 +92,9 @@ describe('a cluster with sentinel ports, and database 0 on one tablet', () => {
     const sentinel = connect(first.host, first.ports.sentinel);
     expect(await sentinel.send('SENTINEL', 'MASTERS')).toMatchObject({ prefix: 'NOAUTH' });
     expect(await sentinel.send('AUTH', 'reader', 'wrong')).toMatchObject({ prefix: 'WRONGPASS' });
+    expect(String(await redis.send('ACL', 'LOG', '1'))).toMatch(
+      new RegExp(`reason,auth,.*username,reader,.* laddr=\\S+:${first.ports.sentinel} `),
+    );
     const replies = [sentinel.send('AUTH', 'reader', 'reader-secret'), sentinel.send('ROLE')];
     expect(await Promise.all(replies)).toEqual(['OK', ['sentinel', ['mymaster', 'other']]]);
     await redis.send('ACL', 'DELUSER', 'reader');

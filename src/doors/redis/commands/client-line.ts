@@ -41,6 +41,11 @@ export function clientLine(client: ClientConnection, now_ms: number): string {
   ].join(' ');
 }
 
+export function bracketed(address: string | undefined): string {
+  if (address === undefined) return '';
+  return address.includes(':') ? `[${address}]` : address;
+}
+
 function listensTo(client: ClientConnection, kind: Kind): number {
   return client.isListening ? client.subscriptions.size(kind) : 0;
 }

@@ -23,7 +23,7 @@ import type { ClientMemory } from '../../common/client-memory.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
 import { BlockedCommand } from '../blocking/blocked-command.ts';
-import { clientLine } from '../commands/client-line.ts';
+import { bracketed, clientLine } from '../commands/client-line.ts';
 import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
 import { queuedHeapBytes, TransactionState } from '../execution/transaction-state.ts';
 import type { TrackedClient } from '../notifications/tracking.ts';
@@ -430,9 +430,11 @@ export class Connection implements DispatchContext, Waiter, Listener {
       const line = monitorLine(this, command, request);
       for (const monitor of monitors) monitor.push(line);
     }
+    // As in Redis, the messages of a script or transaction reach their own sender behind its reply.
+    if (this.isListening && (command.isScript || command.isPublish)) this.#replies.pushesBehind = this.#replies.tail;
     if (this.tracked === undefined) return;
-    // An invalidation that overtook the value would leave it in the client's cache for good.
-    if ((command.isReadOnly || command.isScript) && this.blocked === undefined)
+    // So do the invalidations of a write. One that overtook a value would leave it in the client's cache for good.
+    if ((command.isReadOnly || command.isWrite) && this.blocked === undefined)
       this.#replies.pushesBehind = this.#replies.tail;
     tracking.note(this.tracked, command, request);
   }
@@ -739,9 +741,4 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#host.lobby.leave(this);
     this.#host.closed(this);
   }
-}
-
-function bracketed(address: string | undefined): string {
-  if (address === undefined) return '';
-  return address.includes(':') ? `[${address}]` : address;
 }

@@ -1,7 +1,7 @@
 import { createClient } from 'redis';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { scriptCommands } from '../differential/comparison.test-support.ts';
-import { hasRedis, startRedis } from '../differential/redis-server.test-support.ts';
+import { CURRENT, hasCurrent, hasRedis, startRedis, startServer } from '../differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { BACKLOG_BYTES_MAX } from '../pubsub/outbox.ts';
 import { decode, RawClient } from '../raw-client.test-support.ts';
@@ -211,4 +211,53 @@ test.each([1, 2])('a BCAST client of node %i hears of the keys of one command in
   await client.last('HELLO 3|CLIENT TRACKING ON BCAST PREFIX {k}');
   await writer.line('MSET {k}a 1 {k}b 1 x{k} 1');
   expect(await next(client)).toEqual(['invalidate', ['{k}a', '{k}b']]);
+});
+
+describe.each([
+  ['a write', 'CLIENT TRACKING ON|GET k', 'SET k 1'],
+  ['a write under BCAST', 'CLIENT TRACKING ON BCAST', 'SET k 1'],
+  ['a write in a transaction', 'CLIENT TRACKING ON|GET k|MULTI|SET k 1', 'EXEC'],
+  ['a message in a transaction', 'SUBSCRIBE c|MULTI|PUBLISH c m|SET k 1', 'EXEC'],
+  ['a transaction of only a message', 'SUBSCRIBE c|MULTI|PUBLISH c m', 'EXEC'],
+  ['a message of a script', 'SUBSCRIBE c', "EVAL return(redis.call('publish','c','m')) 1 k"],
+  ['a message of a script without keys', 'SUBSCRIBE c', "EVAL return(redis.call('publish','c','m')) 0"],
+])('in RESP3, the reply to %s comes before what it pushes to its own client', (_, before, line) => {
+  async function play(client: RawClient): Promise<void> {
+    await client.last(`HELLO 3|${before}`);
+    expect(await client.raw(...line.split(' '))).toMatch(/^[^>-]/);
+    expect(String(await client.next())).toMatch(/^>.*(invalidate|message)/s);
+  }
+  test('on the leader', () => play(writer));
+  test('on another node', () => play(reader));
+  test.skipIf(!hasCurrent)('as in Redis 8 (skipped without REDIS_8_BIN and VALKEY_9_BIN)', async () => {
+    const { server, client } = await startServer(CURRENT.redis);
+    onTestFinished(() => void server.kill('SIGKILL'));
+    await play(client);
+  });
+});
+
+describe('CLIENT TRACKING SYNC', () => {
+  beforeEach(() => reader.last('HELLO 3|CLIENT TRACKING ON BCAST'));
+
+  test('is answered behind a report that is still on its way', async () => {
+    const router = doors.cluster.router(1);
+    const send = router.call.bind(router);
+    const held: (() => void)[] = [];
+    const asked = vi.spyOn(doors.cluster.router(2), 'call');
+    const call = vi.spyOn(router, 'call').mockImplementation((...words) => void held.push(() => send(...words)));
+    await writer.line('SET a 1');
+    const first = reader.line('CLIENT TRACKING SYNC');
+    await expect.poll(() => asked.mock.calls.some(([, , bytes]) => bytes.includes('SYNC'))).toBe(true);
+    await (await doors.single(2)).line('GET a');
+    call.mockRestore();
+    for (const release of held) release();
+    expect(await first).toEqual(['invalidate', ['a']]);
+    while ((await next(reader)) !== 'OK');
+  });
+
+  test('voids the cache when a node cannot be asked', async () => {
+    await reader.line('CLIENT TRACKING SYNC').then((reply) => reply === 'OK' || next(reader));
+    doors.cluster.unreachable.add(1);
+    expect([await reader.line('CLIENT TRACKING SYNC'), await next(reader)]).toEqual([['invalidate', null], 'OK']);
+  });
 });

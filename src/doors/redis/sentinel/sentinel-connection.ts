@@ -6,6 +6,7 @@ import type { Socket } from 'node:net';
 import { NO_LEASE_TEXT } from '../../../cluster/catalog/catalog-lease.ts';
 import type { BufferingClient } from '../../common/client-memory.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
+import { bracketed } from '../commands/client-line.ts';
 import { Authentication } from '../connection/authentication.ts';
 import { globMatches } from '../keys/glob.ts';
 import { arityText, clientErrorText, ErrorText, replyError, unknownCommandText } from '../protocol/errors.ts';
@@ -203,9 +204,18 @@ export class SentinelConnection implements BufferingClient {
       throw replyError(`CLUSTERDOWN ${NO_LEASE_TEXT}`);
     }
     const isRight = await acl.authenticate(user, password, this.#socket.remoteAddress ?? '');
-    if (!isRight) throw replyError(ErrorText.wrongPassword);
+    if (!isRight) {
+      acl.log.add({ reason: 'auth', context: 'toplevel', object: 'AUTH', username: user, client: this.#clientLine() });
+      throw replyError(ErrorText.wrongPassword);
+    }
     if (this.login.logIn(user)) this.#onLogin();
     else this.destroy();
+  }
+
+  #clientLine(): string {
+    const { remoteAddress = '', remotePort, localAddress = '', localPort } = this.#socket;
+    const addresses = `addr=${bracketed(remoteAddress)}:${remotePort} laddr=${bracketed(localAddress)}:${localPort}`;
+    return `id=${this.#id} ${addresses} cmd=auth user=${this.login.user} resp=${this.#resp3 ? 3 : 2}`;
   }
 
   #subscribe(command: string, names: readonly string[]): void {
