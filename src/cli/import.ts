@@ -70,9 +70,10 @@ function importerOf({ argument, options: { to } }: CommandContext): Importer | u
 export const importCommand: Command = {
   name: 'import',
   summary: 'copy another database into a cluster',
-  details: `Copies schema and rows of a running Cassandra into a running cluster, with write times and times to live. From a Redis or Valkey it copies keys and functions, and then compares both sides. After a break, the same command goes on where it was. Exits with 1 if anything was left out.
+  details: `Copies schema and rows of a running Cassandra into a running cluster, with write times and times to live. From a Redis or Valkey it copies keys and functions, and compares both sides; with --follow it also copies changes until Ctrl-C, and waits for a side that is away. After a break, the same command goes on where it was. Exits with 1 if anything was left out.
 
   folkmoot import redis://old-host --follow
+  folkmoot import redis://node-1:6380 --to redis://old-host:6379 --follow
   folkmoot import dump.rdb
   folkmoot import appendonlydir
   folkmoot import cassandra://old-host

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { freePorts } from '../../../test/support/ports.ts';
 import { CURRENT, hasCurrent, startServer } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors } from '../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
@@ -65,6 +66,36 @@ describe.skipIf(!hasCurrent)('current servers (skipped without REDIS_8_BIN and V
             ],
       );
     });
+
+    test.each([
+      ['dump.rdb', 'no'],
+      ['dump.rdb', 'yes'],
+      ['appendonlydir', 'no'],
+      ['appendonlydir', 'yes'],
+    ])(
+      '%s, written with cluster-enabled %s, warns of a spread database unless a cluster wrote it',
+      async (file, mode) => {
+        const flags = [
+          '--appendonly',
+          'yes',
+          '--cluster-enabled',
+          mode,
+          '--cluster-port',
+          String((await freePorts()).peer),
+        ];
+        const { folder, source, target, printed, print } = await setUp(CURRENT[dialect], ...flags);
+        await source.line('CLUSTER ADDSLOTSRANGE 0 16383');
+        await expect.poll(() => source.line('MSET {a}1 v {a}2 v'), { timeout: 20_000 }).toBe('OK');
+        await send(source, 'RENAME {a}1 b|SAVE');
+        const warnings = async (database: number): Promise<string[]> => {
+          expect(await importRedisFile(join(folder, file), { ...at(target), database }, print)).toBe(true);
+          return printed.splice(0).filter((line) => line.startsWith('warning'));
+        };
+        const reason = file === 'dump.rdb' ? 'Programs may use several keys' : 'The source has run RENAME,';
+        expect(await warnings(0)).toEqual(mode === 'yes' ? [] : [expect.stringContaining(reason)]);
+        expect(await warnings(1)).toEqual([]);
+      },
+    );
 
     test('loads an export with fields that expire', async () => {
       const { folder, target, print } = await setUp(CURRENT[dialect]);

@@ -8,11 +8,13 @@ import { RdbError, RdbUnsupportedError } from '../../doors/redis/rdb/rdb-error.t
 import { aofParts } from './aof-parts.ts';
 import { AofReader } from './aof-reader.ts';
 import { AofReplay } from './aof-replay.ts';
+import { isOfStandalone, spansSlots } from './file-origin.ts';
 import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
 import { LEFT_OUT, rdbCommands } from './rdb-commands.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint } from './source.ts';
+import { spreadWarning } from './spread-warning.ts';
 
 const BATCH_BYTES = 1_048_576;
 const RDB_CURE = 'Give a complete RDB file, or import from the running server.';
@@ -49,6 +51,8 @@ class FileImporter {
   readonly #path: string;
   readonly #target: RedisServer;
   readonly #print: (line: string) => void;
+  /** The commands of an AOF that had keys of several slots, in small letters. */
+  readonly #spanning = new Set<string>();
   #reported_ms = performance.now();
 
   constructor(path: string, target: RedisServer, print: (line: string) => void) {
@@ -66,7 +70,7 @@ class FileImporter {
       for await (const [name, number] of rdbCommands(new FileWindow(file))) {
         if (name === 'SELECT') databases.add(Number(number));
       }
-      await this.#load([...databases], rdbCommands(new FileWindow(file)));
+      await this.#load([...databases], rdbCommands(new FileWindow(file)), this.#path);
     } finally {
       await file.close();
     }
@@ -83,7 +87,7 @@ class FileImporter {
         if (part !== parts.at(-1)) throw new RdbError('it is cut off, and is not the last part');
         this.#print(`${part} ends inside a command or transaction; its last ${cutBytes} bytes are ignored`);
       }
-      await this.#load(replay.databases, replay.commands(this.tally));
+      await this.#load(replay.databases, replay.commands(this.tally), parts[0] ?? this.#path);
     } finally {
       await replay.close();
     }
@@ -99,6 +103,7 @@ class FileImporter {
       const batch: Request[] = [];
       let applied = 0;
       for await (const request of reader.commands()) {
+        if (spansSlots(request)) this.#spanning.add(request.word(0).toLowerCase());
         if (batch.push(request) < BATCH_KEYS && window.position - applied < BATCH_BYTES) continue;
         replay.apply(batch.splice(0));
         applied = window.position;
@@ -111,8 +116,24 @@ class FileImporter {
     }
   }
 
-  async #load(databases: readonly number[], commands: AsyncIterable<string[]> | Iterable<string[]>): Promise<void> {
+  /** `base`: the file that may be in the form of RDB. A cluster has only database 0. */
+  async #warnOfSlots(databases: readonly number[], base: string): Promise<void> {
+    const run = this.#spanning.size > 0 ? [...this.#spanning] : undefined;
+    if (run === undefined && databases.every((number) => number === 0) && !(await isOfStandalone(base))) return;
+    const server = this.#target;
+    for (const number of databases) {
+      const warning = await spreadWarning({ server, number: server.address.database ?? number }, run);
+      if (warning !== null) this.#print(warning);
+    }
+  }
+
+  async #load(
+    databases: readonly number[],
+    commands: AsyncIterable<string[]> | Iterable<string[]>,
+    base: string,
+  ): Promise<void> {
     this.#checkDatabases(databases);
+    await this.#warnOfSlots(databases, base);
     this.#print(`${this.#path} is checked; loading it`);
     let [database, bytes] = [0, 0];
     const batch: string[][] = [];

@@ -1,7 +1,11 @@
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
+import { freePorts } from '../../../test/support/ports.ts';
 import { hasRedisSource } from '../../../test/support/probes.ts';
 import { startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
@@ -88,6 +92,163 @@ describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it i
     expect(await done).toBe(true);
     expect(await target.line('MGET own copied')).toEqual(['mine', 'mine']);
     expect(printed.at(-1)).toContain('database 0: 2 keys are only in the target');
+  });
+
+  /** Resolves when the first copy is complete. */
+  async function follow(job: Partial<RedisImport> = {}) {
+    const stop = { asked: false };
+    const done = run({ follow: () => stop, ...job });
+    done.catch(() => undefined);
+    await expect.poll(() => printed.join(), PATIENCE).toContain('Following');
+    const cutOver = (): Promise<boolean> => {
+      stop.asked = true;
+      return done;
+    };
+    return { done, cutOver };
+  }
+  const fill = (client: RawClient) =>
+    send(client, Array.from({ length: 40 }, (_, index) => `SET k${index} v`).join('|'));
+
+  test('a flush of the source is not copied, nor are the writes after it', async () => {
+    await fill(source);
+    const { done } = await follow();
+    await send(source, 'MULTI|FLUSHALL|SET k1 new|EXEC');
+    await expect(done).rejects.toThrow(/database 0 have vanished/);
+    expect(await send(target, 'DBSIZE|GET k1')).toEqual([40, 'v']);
+  });
+
+  test('a flush is not copied when the only key has just changed', async () => {
+    await source.line('RPUSH busy 1');
+    const { done } = await follow();
+    await send(source, 'MULTI|RPUSH busy 2|FLUSHALL|EXEC');
+    await expect(done).rejects.toThrow(/vanished/);
+    expect(await target.line('LLEN busy')).toBe(1);
+  });
+
+  test.each([
+    [40, 'SWAPDB 2 3'],
+    [40, 'CLIENT KILL TYPE normal'],
+    [10, 'SELECT 1|FLUSHDB'],
+  ])('goes on when %i of 40 keys are deleted just before %s', async (count, lines) => {
+    await fill(source);
+    const { cutOver } = await follow({ source: at(source, '/0') });
+    const names = Array.from({ length: count }, (_, index) => `k${index}`).join(' ');
+    await send(source, `MULTI|DEL ${names}|${lines}|EXEC`);
+    expect(await cutOver()).toBe(true);
+    expect(await target.line('DBSIZE')).toBe(40 - count);
+  });
+
+  test('notices SWAPDB, of which Redis reports nothing', async () => {
+    await send(source, 'SET k zero|SELECT 1|SET k one');
+    const { cutOver } = await follow();
+    await source.line('SWAPDB 0 1');
+    expect(await cutOver()).toBe(true);
+    expect(await send(target, 'GET k|SELECT 1|GET k')).toEqual(['one', 'OK', 'zero']);
+  });
+
+  test.each(['with its AOF', 'from an older snapshot', 'with an AOF that is empty'])(
+    'the source restarts %s',
+    async (way) => {
+      const [folder, empty] = [0, 1].map(() => mkdtempSync(join(tmpdir(), 'folkmoot-restart-'))) as [string, string];
+      onTestFinished(() => {
+        for (const each of [folder, empty]) rmSync(each, { recursive: true, maxRetries: 5 });
+      });
+      const log = ['--appendonly', way.includes('AOF') ? 'yes' : 'no', '--appendfsync', 'always'];
+      const first = await startRedis('--dir', folder, ...log);
+      onTestFinished(() => void first.server.kill('SIGKILL'));
+      const address = at(first.client);
+      await fill(first.client);
+      await send(first.client, 'SAVE|SET k1 newer');
+      const { done, cutOver } = await follow({ source: address });
+      first.server.kill('SIGKILL');
+      await once(first.server, 'exit');
+      const flags = [
+        '--port',
+        String(address.port),
+        '--bind',
+        '127.0.0.1',
+        '--dir',
+        way.includes('empty') ? empty : folder,
+      ];
+      const second = spawn('redis-server', [...flags, ...log], { stdio: 'ignore' });
+      onTestFinished(() => void second.kill('SIGKILL'));
+      if (way === 'with its AOF') {
+        await expect.poll(() => printed.join(), PATIENCE).toContain('Ready');
+        expect(await cutOver()).toBe(true);
+      } else await expect(done).rejects.toThrow(way.includes('empty') ? /vanished/ : /restarted without an AOF/);
+      expect(await send(target, 'DBSIZE|GET k1')).toEqual([40, 'newer']);
+    },
+  );
+
+  test('the cutover notices a target that was flushed, and a lifetime that was extended a little', async () => {
+    await fill(source);
+    const { cutOver } = await follow();
+    await target.line('FLUSHALL');
+    await source.line('SET lock v PX 900000');
+    await expect.poll(() => target.line('PTTL lock'), PATIENCE).toBeGreaterThan(0);
+    await source.line('PEXPIRE lock 904000');
+    await expect.poll(() => target.line('PTTL lock'), PATIENCE).toBeGreaterThan(900_000);
+    expect(await cutOver()).toBe(true);
+    expect(await target.line('DBSIZE')).toBe(41);
+  });
+
+  test('a key that could not be copied is not deleted, and fails the cutover only while it exists', async () => {
+    await send(source, 'MSET open 1 own 2');
+    await send(target, 'SET own mine|ACL SETUSER writer on >secret +@all ~open %R~own');
+    const job = { target: at(target, '', 'writer:secret@') };
+    expect(await (await follow(job)).cutOver()).toBe(false);
+    printed.length = 0;
+    const { cutOver } = await follow(job);
+    await source.line('DEL own');
+    expect(await cutOver()).toBe(true);
+    expect(await target.line('GET own')).toBe('mine');
+  });
+
+  test('names a large key that keeps changing, and fails a cutover while a client writes', async () => {
+    await source.call('SET', 'large', randomBytes(1_200_000));
+    const { cutOver } = await follow();
+    let isWriting = true;
+    const writing = (async () => {
+      while (isWriting) await source.line('APPEND large x');
+    })();
+    await expect.poll(() => printed.join(), PATIENCE).toMatch(/warning: "large" of database 0 has 1\.\d MB/);
+    expect(await cutOver()).toBe(false);
+    isWriting = false;
+    await writing;
+    expect(printed.at(-1)).toContain('still being written to');
+  });
+
+  test('follows a Redis Cluster to the replica that takes over', { timeout: 120_000 }, async () => {
+    const node = async () => {
+      const folder = mkdtempSync(join(tmpdir(), 'folkmoot-failover-'));
+      const { peer } = await freePorts();
+      const flags = ['--cluster-enabled', 'yes', '--cluster-port', String(peer), '--repl-diskless-sync-delay', '0'];
+      const started = await startRedis('--dir', folder, ...flags);
+      onTestFinished(() => {
+        started.server.kill('SIGKILL');
+        rmSync(folder, { recursive: true, maxRetries: 5 });
+      });
+      return { ...started, peer };
+    };
+    const [primary, replica] = [await node(), await node()];
+    await send(
+      primary.client,
+      `CLUSTER ADDSLOTSRANGE 0 16383|CLUSTER MEET 127.0.0.1 ${at(replica.client).port} ${replica.peer}`,
+    );
+    const id = await primary.client.line('CLUSTER MYID');
+    await expect.poll(() => replica.client.line(`CLUSTER REPLICATE ${id}`), PATIENCE).toBe('OK');
+    await expect.poll(() => primary.client.line('SET gone v'), PATIENCE).toBe('OK');
+    await fill(primary.client);
+    await expect.poll(() => replica.client.line('DBSIZE'), PATIENCE).toBe(41);
+    const slots = async () => String(await primary.client.line('CLUSTER SLOTS'));
+    await expect.poll(slots, PATIENCE).toContain(String(at(replica.client).port));
+    const { cutOver } = await follow({ source: at(primary.client) });
+    primary.server.kill('SIGKILL');
+    await replica.client.line('CLUSTER FAILOVER TAKEOVER');
+    await expect.poll(() => replica.client.line('DEL gone'), PATIENCE).toBe(1);
+    await replica.client.line('SET k1 newer');
+    expect(await cutOver()).toBe(true);
+    expect(await send(target, 'DBSIZE|GET k1')).toEqual([40, 'newer']);
   });
 
   test('reads each primary of a cluster', async () => {

@@ -1,11 +1,10 @@
-/** Copies a running Redis or Valkey, follows its changes if asked to, and compares both sides at the end. */
-import { setTimeout as pause } from 'node:timers/promises';
+/** Copies a running Redis or Valkey and compares both sides, or hands over to the follower. */
 import { FolkmootError } from '../../base/errors.ts';
-import { CopiedKeys } from './copied-keys.ts';
-import { BATCH_KEYS, copyKeys, PROGRESS_MS, Tally } from './key-copier.ts';
+import { Follower } from './follower.ts';
+import { batchesOf, copyKeys, PROGRESS_MS, Tally } from './key-copier.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
-import { findPrimaries, isCluster, type Primary, requireSingleEndpoint } from './source.ts';
-import { spreadWarning } from './spread-warning.ts';
+import { requireSingleEndpoint, Source } from './source.ts';
+import { Transfer } from './transfer.ts';
 
 export interface RedisImport {
   readonly source: RedisAddress;
@@ -15,9 +14,10 @@ export interface RedisImport {
   print(line: string): void;
 }
 
-const POLL_MS = 100;
+/** Few, because the follower goes on by itself, and may find that another node has taken over. */
+const FOLLOWING = { pauses_ms: [100, 500] };
 
-/** Resolves with true when a whole pass has found every key of the source in the target. */
+/** Resolves with true when every key of the source has been found in the target. */
 export async function importRedis(job: RedisImport): Promise<boolean> {
   if (job.target.database !== undefined && job.source.database === undefined) {
     throw new FolkmootError(
@@ -26,123 +26,55 @@ export async function importRedis(job: RedisImport): Promise<boolean> {
       'Name one in the source too, such as /0.',
     );
   }
-  const primaries = await findPrimaries(job.source);
-  const target = new RedisServer(job.target);
-  const copied = job.follow === undefined ? undefined : new CopiedKeys();
+  const options = job.follow === undefined ? {} : FOLLOWING;
+  const [source, target] = [new Source(job.source, options), new RedisServer(job.target, options)];
+  const transfer = new Transfer(source, target, job.print);
   try {
+    await source.discover();
     await requireSingleEndpoint(target);
-    await warnOfSlots(job, primaries, target);
-    return await new Importer(job, primaries, target, copied).run();
-  } finally {
-    for (const each of [target, ...primaries]) each.close();
-    await copied?.close();
-  }
-}
-
-async function warnOfSlots(job: RedisImport, [first]: readonly Primary[], target: RedisServer): Promise<void> {
-  if (first === undefined || (await isCluster(first.server))) return;
-  for (const database of await first.databases()) {
-    const warning = await spreadWarning(target, job.target.database ?? database, first.server);
-    if (warning !== null) job.print(warning);
-  }
-}
-
-class Importer {
-  readonly #job: RedisImport;
-  readonly #primaries: readonly Primary[];
-  readonly #target: RedisServer;
-  readonly #copied: CopiedKeys | undefined;
-  #reported_ms = performance.now();
-
-  constructor(job: RedisImport, primaries: readonly Primary[], target: RedisServer, copied: CopiedKeys | undefined) {
-    this.#job = job;
-    this.#primaries = primaries;
-    this.#target = target;
-    this.#copied = copied;
-  }
-
-  async run(): Promise<boolean> {
-    const { follow, print } = this.#job;
-    if (follow !== undefined) for (const primary of this.#primaries) await primary.watch();
-    await this.#pass('copy');
-    const unfollowed = follow === undefined ? 0 : await this.#follow(follow());
-    const hasFunctions = await this.#copyFunctions();
-    let check = await this.#pass('check');
-    if (check.written > 0) check = await this.#pass('second check');
-    if (check.written > 0) print('The source is still being written to. Stop its clients, or use --follow.');
-    const isWhole = check.written + check.failed + unfollowed === 0 && hasFunctions;
-    if (!isWhole) return false;
-    print('Every key of the source is in the target, with the same value.');
-    await this.#reportSurplus();
+    if (!(await (job.follow === undefined ? copyOnce(transfer) : follow(transfer, job.follow)))) return false;
+    job.print('Every key of the source is in the target, with the same value.');
+    await transfer.reportSurplus();
     return true;
+  } finally {
+    source.close();
+    target.close();
   }
+}
 
-  async #reportSurplus(): Promise<void> {
-    const surplus = new Map<number, number>();
-    for (const primary of this.#primaries) {
-      for (const from of await primary.databases()) {
-        const to = this.#job.target.database ?? from;
-        const size = surplus.get(to) ?? Number(await this.#target.ask(to, 'DBSIZE'));
-        surplus.set(to, size - Number(await primary.server.ask(from, 'DBSIZE')));
+async function follow(transfer: Transfer, listen: () => { readonly asked: boolean }): Promise<boolean> {
+  const follower = new Follower(transfer);
+  try {
+    return await follower.run(listen);
+  } finally {
+    await follower.close();
+  }
+}
+
+async function copyOnce(transfer: Transfer): Promise<boolean> {
+  await pass(transfer, 'copy');
+  const hasRest = await transfer.afterKeys();
+  let check = await pass(transfer, 'check');
+  if (check.written > 0) check = await pass(transfer, 'second check');
+  if (check.written > 0) transfer.print('The source is still being written to. Stop its clients, or use --follow.');
+  return check.written + check.failed === 0 && hasRest;
+}
+
+async function pass(transfer: Transfer, name: string): Promise<Tally> {
+  const { source, print } = transfer;
+  const tally = new Tally();
+  let reported_ms = performance.now();
+  await transfer.findDatabases();
+  for (const number of transfer.databases) {
+    for await (const page of source.keys(number)) {
+      for (const [{ server }, part] of source.divide(page)) {
+        for (const keys of batchesOf(part)) await copyKeys({ server, number }, transfer.targetOf(number), keys, tally);
       }
-    }
-    for (const [database, count] of surplus) {
-      if (count > 0) this.#job.print(`database ${database}: ${count} keys are only in the target, and were left alone`);
-    }
-  }
-
-  async #pass(name: string): Promise<Tally> {
-    const tally = new Tally();
-    for (const primary of this.#primaries) {
-      for (const database of await primary.databases()) {
-        for await (const keys of primary.keys(database)) await this.#copy(name, primary, database, keys, tally);
-      }
-    }
-    this.#report(name, tally);
-    return tally;
-  }
-
-  /** Resolves with the number of changes that could not be made. */
-  async #follow(stop: { readonly asked: boolean }): Promise<number> {
-    this.#job.print(
-      "Following changes. To switch over: stop the source's clients, press Ctrl-C, and wait for the check.",
-    );
-    const tally = new Tally();
-    for (let isLast = false; !isLast; await pause(POLL_MS)) {
-      isLast = stop.asked;
-      for (const primary of this.#primaries) {
-        const keys = await primary.takeChanged();
-        for (const database of await primary.databases()) await this.#copy('follow', primary, database, keys, tally);
-      }
-    }
-    this.#report('follow', tally);
-    return tally.failed;
-  }
-
-  async #copy(name: string, { server }: Primary, number: number, keys: readonly string[], tally: Tally): Promise<void> {
-    const to = { server: this.#target, number: this.#job.target.database ?? number };
-    for (let at = 0; at < keys.length; at += BATCH_KEYS) {
-      await copyKeys({ server, number }, to, keys.slice(at, at + BATCH_KEYS), tally, this.#copied);
-      if (performance.now() - this.#reported_ms > PROGRESS_MS) this.#report(`${name}, so far`, tally);
+      if (performance.now() - reported_ms < PROGRESS_MS) continue;
+      reported_ms = performance.now();
+      tally.report(`${name}, so far`, print);
     }
   }
-
-  /** False when the target refuses them. Redis before 7.0 has none. */
-  async #copyFunctions(): Promise<boolean> {
-    const [libraries, dump] =
-      (await this.#primaries[0]?.server.batch(0, [
-        ['FUNCTION', 'LIST'],
-        ['FUNCTION', 'DUMP'],
-      ])) ?? [];
-    if (!Array.isArray(libraries) || libraries.length === 0) return true;
-    const [reply] = await this.#target.batch(0, [['FUNCTION', 'RESTORE', String(dump), 'REPLACE']]);
-    if (reply !== 'OK') this.#job.print(`left out: functions: ${JSON.stringify(reply)}`);
-    return reply === 'OK';
-  }
-
-  #report(name: string, { compared, written, failed, failures }: Tally): void {
-    this.#reported_ms = performance.now();
-    this.#job.print(`${name}: ${compared} keys compared, ${written} written, ${failed} left out`);
-    for (const failure of failures.splice(0)) this.#job.print(`left out: ${failure}`);
-  }
+  tally.report(name, print);
+  return tally;
 }

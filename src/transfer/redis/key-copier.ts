@@ -1,4 +1,4 @@
-/** Makes keys of the target what they are in the source. Copying, resuming, following and checking are all this. */
+/** Reads keys, compares them, and makes those of the target what they are in the source. */
 
 import { isDeepStrictEqual } from 'node:util';
 import { RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
@@ -6,15 +6,14 @@ import { TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts';
 import { isJsonDump } from '../../doors/redis/rdb/json.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import { isKnownForm, readDump } from '../../doors/redis/rdb/value.ts';
-import type { CopiedKeys } from './copied-keys.ts';
 import { readPlainly } from './plain-read.ts';
 import type { RedisServer } from './server.ts';
 
 export const BATCH_KEYS = 250;
 export const PROGRESS_MS = 5_000;
 /** The two sides are not asked at the same instant. */
-const TTL_TOLERANCE_MS = 5_000;
-const PERSISTENT = -1;
+export const TTL_TOLERANCE_MS = 5_000;
+export const PERSISTENT = -1;
 
 export interface Database {
   readonly server: RedisServer;
@@ -30,12 +29,20 @@ export class Tally {
 
   fail(key: string, { text }: { readonly text: string }): void {
     this.failed += 1;
-    if (this.failures.length < 20) this.failures.push(`${JSON.stringify(key.slice(0, 200))}: ${text}`);
+    if (this.failures.length < 20) this.failures.push(`${quoted(key)}: ${text}`);
+  }
+
+  /** Names each failure once. */
+  report(name: string, print: (line: string) => void): void {
+    print(`${name}: ${this.compared} keys compared, ${this.written} written, ${this.failed} left out`);
+    for (const failure of this.failures.splice(0)) print(`left out: ${failure}`);
   }
 }
 
+export const quoted = (key: string): string => JSON.stringify(key.slice(0, 200));
+
 /** Null: the key is not there. */
-type KeyState = { readonly dump: string; readonly ttl_ms: number } | RespError | null;
+export type KeyState = { readonly dump: string; readonly ttl_ms: number } | RespError | null;
 
 export async function readKeys({ server, number }: Database, keys: readonly string[]): Promise<KeyState[]> {
   const replies = await server.batch(
@@ -79,7 +86,7 @@ function contentOf(dump: string, now_ms: number): unknown {
   return { ...value, groups };
 }
 
-function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean {
+export function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean {
   if (wanted === null || found === null || found instanceof RespError) return wanted === found;
   if ((wanted.ttl_ms === PERSISTENT) !== (found.ttl_ms === PERSISTENT)) return false;
   if (Math.abs(wanted.ttl_ms - found.ttl_ms) > TTL_TOLERANCE_MS) return false;
@@ -92,32 +99,55 @@ function isSame(wanted: Exclude<KeyState, RespError>, found: KeyState): boolean 
   }
 }
 
-/** Without `copied`, nothing is deleted. */
-export async function copyKeys(
+/** Fails only when both reads have ended, so that neither connection is left in the middle of a batch. */
+export async function readBoth(
   from: Database,
   to: Database,
   keys: readonly string[],
+): Promise<[KeyState[], KeyState[]]> {
+  const reads = [readKeys(from, keys), readKeys(to, keys)] as const;
+  await Promise.allSettled(reads);
+  return Promise.all(reads);
+}
+
+export interface KeyWrite {
+  readonly key: string;
+  readonly wanted: Exclude<KeyState, RespError>;
+}
+
+/** Resolves with the writes that were made. */
+export async function writeKeys<Write extends KeyWrite>(
+  { server, number }: Database,
+  writes: readonly Write[],
   tally: Tally,
-  copied?: CopiedKeys,
-): Promise<void> {
-  const [source, target] = await Promise.all([readKeys(from, keys), readKeys(to, keys)]);
-  const gone = copied?.note(from.number, keys, (index) => source[index] !== null);
-  const writes: [command: string, key: string, ...rest: string[]][] = [];
-  for (const [index, key] of keys.entries()) {
-    const wanted = source[index] ?? null;
-    if (wanted === null && gone?.has(key) !== true) continue;
-    if (wanted instanceof RespError) tally.fail(key, wanted);
-    else if (!isSame(wanted, target[index] ?? null)) {
-      writes.push(
-        wanted === null ? ['DEL', key] : ['RESTORE', key, String(Math.max(0, wanted.ttl_ms)), wanted.dump, 'REPLACE'],
-      );
-    }
-  }
-  const replies = await to.server.batch(to.number, writes);
-  for (const [index, [, key]] of writes.entries()) {
+): Promise<Write[]> {
+  const replies = await server.batch(
+    number,
+    writes.map(({ key, wanted }) =>
+      wanted === null ? ['DEL', key] : ['RESTORE', key, String(Math.max(0, wanted.ttl_ms)), wanted.dump, 'REPLACE'],
+    ),
+  );
+  return writes.filter(({ key }, index) => {
     const reply = replies[index];
     if (reply instanceof RespError) tally.fail(key, reply);
     else tally.written += 1;
+    return !(reply instanceof RespError);
+  });
+}
+
+/** Deletes nothing. */
+export async function copyKeys(from: Database, to: Database, keys: readonly string[], tally: Tally): Promise<void> {
+  const [source, target] = await readBoth(from, to, keys);
+  const writes: KeyWrite[] = [];
+  for (const [index, key] of keys.entries()) {
+    const wanted = source[index] ?? null;
+    if (wanted instanceof RespError) tally.fail(key, wanted);
+    else if (wanted !== null && !isSame(wanted, target[index] ?? null)) writes.push({ key, wanted });
   }
+  await writeKeys(to, writes, tally);
   tally.compared += keys.length;
+}
+
+export function* batchesOf(keys: readonly string[]): Generator<string[]> {
+  for (let at = 0; at < keys.length; at += BATCH_KEYS) yield keys.slice(at, at + BATCH_KEYS);
 }

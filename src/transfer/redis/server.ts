@@ -9,6 +9,7 @@ const TIMEOUT_MS = 60_000;
 const PAUSES_MS = [100, 500, 2_000, 5_000, 10_000, 15_000];
 const PASSING = ['TRYAGAIN', 'TIMEOUT', 'CLUSTERDOWN', 'LOADING', 'BUSY'];
 const DENIED = ['NOAUTH', 'WRONGPASS', 'NOPERM'];
+const CURE = 'Check the address and the server, then run the command again.';
 const FORM = 'redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE], or rediss:// for TLS';
 
 export interface RedisAddress {
@@ -38,18 +39,38 @@ export function parseRedisUrl(text: string, port: number, password = ''): RedisA
   }
 }
 
+/** A failure that may pass. */
+export class Interrupted extends FolkmootError {
+  constructor(text: string) {
+    super('UNAVAILABLE', text, CURE);
+  }
+}
+
+export interface ServerOptions {
+  /** Before each repeat of a batch. */
+  readonly pauses_ms?: readonly number[];
+  readonly onPush?: (value: RespValue) => void;
+}
+
 export class RedisServer {
   readonly address: RedisAddress;
+  /** Batches that got no answer, or a passing error. Their writes may take effect later, and the server may have restarted. */
+  interruptions = 0;
+  readonly #pauses_ms: readonly number[];
   readonly #onPush: ((value: RespValue) => void) | undefined;
   #connection: RespConnection | undefined;
   /** -1 until the connection is set up. */
   #database = -1;
   #mayRetry = false;
 
-  /** With `onPush` it never reconnects, since it would have missed something. */
-  constructor(address: RedisAddress, onPush?: (value: RespValue) => void) {
+  constructor(address: RedisAddress, { pauses_ms = PAUSES_MS, onPush }: ServerOptions = {}) {
     this.address = address;
+    this.#pauses_ms = pauses_ms;
     this.#onPush = onPush;
+  }
+
+  get name(): string {
+    return `${this.address.host}:${this.address.port}`;
   }
 
   /** Repeats the commands after a passing failure, so they must be idempotent. Other error replies are returned. */
@@ -57,14 +78,15 @@ export class RedisServer {
     const send = async (): Promise<RespValue[]> => {
       const connection = await this.#ready(database);
       const replies = await Promise.all(commands.map((words) => connection.send(...words)));
-      this.#mayRetry = this.#onPush === undefined;
+      this.#mayRetry = true;
       for (const reply of replies) this.#check(reply, false);
       return replies;
     };
-    return retry(PAUSES_MS, send, (error, isLast) => {
+    return retry(this.#pauses_ms, send, (error, isLast) => {
       if (!(error instanceof ConnectionLost)) throw error;
-      if (!this.#mayRetry || isLast) throw this.#failure(error.message);
       this.close();
+      this.interruptions += 1;
+      if (!this.#mayRetry || isLast) throw new Interrupted(this.#about(error.message));
     });
   }
 
@@ -102,19 +124,11 @@ export class RedisServer {
     if (!(reply instanceof RespError)) return;
     if (PASSING.includes(reply.prefix)) throw new ConnectionLost(true, reply.text);
     if (!mustSucceed) return;
-    if (!DENIED.includes(reply.prefix)) throw this.#failure(reply.text);
+    if (!DENIED.includes(reply.prefix)) throw new FolkmootError('UNAVAILABLE', this.#about(reply.text), CURE);
     throw new FolkmootError('UNAUTHORIZED', this.#about(reply.text), 'Give a user with the rights, and its password.');
   }
 
   #about(text: string): string {
-    return `${this.address.host}:${this.address.port}: ${text}`;
-  }
-
-  #failure(text: string): FolkmootError {
-    return new FolkmootError(
-      'UNAVAILABLE',
-      this.#about(text),
-      'Check the address and the server, then run the command again.',
-    );
+    return `${this.name}: ${text}`;
   }
 }

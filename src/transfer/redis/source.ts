@@ -1,13 +1,17 @@
-/**
- * One primary of the source: its keys, and which of them change. Changes are learned by CLIENT TRACKING rather than
- * from the replication stream: copying a key again is idempotent, and never spans slots as a replayed command may.
- */
+/** The source of an import: its primaries, and their keys. */
 import { FolkmootError } from '../../base/errors.ts';
-import type { RespValue } from '../../clients/redis/resp-connection.ts';
+import { RespError } from '../../clients/redis/resp-connection.ts';
+import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { BATCH_KEYS } from './key-copier.ts';
-import { type RedisAddress, RedisServer } from './server.ts';
+import { Interrupted, type RedisAddress, RedisServer, type ServerOptions } from './server.ts';
 
-export const isCluster = async (server: RedisServer): Promise<boolean> =>
+type SlotsNode = [host: string | null, port: number];
+type SlotsRange = [first: number, last: number, primary: SlotsNode, ...replicas: SlotsNode[]];
+
+/** As PTTL says it. */
+const NO_KEY = -2;
+
+const isCluster = async (server: RedisServer): Promise<boolean> =>
   String(await server.ask(0, 'INFO', 'cluster')).includes('cluster_enabled:1');
 
 export async function requireSingleEndpoint(server: RedisServer): Promise<void> {
@@ -19,37 +23,135 @@ export async function requireSingleEndpoint(server: RedisServer): Promise<void> 
   );
 }
 
-export async function findPrimaries(address: RedisAddress): Promise<Primary[]> {
-  const seed = new RedisServer(address);
-  try {
-    if (!(await isCluster(seed))) return [new Primary(address)];
-    const ranges = (await seed.ask(0, 'CLUSTER', 'SLOTS')) as [number, number, [string | null, number]][];
-    const owners = new Map(
-      ranges.map(([, , [host, port]]) => [`${host}:${port}`, { host: host || address.host, port }]),
-    );
-    return [...owners.values()].map((owner) => new Primary({ ...address, ...owner }));
-  } finally {
-    seed.close();
+export class Source {
+  readonly address: RedisAddress;
+  primaries: readonly Primary[];
+  /** Known after `discover`. */
+  isCluster: boolean | undefined;
+  readonly #options: ServerOptions;
+  /** All that have been named, replicas too: any can tell who has taken over. */
+  readonly #nodes = new Map<string, Primary>();
+  /** In order of slots. */
+  #ranges: { readonly first: number; readonly owner: Primary }[] = [];
+  #informant: Primary;
+
+  constructor(address: RedisAddress, options: ServerOptions = {}) {
+    this.address = address;
+    this.#options = options;
+    this.#informant = this.#node([address.host, address.port]);
+    this.primaries = [this.#informant];
   }
+
+  /** Learns who has which slots. Resolves with true when that has changed. */
+  async discover(): Promise<boolean> {
+    this.isCluster ??= await isCluster(this.#informant.server);
+    if (!this.isCluster) return false;
+    const before = this.#ranges;
+    this.#ranges = (await this.#askSlots())
+      .map(([first, , primary, ...replicas]) => {
+        for (const replica of replicas) this.#node(replica);
+        return { first, owner: this.#node(primary) };
+      })
+      .sort((a, b) => a.first - b.first);
+    if (this.#ranges.length === 0) throw new Interrupted(`${this.#informant.server.name}: no node has slots`);
+    this.primaries = [...new Set(this.#ranges.map(({ owner }) => owner))];
+    const isKept = (at: number): boolean =>
+      before[at]?.first === this.#ranges[at]?.first && before[at]?.owner === this.#ranges[at]?.owner;
+    return before.length !== this.#ranges.length || before.some((_, at) => !isKept(at));
+  }
+
+  /** The keys by the primary that has them. */
+  divide(keys: readonly string[]): Map<Primary, readonly string[]> {
+    const first = this.primaries[0] as Primary;
+    if (this.primaries.length === 1) return new Map([[first, keys]]);
+    const parts = new Map(this.primaries.map((primary): [Primary, string[]] => [primary, []]));
+    for (const key of keys) {
+      const slot = slotOfString(key);
+      parts.get(this.#ranges.findLast((range) => range.first <= slot)?.owner ?? first)?.push(key);
+    }
+    return new Map([...parts].filter(([, part]) => part.length > 0));
+  }
+
+  /** Those that have had keys at some time during the import. */
+  async databases(): Promise<number[]> {
+    const numbers = new Set<number>();
+    for (const primary of this.primaries) for (const number of await primary.databases()) numbers.add(number);
+    return [...numbers];
+  }
+
+  /** Each key that is there throughout, at least once. */
+  async *keys(database: number): AsyncGenerator<string[]> {
+    for (const primary of this.primaries) {
+      if ((await primary.databases()).includes(database)) yield* primary.keys(database);
+    }
+  }
+
+  /** Those of the keys that it does not have. */
+  async lacking(database: number, keys: readonly string[]): Promise<string[]> {
+    const lacking: string[] = [];
+    for (const [{ server }, part] of this.divide(keys)) {
+      const replies = await server.batch(
+        database,
+        part.map((key) => ['PTTL', key]),
+      );
+      for (const reply of replies) requireOwner(server, reply);
+      lacking.push(...part.filter((_, index) => replies[index] === NO_KEY));
+    }
+    return lacking;
+  }
+
+  close(): void {
+    for (const node of this.#nodes.values()) node.close();
+  }
+
+  async #askSlots(): Promise<SlotsRange[]> {
+    let failure: unknown;
+    for (const node of new Set([this.#informant, ...this.#nodes.values()])) {
+      try {
+        const ranges = (await node.server.ask(0, 'CLUSTER', 'SLOTS')) as SlotsRange[];
+        this.#informant = node;
+        return ranges;
+      } catch (error) {
+        if (!(error instanceof Interrupted)) throw error;
+        failure ??= error;
+      }
+    }
+    throw failure;
+  }
+
+  #node([host, port]: SlotsNode): Primary {
+    const address = { ...this.address, host: host || this.address.host, port };
+    const name = `${address.host}:${port}`;
+    const node = this.#nodes.get(name) ?? new Primary(address, this.#options);
+    this.#nodes.set(name, node);
+    return node;
+  }
+}
+
+/** Throws when the reply says that its key has gone to another node. */
+export function requireOwner(server: RedisServer, reply: unknown): void {
+  if (reply instanceof RespError && ['MOVED', 'ASK'].includes(reply.prefix))
+    throw new Interrupted(`${server.name}: slots are being moved`);
 }
 
 export class Primary {
   readonly server: RedisServer;
-  readonly #watcher: RedisServer;
   readonly #databases = new Set<number>();
-  readonly #changed = new Set<string>();
-  #wasFlushed = false;
 
-  constructor(address: RedisAddress) {
-    this.server = new RedisServer(address);
-    this.#watcher = new RedisServer(address, (push) => this.#hear(push));
+  constructor(address: RedisAddress, options?: ServerOptions) {
+    this.server = new RedisServer(address, options);
   }
 
   /** Those that have had keys at some time during the import. */
   async databases(): Promise<number[]> {
     const { database } = this.server.address;
     if (database !== undefined) return [database];
-    const info = String(await this.server.ask(0, 'INFO', 'keyspace'));
+    let info = String(await this.server.ask(0, 'INFO', 'keyspace'));
+    if (!/^db/m.test(info)) {
+      // Folkmoot lists none while a tablet has no leader. DBSIZE waits for all.
+      await this.server.batch(0, [['DBSIZE']]);
+      info = String(await this.server.ask(0, 'INFO', 'keyspace'));
+    }
     for (const [, number] of info.matchAll(/^db(\d+):/gm)) this.#databases.add(Number(number));
     return [...this.#databases];
   }
@@ -63,35 +165,7 @@ export class Primary {
     } while (cursor !== '0');
   }
 
-  async watch(): Promise<void> {
-    await this.#watcher.ask(0, 'HELLO', '3');
-    await this.#watcher.ask(0, 'CLIENT', 'TRACKING', 'ON', 'BCAST');
-  }
-
-  #hear(push: RespValue): void {
-    const [kind, keys] = push as [string, string[] | null];
-    if (kind !== 'invalidate') return;
-    this.#wasFlushed ||= keys === null;
-    for (const key of keys ?? []) this.#changed.add(key);
-  }
-
-  /** The keys, of whichever database, that were changed before this call and since the last. */
-  async takeChanged(): Promise<string[]> {
-    await this.#watcher.ask(0, 'PING');
-    if (this.#wasFlushed) {
-      throw new FolkmootError(
-        'UNAVAILABLE',
-        'The source was flushed during the import.',
-        'Flush the target too, and import again.',
-      );
-    }
-    const keys = [...this.#changed];
-    this.#changed.clear();
-    return keys;
-  }
-
   close(): void {
     this.server.close();
-    this.#watcher.close();
   }
 }

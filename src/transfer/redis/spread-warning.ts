@@ -1,5 +1,6 @@
 /** Warns who moves a program for one Redis into a database whose keys are spread, where its commands would get CROSSSLOT. */
 import { RespError } from '../../clients/redis/resp-connection.ts';
+import type { Database } from './key-copier.ts';
 import type { RedisServer } from './server.ts';
 
 /** They take several keys, and the single-endpoint port does not split them. */
@@ -9,19 +10,23 @@ const SEVERAL_KEYS = new Set(
   bzpopmin bzpopmax zmpop bzmpop pfmerge bitop geosearchstore xread xreadgroup`.split(/\s+/),
 );
 
-/** `source`: a server that is no cluster. Null when there is nothing to say. */
+/** The names, in small letters. Undefined when the server does not tell. */
+export async function commandsRunBy(source: RedisServer): Promise<string[] | undefined> {
+  const [statistics] = await source.batch(0, [['INFO', 'commandstats']]);
+  if (typeof statistics !== 'string') return undefined;
+  return [...statistics.matchAll(/^cmdstat_(\w+):/gm)].map(([, name = '']) => name);
+}
+
+/** For a source that is no cluster, and has `run` these commands. Null when there is nothing to say. */
 export async function spreadWarning(
-  target: RedisServer,
-  database: number,
-  source: RedisServer,
+  { server: target, number: database }: Database,
+  run: readonly string[] | undefined,
 ): Promise<string | null> {
   // Reads nothing unless these keys exist, whose slots differ.
   const [probe] = await target.batch(database, [['SINTERCARD', '2', '{a}folkmoot-import', '{b}folkmoot-import']]);
   if (!(probe instanceof RespError) || probe.prefix !== 'CROSSSLOT') return null;
-  const [statistics] = await source.batch(0, [['INFO', 'commandstats']]);
-  const isKnown = typeof statistics === 'string';
-  const run = isKnown ? [...statistics.matchAll(/^cmdstat_(\w+):/gm)].map(([, name = '']) => name) : [];
-  const used = run.filter((name) => SEVERAL_KEYS.has(name)).sort();
+  const isKnown = run !== undefined;
+  const used = (run ?? []).filter((name) => SEVERAL_KEYS.has(name)).sort();
   if (isKnown && used.length === 0) return null;
   const what = isKnown
     ? `The source has run ${used.join(', ').toUpperCase()}`

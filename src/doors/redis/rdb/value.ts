@@ -58,7 +58,7 @@ const Form = {
   stream5: 27,
 } as const;
 const FORMS: ReadonlySet<number> = new Set(Object.values(Form));
-const STREAM_FORMS: readonly number[] = [Form.stream, Form.stream2, Form.stream3, Form.stream4, Form.stream5];
+export const STREAM_FORMS: readonly number[] = [Form.stream, Form.stream2, Form.stream3, Form.stream4, Form.stream5];
 
 export type Dialect = 'redis' | 'valkey';
 

@@ -1,0 +1,55 @@
+/** What RDB and AOF files show of whether the server that wrote them was a cluster. */
+import { open } from 'node:fs/promises';
+import type { Request } from '../../doors/redis/protocol/request.ts';
+import { slotOfString } from '../../doors/redis/protocol/slot.ts';
+import { HEADER_BYTES, readFileVersion, readRecord } from '../../doors/redis/rdb/file.ts';
+import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+
+/** From Redis 7.4 and Valkey 9 on, the file of a cluster's node tells the size of each slot before its keys. */
+const FIRST_VERSION_WITH_SLOTS = 12;
+const SLOT_MARK = 244;
+const SLOT_FIELD = 'slot-info';
+/** Of a file. Functions come before the first key. */
+const HEAD_BYTES = 1_048_576;
+
+/** Commands that an AOF logs with several keys: the first is argument 1, and the second is here. */
+const SECOND_KEYS = new Map([
+  ...['MSET', 'MSETNX'].map((name) => [name, 3] as const),
+  ...'RENAME RENAMENX COPY RPOPLPUSH LMOVE SMOVE SUNIONSTORE SINTERSTORE SDIFFSTORE ZRANGESTORE PFMERGE GEOSEARCHSTORE'
+    .split(' ')
+    .map((name) => [name, 2] as const),
+  ...['ZUNIONSTORE', 'ZINTERSTORE', 'ZDIFFSTORE'].map((name) => [name, 3] as const),
+]);
+
+/** No cluster has run such a command. */
+export function spansSlots(request: Request): boolean {
+  const second = SECOND_KEYS.get(request.word(0));
+  if (second === undefined || second >= request.count) return false;
+  return slotOfString(request.string(1)) !== slotOfString(request.string(second));
+}
+
+/** True when the file begins as the RDB file of a server that is no cluster; false also when it does not tell. */
+export async function isOfStandalone(path: string): Promise<boolean> {
+  const file = await open(path);
+  try {
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
+    return lacksSlots(buffer.subarray(0, bytesRead));
+  } catch (error) {
+    if (error instanceof RdbError) return false;
+    throw error;
+  } finally {
+    await file.close();
+  }
+}
+
+function lacksSlots(head: Buffer): boolean {
+  const version = readFileVersion(head.subarray(0, HEADER_BYTES));
+  if (version < FIRST_VERSION_WITH_SLOTS) return false;
+  for (let bytes = head.subarray(HEADER_BYTES); bytes[0] !== SLOT_MARK; ) {
+    const { record, size } = readRecord(bytes, version);
+    if (record.type === 'key' || record.type === 'foreign') return true;
+    if (record.type === 'end' || (record.type === 'hint' && bytes.subarray(0, size).includes(SLOT_FIELD))) break;
+    bytes = bytes.subarray(size);
+  }
+  return false;
+}
