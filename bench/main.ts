@@ -5,6 +5,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   soak: 'an hour of queue, cache and time series, drawn over time',
   redis: 'rates, latency, memory, start and failover beside Redis',
   'redis-queues': 'streams, queues, pub/sub, scripts and BullMQ beside Redis',
+  cutover: 'how long clients wait for import --follow, into the cluster and back',
   sustained: 'writes that last long enough to reach the store',
   'small-memory': 'a store larger than the memory of its node',
   etcd: 'writes beside etcd',
