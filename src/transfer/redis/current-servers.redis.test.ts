@@ -83,7 +83,12 @@ describe.skipIf(!hasCurrent)('current servers (skipped without REDIS_8_BIN and V
           '--cluster-port',
           String((await freePorts()).peer),
         ];
-        const { folder, source, target, printed, print } = await setUp(CURRENT[dialect], ...flags);
+        const { folder, source, target, printed, print } = await setUp(
+          CURRENT[dialect],
+          '--appendfsync',
+          'always',
+          ...flags,
+        );
         await source.line('CLUSTER ADDSLOTSRANGE 0 16383');
         await expect.poll(() => source.line('MSET {a}1 v {a}2 v'), { timeout: 20_000 }).toBe('OK');
         await send(source, 'RENAME {a}1 b|SAVE');

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { freePorts } from '../../../test/support/ports.ts';
 import { hasRedisSource } from '../../../test/support/probes.ts';
+import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
@@ -249,6 +250,20 @@ describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it i
     await replica.client.line('SET k1 newer');
     expect(await cutOver()).toBe(true);
     expect(await send(target, 'DBSIZE|GET k1')).toEqual([40, 'newer']);
+  });
+
+  test.each([
+    [ClusterVersion.v0_3, true],
+    [ClusterVersion.v0_4, false],
+  ])('on the way back from cluster version %i, the cutover compares all keys: %s', async (version, isSlow) => {
+    doors.cluster.upgrade = isSlow ? { from: version, waitsFor: [] } : undefined;
+    doors.cluster.version += 1;
+    await fill(target);
+    const { cutOver } = await follow({ source: at(target), target: at(source) });
+    await target.line('DEL k1');
+    expect(await cutOver()).toBe(true);
+    expect(await source.line('DBSIZE')).toBe(39);
+    expect(printed.join().includes('cannot confirm')).toBe(isSlow);
   });
 
   test('reads each primary of a cluster', async () => {

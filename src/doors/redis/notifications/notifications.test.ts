@@ -247,7 +247,7 @@ describe('CLIENT TRACKING SYNC', () => {
     const call = vi.spyOn(router, 'call').mockImplementation((...words) => void held.push(() => send(...words)));
     await writer.line('SET a 1');
     const first = reader.line('CLIENT TRACKING SYNC');
-    await expect.poll(() => asked.mock.calls.some(([, , bytes]) => bytes.includes('SYNC'))).toBe(true);
+    await expect.poll(() => asked.mock.calls.some(([, , bytes]) => Buffer.from(bytes).includes('SYNC'))).toBe(true);
     await (await doors.single(2)).line('GET a');
     call.mockRestore();
     for (const release of held) release();
