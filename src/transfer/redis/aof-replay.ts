@@ -12,7 +12,7 @@ import { readFunctions } from '../../doors/redis/rdb/functions.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import { readLibraryHead } from '../../doors/redis/scripting/library-loader.ts';
 import type { Tally } from './key-copier.ts';
-import { LEFT_OUT, loadCommand, restoreCommand, unsupportedType } from './rdb-commands.ts';
+import { FOREIGN_INDEXES, LEFT_OUT, loadCommand, restoreCommand, unsupportedType } from './rdb-commands.ts';
 import { ScratchMap } from './scratch-map.ts';
 
 const WITHOUT_DATA = new Set(['PING', 'PUBLISH', 'SPUBLISH', 'SCRIPT', 'XCFGSET', 'XIDMPRECORD']);
@@ -37,6 +37,7 @@ export class AofReplay {
   readonly #foreignMark = randomUUID();
   #selected = 0;
   #parts = 0;
+  #hasIndexes = false;
 
   /** Throws `RdbError`. Redis logs only what has succeeded, so after a failure the result would be wrong. */
   apply(requests: readonly Request[]): void {
@@ -59,6 +60,7 @@ export class AofReplay {
 
   /** The result, in the form of `rdbCommands`. */
   *commands(tally: Tally): Generator<string[]> {
+    if (this.#hasIndexes) yield [FOREIGN_INDEXES];
     for (const code of this.#libraries.values()) yield loadCommand(code);
     for (const number of this.databases) {
       yield ['SELECT', String(number)];
@@ -91,6 +93,7 @@ export class AofReplay {
     else if (name === 'COPY') this.#copy(request);
     else if (name === 'FUNCTION') this.#changeLibraries(request);
     else if (name === 'XADD') this.#run(withoutProducer(request));
+    else if (name === FOREIGN_INDEXES || /^_?FT\./.test(name)) this.#hasIndexes = true;
     else if (name === LEFT_OUT) this.#leaveOut(request.string(1), request.string(2));
     else if (FOREIGN_WRITES.has(name))
       this.#leaveOut(request.string(1), unsupportedType(FOREIGN_WRITES.get(name) as string));

@@ -1,4 +1,4 @@
-/** The way back: writes the keys and functions of a running cluster as an RDB file. */
+/** The way back: writes the keys, functions and search indexes of a running cluster as an RDB file. */
 import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
@@ -11,14 +11,19 @@ import {
   FILE_VERSION,
   fileHeader,
   writeDatabase,
+  writeIndex,
   writeKey,
 } from '../../doors/redis/rdb/file.ts';
 import { type Dialect, readDump, writeDump } from '../../doors/redis/rdb/value.ts';
 import { readKeys, Tally, versionOf } from './key-copier.ts';
+import { searchIndexesOf } from './search-indexes.ts';
 import type { RedisAddress } from './server.ts';
 import { Primary, requireSingleEndpoint } from './source.ts';
 
 const NEEDS = { redis: 'Redis 7.4 or newer; for Valkey, add ?for=valkey to the URL', valkey: 'Valkey 9 or newer' };
+
+const INDEXES_NOTE =
+  'Only `folkmoot import` reads the search indexes in the file. To give them to Redis, import from the running cluster.';
 
 interface Export {
   readonly source: Primary;
@@ -26,6 +31,7 @@ interface Export {
   readonly tally: Tally;
   /** The oldest that has all forms written so far. */
   version: number;
+  indexes: number;
 }
 
 async function recordsOf(job: Export, number: number, keys: readonly string[]): Promise<Buffer> {
@@ -60,6 +66,13 @@ async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
     for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(job, number, keys);
   }
+  for (const { database: number, command } of await searchIndexesOf(source.server)) {
+    const writer = new DumpWriter();
+    writeDatabase(writer, number);
+    writeIndex(writer, command);
+    job.indexes += 1;
+    yield writer.toBuffer();
+  }
   yield FILE_END;
 }
 
@@ -86,7 +99,7 @@ export async function exportRdbFile(
 ): Promise<boolean> {
   const source = new Primary(from);
   const tally = new Tally();
-  const job: Export = { source, dialect, tally, version: FILE_VERSION };
+  const job: Export = { source, dialect, tally, version: FILE_VERSION, indexes: 0 };
   const partial = `${path}.${process.pid}.partial`;
   try {
     await requireSingleEndpoint(source.server);
@@ -112,6 +125,7 @@ export async function exportRdbFile(
   }
   for (const failure of tally.failures) print(`left out: ${failure}`);
   if (job.version > FILE_VERSION) print(`Some hash fields expire, so the file needs ${NEEDS[dialect]}.`);
+  if (job.indexes > 0) print(INDEXES_NOTE);
   print(`${tally.written} keys written to ${path}, ${tally.failed} left out`);
   return tally.failed === 0;
 }

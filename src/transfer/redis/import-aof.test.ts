@@ -123,3 +123,9 @@ test('nothing is written from an AOF that cannot be replayed whole', async () =>
   }
   expect(doors.cluster.entries().size).toBe(0);
 });
+
+test("the keys of a log with Redis's search indexes are imported, with a warning", async () => {
+  expect(await load(write('log.aof', logOf('FT._CREATEIFNX i SCHEMA n NUMERIC|HSET a n 1')))).toBe(true);
+  expect(await target.line('HGET a n')).toBe('1');
+  expect(printed.join('\n')).toContain('the search indexes in a file of Redis are not imported');
+});

@@ -11,7 +11,8 @@ import { AofReplay } from './aof-replay.ts';
 import { isOfStandalone, spansSlots } from './file-origin.ts';
 import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
-import { LEFT_OUT, rdbCommands } from './rdb-commands.ts';
+import { FOREIGN_INDEXES, LEFT_OUT, rdbCommands } from './rdb-commands.ts';
+import { createIndex } from './search-indexes.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint } from './source.ts';
 import { spreadWarning } from './spread-warning.ts';
@@ -20,6 +21,8 @@ const BATCH_BYTES = 1_048_576;
 const RDB_CURE = 'Give a complete RDB file, or import from the running server.';
 const UNSUPPORTED_CURE =
   'If an old Redis wrote it, load it with a current Redis, run SAVE there, and import the new RDB file.';
+const FOREIGN_INDEXES_WARNING =
+  'warning: the search indexes in a file of Redis are not imported. Run FT.CREATE again, or import from the running server.';
 const AOF_CURE =
   'Give a whole AOF: its folder, since Redis 7.0. redis-check-aof repairs one, and BGREWRITEAOF rids it of commands that cannot be replayed.';
 
@@ -144,10 +147,18 @@ class FileImporter {
       }
       if (words[0] === 'SELECT') database = Number(words[1]);
       else if (words[0] === LEFT_OUT) this.tally.fail(words[1] as string, { text: words[2] as string });
+      else if (words[0] === FOREIGN_INDEXES) this.#print(FOREIGN_INDEXES_WARNING);
+      else if (words[0] === 'FT.CREATE') await this.#createIndex(database, words);
       else if (!isExpiredKey(words)) batch.push(words);
       for (const word of words) bytes += word.length;
     }
     await this.#write(database, batch);
+  }
+
+  async #createIndex(database: number, command: readonly string[]): Promise<void> {
+    const server = this.#target;
+    const text = await createIndex({ server, number: server.address.database ?? database }, command);
+    if (text !== undefined) this.tally.fail(`FT.CREATE ${command[1]}`, { text });
   }
 
   #checkDatabases(databases: readonly number[]): void {

@@ -19,6 +19,9 @@ export function restoreCommand(key: string, expire_ms: number, dump: string): st
 /** In the place of a command: `[LEFT_OUT, key, reason]`. */
 export const LEFT_OUT = '@LEFT-OUT';
 
+/** In the place of a command: the file has search indexes in a form that only Redis reads. */
+export const FOREIGN_INDEXES = '@FOREIGN-INDEXES';
+
 export const unsupportedType = (name: string): string => `its type, ${name}, is not supported`;
 
 export const loadCommand = (code: string): string[] => ['FUNCTION', 'LOAD', 'REPLACE', code];
@@ -30,6 +33,7 @@ export async function* rdbCommands(window: FileWindow): AsyncGenerator<string[]>
     if (record.type === 'database') yield ['SELECT', String(record.number)];
     else if (record.type === 'expiry') expire_ms = Math.max(1, Math.min(record.moment_ms, Number.MAX_SAFE_INTEGER));
     else if (record.type === 'library') yield loadCommand(record.code);
+    else if (record.type === 'index') yield record.command ?? [FOREIGN_INDEXES];
     else if (record.type === 'key' || record.type === 'foreign') {
       if (record.type === 'key') yield restoreCommand(record.key, expire_ms, record.dump.latin1Slice());
       else yield [LEFT_OUT, record.key, unsupportedType(record.typeName)];

@@ -1,5 +1,6 @@
 /** The two ends of an import from a running server, and what is done for them besides copying keys. */
 import type { Database } from './key-copier.ts';
+import { createIndex, indexLabel, type SearchIndex, searchIndexesOf } from './search-indexes.ts';
 import type { RedisServer } from './server.ts';
 import type { Primary, Source } from './source.ts';
 import { commandsRunBy, spreadWarning } from './spread-warning.ts';
@@ -10,6 +11,8 @@ export class Transfer {
   readonly print: (line: string) => void;
   /** The databases of the source that have been met. */
   readonly databases = new Set<number>();
+  /** By their JSON. */
+  readonly #copiedIndexes = new Map<string, SearchIndex>();
 
   constructor(source: Source, target: RedisServer, print: (line: string) => void) {
     this.source = source;
@@ -30,8 +33,31 @@ export class Transfer {
   }
 
   /** At the cutover, or after the copy. It may be repeated. Resolves with false when something was left out. */
-  afterKeys(): Promise<boolean> {
-    return this.#copyFunctions();
+  async afterKeys(): Promise<boolean> {
+    const hasFunctions = await this.#copyFunctions();
+    const failures = await this.copyIndexes();
+    for (const failure of failures) this.print(`left out: ${failure}`);
+    return hasFunctions && failures.length === 0;
+  }
+
+  /**
+   * Before the keys, so that the indexes are complete at the cutover, and then again. It may be repeated. Resolves with what was
+   * left out.
+   */
+  async copyIndexes(): Promise<string[]> {
+    const indexes = new Map((await searchIndexesOf(this.#first)).map((index) => [JSON.stringify(index), index]));
+    for (const [text, { database, command }] of this.#copiedIndexes) {
+      if (indexes.has(text)) continue;
+      await this.target.batch(this.targetOf(database).number, [['FT.DROPINDEX', command[1] as string]]);
+      this.#copiedIndexes.delete(text);
+    }
+    const failures: string[] = [];
+    for (const [text, index] of indexes) {
+      const reason = await createIndex(this.targetOf(index.database), index.command);
+      if (reason === undefined) this.#copiedIndexes.set(text, index);
+      else failures.push(`${indexLabel(index.command)}: ${reason}`);
+    }
+    return failures;
   }
 
   async reportSurplus(): Promise<void> {

@@ -30,6 +30,8 @@ const Mark = {
   database: 254,
   end: 255,
 } as const;
+const SEARCH_MODULE = 'ft_index0';
+const INDEX_FIELD = 'folkmoot-search-index';
 export const FILE_END = Buffer.of(Mark.end);
 /** Hints that are of no use here, with the number of lengths in each. */
 const HINT_LENGTHS = new Map<number, number>([
@@ -46,6 +48,8 @@ export type FileRecord =
   | { readonly type: 'expiry'; readonly moment_ms: number }
   | { readonly type: 'database'; readonly number: number }
   | { readonly type: 'library'; readonly code: string }
+  /** A search index of the current database. Without a command: all those of Redis's module, whose form is its own. */
+  | { readonly type: 'index'; readonly command?: string[] }
   | { readonly type: 'hint' | 'end' };
 
 export function fileHeader(version: number): Buffer {
@@ -90,8 +94,7 @@ function readMarked(reader: RdbReader, mark: number): FileRecord | undefined {
     case Mark.expirySeconds:
       return { type: 'expiry', moment_ms: reader.bytes(4).readInt32LE() * 1_000 };
     case Mark.moduleData:
-      skipModuleData(reader);
-      break;
+      return readModuleData(reader);
     case Mark.database:
       return { type: 'database', number: reader.length() };
     case FUNCTION_MARK:
@@ -100,14 +103,31 @@ function readMarked(reader: RdbReader, mark: number): FileRecord | undefined {
       reader.byte();
       break;
     case Mark.auxiliary:
-      reader.blob();
-      reader.blob();
-      break;
+      return readAuxiliary(reader);
     default:
       if (!HINT_LENGTHS.has(mark)) return undefined;
       for (let left = HINT_LENGTHS.get(mark) ?? 0; left > 0; left -= 1) reader.length();
   }
   return { type: 'hint' };
+}
+
+function readModuleData(reader: RdbReader): FileRecord {
+  const { name, items } = skipModuleData(reader);
+  // Without indexes it has no more than when it is saved, and their number.
+  return { type: name === SEARCH_MODULE && items > 2 ? 'index' : 'hint' };
+}
+
+function readAuxiliary(reader: RdbReader): FileRecord {
+  const [name, value] = [reader.string(), reader.string()];
+  if (name !== INDEX_FIELD) return { type: 'hint' };
+  return { type: 'index', command: ['FT.CREATE', ...new URLSearchParams(value).values()] };
+}
+
+/** `command`: FT.CREATE. It is an auxiliary field, which Redis passes over. */
+export function writeIndex(writer: DumpWriter, command: readonly string[]): void {
+  writer.byte(Mark.auxiliary);
+  writer.text(INDEX_FIELD);
+  writer.text(new URLSearchParams(command.slice(1).map((word): [string, string] => ['w', word])).toString());
 }
 
 export function writeDatabase(writer: DumpWriter, number: number): void {

@@ -10,23 +10,26 @@ const NAME_LETTERS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz012345
 
 /** Returns the name of the type; undefined, with nothing read, for any other form. */
 export function skipForeignValue(reader: RdbReader, form: number, version: number): string | undefined {
-  if (form === Form.module) return skipModuleData(reader);
+  if (form === Form.module) return skipModuleData(reader).name;
   if (form !== Form.array || version >= RDB_VERSION_VALKEY) return undefined;
   skipArray(reader);
   return 'array';
 }
 
 /** id | (kind | item)* | end. The id is the type's name, nine letters of six bits, and ten bits of version. */
-export function skipModuleData(reader: RdbReader): string {
+export function skipModuleData(reader: RdbReader): { name: string; items: number } {
   const id = reader.bigLength();
+  let items = 0;
   for (let item = reader.length(); item !== ModuleItem.end; item = reader.length()) {
+    items += 1;
     if (item === ModuleItem.signed || item === ModuleItem.unsigned) reader.length();
     else if (item === ModuleItem.float) reader.bytes(4);
     else if (item === ModuleItem.double) reader.double();
     else if (item === ModuleItem.string) reader.blob();
     else throw new RdbError('the data of a module has an unknown form');
   }
-  return Array.from({ length: 9 }, (_, at) => NAME_LETTERS[Number((id >> BigInt(58 - 6 * at)) & 63n)]).join('');
+  const letters = Array.from({ length: 9 }, (_, at) => NAME_LETTERS[Number((id >> BigInt(58 - 6 * at)) & 63n)]);
+  return { name: letters.join(''), items };
 }
 
 /** count | 1 and the place of the last insertion, or 0 | (index | kind | item)* */
