@@ -34,6 +34,9 @@ test.for([
   [2, 'the dog, and a run', 'dog run'],
   [2, '@tags:{ dark   red }', '@tags:{"dark red"}'],
   [2, '@price:[1]', '@price==1'],
+  [2, 'dog-42 -42', 'dog \\-42 \\-42'],
+  [2, 'dog=run <42> $ 1 @ home', 'dog run 42 1 home'],
+  [1, 'dog -42 run', 'dog \\-42 run'],
   [1, 'dog run | 42', '(dog run) | 42'],
   [1, '(dog) (run)| (42)', 'dog (run | 42)'],
   [1, '-dog run', '-(dog run)'],
@@ -98,6 +101,7 @@ test('a query is refused beyond its limits, and not before', () => {
   const tags = (count: number) => `@tags:{${Array.from({ length: count }, (_, at) => at).join('|')}}`;
   expect(parse(nested(QUERY_DEPTH_MAX - 1)).size).toBe(2);
   expect(plansOf(parse(tags(CONDITIONS_MAX - 1)).condition)).toHaveLength(1);
+  expect(parse(`${'='.repeat(QUERY_BYTES_MAX - 3)}dog`).size).toBe(2);
   expect(() => parse(nested(100_000))).toThrow(`at most ${QUERY_DEPTH_MAX} levels`);
   expect(() => parse(`${'-'.repeat(100_000)}dog`, 1)).toThrow(`at most ${QUERY_DEPTH_MAX} levels`);
   expect(() => parse(tags(CONDITIONS_MAX + 1))).toThrow(`at most ${CONDITIONS_MAX} conditions`);

@@ -33,7 +33,9 @@ export interface QueryOptions {
 type Parsed = Condition | undefined;
 
 const ENDS = /$|[)|]|=>/y;
-const WORD_START = /\*?[\w\x80-\xff\\$]/y;
+/** A minus before a digit is the sign of a number, and so a part of its word. */
+const SIGN = /-(?=\d)/y;
+const WORD_START = /\*?[\w\x80-\xff\\$]|-\d/y;
 const MISSING = /ismissing\s*\(\s*@/iy;
 const COMPARISON = /[=!<>]=|[<>]/y;
 const VECTOR_RANGE = /\s*VECTOR_RANGE\s/iy;
@@ -104,7 +106,7 @@ class QueryParser {
   }
 
   #operand(text: QueryText): Parsed {
-    if (text.accept('-')) {
+    if (!text.sees(SIGN) && text.accept('-')) {
       const part = this.#options.dialect === 1 ? this.#expression() : this.#unary();
       return part && { kind: 'not', part };
     }
@@ -184,7 +186,8 @@ class QueryParser {
   #word(text: QueryText): Parsed {
     if (text.sees(clauses.WILDCARD)) throw unsupported("the wildcard query w'...'");
     const isOpenBefore = text.accept('*');
-    const word = fold(text.parameter() ?? text.word() ?? text.fail());
+    const sign = text.match(SIGN) ?? '';
+    const word = sign + fold(text.parameter() ?? text.word() ?? text.fail());
     const pattern = { text: word, isOpenBefore, isOpenAfter: text.accept('*') };
     if (isOpenBefore || pattern.isOpenAfter) return this.#inScope((field) => ({ kind: 'pattern', field, pattern }));
     if (word === '') return this.#empty();
