@@ -24,6 +24,9 @@ import { countsIn, indexesOf, placeOf } from './search-steps.ts';
 const merging = new ReplyWriter();
 const shared = { group: 'search', since: '8.0.0', categories: ['search'] } as const;
 const ID_DIGITS = 12;
+/** Programs compare these errors as a whole, so they go without ERR. */
+const INDEX_EXISTS = 'Index already exists';
+const NOTHING_TO_DROP = 'Unknown index name';
 
 const wordsFrom = (request: Request, first: number): string[] => request.rest(first).map((word) => word.latin1Slice());
 
@@ -76,7 +79,9 @@ export const create = {
     indexes.requireRights(schema, user, 'read');
     // What that step does not get done, the background does.
     const begin = () => onTablets(connection, schema, '@FT.BUILD').catch(() => undefined);
-    const created = indexes.create(schema.definition).then(begin);
+    const created = indexes.create(schema.definition).then(begin, (error: Error) => {
+      throw error.message === INDEX_EXISTS ? replyError(INDEX_EXISTS) : error;
+    });
     finishWhen(connection, pending, created, () => merging.ok());
   },
 } as const satisfies CommandSpec;
@@ -162,6 +167,9 @@ export const dropIndex = {
     // redis-py sends an empty argument in the place of DD.
     const option = request.count > 2 ? request.word(2) : '';
     if (request.count > 3 || (option !== 'DD' && option !== '')) throw replyError(ErrorText.syntax);
+    const name = request.string(1);
+    if (!indexes.definitions(connection.physicalDatabase).some(({ args }) => args[0] === name))
+      throw replyError(NOTHING_TO_DROP);
     const schema = open(connection, request);
     if (option === 'DD') indexes.requireRights(schema, connection.user, 'write');
     const drop = async (): Promise<Buffer> => {

@@ -133,6 +133,7 @@ export class Schema {
       else if (type === 'TEXT' && args.accept('PHONETIC')) throw unsupported('PHONETIC');
       else break;
     }
+    if (flags.has('SORTABLE') && (this.isJson || type === 'NUMERIC' || flags.has('CASESENSITIVE'))) flags.add('UNF');
     if (separator.length > 1) throw replyError('ERR Tag separator must be a single character');
     const path = this.isJson ? compilePath(fromUtf8(identifier)) : undefined;
     const field = { ordinal: this.fields.length, identifier, path, name, type, flags, separator, weight, vector };

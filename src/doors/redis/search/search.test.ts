@@ -159,7 +159,8 @@ describe.for([0, 1])('in database %i', (database) => {
 
 test('an index belongs to its database, and follows it through SWAPDB', async () => {
   await client.last('SELECT 1|FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|HSET b n 2|MOVE b 2');
-  expect(await client.line('FT.CREATE i SCHEMA x TAG')).toBe('-ERR Index already exists');
+  expect(await client.line('FT.CREATE i SCHEMA x TAG')).toBe('-Index already exists');
+  expect(await client.line('FT.DROPINDEX other')).toBe('-Unknown index name');
   expect(await client.last('SELECT 2|FT._LIST')).toEqual([]);
   await client.last('COPY b c DB 1|SWAPDB 1 2');
   expect(await keysOf('@n:[1 2]')).toEqual(['a', 'c']);
@@ -235,5 +236,15 @@ test.for([
 
 test('no index is made while a node of 0.3 may return', async () => {
   doors.cluster.upgrade = { from: ClusterVersion.v0_3, waitsFor: ['node-2'] };
+  doors.cluster.version += 1;
   expect(await client.line('FT.CREATE i SCHEMA t TEXT')).toMatch(/^-ERR .*search indexes/);
+});
+
+test('SORTABLE implies UNF in a JSON document, and where case cannot be ignored', async () => {
+  await client.line('FT.CREATE i SCHEMA a TEXT SORTABLE b NUMERIC SORTABLE c TAG CASESENSITIVE SORTABLE d NUMERIC');
+  const lastFlags = ((await infoOf('attributes')) as Decoded[][]).map((field) => field.at(-1));
+  expect(lastFlags).toEqual(['SORTABLE', 'UNF', 'UNF', 'NUMERIC']);
+  await client.last('FT.DROPINDEX i|FT.CREATE i ON JSON SCHEMA $.a AS a TEXT SORTABLE');
+  await client.last('JSON.SET small $ {"a":"a"}|JSON.SET capital $ {"a":"B"}');
+  expect(await search('*', 'SORTBY a NOCONTENT')).toEqual([2, 'capital', 'small']);
 });
