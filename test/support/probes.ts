@@ -133,6 +133,7 @@ export const nodeOfLine = (line: number): string | undefined => installed(`node_
 export const RUST_SHOP = installed('node_modules/.cargo-target/debug/shop');
 export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
 export const CQLSH = installed('node_modules/.cqlsh');
+export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
 
 // Tools and privileges
 
