@@ -69,7 +69,7 @@ function sortKeyOf({ sortBy }: SearchRequest, document: Document, distance: stri
   const [value] = document.texts(sortBy);
   if (value === undefined) return '';
   const { type, flags } = sortBy;
-  const isFolded = (type === 'TEXT' || type === 'TAG') && !flags.has('UNF') && !flags.has('CASESENSITIVE');
+  const isFolded = (type === 'TEXT' || type === 'TAG') && flags.has('SORTABLE') && !flags.has('UNF');
   // An empty text is a value too.
   return `v${(isFolded ? fold(value) : value).slice(0, SORT_KEY_BYTES_MAX)}`;
 }
