@@ -88,6 +88,18 @@ test('evictions are announced and counted, and leave no element behind', async (
   await expect.poll(() => doors.cluster.entries().size, PATIENCE).toBe(0);
 });
 
+test('documents count with their size, and are evicted', async () => {
+  await client.line('CONFIG SET maxmemory-policy allkeys-lru');
+  await repeat(100, 'JSON.SET document# $ []');
+  await repeat(100, `JSON.ARRAPPEND document# $ "${VALUE}"`);
+  await shrinkTo(50_000);
+  await expect.poll(async () => (await used()) - (await trueSize()), PATIENCE).toBe(0);
+  const left = await keys('*');
+  expect(left.length).toBeGreaterThan(30);
+  expect(left.length).toBeLessThan(56);
+  expect(await client.line(`JSON.GET ${left[0]}`)).toBe(`["${VALUE}"]`);
+});
+
 test('writers that outrun the evictor make room themselves', async () => {
   doors.clock.standStill = true;
   await client.last('CONFIG SET maxmemory 100000 maxmemory-policy allkeys-lru|SELECT 3');
