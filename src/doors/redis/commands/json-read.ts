@@ -2,6 +2,7 @@
 import type { CommandContext } from '../execution/context.ts';
 import { JsonDocument } from '../json/document.ts';
 import { isInteger, isSameJson, type JsonValue, numberOf, typeNameOf } from '../json/json-model.ts';
+import { parseJsonWithin } from '../json/json-parser.ts';
 import { compilePath, type JsonPath } from '../json/json-path.ts';
 import { COMPACT, type JsonLayout, printJson } from '../json/json-printer.ts';
 import { documentOf } from '../json/json-value.ts';
@@ -96,8 +97,7 @@ export const mget = {
       if (stored === undefined || typeOf(stored) !== ValueType.json) reply.null();
       else if (path.isRoot) writeWhole(reply, stored, path);
       else {
-        budget.spendOnText(stored.length);
-        const values = path.values(documentOf(stored), budget);
+        const values = path.values(parseJsonWithin(stored.toString('utf8', payloadStart(stored)), budget), budget);
         const answer = path.isLegacy ? values[0] : values;
         const text = answer === undefined ? undefined : printJson(answer);
         budget.spendOnText(text?.length ?? 0);

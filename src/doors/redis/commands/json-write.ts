@@ -2,7 +2,7 @@
 import type { CommandContext } from '../execution/context.ts';
 import { JsonDocument } from '../json/document.ts';
 import { type Condition, clearAt, deleteAt, isEmpty, mergeAt, setAt } from '../json/edits.ts';
-import { parseJson } from '../json/json-parser.ts';
+import { parseJsonWithin } from '../json/json-parser.ts';
 import { printDocument } from '../json/json-printer.ts';
 import { Budget } from '../json/limits.ts';
 import { expireOf, payloadStart } from '../keys/value.ts';
@@ -84,8 +84,7 @@ function nextDraft(context: CommandContext, at: number, before: Draft | undefine
   const value = jsonArgument(context, at + 2);
   if (path.isRoot) return { text: printDocument(value), expire_ms: before?.expire_ms ?? 0 };
   if (before === undefined) throw replyError(NOT_AT_ROOT);
-  budget.spendOnText(before.text.length);
-  const document = new JsonDocument(parseJson(before.text.toString()), budget);
+  const document = new JsonDocument(parseJsonWithin(before.text.toString(), budget), budget);
   if (!setAt(document, path, value)) return undefined;
   const text = printDocument(document.root);
   budget.spendOnText(text.length);

@@ -1,7 +1,7 @@
 /** Reads JSON text (RFC 8259) within the limits of a document. Errors are worded as Redis words them. */
 import { replyError } from '../protocol/errors.ts';
 import { floatOf, integerOf, type JsonNumber, type JsonObject, type JsonValue, WholeFloat } from './json-model.ts';
-import { DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX, LimitText } from './limits.ts';
+import { type Budget, CHARACTERS_PER_STEP, DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX, LimitText } from './limits.ts';
 
 const QUOTE = 0x22;
 const PLUS = 0x2b;
@@ -25,6 +25,14 @@ export function parseJson(text: string): JsonValue {
   return new JsonParser().read(text);
 }
 
+/** For a command that reads many documents. Each costs its values or its length, whichever is more. */
+export function parseJsonWithin(text: string, budget: Budget): JsonValue {
+  const parser = new JsonParser();
+  const value = parser.read(text);
+  budget.spend(Math.max(parser.values, text.length / CHARACTERS_PER_STEP));
+  return value;
+}
+
 /** Their values count together. */
 export function parseJsonTexts(texts: readonly string[]): JsonValue[] {
   const parser = new JsonParser();
@@ -32,9 +40,9 @@ export function parseJsonTexts(texts: readonly string[]): JsonValue[] {
 }
 
 class JsonParser {
+  values = 0;
   #text = '';
   #at = 0;
-  #values = 0;
 
   read(text: string): JsonValue {
     this.#text = text;
@@ -46,8 +54,8 @@ class JsonParser {
   }
 
   #value(depth: number): JsonValue {
-    this.#values += 1;
-    if (this.#values > DOCUMENT_VALUES_MAX) throw replyError(LimitText.values);
+    this.values += 1;
+    if (this.values > DOCUMENT_VALUES_MAX) throw replyError(LimitText.values);
     const code = this.#peek();
     if (code === QUOTE) return this.#string();
     if (code === MINUS || (code >= ZERO && code <= NINE)) return this.#number();

@@ -1,6 +1,6 @@
 /** Writes JSON text as Redis does. */
 import { replyError } from '../protocol/errors.ts';
-import { isInteger, type JsonNumber, type JsonValue, numberOf } from './json-model.ts';
+import { isInteger, type JsonNumber, type JsonObject, type JsonValue, numberOf } from './json-model.ts';
 import { DOCUMENT_BYTES_MAX, DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX, LimitText } from './limits.ts';
 
 /** The options of JSON.GET. */
@@ -29,12 +29,12 @@ const OF_REPLY: Bounds = {
 /** Throws a ReplyError for a text that is far larger than any document. */
 export function printJson(value: JsonValue, layout: JsonLayout = COMPACT): string {
   const tooLong = 'ERR the reply is too long; ask for less at a time';
-  return new JsonPrinter(layout, OF_REPLY, { bytes: tooLong, values: tooLong, depth: tooLong }).print(value, 0);
+  return new JsonPrinter(layout, OF_REPLY, { bytes: tooLong, values: tooLong, depth: tooLong }).print(value);
 }
 
 /** The text that is stored. Throws a ReplyError beyond the limits of a document. */
 export function printDocument(value: JsonValue): Buffer {
-  const bytes = Buffer.from(new JsonPrinter(COMPACT, OF_DOCUMENT, LimitText).print(value, 0));
+  const bytes = Buffer.from(new JsonPrinter(COMPACT, OF_DOCUMENT, LimitText).print(value));
   if (bytes.length > DOCUMENT_BYTES_MAX) throw replyError(LimitText.bytes);
   return bytes;
 }
@@ -54,6 +54,8 @@ class JsonPrinter {
   readonly #layout: JsonLayout;
   readonly #bounds: Bounds;
   readonly #refusals: Refusals;
+  /** Joined once: a join at each level would copy the text as often as it is deep. */
+  readonly #pieces: string[] = [];
   #length = 0;
   #values = 0;
 
@@ -63,38 +65,43 @@ class JsonPrinter {
     this.#refusals = refusals;
   }
 
-  print(value: JsonValue, depth: number): string {
+  print(value: JsonValue): string {
+    this.#value('', value, 0);
+    return this.#pieces.join('');
+  }
+
+  /** `lead` goes before it. */
+  #value(lead: string, value: JsonValue, depth: number): void {
     this.#values += 1;
     if (this.#values > this.#bounds.values) throw replyError(this.#refusals.values);
-    if (typeof value === 'string') return this.#counted(JSON.stringify(value));
-    if (value === null || typeof value === 'boolean') return this.#counted(String(value));
-    if (!Array.isArray(value) && !(value instanceof Map)) return this.#counted(printNumber(value));
+    if (typeof value === 'string') this.#add(lead + JSON.stringify(value));
+    else if (value === null || typeof value === 'boolean') this.#add(lead + String(value));
+    else if (Array.isArray(value) || value instanceof Map) this.#container(lead, value, depth);
+    else this.#add(lead + printNumber(value));
+  }
+
+  #container(lead: string, value: JsonValue[] | JsonObject, depth: number): void {
     if (depth === this.#bounds.depth) throw replyError(this.#refusals.depth);
-    const parts: string[] = [];
-    if (Array.isArray(value)) {
-      for (const element of value) parts.push(this.print(element, depth + 1));
-      return `[${this.#lines(parts, depth)}]`;
+    const { indent, newline, space } = this.#layout;
+    const isArray = Array.isArray(value);
+    if ((isArray ? value.length : value.size) === 0) {
+      this.#add(lead + (isArray ? '[]' : '{}'));
+      return;
     }
-    for (const [name, member] of value)
-      parts.push(this.#counted(`${JSON.stringify(name)}:${this.#layout.space}`) + this.print(member, depth + 1));
-    return `{${this.#lines(parts, depth)}}`;
-  }
-
-  #lines(parts: readonly string[], depth: number): string {
-    const { indent, newline } = this.#layout;
-    if (parts.length === 0 || (indent === '' && newline === '')) return parts.join(',');
-    this.#count((parts.length + 1) * (newline.length + indent.length * (depth + 1)));
     const outer = newline + indent.repeat(depth);
-    return outer + indent + parts.join(`,${outer}${indent}`) + outer;
+    const between = `,${outer}${indent}`;
+    let next = `${lead}${isArray ? '[' : '{'}${outer}${indent}`;
+    for (const [name, member] of value.entries()) {
+      this.#add(next);
+      this.#value(isArray ? '' : `${JSON.stringify(name)}:${space}`, member, depth + 1);
+      next = between;
+    }
+    this.#add(outer + (isArray ? ']' : '}'));
   }
 
-  #counted(text: string): string {
-    this.#count(text.length);
-    return text;
-  }
-
-  #count(length: number): void {
-    this.#length += length;
+  #add(text: string): void {
+    this.#length += text.length;
     if (this.#length > this.#bounds.length) throw replyError(this.#refusals.bytes);
+    this.#pieces.push(text);
   }
 }

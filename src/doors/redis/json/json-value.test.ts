@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ReplyError } from '../protocol/errors.ts';
 import { documents, SEEDED } from './json.test-support.ts';
 import { printDocument } from './json-printer.ts';
@@ -68,4 +68,15 @@ test('documents are bounded in depth, values and bytes, when read and when store
   expect(() => printDocument(Array(DOCUMENT_VALUES_MAX).fill(0))).toThrow(LimitText.values);
   expect(() => printDocument('é'.repeat(DOCUMENT_BYTES_MAX / 2))).toThrow(LimitText.bytes);
   expect(parseJson(`"${'x'.repeat(DOCUMENT_BYTES_MAX - 2)}"`)).toHaveLength(DOCUMENT_BYTES_MAX - 2);
+});
+
+test('the text of a deep document is not copied once for each level', () => {
+  const text = `${'[0,'.repeat(127)}"${'x'.repeat(100_000)}"${']'.repeat(127)}`;
+  const value = parseJson(text);
+  const join = vi.spyOn(Array.prototype, 'join');
+  const printed = printJson(value);
+  const joined = join.mock.results.reduce((sum, { value }) => sum + value.length, 0);
+  join.mockRestore();
+  expect(printed).toBe(text);
+  expect(joined).toBeLessThan(2 * text.length);
 });
