@@ -9,7 +9,7 @@ import { type RedisAddress, RedisServer } from './server.ts';
 export const CURE_OF_LOSS =
   'If the source is right, flush the target and import again. If not, the target has the keys: keep it.';
 
-/** Whether the source has been emptied. Folkmoot tells of a flush as it does of a new leader. */
+/** Whether the source has been emptied. */
 export type Flush = 'none' | 'possible' | 'likely';
 
 export interface ChangeListener {
@@ -18,6 +18,9 @@ export interface ChangeListener {
   /** Changes may have gone unreported. */
   missed(why: string, flush: Flush): void;
 }
+
+/** Folkmoot tells of a flush as it does of a new leader, but from 0.4 on it counts those that it has told of. */
+const FLUSHES = 'folkmoot_tracking_flushes';
 
 /** What INFO said. */
 class ServerState {
@@ -40,9 +43,10 @@ class ServerState {
     return names.some((name) => this.field(name) !== other.field(name));
   }
 
-  /** Folkmoot counts only the commands of one node. */
+  /** Across a lost connection, during which Folkmoot may have heard of none. */
   flushSince(before: ServerState): Flush {
-    if (this.isFolkmoot || this.field('cmdstat_hello') === undefined) return 'possible';
+    if (this.isFolkmoot) return 'likely';
+    if (this.field('cmdstat_hello') === undefined) return 'possible';
     if (this.differs(before, 'run_id', 'cmdstat_flushall', 'cmdstat_flushdb')) return 'likely';
     return this.differs(before, 'master_replid', 'cmdstat_swapdb') ? 'possible' : 'none';
   }
@@ -72,9 +76,7 @@ export class ChangeFeed {
   async catchUp(): Promise<void> {
     const wasOpen = this.#isOpen;
     this.#isOpen = false;
-    if (!wasOpen) await this.#open();
-    else if (this.#state?.isFolkmoot) await this.#sync();
-    else await this.#look();
+    await (wasOpen ? this.#look() : this.#open());
     this.#isOpen = true;
   }
 
@@ -104,8 +106,10 @@ export class ChangeFeed {
   }
 
   async #look(): Promise<void> {
+    if (this.#state?.isFolkmoot) await this.#sync();
     const [before, now] = [this.#state, await this.#askState()];
     this.#state = now;
+    if (before?.differs(now, FLUSHES)) this.#listener.missed('a database of the source was flushed', 'likely');
     // Redis reports no keys for it.
     if (before?.differs(now, 'cmdstat_swapdb'))
       this.#listener.missed('databases of the source were swapped', 'possible');
@@ -114,7 +118,7 @@ export class ChangeFeed {
   }
 
   async #askState(): Promise<ServerState> {
-    const sections = ['server', 'persistence', 'replication', 'commandstats'];
+    const sections = ['server', 'stats', 'persistence', 'replication', 'commandstats'];
     return new ServerState(
       await this.#server.batch(
         0,
@@ -130,7 +134,7 @@ export class ChangeFeed {
     else
       this.#listener.missed(
         'the source has not named all changed keys',
-        this.#state?.isFolkmoot ? 'possible' : 'likely',
+        this.#state?.field(FLUSHES) === undefined ? 'likely' : 'possible',
       );
   }
 }

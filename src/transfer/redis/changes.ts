@@ -12,6 +12,8 @@ const SAMPLE_KEYS = 1_000;
 /** Where most keys have expired or are known to have changed, the sample stays smaller. */
 const SAMPLE_PAGES_MAX = 100;
 
+type KeyFilter = (key: string) => boolean;
+
 export class Changes implements ChangeListener {
   /** Why all keys have to be compared again. */
   gap: string | undefined;
@@ -50,7 +52,12 @@ export class Changes implements ChangeListener {
     await this.#hearAll();
     const doubts = this.#doubts;
     if (doubts === this.#doubtsCleared) return;
-    for (const database of this.#copied.databases) await this.#requireKeys(database);
+    for (const database of this.#copied.databases) {
+      // A key that was reported may have been deleted by name, or written again after a flush: it shows nothing.
+      await this.#requireKeys(database, (key) => !this.#reported.has(key) && !this.#taken.has(key));
+      // But a flush also takes a database whose keys are all busy.
+      if (this.#isFlushLikely) await this.#requireKeys(database, () => true);
+    }
     this.#doubtsCleared = doubts;
     if (doubts === this.#doubts) this.#isFlushLikely = false;
   }
@@ -85,12 +92,12 @@ export class Changes implements ChangeListener {
   }
 
   /** Of each primary, since one of many may have been emptied. */
-  async #requireKeys(database: number): Promise<void> {
-    for (const [{ server }, sample] of this.#source.divide(this.#sample(database))) {
+  async #requireKeys(database: number, counts: KeyFilter): Promise<void> {
+    for (const [{ server }, sample] of this.#source.divide(this.#sample(database, counts))) {
       const lacking = await this.#source.lacking(database, sample);
       if (lacking.length === 0) continue;
       await this.#hearAll();
-      const vanished = lacking.filter((key) => !this.#mayBeDeleted(key)).length;
+      const vanished = lacking.filter(counts).length;
       if (vanished <= sample.length - lacking.length) continue;
       throw new FolkmootError(
         'UNAVAILABLE',
@@ -100,20 +107,15 @@ export class Changes implements ChangeListener {
     }
   }
 
-  /** Keys that have no known reason to be gone. */
-  #sample(database: number): string[] {
+  /** Of the keys that have not expired. */
+  #sample(database: number, counts: KeyFilter): string[] {
     const soon_ms = performance.now() + TTL_TOLERANCE_MS;
     const sample: string[] = [];
     let pages = 0;
     for (const page of this.#copied.pages(database)) {
-      for (const { key, expire_ms } of page) if (expire_ms > soon_ms && !this.#mayBeDeleted(key)) sample.push(key);
+      for (const { key, expire_ms } of page) if (expire_ms > soon_ms && counts(key)) sample.push(key);
       if (sample.length >= SAMPLE_KEYS || ++pages === SAMPLE_PAGES_MAX) break;
     }
     return sample;
-  }
-
-  /** A key that was reported may have been deleted by name. That is not assumed after a flush, which takes busy keys too. */
-  #mayBeDeleted(key: string): boolean {
-    return !this.#isFlushLikely && (this.#reported.has(key) || this.#taken.has(key));
   }
 }

@@ -5,10 +5,11 @@
  * They are kept in the order of a digest, so any page of them is a random sample.
  */
 import { createHash } from 'node:crypto';
-import { BATCH_KEYS } from './key-copier.ts';
+import { BATCH_KEYS, TTL_TOLERANCE_MS } from './key-copier.ts';
 import { ScratchMap } from './scratch-map.ts';
 
 const MOMENT_BYTES = 8;
+const PERIOD_MS = 10_000;
 const AFTER_ALL = '\xff'.repeat(17);
 
 export interface CopiedKey {
@@ -18,23 +19,26 @@ export interface CopiedKey {
 }
 
 const nameOf = (key: string): string => createHash('sha256').update(key, 'latin1').digest().latin1Slice(0, 16);
-const isLasting = (value: Buffer | undefined): boolean => value?.readDoubleLE() === Number.POSITIVE_INFINITY;
 
 export class CopiedKeys {
   readonly #scratch = new ScratchMap();
-  readonly #lasting = new Map<number, number>();
+  /** By database: how many keys expire in each period, by its beginning. */
+  readonly #counts = new Map<number, Map<number, number>>();
 
   get databases(): number[] {
-    return [...this.#lasting.keys()];
+    return [...this.#counts.keys()];
   }
 
   has(database: number, key: string): boolean {
     return this.#scratch.part(database).get(nameOf(key)) !== undefined;
   }
 
-  /** How many never expire. */
-  lastingIn(database: number): number {
-    return this.#lasting.get(database) ?? 0;
+  /** How many have not expired, without those that are about to. */
+  livingIn(database: number): number {
+    const soon_ms = performance.now() + TTL_TOLERANCE_MS;
+    let sum = 0;
+    for (const [from_ms, count] of this.#counts.get(database) ?? []) if (from_ms > soon_ms) sum += count;
+    return sum;
   }
 
   /** Returns those that are new. */
@@ -50,7 +54,8 @@ export class CopiedKeys {
         else if (before.readDoubleLE() === expire_ms) continue;
         const value = Buffer.allocUnsafe(MOMENT_BYTES + key.length);
         value.write(key, value.writeDoubleLE(expire_ms), 'latin1');
-        this.#count(database, Number(isLasting(value)) - Number(isLasting(before)));
+        this.#count(database, before, -1);
+        this.#count(database, value, 1);
         known.put(name, value);
       }
     });
@@ -62,7 +67,7 @@ export class CopiedKeys {
     const known = this.#scratch.part(database);
     this.#scratch.transact(() => {
       for (const name of keys.map(nameOf)) {
-        this.#count(database, -Number(isLasting(known.get(name))));
+        this.#count(database, known.get(name), -1);
         known.delete(name);
       }
     });
@@ -85,7 +90,13 @@ export class CopiedKeys {
     return this.#scratch.close();
   }
 
-  #count(database: number, by: number): void {
-    this.#lasting.set(database, this.lastingIn(database) + by);
+  #count(database: number, value: Buffer | undefined, by: number): void {
+    if (value === undefined) return;
+    const counts = this.#counts.get(database) ?? new Map<number, number>();
+    this.#counts.set(database, counts);
+    const from_ms = Math.floor(value.readDoubleLE() / PERIOD_MS) * PERIOD_MS;
+    const count = (counts.get(from_ms) ?? 0) + by;
+    if (count === 0) counts.delete(from_ms);
+    else counts.set(from_ms, count);
   }
 }

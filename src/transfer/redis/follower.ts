@@ -36,6 +36,7 @@ export class Follower {
   /** Set when the first copy is complete. */
   #stop: { readonly asked: boolean } | undefined;
   #targetInterruptions = 0;
+  #targetEvictions: string | undefined;
   /** The changes that were reported before this moment are in the target. */
   #current_ms = performance.now();
   #reported_ms = performance.now();
@@ -49,6 +50,7 @@ export class Follower {
   /** `listen` is called when the first copy is complete. Resolves with true when the target has every key. */
   async run(listen: () => { readonly asked: boolean }): Promise<boolean> {
     await this.#changes.catchUp();
+    this.#targetEvictions = await this.#askEvictions();
     this.#pass = { name: 'copy', tally: new Tally(), batches: this.#batches(false) };
     await this.#persist(() => this.#rounds());
     const stop = listen();
@@ -106,11 +108,19 @@ export class Follower {
 
   /** Nothing reports that the target was flushed, or has evicted keys. */
   async #countTarget(): Promise<void> {
+    const evictions = await this.#askEvictions();
+    if (evictions !== this.#targetEvictions) this.#changes.missed('the target has evicted keys');
+    this.#targetEvictions = evictions;
     for (const database of this.#transfer.databases) {
       const { server, number } = this.#transfer.targetOf(database);
-      if (Number(await server.ask(number, 'DBSIZE')) < this.#copied.lastingIn(database))
+      if (Number(await server.ask(number, 'DBSIZE')) < this.#copied.livingIn(database))
         this.#changes.missed(`database ${number} of the target has lost keys`);
     }
+  }
+
+  async #askEvictions(): Promise<string | undefined> {
+    const [info] = await this.#transfer.target.batch(0, [['INFO', 'stats']]);
+    return /^evicted_keys:(\d+)/m.exec(String(info))?.[1];
   }
 
   /** Repeats `work` until no failure that may pass interrupts it. */

@@ -10,6 +10,7 @@ import { hasRedisSource } from '../../../test/support/probes.ts';
 import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { startRedis } from '../../doors/redis/differential/redis-server.test-support.ts';
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
+import { homeSlot, slotOfDatabase } from '../../doors/redis/keys/databases.ts';
 import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../tablet/operation.ts';
 import { exportRdbFile } from './export-file.ts';
@@ -20,6 +21,7 @@ import { parseRedisUrl } from './server.ts';
 const at = ({ socket }: RawClient, path = '', login = '') =>
   parseRedisUrl(`redis://${login}127.0.0.1:${socket.remotePort}${path}`, 0);
 const send = (client: RawClient, lines: string) => Promise.all(lines.split('|').map((line) => client.line(line)));
+const names = (length: number) => Array.from({ length }, (_, index) => `k${index}`);
 const PATIENCE = { timeout: 20_000 };
 
 describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it is not installed)', () => {
@@ -126,6 +128,66 @@ describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it i
     expect(await target.line('LLEN busy')).toBe(1);
   });
 
+  test('a flush is not copied when most keys are written again at once', async () => {
+    await fill(source);
+    const { done, cutOver } = await follow();
+    await send(source, `MULTI|FLUSHALL|MSET ${names(30).join(' new ')} new|EXEC`);
+    void cutOver();
+    await expect(done).rejects.toThrow(/vanished/);
+    expect(await send(target, 'DBSIZE|GET k1')).toEqual([40, 'v']);
+  });
+
+  test.each(['FLUSHDB', 'a new view'])('the only key of a cluster has just changed before %s', async (event) => {
+    await send(target, 'SELECT 1|RPUSH busy 1');
+    const { cutOver } = await follow({ source: at(await doors.single(2)), target: at(source) });
+    if (event === 'FLUSHDB') {
+      await send(target, 'MULTI|RPUSH busy 2|FLUSHDB|EXEC');
+      await expect(cutOver()).rejects.toThrow(/vanished/);
+    } else {
+      await target.line('LPOP busy');
+      doors.cluster.version += 1;
+      expect(await cutOver()).toBe(true);
+    }
+    expect(await source.last('SELECT 1|LLEN busy')).toBe(event === 'FLUSHDB' ? 1 : 0);
+  });
+
+  test('a cluster that lists no database for want of a leader is not taken to be empty', async () => {
+    await send(target, 'SWAPDB 0 15|SET k v');
+    const rig = doors.cluster;
+    const { tablets } = rig;
+    const home = homeSlot(slotOfDatabase(15));
+    const lost = tablets.find(({ slotFirst, slotLast }) => home < slotFirst || home > slotLast) as (typeof tablets)[0];
+    const { leader } = lost;
+    rig.setLeader(lost.id, 0);
+    let isOver = false;
+    const done = run({ source: at(target), target: at(source) }).finally(() => (isOver = true));
+    const asked = async () =>
+      Number(/cmdstat_dbsize:calls=(\d+)/.exec(String(await target.line('INFO commandstats')))?.[1]);
+    await expect.poll(async () => isOver || (await asked()) > 1, PATIENCE).toBe(true);
+    rig.setLeader(lost.id, leader);
+    expect(await done).toBe(true);
+    expect(await source.line('GET k')).toBe('v');
+  });
+
+  test('the cutover notices that the target has lost keys that expire', async () => {
+    await send(source, 'SET a v EX 900|SET b v EX 900');
+    const { cutOver } = await follow();
+    await target.line('FLUSHALL');
+    expect(await cutOver()).toBe(true);
+    expect(await target.line('DBSIZE')).toBe(2);
+  });
+
+  test('the cutover notices evictions in a target that has keys of its own', async () => {
+    await fill(source);
+    await target.line('SET session v EX 900');
+    const { cutOver } = await follow({ source: at(target), target: at(source) });
+    await source.line('CONFIG SET maxmemory-policy volatile-lru maxmemory 1');
+    await expect.poll(() => source.line('EXISTS session'), PATIENCE).toBe(0);
+    await source.line('CONFIG SET maxmemory 0');
+    expect(await cutOver()).toBe(true);
+    expect(await source.line('GET session')).toBe('v');
+  });
+
   test.each([
     [40, 'SWAPDB 2 3'],
     [40, 'CLIENT KILL TYPE normal'],
@@ -133,8 +195,7 @@ describe.skipIf(!hasRedisSource())('import from redis-server (skipped where it i
   ])('goes on when %i of 40 keys are deleted just before %s', async (count, lines) => {
     await fill(source);
     const { cutOver } = await follow({ source: at(source, '/0') });
-    const names = Array.from({ length: count }, (_, index) => `k${index}`).join(' ');
-    await send(source, `MULTI|DEL ${names}|${lines}|EXEC`);
+    await send(source, `MULTI|DEL ${names(count).join(' ')}|${lines}|EXEC`);
     expect(await cutOver()).toBe(true);
     expect(await target.line('DBSIZE')).toBe(40 - count);
   });

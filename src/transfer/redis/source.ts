@@ -1,6 +1,7 @@
 /** The source of an import: its primaries, and their keys. */
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
+import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { BATCH_KEYS } from './key-copier.ts';
 import { Interrupted, type RedisAddress, RedisServer, type ServerOptions } from './server.ts';
@@ -146,14 +147,18 @@ export class Primary {
   async databases(): Promise<number[]> {
     const { database } = this.server.address;
     if (database !== undefined) return [database];
-    let info = String(await this.server.ask(0, 'INFO', 'keyspace'));
-    if (!/^db/m.test(info)) {
-      // Folkmoot lists none while a tablet has no leader. DBSIZE waits for all.
-      await this.server.batch(0, [['DBSIZE']]);
-      info = String(await this.server.ask(0, 'INFO', 'keyspace'));
-    }
+    const info = String(await this.server.ask(0, 'INFO', 'keyspace'));
+    if (!/^db/m.test(info)) await this.#countEach();
     for (const [, number] of info.matchAll(/^db(\d+):/gm)) this.#databases.add(Number(number));
     return [...this.#databases];
+  }
+
+  /** Folkmoot lists no database while a tablet has no leader. DBSIZE waits for the tablets of its own. */
+  async #countEach(): Promise<void> {
+    if (!String(await this.server.ask(0, 'INFO', 'server')).includes('server_name:folkmoot')) return;
+    const count = (await isCluster(this.server)) ? 1 : DATABASE_COUNT;
+    for (let number = 0; number < count; number += 1)
+      if ((await this.server.ask(number, 'DBSIZE')) !== 0) this.#databases.add(number);
   }
 
   async *keys(database: number): AsyncGenerator<string[]> {

@@ -5,7 +5,7 @@
  */
 
 import type { Request } from '../protocol/request.ts';
-import { READ_BY_SCRIPT } from '../pubsub/kinds.ts';
+import { FLUSHED, READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Command } from '../table/command-table.ts';
 import { hasPrefixOf } from './prefixes.ts';
@@ -36,6 +36,8 @@ export interface TrackedClient {
 }
 
 export class Tracking {
+  /** How often a tablet's keys may have been flushed while clients tracked. They are told of a new leader in the same words. */
+  flushes = 0;
   readonly #pubsub: PubSub;
   readonly #connections: { get(id: number): Recipient | undefined };
   readonly #limits: { readonly trackedKeys_max: number };
@@ -57,6 +59,7 @@ export class Tracking {
     this.#connections = connections;
     this.#limits = limits;
     pubsub.onInvalidation = (key, channel) => {
+      if (channel === FLUSHED) this.flushes += 1;
       if (key === undefined) this.invalidateAll();
       else if (channel === READ_BY_SCRIPT) for (const client of this.#scripted) this.#remember(client, key);
       else this.#invalidate(key, channel);

@@ -162,6 +162,7 @@ function stats(connection: Asker): Fields {
     ['total_reads_processed', statistics.readsProcessed],
     ['total_writes_processed', statistics.writesProcessed],
     ['client_output_buffer_limit_disconnections', statistics.outputLimitDisconnections],
+    ['folkmoot_tracking_flushes', connection.door.tracking.flushes],
     ['folkmoot_forwarded_out', statistics.forwardedOut],
     ['folkmoot_forwarded_in', statistics.forwardedIn],
     ['folkmoot_moved_replies', statistics.movedReplies],
