@@ -1,6 +1,6 @@
 /** What one user may run and touch, worked out once from its rules so that a command costs two look-ups. */
 
-import { globMatches } from '../keys/glob.ts';
+import { endsWithStar, globMatches } from '../keys/glob.ts';
 import type { Request } from '../protocol/request.ts';
 import type { KeyFlag } from '../table/command-shape.ts';
 import type { Command } from '../table/command-table.ts';
@@ -83,10 +83,8 @@ export class Permissions {
 
   /** Whether one pattern gives the right to every key that begins so. */
   coversPrefix(prefix: string, right: 'read' | 'write'): boolean {
-    // A last star that no backslash escapes and no bracket takes.
-    const isOpenEnded = (pattern: string): boolean => /^(?:\\.|\[(?:\\.|[^\]\\])*\]|[^[\\])*\*$/s.test(pattern);
     const covers = (key: KeyPattern): boolean =>
-      key[right] && isOpenEnded(key.pattern) && globMatches(key.pattern, prefix);
+      key[right] && endsWithStar(key.pattern) && globMatches(key.pattern, prefix);
     return this.#keys?.some(covers) ?? true;
   }
 

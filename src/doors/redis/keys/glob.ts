@@ -80,6 +80,13 @@ function matchClass(pattern: string, from: number, char: number): number {
   return found !== negated ? next : -next;
 }
 
+/** Whether its last element is a star: one that no backslash escapes and no class takes. */
+export function endsWithStar(pattern: string): boolean {
+  let p = 0;
+  while (p < pattern.length - 1) p = Math.abs(matchOne(pattern, p, 0));
+  return pattern[p] === '*';
+}
+
 /** The exact text when the pattern has nothing special in it; undefined otherwise. */
 export function literalOf(pattern: string): string | undefined {
   return /[*?[\\]/.test(pattern) ? undefined : pattern;
