@@ -7,7 +7,8 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { NamedSweep, Sweep } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
 import { Keyspace } from '../keys/keyspace.ts';
-import { buildParts, dropParts } from '../search/building.ts';
+import { buildParts, dropParts, unwantedParts } from '../search/building.ts';
+import type { IndexPart, PartHead } from '../search/index-part.ts';
 import type { SearchIndexes } from '../server/search-indexes.ts';
 
 export const INDEX_JOB = 'redis_indexes';
@@ -18,6 +19,25 @@ interface Cut {
 }
 
 const keyspace = new Keyspace();
+
+/** What a sweep has left to do. A tablet may have very many parts, so the list lasts from one piece to the next. */
+class Agenda<Item> {
+  #items: Item[] = [];
+  #basis: readonly unknown[] = [];
+
+  /** `basis`: what the list follows from. */
+  items(basis: readonly unknown[], make: () => Item[]): Item[] {
+    if (this.#items.length === 0 || basis.some((each, at) => each !== this.#basis[at])) this.#items = make();
+    this.#basis = basis;
+    return this.#items;
+  }
+
+  /** As `Sweep.settle`. */
+  settle(done: boolean): boolean {
+    if (!done) this.#items = [];
+    return this.#items.length > 0;
+  }
+}
 
 export class IndexSweeps {
   readonly #indexes: SearchIndexes;
@@ -53,23 +73,33 @@ export class IndexSweeps {
   }
 
   #removal(tablet: TabletView): Sweep {
-    const run = (transaction: Transaction): void =>
-      dropParts(transaction, this.#indexes.partsFor(tablet, this.#cuts.get(tablet.id)?.at), this.#indexes.version);
-    return { freesSpace: true, run, settle: () => false };
+    const agenda = new Agenda<IndexPart>();
+    const run = (transaction: Transaction, budget: Budget): void => {
+      const [cut, { version }] = [this.#cuts.get(tablet.id), this.#indexes];
+      const unwanted = agenda.items([transaction.term, cut, version], () =>
+        unwantedParts(transaction, this.#indexes.partsFor(tablet, cut?.at), version),
+      );
+      dropParts(transaction, unwanted, budget);
+    };
+    return { freesSpace: true, run, settle: (done) => agenda.settle(done) };
   }
 
   #build(tablet: TabletView): Sweep {
+    const agenda = new Agenda<PartHead>();
     let cut: Cut | undefined;
-    let hasMore = false;
     return {
       run: (transaction: Transaction, budget: Budget) => {
         cut = this.#cuts.get(tablet.id);
         keyspace.bind(transaction);
-        hasMore = buildParts(keyspace, this.#indexes.partsFor(tablet, cut?.at), budget);
+        const wanted = agenda.items([transaction.term, cut, this.#indexes.version], () =>
+          this.#indexes.partsFor(tablet, cut?.at),
+        );
+        buildParts(keyspace, wanted, budget);
       },
       settle: (done) => {
+        const hasMore = agenda.settle(done);
         if (done && !hasMore && cut !== undefined) cut.isBuilt = true;
-        return done && hasMore;
+        return hasMore;
       },
     };
   }

@@ -12,49 +12,56 @@ import { addPart, findPart, partsOf, removePart } from './tablet-parts.ts';
 const BATCH_KEYS = threshold('redis.indexedKeys', 32);
 const BATCH_BYTES = 64 * 1_024;
 
-/** True when the budget has ended it. */
-export function buildParts(
-  keyspace: Keyspace,
-  wanted: readonly PartHead[],
-  budget: Pick<Budget, 'spend' | 'isSpent'>,
-): boolean {
+/** To index so many bytes costs as much as an entry. */
+const ENTRY_BYTES = 1_024;
+
+type Allowed = Pick<Budget, 'spend' | 'isSpent'>;
+
+/** Takes those that are complete from the end of `wanted`, until the budget is spent. */
+export function buildParts(keyspace: Keyspace, wanted: PartHead[], budget: Allowed): void {
   const { transaction } = keyspace;
-  const parts = wanted.map((head) => findPart(transaction, head.definition.id, head) ?? addPart(transaction, head));
-  for (const part of parts) {
+  for (let head = wanted.at(-1); head !== undefined && !budget.isSpent; head = wanted.at(-1)) {
+    const part = findPart(transaction, head.definition.id, head) ?? addPart(transaction, head);
     let position = part.buildPosition(transaction);
-    if (position === undefined) continue;
-    while (position !== undefined && !budget.isSpent) position = buildBatch(keyspace, part, position, budget);
-    part.setBuildPosition(transaction, position);
-    if (position !== undefined) return true;
+    if (position !== undefined) {
+      do position = buildBatch(keyspace, part, position, budget);
+      while (position !== undefined && !budget.isSpent);
+      part.setBuildPosition(transaction, position);
+    }
+    if (position === undefined) wanted.pop();
+    budget.spend();
   }
-  return false;
 }
 
-function buildBatch(
-  keyspace: Keyspace,
-  part: IndexPart,
-  from: string,
-  budget: Pick<Budget, 'spend'>,
-): string | undefined {
-  const covered: StoredKey[] = [];
+function buildBatch(keyspace: Keyspace, part: IndexPart, from: string, budget: Allowed): string | undefined {
+  const covered: [StoredKey, next: string][] = [];
   let [keys, bytes] = [0, 0];
-  const next = scanKeys(keyspace, part.head, from, (stored) => {
-    if (part.schema.covers(stored.key, stored.value)) covered.push(stored);
+  const end = scanKeys(keyspace, part.head, from, (stored, next) => {
+    if (part.schema.covers(stored.key, stored.value)) covered.push([stored, next]);
     keys += 1;
     bytes += stored.value.length;
     return keys < BATCH_KEYS.value && bytes < BATCH_BYTES;
   });
-  budget.spend(keys);
-  for (const stored of covered) {
-    const entries = part.update(keyspace.transaction, stored.key, extractDocument(keyspace, part.schema, stored));
-    budget.spend(entries);
+  // The metadata of a large hash does not tell what it will cost.
+  for (const [stored, next] of covered) {
+    const document = extractDocument(keyspace, part.schema, stored);
+    const entries = part.update(keyspace.transaction, stored.key, document);
+    if (!budget.spend(entries + (stored.value.length + document.bytes.length) / ENTRY_BYTES)) return next;
   }
-  return next;
+  budget.spend(keys);
+  return end;
 }
 
 /** `version`: of the catalog that says what is wanted. */
-export function dropParts(transaction: Transaction, wanted: readonly PartHead[], version: number): void {
+export function unwantedParts(transaction: Transaction, wanted: readonly PartHead[], version: number): IndexPart[] {
   const kept = new Set(wanted.map((head) => findPart(transaction, head.definition.id, head)?.headKey));
-  for (const part of partsOf(transaction))
-    if (!kept.has(part.headKey) && part.head.version <= version) removePart(transaction, part);
+  return partsOf(transaction).filter(({ headKey, head }) => !kept.has(headKey) && head.version <= version);
+}
+
+/** Takes them from the end of `unwanted`, until the budget is spent. */
+export function dropParts(transaction: Transaction, unwanted: IndexPart[], budget: Allowed): void {
+  while (unwanted.length > 0 && !budget.isSpent) {
+    removePart(transaction, unwanted.pop() as IndexPart);
+    budget.spend();
+  }
 }

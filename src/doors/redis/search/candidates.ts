@@ -17,9 +17,8 @@ import { termsOf } from './terms.ts';
 
 /** In small documents. */
 const PIECE_DOCUMENTS = threshold('redis.searchedDocuments', 1_000);
-/** To read so many bytes, or to test so many conditions, costs as much as a small document. */
+/** To read so many bytes costs as much as a small document. */
 const DOCUMENT_BYTES = 1_024;
-const DOCUMENT_CONDITIONS = 16;
 
 /** How much a piece may still do. It is counted, since a transaction has no clock. */
 export class Allowance {
@@ -167,7 +166,6 @@ export class Candidates {
   #offerFresh(document: Document): boolean {
     const { expire_ms, isUnfit, bytes } = document;
     if (!isUnfit && (expire_ms === 0 || expire_ms > this.#keyspace.now_ms)) this.#visit(document);
-    const tests = 1 + this.#request.query.size / DOCUMENT_CONDITIONS;
-    return this.allowance.spend(tests, bytes.length * tests);
+    return this.allowance.spend(1, bytes.length);
   }
 }

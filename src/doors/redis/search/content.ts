@@ -1,11 +1,12 @@
 /** The names and values that a result carries. */
 import { scoreOfBytes } from '../collections/element-keys.ts';
-import { documentOf, type JsonValue, numberOf, printJson } from '../json/json-value.ts';
+import { type JsonValue, numberOf, printJson } from '../json/json-value.ts';
+import { Budget } from '../json/limits.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { payloadStart } from '../keys/value.ts';
 import { formatDouble } from '../protocol/number-format.ts';
-import { hashOf, type StoredKey } from './extraction.ts';
-import type { Hit } from './ranking.ts';
+import { hashOf, rootOf, type StoredKey } from './extraction.ts';
+import { checkResultBytes, type Hit, memoryOf } from './ranking.ts';
 import type { SearchRequest } from './search-request.ts';
 import { toUtf8 } from './words.ts';
 
@@ -15,25 +16,29 @@ const DISTANCE_DIGITS = 12;
 
 export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: StoredKey, hit: Hit): Hit['content'] {
   const content: (string | undefined)[] = [];
+  let bytes = 0;
+  const add = (label: string, text: string | undefined): boolean => {
+    bytes += memoryOf(label) + memoryOf(text);
+    checkResultBytes(bytes);
+    return content.push(label, text) > 0;
+  };
   const hash = request.schema.isJson ? undefined : hashOf(keyspace, stored);
   const isList = request.dialect >= LIST_DIALECT;
-  let root: JsonValue | undefined;
+  const budget = new Budget();
   for (const { label, source, isDistance } of request.columns) {
     if (typeof source === 'object') {
-      root ??= documentOf(stored.value);
-      const values = source.values(root);
-      if (values.length > 0) content.push(label, isList ? toUtf8(printJson(values)) : textOf(values[0] as JsonValue));
+      const values = source.values(rootOf(stored), budget);
+      if (values.length > 0) add(label, isList ? toUtf8(printJson(values)) : textOf(values[0] as JsonValue));
       continue;
     }
     const text = isDistance ? distanceText(hit.distance) : source && hash?.get(source);
-    if (text !== undefined) content.push(label, text);
+    if (text !== undefined) add(label, text);
   }
   if (!request.isWhole) return content;
-  if (hash !== undefined)
-    hash.visit((field, { buffer, start, end }) => content.push(field, buffer.latin1Slice(start, end)) > 0);
+  if (hash !== undefined) hash.visit((field, { buffer, start, end }) => add(field, buffer.latin1Slice(start, end)));
   else {
     const text = stored.value.latin1Slice(payloadStart(stored.value));
-    content.push('$', isList ? `[${text}]` : text);
+    add('$', isList ? `[${text}]` : text);
   }
   return content;
 }

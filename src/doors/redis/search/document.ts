@@ -25,7 +25,7 @@ export interface DocumentFacts {
   readonly key: string;
   /** 0: never. */
   readonly expire_ms: number;
-  /** From then on the values have to be read from the key: a field of the hash expires. 0: they are too large to be kept. */
+  /** From then on the values have to be read from the key: a field of the hash expires. 0: they have too many terms. */
   readonly freshUntil_ms: number;
   readonly valueBytes: number;
 }
@@ -90,6 +90,10 @@ export class Document implements DocumentFacts {
 
   has(field: Field): boolean {
     return (this.bytes[this.#startOf(field.ordinal)] ?? 0) !== 0;
+  }
+
+  bytesOf({ ordinal }: Field): number {
+    return this.#startOf(ordinal + 1) - this.#startOf(ordinal);
   }
 
   texts(field: Field): string[] {

@@ -4,6 +4,7 @@ import { RedisHash } from '../collections/hash.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
 import { nextExpiryOf } from '../collections/payload.ts';
 import { documentOf, type JsonValue, numberOf } from '../json/json-value.ts';
+import { Budget } from '../json/limits.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf } from '../keys/value.ts';
 import { ReplyError } from '../protocol/errors.ts';
@@ -13,6 +14,8 @@ import type { Field, Schema } from './schema.ts';
 import { blobBytes, storedBlob, storedVector, type VectorShape } from './vectors.ts';
 import { toUtf8 } from './words.ts';
 
+/** A key with more in the fields of an index is unfit. */
+export const INDEXED_BYTES_MAX = 4 * 1_048_576;
 const LATITUDE_MAX = 85.05112878;
 /** Only writes look at them. */
 const NO_LIMITS = {} as CollectionLimits;
@@ -25,6 +28,23 @@ export interface StoredKey {
   readonly slot: number;
   readonly key: string;
   readonly value: Buffer;
+  /** Of a JSON document, once it has been parsed. */
+  root?: JsonValue;
+}
+
+export function rootOf(stored: StoredKey): JsonValue {
+  stored.root ??= documentOf(stored.value);
+  return stored.root;
+}
+
+/** What is left of `INDEXED_BYTES_MAX`. Many fields may name the same value, so it is counted while they are read. */
+class Room {
+  #bytes = INDEXED_BYTES_MAX;
+
+  take(value: string): string {
+    this.#bytes -= 1 + value.length;
+    return this.#bytes < 0 ? unfit() : value;
+  }
 }
 
 export function hashOf(keyspace: Keyspace, { slot, key, value }: StoredKey): RedisHash {
@@ -42,7 +62,7 @@ export function extractDocument(keyspace: Keyspace, schema: Schema, stored: Stor
     valueBytes: hash?.bytes ?? value.length,
   };
   try {
-    return Document.of(facts, hash === undefined ? fromJson(schema, documentOf(value)) : fromHash(schema, hash));
+    return Document.of(facts, hash === undefined ? fromJson(schema, rootOf(stored)) : fromHash(schema, hash));
   } catch (error) {
     // A path also refuses a document in which it would have to visit too much.
     if (!(error instanceof ReplyError)) throw error;
@@ -51,9 +71,12 @@ export function extractDocument(keyspace: Keyspace, schema: Schema, stored: Stor
 }
 
 function fromHash({ fields }: Schema, hash: RedisHash): FieldValues {
+  const room = new Room();
   return fields.map((field) => {
-    const text = hash.get(field.identifier);
-    return text === undefined ? undefined : [ofText(field, text)];
+    const found = hash.find(field.identifier);
+    if (found === undefined) return undefined;
+    const { buffer, start, end } = found.value;
+    return end - start > INDEXED_BYTES_MAX ? unfit() : [room.take(ofText(field, buffer.latin1Slice(start, end)))];
   });
 }
 
@@ -72,12 +95,20 @@ function ofPosition(text: string): string {
 }
 
 function fromJson({ fields }: Schema, root: JsonValue): FieldValues {
+  const [room, budget] = [new Room(), new Budget()];
   return fields.map((field) => {
-    const found = field.path?.values(root) ?? [];
+    const found = field.path?.values(root, budget) ?? [];
     if (found.length === 0) return undefined;
     const { vector } = field;
-    const values = (vector === undefined ? found.flat() : found).filter((value) => value !== null);
-    return values.map((value) => (vector === undefined ? ofScalar(field, value) : ofArray(vector, value)));
+    const texts: string[] = [];
+    for (const match of found) {
+      const values = vector === undefined && Array.isArray(match) ? match : [match];
+      budget.spend(values.length);
+      for (const value of values)
+        if (value !== null)
+          texts.push(room.take(vector === undefined ? ofScalar(field, value) : ofArray(vector, value)));
+    }
+    return texts;
   });
 }
 

@@ -24,9 +24,8 @@ import { Document } from './document.ts';
 import type { IndexDefinition, Schema } from './schema.ts';
 import { termsOf } from './terms.ts';
 
-/** A document with more of either is read from its key by every search. */
+/** A document with more is read from its key by every search. */
 export const TERMS_MAX = 50_000;
-export const INDEXED_BYTES_MAX = 4 * 1_048_576;
 const PLAIN_REF_BYTES_MAX = 200;
 const DIGEST_BYTES = 32;
 const COUNT_BYTES = 6;
@@ -63,7 +62,8 @@ export class IndexPart {
   constructor(head: PartHead, schema: Schema) {
     const { first, last, definition } = head;
     const name = Buffer.from(definition.id, 'hex').latin1Slice() + u16(first) + u16(last);
-    this.head = head;
+    // All parts of an index share one definition.
+    this.head = { ...head, definition: schema.definition };
     this.schema = schema;
     this.headKey = slotKey(SEARCH_PARTS_SPACE, homeSlot(first)) + name;
     this.#data = slotKey(SEARCH_DATA_SPACE, homeSlot(first)) + name;
@@ -118,8 +118,8 @@ export class IndexPart {
   }
 
   #withTerms(document: Document): [Document, Set<string>] {
-    const terms = document.bytes.length > INDEXED_BYTES_MAX ? undefined : termsOf(this.schema, document);
-    if (terms !== undefined && terms.size <= TERMS_MAX) return [document, terms];
+    const terms = termsOf(this.schema, document);
+    if (terms.size <= TERMS_MAX) return [document, terms];
     const { key, expire_ms, valueBytes } = document;
     const oversized = Document.of({ key, expire_ms, valueBytes, freshUntil_ms: 0 }, []);
     return [oversized, termsOf(this.schema, oversized)];

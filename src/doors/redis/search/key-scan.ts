@@ -13,7 +13,7 @@ export function scanKeys(
   keyspace: Keyspace,
   { first, last }: SlotRange,
   from: ByteKey,
-  visit: (stored: StoredKey) => boolean,
+  visit: (stored: StoredKey, next: ByteKey) => boolean,
 ): ByteKey | undefined {
   const { transaction } = keyspace;
   let next: ByteKey | undefined;
@@ -23,7 +23,8 @@ export function scanKeys(
     const slot = slotOfKey(counted);
     const start = metaRangeStart(slot, 0);
     transaction.scan(from > start ? from : start, metaRangeEnd(slot), false, (meta, value) => {
-      if (!visit({ slot, key: keyspace.userKey(slot, storedKeyOf(meta)), value })) next = `${meta}\0`;
+      const after = `${meta}\0`;
+      if (!visit({ slot, key: keyspace.userKey(slot, storedKeyOf(meta)), value }, after)) next = after;
       return next === undefined;
     });
     least = slot + 1;

@@ -1,6 +1,8 @@
 /** Tests a query on one document. */
 import { SCORE_BYTES, scoreOfBytes } from '../collections/element-keys.ts';
 import { distance_m } from '../geo/distance.ts';
+import { replyError } from '../protocol/errors.ts';
+import { quoted } from './arguments.ts';
 import type { Document } from './document.ts';
 import type { Condition, Measure, Pattern } from './query.ts';
 import type { Field, Schema } from './schema.ts';
@@ -9,12 +11,18 @@ import { stemOfDocument, wordsOf } from './words.ts';
 
 /** Stands between the values of a field, so that no phrase spans two. */
 const GAP = '';
+/** Of `Candidate.work`: the test of one document cannot be interrupted. */
+export const WORK_MAX = 64 * 1_048_576;
+const CONDITION_WORK = 512;
 
 export class Candidate {
+  /** The bytes that conditions have looked through, and some for each condition. */
+  work = 0;
   readonly #schema: Schema;
   readonly #document: Document;
   /** The tags or words of each field that has been looked at. */
   readonly #tokens: string[][] = [];
+  readonly #vocabularies: Vocabulary[] = [];
 
   constructor(schema: Schema, document: Document) {
     this.#schema = schema;
@@ -23,6 +31,7 @@ export class Candidate {
 
   matches(condition: Condition): boolean {
     const document = this.#document;
+    this.#spend(condition);
     switch (condition.kind) {
       case 'all':
         return true;
@@ -41,7 +50,7 @@ export class Candidate {
       case 'pattern':
         return this.#tokensOf(condition.field).some((token) => fits(condition.pattern, token));
       case 'word':
-        return this.#tokensOf(condition.field).some((word) => isFormOf(condition, word));
+        return this.#vocabularyOf(condition.field).has(condition.word, condition.stem);
       case 'phrase':
         return hasPhrase(this.#tokensOf(condition.field), condition.words);
       case 'numbers':
@@ -66,6 +75,19 @@ export class Candidate {
     return least;
   }
 
+  #spend(condition: Condition): void {
+    this.work += CONDITION_WORK;
+    if (condition.kind === 'near') this.work += this.#document.bytesOf(condition.measure.field);
+    else if ('field' in condition && condition.kind !== 'word') this.work += this.#document.bytesOf(condition.field);
+    if (this.work > WORK_MAX)
+      throw replyError(`ERR the query has too many conditions for the large document ${quoted(this.#document.key)}`);
+  }
+
+  #vocabularyOf(field: Field): Vocabulary {
+    this.#vocabularies[field.ordinal] ??= new Vocabulary(this.#tokensOf(field));
+    return this.#vocabularies[field.ordinal] as Vocabulary;
+  }
+
   #tokensOf(field: Field): readonly string[] {
     const document = this.#document;
     this.#tokens[field.ordinal] ??=
@@ -82,10 +104,29 @@ function fits({ text, isOpenBefore, isOpenAfter }: Pattern, token: string): bool
   return isOpenAfter ? token.includes(text) : token.endsWith(text);
 }
 
-function isFormOf({ word, stem }: { word: string; stem: string | undefined }, other: string): boolean {
-  if (other === word || other === stem) return true;
-  // A stem begins as its word does.
-  return stem !== undefined && other[0] === stem[0] && stemOfDocument(other) === stem;
+/** The words of a field. */
+class Vocabulary {
+  readonly #words: ReadonlySet<string>;
+  /** By their first letter, which is that of their words, as far as they have been asked for. */
+  readonly #stems = new Map<string, ReadonlySet<string>>();
+
+  constructor(words: readonly string[]) {
+    this.#words = new Set(words);
+  }
+
+  /** With a stem, also other forms of the word. */
+  has(word: string, stem: string | undefined): boolean {
+    if (this.#words.has(word)) return true;
+    if (stem === undefined) return false;
+    return this.#words.has(stem) || this.#stemsOf(stem.charAt(0)).has(stem);
+  }
+
+  #stemsOf(letter: string): ReadonlySet<string> {
+    const stems =
+      this.#stems.get(letter) ?? new Set([...this.#words].filter((word) => word[0] === letter).map(stemOfDocument));
+    this.#stems.set(letter, stems);
+    return stems;
+  }
 }
 
 function hasPhrase(tokens: readonly string[], words: readonly string[]): boolean {

@@ -13,6 +13,9 @@ import { fold } from './words.ts';
 
 /** Texts that differ only behind this sort as equal. */
 const SORT_KEY_BYTES_MAX = 1_024;
+/** So much of `Candidate.work` costs as much as to read a byte, and so many columns as much as to read their document. */
+const WORK_PER_BYTE = 8;
+const COLUMNS_PER_READ = 8;
 
 /** How far the search of a range has come. */
 export interface Progress {
@@ -43,10 +46,13 @@ export function searchPiece(
   const { schema, query, hasContent } = request;
   const candidates = new Candidates(keyspace, request, range, part, before.cursor);
   const ranking = new Ranking(request, bound);
+  const reads = 1 + request.columns.length / COLUMNS_PER_READ;
   let matches = candidates.isResumed ? before.matches : 0;
   const cursor = candidates.piece((document) => {
     const candidate = new Candidate(schema, document);
-    if (!candidate.matches(query.condition)) return;
+    const isMatch = candidate.matches(query.condition);
+    candidates.allowance.spend(0, candidate.work / WORK_PER_BYTE);
+    if (!isMatch) return;
     const measured = query.distance && candidate.distance(query.distance);
     if (measured === undefined && query.nearest !== undefined) return;
     matches += 1;
@@ -54,7 +60,7 @@ export function searchPiece(
     const hit = { key: document.key, distance, sortKey: sortKeyOf(request, document, distance), content: [] };
     if (!ranking.admits(hit)) return;
     ranking.add(hit);
-    if (hasContent) candidates.allowance.spend(1, document.valueBytes);
+    if (hasContent) candidates.allowance.spend(reads, reads * document.valueBytes);
   });
   const hits = ranking.best();
   for (const hit of hasContent ? hits : []) {

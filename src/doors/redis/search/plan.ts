@@ -8,6 +8,8 @@ import type { Field } from './schema.ts';
 import { beginningWith, fieldStart, OVERSIZED_TERM, STEM_MARK, type TermRange, textStart, textTerm } from './terms.ts';
 
 const PLANS_MAX = 32;
+/** Of the plans of one `or` together, unless the first has more: every piece makes them anew. */
+const RANGES_MAX = 4_096;
 /** Entries are counted up to each of these in turn, so the count costs little more than the best plan has entries. */
 const PROBES = [64, 1_024, 16_384, 131_072];
 /** Rounding must not put a position on the circle outside of its band of latitudes. */
@@ -78,7 +80,9 @@ function choices(condition: Condition): FieldRange[][] {
   if (condition.kind === 'or') {
     const ofParts = condition.parts.map(choices);
     if (ofParts.some((each) => each.length === 0)) return [];
-    const length = ofParts.reduce((most, each) => Math.max(most, each.length), 1);
+    const most = ofParts.reduce((most, each) => Math.max(most, each.length), 1);
+    const ranges = ofParts.reduce((sum, each) => sum + Math.max(...each.map(({ length }) => length)), 0);
+    const length = Math.min(most, Math.ceil(RANGES_MAX / ranges));
     return Array.from({ length }, (_, at) => ofParts.flatMap((each) => each[at] ?? (each[0] as FieldRange[])));
   }
   if (!('field' in condition)) return [];

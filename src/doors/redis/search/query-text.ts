@@ -13,10 +13,14 @@ const NEXT_WORD = new RegExp(WORD.source, 'y');
 const PARAMETER = /\$\w+/y;
 const NUMBER = /[-+]?(?:inf(?:inity)?|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy;
 
+/** Each use of a parameter counts. */
+export const PARAMETER_BYTES_MAX = 4 * 1_048_576;
+
 export class QueryText {
   readonly #text: string;
   readonly #parameters: ReadonlyMap<string, string>;
   #at = 0;
+  #parameterBytes = 0;
 
   constructor(text: string, parameters: ReadonlyMap<string, string>) {
     this.#text = text;
@@ -73,6 +77,9 @@ export class QueryText {
     if (name === undefined) return undefined;
     const value = this.#parameters.get(name);
     if (value === undefined) throw replyError(`ERR No such parameter ${quoted(name)}`);
+    this.#parameterBytes += value.length;
+    if (this.#parameterBytes > PARAMETER_BYTES_MAX)
+      throw replyError(`ERR the parameters put more than ${PARAMETER_BYTES_MAX} bytes into the query`);
     return value;
   }
 

@@ -5,6 +5,14 @@ import type { SearchRequest } from './search-request.ts';
 /** Of the keys and values that a search holds at a time. */
 export const RESULT_BYTES_MAX = 256 * 1_048_576;
 const HIT_BYTES = 100;
+const TEXT_BYTES = 24;
+
+export const memoryOf = (text: string | undefined): number => TEXT_BYTES + (text?.length ?? 0);
+
+export function checkResultBytes(bytes: number): void {
+  if (bytes > RESULT_BYTES_MAX)
+    throw replyError(`ERR the results have more than ${RESULT_BYTES_MAX} bytes: lower LIMIT, or use RETURN`);
+}
 
 /** `distance` and `sortKey` order as texts. Each is empty for a document without one, which comes last. */
 export interface Rank {
@@ -29,7 +37,7 @@ function compare(a: string, b: string, isDescending = false): number {
 const byDistance: Order = (a, b) => compare(a.distance, b.distance) || compare(a.key, b.key);
 
 const bytesOf = ({ key, sortKey, content }: Hit): number =>
-  content.reduce((sum, text) => sum + (text?.length ?? 0), HIT_BYTES + key.length + sortKey.length);
+  content.reduce((sum, text) => sum + memoryOf(text), HIT_BYTES + key.length + sortKey.length);
 
 export class Ranking {
   /** What is not before this cannot be a result. */
@@ -52,6 +60,11 @@ export class Ranking {
         : byDistance;
   }
 
+  /** About the memory that it takes. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   admits(rank: Rank): boolean {
     return this.#size > 0 && (this.bound === undefined || this.#order(rank, this.bound) < 0);
   }
@@ -69,8 +82,7 @@ export class Ranking {
     const hits = [...this.#hits.values()].sort(this.#order).slice(0, this.#size);
     this.#hits = new Map(hits.map((hit) => [hit.key, hit]));
     this.#bytes = hits.reduce((sum, hit) => sum + bytesOf(hit), 0);
-    if (this.#bytes > RESULT_BYTES_MAX)
-      throw replyError(`ERR the results have more than ${RESULT_BYTES_MAX} bytes: lower LIMIT, or use RETURN`);
+    checkResultBytes(this.#bytes);
     if (hits.length === this.#size) this.bound = hits.at(-1);
     return hits;
   }

@@ -5,11 +5,19 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { SlotRange } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
-import { extractDocument } from './extraction.ts';
+import { extractDocument, type StoredKey } from './extraction.ts';
 import { IndexPart, type PartHead } from './index-part.ts';
 import { Schema } from './schema.ts';
 
-const byLineage = new WeakMap<object, IndexPart[]>();
+/** Those of one range of slots, by the id of their index. */
+interface PartsOfRange extends SlotRange {
+  readonly parts: Map<string, IndexPart>;
+}
+
+/** By `nameOf` their range. */
+type Parts = Map<number, PartsOfRange>;
+
+const byLineage = new WeakMap<object, Parts>();
 /** By the index's id. A node has many parts of each index. */
 const schemas = new Map<string, Schema>();
 const SCHEMAS_MAX = 4_096;
@@ -24,42 +32,55 @@ export function schemaOf(definition: PartHead['definition']): Schema {
   return schema;
 }
 
-export function partsOf(transaction: Transaction): readonly IndexPart[] {
+const nameOf = ({ first, last }: SlotRange): number => first * 2 * SLOT_COUNT + last;
+
+function enter(ranges: Parts, part: IndexPart): void {
+  const { first, last, definition } = part.head;
+  const range = ranges.get(nameOf(part.head)) ?? { first, last, parts: new Map() };
+  range.parts.set(definition.id, part);
+  ranges.set(nameOf(range), range);
+}
+
+function rangesOf(transaction: Transaction): Parts {
   const { lineage } = transaction;
   const known = lineage && byLineage.get(lineage);
   if (known !== undefined) return known;
-  const parts: IndexPart[] = [];
+  const ranges: Parts = new Map();
   const { slotFirst = 0, slotLast = SLOT_COUNT } = transaction;
   const end = slotKey(SEARCH_PARTS_SPACE, Math.min(slotLast + 1, SLOT_COUNT));
   transaction.scan(slotKey(SEARCH_PARTS_SPACE, slotFirst), end, false, (_key, value) => {
     const head = JSON.parse(value.toString()) as PartHead;
-    return parts.push(new IndexPart(head, schemaOf(head.definition))) > 0;
+    enter(ranges, new IndexPart(head, schemaOf(head.definition)));
+    return true;
   });
-  if (lineage !== undefined) byLineage.set(lineage, parts);
-  return parts;
+  if (lineage !== undefined) byLineage.set(lineage, ranges);
+  return ranges;
 }
 
-export function findPart(transaction: Transaction, id: string, { first, last }: SlotRange): IndexPart | undefined {
-  return partsOf(transaction).find(
-    ({ head }) => head.definition.id === id && head.first === first && head.last === last,
-  );
+export function partsOf(transaction: Transaction): IndexPart[] {
+  return [...rangesOf(transaction).values()].flatMap(({ parts }) => [...parts.values()]);
+}
+
+export function findPart(transaction: Transaction, id: string, range: SlotRange): IndexPart | undefined {
+  return rangesOf(transaction).get(nameOf(range))?.parts.get(id);
 }
 
 /** It is yet to be built. */
 export function addPart(transaction: Transaction, head: PartHead): IndexPart {
   const part = new IndexPart(head, schemaOf(head.definition));
-  const others = partsOf(transaction);
   transaction.put(part.headKey, Buffer.from(JSON.stringify(head)));
   part.setBuildPosition(transaction, '');
-  if (transaction.lineage !== undefined) byLineage.set(transaction.lineage, [...others, part]);
+  enter(rangesOf(transaction), part);
   return part;
 }
 
 export function removePart(transaction: Transaction, part: IndexPart): void {
-  const others = partsOf(transaction).filter(({ headKey }) => headKey !== part.headKey);
   transaction.delete(part.headKey);
   part.clear(transaction);
-  if (transaction.lineage !== undefined) byLineage.set(transaction.lineage, others);
+  const ranges = rangesOf(transaction);
+  const parts = ranges.get(nameOf(part.head))?.parts;
+  parts?.delete(part.head.definition.id);
+  if (parts?.size === 0) ranges.delete(nameOf(part.head));
 }
 
 /** All keys of the range are gone. */
@@ -82,11 +103,15 @@ export function updateIndexes(
 ): void {
   if (!mayBeIndexed(value) && !mayBeIndexed(before)) return;
   const { transaction } = keyspace;
-  for (const part of partsOf(transaction)) {
-    const { head, schema } = part;
-    if (slot < head.first || slot > head.last) continue;
-    if (value !== undefined && schema.covers(key, value))
-      part.update(transaction, key, extractDocument(keyspace, schema, { slot, key, value }));
-    else if (before !== undefined && schema.covers(key, before)) part.update(transaction, key, undefined);
+  let stored: StoredKey | undefined;
+  for (const { first, last, parts } of rangesOf(transaction).values()) {
+    if (slot < first || slot > last) continue;
+    for (const part of parts.values()) {
+      const { schema } = part;
+      if (value !== undefined && schema.covers(key, value)) {
+        stored ??= { slot, key, value };
+        part.update(transaction, key, extractDocument(keyspace, schema, stored));
+      } else if (before !== undefined && schema.covers(key, before)) part.update(transaction, key, undefined);
+    }
   }
 }
