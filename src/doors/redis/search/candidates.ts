@@ -19,6 +19,9 @@ import { termsOf } from './terms.ts';
 const PIECE_DOCUMENTS = threshold('redis.searchedDocuments', 1_000);
 /** To read so many bytes costs as much as a small document. */
 const DOCUMENT_BYTES = 1_024;
+/** To tell its first entry, all terms of a document are made. With so many bytes in a plan's fields it is remembered instead. */
+const REMEMBERED_BYTES_MIN = threshold('redis.rememberedDocumentBytes', 4_096);
+const REMEMBERED_MAX = threshold('redis.rememberedDocuments', 2_000);
 
 /** How much a piece may still do. It is counted, since a transaction has no clock. */
 export class Allowance {
@@ -39,6 +42,8 @@ export class Allowance {
 export interface Cursor {
   readonly source: number;
   readonly position: string;
+  /** The refs of large documents whose first entry is before the position. */
+  readonly passed: readonly string[];
 }
 
 const DOCUMENTS = -1;
@@ -55,6 +60,7 @@ export class Candidates {
   readonly #part: IndexPart | undefined;
   readonly #plans: readonly Plan[];
   readonly #from: Cursor;
+  readonly #passed: Set<string>;
   #visit: (document: Document) => void = () => undefined;
 
   /** `part` is complete. */
@@ -71,7 +77,8 @@ export class Candidates {
     this.#part = part;
     this.#plans = part === undefined || request.keys !== undefined ? [] : plansOf(request.query.condition);
     this.isResumed = from !== undefined && (part !== undefined || from.source <= KEYS);
-    this.#from = this.isResumed ? (from as Cursor) : { source: this.#firstSource(), position: '' };
+    this.#from = this.isResumed ? (from as Cursor) : { source: this.#firstSource(), position: '', passed: [] };
+    this.#passed = new Set(this.#from.passed);
   }
 
   #firstSource(): number {
@@ -93,7 +100,7 @@ export class Candidates {
       position = scanKeys(this.#keyspace, this.#range, from, (stored) => this.#offerKey(stored));
     else if (source === DOCUMENTS) position = this.#documents(part, from);
     else position = this.#entries(part, this.#plans[source] as Plan, from);
-    return position === undefined ? undefined : { source, position };
+    return position === undefined ? undefined : { source, position, passed: [...this.#passed] };
   }
 
   /** Undefined for a key that is not there, or is another range's. */
@@ -138,12 +145,15 @@ export class Candidates {
 
   /** A document counts at the first of its entries in the plan. */
   #offerEntry(part: IndexPart, plan: Plan, entry: string): boolean {
-    const { term, documentKey } = part.readEntry(entry);
-    const bytes = this.#keyspace.transaction.get(documentKey);
+    const { term, ref } = part.readEntry(entry);
+    const bytes = this.#passed.has(ref) ? undefined : this.#keyspace.transaction.get(part.documents + ref);
     if (bytes === undefined) return this.allowance.spend();
     const document = new Document(bytes);
-    const terms = plan.isOneTerm ? [] : termsOf(part.schema, document, plan.fields);
-    for (const other of terms) if (other < term && plan.includes(other)) return this.allowance.spend(1, bytes.length);
+    if (plan.isOneTerm) return this.#offer(document);
+    const fieldBytes = [...plan.fields].reduce((sum, field) => sum + document.bytesOf(field), 0);
+    if (fieldBytes >= REMEMBERED_BYTES_MIN.value && this.#passed.size < REMEMBERED_MAX.value) this.#passed.add(ref);
+    for (const other of termsOf(part.schema, document, plan.fields))
+      if (other < term && plan.includes(other)) return this.allowance.spend(1, bytes.length);
     return this.#offer(document);
   }
 

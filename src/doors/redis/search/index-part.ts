@@ -94,10 +94,10 @@ export class IndexPart {
     transaction.deleteRange(this.#data, afterPrefix(this.#data));
   }
 
-  /** The term of an entry, and the key of its document. */
-  readEntry(entry: ByteKey): { term: string; documentKey: ByteKey } {
+  /** The term of an entry, and the ref of its document. */
+  readEntry(entry: ByteKey): { term: string; ref: string } {
     const refAt = entry.length - 1 - entry.charCodeAt(entry.length - 1);
-    return { term: entry.slice(this.entries.length, refAt), documentKey: this.documents + entry.slice(refAt, -1) };
+    return { term: entry.slice(this.entries.length, refAt), ref: entry.slice(refAt, -1) };
   }
 
   /** `document` is undefined for a key that is gone. Returns how many entries have changed. */

@@ -6,6 +6,7 @@ import { JsonPath } from '../json/json-path.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
 import { SearchIndexes } from '../server/search-indexes.ts';
 import { Candidates } from './candidates.ts';
+import { Document } from './document.ts';
 import { INDEXED_BYTES_MAX } from './extraction.ts';
 import { IndexPart } from './index-part.ts';
 import { plansOf } from './plan.ts';
@@ -171,3 +172,12 @@ test('a user with limited rights has FT.INFO in a transaction', async () => {
   await client.last('SELECT 1|FT.CREATE i PREFIX 1 a SCHEMA n NUMERIC|ACL SETUSER u on nopass +@all ~a*');
   expect(await client.last('AUTH u x|MULTI|FT.INFO i|EXEC')).toEqual([expect.arrayContaining(['index_name'])]);
 });
+
+test('a large document is read once, however many of its words a query names', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  for (const key of ['a', 'b']) await client.call('HSET', key, 't', listOf(2_000, (at) => `w${at}`).join(' '));
+  await client.line('HSET c t w1999');
+  const texts = vi.spyOn(Document.prototype, 'texts');
+  expect(await count('w1*')).toEqual([3]);
+  expect(texts.mock.calls.length).toBeLessThan(10);
+}, 60_000);
