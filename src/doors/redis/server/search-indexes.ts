@@ -5,7 +5,6 @@
 import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type SlotSpan, sectionsOf, type TabletView } from '../../../cluster/view.ts';
-import type { Permissions } from '../acl/permissions.ts';
 import type { Topology } from '../execution/topology.ts';
 import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { replyError } from '../protocol/errors.ts';
@@ -18,6 +17,11 @@ export const INDEXES_SECTION = 'redis-indexes';
 export const INDEXES_MAX = 1_000;
 
 type IndexChange = { readonly create: IndexDefinition } | { readonly drop: readonly string[] };
+
+/** As acl/permissions.ts has it. */
+interface Permissions {
+  coversPrefix(prefix: string, right: 'read' | 'write'): boolean;
+}
 
 /** Null: everything. Undefined: there is no such user. */
 type PermissionsOf = (user: string) => Permissions | null | undefined;
