@@ -1,6 +1,7 @@
 /** Writes docs/reference/redis-commands.md from the table of commands, so that it cannot say what is not so. */
 
 import { KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
+import { ARGUMENT_BYTES_MAX, HELD_BYTES_MAX } from '../../src/doors/redis/execution/search-run.ts';
 import { QUEUED_BYTES_MAX, QUEUED_HEAP_BYTES } from '../../src/doors/redis/execution/transaction-state.ts';
 import * as json from '../../src/doors/redis/json/limits.ts';
 import {
@@ -16,8 +17,11 @@ import {
   SCRIPTS_MAX,
   SENT_PER_MINUTE_MAX,
 } from '../../src/doors/redis/scripting/script-store.ts';
-import { INDEXED_BYTES_MAX, TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
+import { INDEXED_BYTES_MAX } from '../../src/doors/redis/search/extraction.ts';
+import { TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
+import { WORK_MAX } from '../../src/doors/redis/search/matching.ts';
 import { CONDITIONS_MAX, QUERY_BYTES_MAX, QUERY_DEPTH_MAX } from '../../src/doors/redis/search/query-parser.ts';
+import { PARAMETER_BYTES_MAX } from '../../src/doors/redis/search/query-text.ts';
 import { RESULT_BYTES_MAX } from '../../src/doors/redis/search/ranking.ts';
 import { DEFINITION_BYTES_MAX, DIMENSIONS_MAX, FIELDS_MAX } from '../../src/doors/redis/search/schema.ts';
 import { RESULTS_MAX } from '../../src/doors/redis/search/search-request.ts';
@@ -111,10 +115,29 @@ function limits(): string {
       `${QUERY_BYTES_MAX / MEBIBYTE} MB, ${CONDITIONS_MAX} conditions, ${QUERY_DEPTH_MAX} levels`,
       'an error that names the limit',
     ],
-    ['its results', `${RESULTS_MAX} with the offset, ${RESULT_BYTES_MAX / MEBIBYTE} MB`, 'the same'],
     [
-      'what is indexed of one document',
-      `${INDEXED_BYTES_MAX / MEBIBYTE} MB, ${TERMS_MAX} different words, tags and numbers`,
+      'its arguments',
+      `${ARGUMENT_BYTES_MAX / MEBIBYTE} MB; ${PARAMETER_BYTES_MAX / MEBIBYTE} MB of parameters, counted at each use`,
+      'the same',
+    ],
+    [
+      'what its conditions read of one document',
+      `${WORK_MAX / MEBIBYTE} MB; each but a plain word reads its whole field`,
+      'an error that names the document',
+    ],
+    [
+      'its results',
+      `${RESULTS_MAX} with the offset, ${RESULT_BYTES_MAX / MEBIBYTE} MB; ${HELD_BYTES_MAX / MEBIBYTE} MB for all searches of a node`,
+      'an error that names the limit',
+    ],
+    [
+      'the values of one document in an index',
+      `${INDEXED_BYTES_MAX / MEBIBYTE} MB`,
+      'the key is stored, no search finds it, and FT.INFO counts it in `hash_indexing_failures`',
+    ],
+    [
+      'its different words, tags and numbers',
+      String(TERMS_MAX),
       'the document is still found, but every search of its index reads it',
     ],
     ['unsent bytes of a subscriber', '32 MB (`client-output-buffer-limit pubsub`, the hard limit)', 'closed'],
