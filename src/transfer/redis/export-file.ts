@@ -29,6 +29,7 @@ interface Export {
   readonly source: Primary;
   readonly dialect: Dialect;
   readonly tally: Tally;
+  readonly print: (line: string) => void;
   /** The oldest that has all forms written so far. */
   version: number;
   indexes: number;
@@ -66,7 +67,7 @@ async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
     for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(job, number, keys);
   }
-  for (const { database: number, command } of await searchIndexesOf(source.server)) {
+  for (const { database: number, command } of await searchIndexesOf(source.server, job.print)) {
     const writer = new DumpWriter();
     writeDatabase(writer, number);
     writeIndex(writer, command);
@@ -99,7 +100,7 @@ export async function exportRdbFile(
 ): Promise<boolean> {
   const source = new Primary(from);
   const tally = new Tally();
-  const job: Export = { source, dialect, tally, version: FILE_VERSION, indexes: 0 };
+  const job: Export = { source, dialect, tally, print, version: FILE_VERSION, indexes: 0 };
   const partial = `${path}.${process.pid}.partial`;
   try {
     await requireSingleEndpoint(source.server);

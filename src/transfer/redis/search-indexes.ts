@@ -56,42 +56,50 @@ export function createCommand(name: string, reply: RespValue): string[] {
   ];
 }
 
-async function commandOf({ server, number }: Database, name: string): Promise<string[] | undefined> {
-  const [reply = null] = await server.batch(number, [['FT.INFO', name]]);
-  return reply instanceof RespError ? undefined : createCommand(name, reply);
-}
-
 export interface SearchIndex {
   readonly database: number;
   readonly command: readonly string[];
 }
 
-/** Those of the databases that the server's address names. A server without search has none. */
-export async function searchIndexesOf(server: RedisServer): Promise<SearchIndex[]> {
-  const [info] = await server.batch(0, [['INFO', 'server']]);
+/** Those of the databases that the server's address names. A server without search has none. `warn` is told what the user may not read. */
+export async function searchIndexesOf(server: RedisServer, warn: (line: string) => void): Promise<SearchIndex[]> {
+  const info = String(
+    await server.batch(0, [
+      ['INFO', 'server'],
+      ['INFO', 'cluster'],
+    ]),
+  );
   // Redis has indexes only in database 0, and lists those in every database.
-  const count = String(info).includes('server_name:folkmoot') ? DATABASE_COUNT : 1;
+  const count = info.includes('server_name:folkmoot') && !info.includes('cluster_enabled:1') ? DATABASE_COUNT : 1;
+  const isDenied = (reply: RespValue | undefined, what: string): boolean => {
+    const isSo = reply instanceof RespError && reply.prefix === 'NOPERM';
+    if (isSo) warn(`warning: ${what} cannot be copied: ${reply.text}`);
+    return isSo;
+  };
   const indexes: SearchIndex[] = [];
-  for (let number = 0; number < count; number += 1) {
-    if (number !== (server.address.database ?? number)) continue;
-    const [names] = await server.batch(number, [['FT._LIST']]);
-    for (const name of listOf(names)) {
-      const command = await commandOf({ server, number }, String(name));
-      if (command !== undefined) indexes.push({ database: number, command });
+  for (let database = 0; database < count; database += 1) {
+    if (database !== (server.address.database ?? database)) continue;
+    const [names] = await server.batch(database, [['FT._LIST']]);
+    if (isDenied(names, 'search indexes') || !Array.isArray(names)) break;
+    for (const name of names.map(String)) {
+      const [reply] = await server.batch(database, [['FT.INFO', name]]);
+      if (!isDenied(reply, indexLabel(name)) && Array.isArray(reply))
+        indexes.push({ database, command: createCommand(name, reply) });
     }
-    if (!Array.isArray(names)) break;
   }
   return indexes;
 }
 
-export const indexLabel = (command: readonly string[]): string => `the search index ${JSON.stringify(command[1])}`;
+export const indexLabel = (name: string): string => `the search index ${JSON.stringify(name)}`;
 
 /** It may be repeated. Resolves with the reason when the database has no such index afterwards. */
 export async function createIndex(to: Database, command: readonly string[]): Promise<string | undefined> {
   const [reply] = await to.server.batch(to.number, [[...command]]);
   if (!(reply instanceof RespError)) return undefined;
-  const existing = await commandOf(to, command[1] as string);
-  if (existing === undefined) return reply.text;
+  const name = command[1] as string;
+  const [info] = await to.server.batch(to.number, [['FT.INFO', name]]);
+  if (!Array.isArray(info)) return reply.text;
+  const existing = createCommand(name, info);
   return comparable(existing) === comparable(command) ? undefined : 'the target has another one of that name';
 }
 

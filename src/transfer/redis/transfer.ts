@@ -45,7 +45,9 @@ export class Transfer {
    * left out.
    */
   async copyIndexes(): Promise<string[]> {
-    const indexes = new Map((await searchIndexesOf(this.#first)).map((index) => [JSON.stringify(index), index]));
+    const indexes = new Map(
+      (await searchIndexesOf(this.#first, this.print)).map((index) => [JSON.stringify(index), index]),
+    );
     for (const [text, { database, command }] of this.#copiedIndexes) {
       if (indexes.has(text)) continue;
       await this.target.batch(this.targetOf(database).number, [['FT.DROPINDEX', command[1] as string]]);
@@ -55,7 +57,7 @@ export class Transfer {
     for (const [text, index] of indexes) {
       const reason = await createIndex(this.targetOf(index.database), index.command);
       if (reason === undefined) this.#copiedIndexes.set(text, index);
-      else failures.push(`${indexLabel(index.command)}: ${reason}`);
+      else failures.push(`${indexLabel(index.command[1] as string)}: ${reason}`);
     }
     return failures;
   }
