@@ -11,7 +11,9 @@ const PLANS_MAX = 32;
 /** Of the plans of one `or` together, unless the first has more: every piece makes them anew. */
 const RANGES_MAX = 4_096;
 /** Entries are counted up to each of these in turn, so the count costs little more than the best plan has entries. */
-const PROBES = [64, 1_024, 16_384, 131_072];
+const PROBES = [16, 128, 1_024, 16_384, 131_072];
+/** Asked for one of the first keys of a range, the store may count all of them. */
+const SCANNED_MAX = 1_024;
 /** Rounding must not put a position on the circle outside of its band of latitudes. */
 const LATITUDE_MARGIN = 1e-9;
 
@@ -53,10 +55,12 @@ export class Plan {
   size(transaction: Transaction, entries: string, limit: number): number | undefined {
     let size = this.ranges.length;
     for (const { lo, hi } of this.ranges) {
-      if (size > limit || transaction.keyAt(entries + lo, entries + hi, limit - size) !== undefined) return undefined;
-      size += transaction.count(entries + lo, entries + hi);
+      if (size > limit) return undefined;
+      if (limit <= SCANNED_MAX) transaction.scan(entries + lo, entries + hi, false, () => ++size <= limit);
+      else if (transaction.keyAt(entries + lo, entries + hi, limit - size) !== undefined) return undefined;
+      else size += transaction.count(entries + lo, entries + hi);
     }
-    return size;
+    return size > limit ? undefined : size;
   }
 }
 
