@@ -91,13 +91,28 @@ test('tablets follow their data, and are merged only after an hour, back to thos
 
 test('a hot slot gets a tablet of its own, and is then left alone', () => {
   const load = new SlotLoad();
-  for (let i = 0; i < 200_000; i += 1) load.count(i % 100 === 0 ? i % 16_384 : 777);
-  load.nextWindow(0);
+  for (const _window of [1, 2]) {
+    for (let i = 0; i < 200_000; i += 1) load.count(i % 100 === 0 ? i % 16_384 : 777);
+    load.nextWindow(0);
+  }
   expect(spans(settle(formed(3, 4), 0, 0, load)).slice(0, 3)).toEqual([
     [0, 776],
     [777, 777],
     [778, 4_095],
   ]);
+});
+
+test.for([
+  ['stays', 0, 5],
+  ['moves on, as that of a scan does,', 2_000, 4],
+] as const)('a load that %s is judged by what a split would gain', ([, step, tablets]) => {
+  const load = new SlotLoad();
+  for (const window of [0, 1]) {
+    for (let i = 0; i < 120_000; i += 1) load.count(window * step + (i % 2_000));
+    for (let slot = 0; slot < 16_384; slot += 1) load.count(slot);
+    load.nextWindow(0);
+  }
+  expect(settle(formed(3, 4), 0, 0, load).tablets.size).toBe(tablets);
 });
 
 test('what an operator has merged is not split for its number until the members change', () => {

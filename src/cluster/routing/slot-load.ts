@@ -1,9 +1,13 @@
-/** How many operations each slot has had lately on this node: in the current window and the one before. */
+/** How many operations each slot has had lately on this node: in the current window and the two before. */
 import { LOAD_WINDOW_MS, SLOT_COUNT, type Slot, type SlotSpan } from '../view.ts';
+
+/** A slot's requests count up to so many times those of the window before. Chance alone seldom makes them grow more. */
+const GROWTH_MAX = 2;
 
 export class SlotLoad {
   #current = new Uint32Array(SLOT_COUNT);
   #previous = new Uint32Array(SLOT_COUNT);
+  #earlier = new Uint32Array(SLOT_COUNT);
   #currentSince_ms: number | undefined;
 
   count(slot: Slot): void {
@@ -20,12 +24,17 @@ export class SlotLoad {
 
   nextWindow(now_ms: number): void {
     this.#currentSince_ms = now_ms;
-    [this.#current, this.#previous] = [this.#previous.fill(0), this.#current];
+    [this.#current, this.#previous, this.#earlier] = [this.#earlier.fill(0), this.#current, this.#previous];
   }
 
-  /** Requests a second in the last whole window, and the slot that divides them most evenly. */
+  /**
+   * Requests a second in the last whole window, and the slot that divides them most evenly. Only load that stays counts: a scan of all
+   * keys makes one range of slots busy after the other, and no split or move would catch up with it.
+   */
   of({ slotFirst, slotLast }: SlotSpan): { rate: number; medianSlot: Slot } {
-    const counts = this.#previous.subarray(slotFirst, slotLast + 1);
+    const counts = this.#previous
+      .subarray(slotFirst, slotLast + 1)
+      .map((count, at) => Math.min(count, GROWTH_MAX * (this.#earlier[slotFirst + at] as number)));
     const total = counts.reduce((sum, count) => sum + count, 0);
     let at = 0;
     for (let before = 0; before + (counts[at] ?? total) / 2 < total / 2; at++) before += counts[at] as number;
