@@ -1,5 +1,6 @@
 /** What npm would publish, unpacked outside of the repository: it runs and has types for programs of either kind of module. */
 import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -36,9 +37,27 @@ afterAll(() => rm(folder, { recursive: true, force: true }));
 test('has what its users need, and no more', () => {
   expect(packed.files.length).toBeLessThan(600);
   expect(packed.unpackedSize).toBeLessThan(8_000_000);
-  expect(
-    packed.files.filter(({ path }) => /\.(json|map|ts)$/.test(path) && !/\.d\.ts$|^package\.json$/.test(path)),
-  ).toEqual([]);
+  const unwanted = /\.(json|map|ts|tgz|env|jar|class|pyc)$/;
+  const wanted = /\.d\.ts$|^package\.json$|^deploy\/(helm|monitoring)\/.*\.json$/;
+  expect(packed.files.filter(({ path }) => unwanted.test(path) && !wanted.test(path))).toEqual([]);
+});
+
+test('its pages link only to files that it has, and it has the deployment files and examples that they name', async () => {
+  const installed = join(folder, 'node_modules/folkmoot');
+  const missing: string[] = [];
+  for (const { path: page } of packed.files.filter(({ path }) => path.endsWith('.md'))) {
+    const text = await readFile(join(installed, page), 'utf8');
+    const prose = text.replace(/```.*?```|`[^`\n]*`/gs, '');
+    const linked = [...prose.matchAll(/(?:\]\(|\b(?:src|srcset|href)="|^\[[^\]]+\]: )(?!\w+:)([^\s)"#]+)/gm)];
+    const named = text.match(/(?<![\w./-])(?:deploy|examples)\/[\w./-]*\w/g) ?? [];
+    const paths = [
+      ...linked.map(([, path = '']) => join(dirname(page), path)),
+      // A page may also name a file that its reader makes.
+      ...named.filter((path) => existsSync(join(root, path)) && !/\.(env|tgz)$/.test(path)),
+    ];
+    missing.push(...paths.filter((path) => !existsSync(join(installed, path))).map((path) => `${page}: ${path}`));
+  }
+  expect(missing).toEqual([]);
 });
 
 const PROGRAM = `
