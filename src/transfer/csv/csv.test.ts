@@ -67,7 +67,7 @@ test('a wrong file changes nothing, and that of a spreadsheet is read', async ()
   await server.change('CREATE TABLE csv.t (k int PRIMARY KEY, a text)');
   for (const wrong of ['x,b', '2', ',b', '2,"b']) {
     writeFileSync(file, `1,a\n${wrong}`);
-    await expect(importCsv(file, at('t'), quiet)).rejects.toThrow('record 2');
+    await expect(importCsv(file, at('t'), quiet)).rejects.toThrow('line 2');
   }
   expect(await server.json('* FROM csv.t')).toEqual([]);
   for (const encoding of ['utf8', 'utf16le'] as const) {
@@ -83,14 +83,30 @@ test.each([
   ['?header=true', 'id\tpath\tday\n1\t"a\tb"\t2026-03-04', 'a\tb'],
   ['?escape=none&days=spreadsheet', '1,46085,"C:\\temp\\"', 'C:\\temp\\'],
   ['', 'id;day;path;;\n1;2026-03-04;a;;', 'a'],
-  ['', '1,2026-03-04,D:\\\r\n', /record 1: .*escape=none/],
-  ['', '1;2026-03-04;\\\\server', /record 1: .*escape=none/],
-  ['', '\ufeff1,2026-03-04,\\\\server', /record 1: .*escape=none/],
-  ['', '1,2026-03-04,"{""a"":""\\\\""}"', /record 1: .*escape=none/],
+  ['', '1,2026-03-04,D:\\\r\n', /line 1, column 3: .*escape=none/],
+  ['', '1;2026-03-04;\\\\server', /line 1, column 3: .*escape=none/],
+  ['', '\ufeff1,2026-03-04,\\\\server', /line 1, column 3: .*escape=none/],
+  ['', '1,2026-03-04,"{""a"":""\\\\""}"', /line 1, column 3: .*escape=none/],
   ['', 'id,day,folder\n1,2026-03-04,a', /no column folder/],
   ['?header=yes', '1,2026-03-04,a', /header cannot be "yes"/],
-  ['', '1,2026-03-04,C:\\temp', /record 1: .*escape=none/],
-  ['', '1,2026-03-04,a\n1,46085,a', /record 2: .*days=spreadsheet/],
+  ['', '1,2026-03-04,C:\\temp', /line 1, column 3: .*escape=none/],
+  ['', '1,2026-03-04,a\n1,46085,a', /line 2, column day: .*days=spreadsheet/],
+  ['', '  \n1;2026-03-04;a\n \t\n ; ; \n', 'a'],
+  ['', 'id,day,path,note\n1,2026-03-04,a,x', /line 1, column 4: .*skip-columns=note/],
+  ['?skip-columns=Note,1', ',id,note,day,path\n0,1,x,2026-03-04,a', 'a'],
+  ['', '1,2026-03-04,a,x', /line 1, column 4: .*skip-columns=4/],
+  ['?skip-columns=2,5', '1,x,2026-03-04,a,x', 'a'],
+  ['', '\r\n1,2026-03-04,"a\r\nb"\r\n\r\n2,04.03.2026,a', /line 5, column day: .*2026-03-04.*dates=dmy/],
+  ['', '1,2026-03-04,a\n2,soon,a', /line 2, column day: "soon" is not a valid date; write it like 2026-03-04/],
+  ['', '1,2026-03-04,a\n2,NULL,a', /line 2, column day: .*null=NULL/],
+  ['?null=NULL', '1,2026-03-04,NULL', null],
+  ['', '1,2026-03-04,a\n2,2026-03-04,"a\n\n', /line 2, column 3: .*closing quote/],
+  ['?skip-lines=2', 'Report, "March\r\n\r\nid;day;path\r\n1;2026-03-04;a', 'a'],
+  ['?skip-lines=1', 'Report\n1,2026-03-04,a\nx,2026-03-04,a', /line 3, column id/],
+  ['', '1,2026-03-04,a\nid,day,path', /line 2: this looks like a header/],
+  ['?delimeter=tab', '1,2026-03-04,a', /unknown option "delimeter"/],
+  ['', Buffer.from('1,2026-03-04,a\n1,2026-03-04,\xe9\x80', 'latin1'), /line 2: .*encoding=windows-1252/],
+  ['?encoding=windows-1252', Buffer.from('1,2026-03-04,\xe9\x80', 'latin1'), 'é€'],
 ])('a file of a spreadsheet gives its rows, or names the cause: %s %j', async (options, text, expected) => {
   await server.change('CREATE TABLE IF NOT EXISTS csv.sheet (id int PRIMARY KEY, day date, path text)');
   writeFileSync(file, text);
@@ -104,9 +120,16 @@ test('a header is not taken for a row, and a decimal comma is asked about', asyn
   await server.change('CREATE TABLE csv.prices (item text PRIMARY KEY, "Price" decimal)');
   await server.change('CREATE TABLE csv.words (word text PRIMARY KEY)');
   writeFileSync(file, 'ITEM;PRICE\nbread;1,50\n');
-  await expect(importCsv(file, at('prices'), quiet)).rejects.toThrow(/record 2: .*decimal=comma/);
+  await expect(importCsv(file, at('prices'), quiet)).rejects.toThrow(/line 2, column Price: .*decimal=comma/);
   await importCsv(file, at('prices?decimal=comma'), quiet);
   expect(await server.json('item, "Price" AS price FROM csv.prices')).toEqual([{ item: 'bread', price: 1.5 }]);
   writeFileSync(file, 'Word\nbread\n');
   await expect(importCsv(file, at('words'), quiet)).rejects.toThrow('header=false');
+});
+
+test('a key of spaces is still a row, and a header may spell names with spaces', async () => {
+  await server.change('CREATE TABLE csv.notes (note_id text PRIMARY KEY, body text)');
+  writeFileSync(file, 'Note ID,Body\n  \n , \n');
+  await importCsv(file, at('notes'), quiet);
+  expect(await server.json('* FROM csv.notes')).toEqual([{ note_id: ' ', body: ' ' }]);
 });

@@ -1,70 +1,96 @@
-/** What the URL says about a file that cqlsh has not written, and what the file tells by itself. */
+/** What the URL says about a file that cqlsh has not written. */
 import { FolkmootError } from '../../base/errors.ts';
-import type { DataType } from '../../doors/cql/types/data-type.ts';
-import type { Dialect, Field } from './records.ts';
+import { nearest } from '../../base/option-values.ts';
+import type { Dialect } from './records.ts';
 
-const DELIMITERS = { comma: ',', semicolon: ';', tab: '\t', pipe: '|' } as const;
-const DAY_MS = 86_400_000;
-const SPREADSHEET_EPOCH_MS = Date.UTC(1899, 11, 30);
+export const DELIMITERS = { comma: ',', semicolon: ';', tab: '\t', pipe: '|' } as const;
+
+const CHOICES = {
+  delimiter: ['comma', 'semicolon', 'tab', 'pipe'],
+  escape: ['backslash', 'none'],
+  header: ['true', 'false'],
+  decimal: ['comma'],
+  thousands: ['comma', 'point'],
+  days: ['spreadsheet', 'cql'],
+  dates: ['dmy', 'mdy'],
+} as const;
+const NAMES = [...Object.keys(CHOICES), 'encoding', 'null', 'skip-lines', 'skip-columns'];
 
 export interface ImportOptions {
   /** Undefined, here and below: the file has to tell. */
   readonly delimiter: string | undefined;
   readonly escape: Dialect['escape'];
   readonly hasHeader: boolean | undefined;
+  /** Of a file without a byte order mark. */
+  readonly encoding: string | undefined;
   readonly decimal: 'comma' | undefined;
+  readonly thousands: 'comma' | 'point' | undefined;
   /** What a small number in a column of dates or timestamps is. */
   readonly days: 'spreadsheet' | 'cql' | undefined;
+  /** The order of day and month in dates that end with the year. */
+  readonly dates: 'dmy' | 'mdy' | undefined;
+  /** Texts that stand for null. */
+  readonly nulls: readonly string[];
+  readonly skippedLines: number;
+  /** Names in the header, or positions from 1. */
+  readonly skippedColumns: readonly string[];
 }
 
 export function importOptions(parameters: URLSearchParams): ImportOptions {
-  const choice = <Word extends string>(name: string, ...words: Word[]): Word | undefined => {
+  refuseMisspelt(parameters);
+  const choice = <Name extends keyof typeof CHOICES>(name: Name): (typeof CHOICES)[Name][number] | undefined => {
     const given = parameters.get(name);
-    const word = words.find((each) => each === given);
+    const word = CHOICES[name].find((each) => each === given);
     if (given === null || word !== undefined) return word;
-    throw new FolkmootError('OPTION_INVALID', `${name} cannot be "${given}".`, `Write one of: ${words.join(', ')}.`);
+    throw invalid(name, given, `Write one of: ${CHOICES[name].join(', ')}.`);
   };
-  const delimiter = choice('delimiter', ...(Object.keys(DELIMITERS) as (keyof typeof DELIMITERS)[]));
-  const header = choice('header', 'true', 'false');
+  const [delimiter, header, decimal, thousands] = [
+    choice('delimiter'),
+    choice('header'),
+    choice('decimal'),
+    choice('thousands'),
+  ];
+  if (decimal === 'comma' && thousands === 'comma') throw invalid('thousands', thousands, 'It is the decimal mark.');
+  const lines = parameters.get('skip-lines') ?? '0';
+  if (!/^\d+$/.test(lines)) throw invalid('skip-lines', lines, 'Write the number of lines above the table.');
   return {
     delimiter: delimiter && DELIMITERS[delimiter],
-    escape: choice('escape', 'backslash', 'none'),
+    escape: choice('escape'),
     hasHeader: header === undefined ? undefined : header === 'true',
-    decimal: choice('decimal', 'comma'),
-    days: choice('days', 'spreadsheet', 'cql'),
+    encoding: encodingOf(parameters.get('encoding')),
+    decimal: thousands === 'point' ? 'comma' : decimal,
+    thousands,
+    days: choice('days'),
+    dates: choice('dates'),
+    nulls: parameters.getAll('null'),
+    skippedLines: Number(lines),
+    skippedColumns: parameters.getAll('skip-columns').flatMap((list) => list.split(',').map((name) => name.trim())),
   };
 }
 
-/** The one that cuts the first line into as many fields as the table has columns; else the first that it has at all. */
-export function delimiterOf(start: string, columnCount: number): string {
-  const [line = ''] = /[^\r\n]+/.exec(start.replace(/"[^"]*"/g, '_')) ?? [];
-  const all = Object.values(DELIMITERS);
-  const fitting = all.find((each) => line.split(each).length === columnCount);
-  return fitting ?? all.find((each) => line.includes(each)) ?? DELIMITERS.comma;
+/** The end of a message that names the option which helps. */
+export function adding(option: string): string {
+  return `add ?${option} to the URL`;
 }
 
-/** A spreadsheet saves a date without a format as its day since 1900. To CQL that is 5.9 million years ago, or milliseconds. */
-export function withoutDayNumber(type: DataType, field: Field, { days }: ImportOptions): Field {
-  if (type.kind !== 'native' || (type.name !== 'date' && type.name !== 'timestamp') || days === 'cql') return field;
-  const number = /^\s*(\d{1,6})(?:[.,](\d+))?\s*$/.exec(field ?? '');
-  if (number === null) return field;
-  if (days === 'spreadsheet') {
-    const moment = new Date(
-      SPREADSHEET_EPOCH_MS + Math.round(Number(`${number[1]}.${number[2] ?? 0}`) * DAY_MS),
-    ).toISOString();
-    return type.name === 'date' ? moment.slice(0, 10) : moment;
+function refuseMisspelt(parameters: URLSearchParams): void {
+  for (const [name, value] of parameters) {
+    if (value.includes('?') && name !== 'null' && name !== 'skip-columns')
+      throw invalid(name, value, 'Join several options with &, and put the URL in quotes.');
+    const near = NAMES.includes(name) ? undefined : nearest(name.toLowerCase(), NAMES);
+    if (near === undefined) continue;
+    throw new FolkmootError('OPTION_UNKNOWN', `The URL has the unknown option "${name}".`, `Did you mean ${near}?`);
   }
-  if (type.name === 'timestamp' && number[1]?.length !== 5) return field;
-  throw new SyntaxError(
-    `${field} looks like a spreadsheet's day number; add ?days=spreadsheet to the URL, or ?days=cql`,
-  );
 }
 
-/** Without the option, 1,500 could also be one thousand five hundred. */
-export function withoutDecimalComma(type: DataType, field: Field, { decimal }: ImportOptions): Field {
-  if (type.kind !== 'native' || !['float', 'double', 'decimal'].includes(type.name) || field === null) return field;
-  if (decimal === 'comma' && field.includes('.'))
-    throw new SyntaxError(`${field} has a point, and ?decimal=comma was given`);
-  if (decimal === 'comma' || !field.includes(',')) return field.replace(',', '.');
-  throw new SyntaxError(`${field} has a comma; if that is its decimal point, add ?decimal=comma to the URL`);
+function encodingOf(label: string | null): string | undefined {
+  try {
+    return label === null ? undefined : new TextDecoder(label).encoding;
+  } catch {
+    throw invalid('encoding', label ?? '', 'Write a name such as utf-8, windows-1252 or shift_jis.');
+  }
+}
+
+function invalid(name: string, given: string, cure: string): FolkmootError {
+  return new FolkmootError('OPTION_INVALID', `${name} cannot be "${given}".`, cure);
 }

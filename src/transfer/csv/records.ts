@@ -25,26 +25,44 @@ export class RecordReader {
   #place: 'outside' | 'quoted' | 'after-quote' = 'outside';
   #isEscaped = false;
   #hasDoubledQuotes = false;
+  #previous = '';
+  #nextLine: number;
+  #line: number;
 
-  constructor(dialect: Dialect = { delimiter: ',', escape: undefined }) {
+  constructor(dialect: Dialect = { delimiter: ',', escape: undefined }, firstLine = 1) {
     this.#dialect = dialect;
+    this.#nextLine = firstLine;
+    this.#line = firstLine;
+  }
+
+  /** Where the record begins that is being read, or has just been yielded. */
+  get line(): number {
+    return this.#line;
+  }
+
+  /** The position of the field that is being read, from 1. */
+  get column(): number {
+    return this.#fields.length + 1;
   }
 
   /** The records that end in this piece of text. Empty lines, and those of delimiters only, are skipped. */
   *read(text: string): Generator<Field[]> {
     for (const [token] of text.matchAll(/[^",;|\t\\\r\n]+|./gs)) {
+      if (token === '\r' || (token === '\n' && this.#previous !== '\r')) this.#nextLine += 1;
+      this.#previous = token;
       if (!this.#endsField(token)) continue;
       this.#fields.push(this.#field);
       this.#field = null;
       if (token === this.#dialect.delimiter) continue;
       if (this.#fields.some((field) => field !== null)) yield this.#fields;
       this.#fields = [];
+      this.#line = this.#nextLine;
     }
   }
 
   /** The last record, if it has no line end. */
   end(): Generator<Field[]> {
-    if (this.#place === 'quoted' || this.#isEscaped) throw new SyntaxError('the file ends within a field');
+    if (this.#place === 'quoted' || this.#isEscaped) throw new SyntaxError('the file ends within this field; a closing quote may be missing');
     return this.read('\n');
   }
 
