@@ -28,10 +28,35 @@ export async function findPassword({ given, file, fileOption, question, isNew }:
 
 function firstLine(path: string, option: string): string {
   try {
-    return decodeText(readFileSync(path)).split(/\r?\n/, 1)[0] ?? '';
+    return passwordIn(decodeText(readFileSync(path)), path);
   } catch (error) {
     throw new FolkmootError('OPTION_INVALID', `cannot read ${path}`, `Correct --${option}.`, { cause: error });
   }
+}
+
+/** A command may read its file at every login. */
+const warned = new Set<string>();
+
+/** The first line of `text`. What looks like a slip gets a warning and stays: trimming would change passwords that exist. */
+export function passwordIn(text: string, source: string): string {
+  const line = text.split(/\r?\n/, 1)[0] ?? '';
+  const problem = line === '' && text.trim() !== '' ? 'is empty, and only that line is read' : strayIn(line);
+  const warning = `folkmoot: warning: the first line of ${source} ${problem}\n`;
+  if (problem !== undefined && !warned.has(warning)) process.stderr.write(warning);
+  warned.add(warning);
+  return line;
+}
+
+function strayIn(line: string): string | undefined {
+  const strays = [
+    [/\r/, 'has a carriage return'],
+    [/^\s/, 'begins with white space'],
+    [/\s$/, 'ends with white space'],
+    [/[\p{Cc}\p{Cf}]/u, 'has an invisible character'],
+    [/^(["']).*\1$/, 'is in quotation marks'],
+  ] as const;
+  const found = strays.find(([pattern]) => pattern.test(line))?.[1];
+  return found && `${found}; that counts as part of the password`;
 }
 
 /** What is typed does not show. */

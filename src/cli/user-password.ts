@@ -1,7 +1,7 @@
 /** A new password: typed twice at a terminal, else the first line of the standard input. Never an argument, which others can read. */
 import { text } from 'node:stream/consumers';
 import { FolkmootError } from '../base/errors.ts';
-import { findPassword } from './password.ts';
+import { findPassword, passwordIn } from './password.ts';
 
 export async function readNewPassword(user: string): Promise<string> {
   const password = process.stdin.isTTY === true ? await typedTwice(user) : await firstLine();
@@ -24,5 +24,5 @@ function typedTwice(user: string): Promise<string> {
 }
 
 async function firstLine(): Promise<string> {
-  return (await text(process.stdin)).split(/\r?\n/, 1)[0] ?? '';
+  return passwordIn(await text(process.stdin), 'the standard input');
 }
