@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import type { ClusterStatus } from '../admin/cluster-status.ts';
+import type { ClusterStatus, PostgresStatus } from '../admin/cluster-status.ts';
 import { OPTIONS, type OptionValues } from '../base/options.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { statusLines } from './status.ts';
@@ -53,6 +53,15 @@ describe('what people see of a cluster', () => {
       ].join('\n'),
     );
     expect(statusLines({ ...STATUS, clusterId: '' })[0]).toContain('folkmoot init');
+  });
+
+  test('status names the SQL primary and its standbys', () => {
+    const servers = [
+      { node: 1, name: 'node-1', role: 'primary', alive: true },
+      { node: 2, name: 'node-2', role: 'standby', alive: false },
+    ];
+    const postgres = { availability: 'serving', reason: '', primary: 1, servers } as unknown as PostgresStatus;
+    expect(statusLines({ ...STATUS, postgres })).toContain('PostgreSQL: serving; primary node-1; node-2 DEAD');
   });
 
   test('tablets', () => {

@@ -1,5 +1,5 @@
 /** `folkmoot status`: the cluster as one of its nodes sees it. */
-import type { ClusterStatus } from '../admin/cluster-status.ts';
+import { type ClusterStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import { CUT_OFF_CURE, CUT_OFF_EFFECT, cutOffProblem, isCutOff } from '../admin/cut-off.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
 import { ledElsewhere } from '../admin/preferred-zone.ts';
@@ -84,11 +84,25 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
     summary.push(
       `Redis database 0 is ${status.redisKeys === 'spread' ? 'spread over all tablets' : 'together on one tablet'}`,
     );
+  summary.push(...postgresLines(status));
   if (status.preferredZone !== undefined) summary.push(zoneLine(status));
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
   return [...summary, ...upgradeLines(status), ...recoveryLines(status)];
+}
+
+function postgresLines(status: ClusterStatus): string[] {
+  const groups = postgresGroupsOf(status);
+  return groups.map(({ id, availability, reason, primary, servers }) => {
+    const leader = servers.find(({ node }) => node === primary)?.name;
+    const others = servers.filter(({ node }) => node !== primary);
+    return [
+      `PostgreSQL${groups.length > 1 ? `, group ${id}` : ''}: ${availability}${reason === '' ? '' : `: ${reason}`}`,
+      leader === undefined ? 'no primary' : `primary ${leader}`,
+      ...others.map(({ name, role, alive }) => `${name} ${alive ? role : 'DEAD'}`),
+    ].join('; ');
+  });
 }
 
 function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgradeWaitsFor }: ClusterStatus): string[] {
