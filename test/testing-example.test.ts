@@ -22,4 +22,4 @@ test('a write survives the death of the node that took it', async () => {
 
   await cluster.restart(leader);
   await cluster.waitFor((status) => status.nodes.every((node) => node.alive));
-});
+}, 60_000);

@@ -14,6 +14,7 @@ import { freeAddresses, type NodeAddress } from '../node/launch/addresses.ts';
 import { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes } from '../node/launch/local-nodes.ts';
 import { type ClusterNode, TestNode } from './cluster-node.ts';
+import { unknownOptionWarnings } from './unknown-options.ts';
 
 export interface ClusterOptions {
   /** How many nodes; 3 when left out. */
@@ -141,6 +142,20 @@ export interface Cluster {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+const OPTION_NAMES = Object.keys({
+  nodes: true,
+  tablets: true,
+  dataFolder: true,
+  logLevel: true,
+  logFolder: true,
+  tls: true,
+  options: true,
+  sentinel: true,
+  zones: true,
+  addresses: true,
+  startTimeout_ms: true,
+} satisfies Record<keyof ClusterOptions, true>);
+
 /** Addresses that are kept for `addNode`. */
 const SPARE_NODES = 8;
 const ROUND_TRIP_MS_MAX = 60_000;
@@ -151,6 +166,7 @@ const POLL_MS_MAX = 100;
 
 /** Starts a cluster; resolves when every node serves every door. */
 export async function createCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  for (const warning of unknownOptionWarnings(options, OPTION_NAMES)) process.emitWarning(warning);
   const folder = options.dataFolder ?? (await mkdtemp(join(tmpdir(), 'folkmoot-test-')));
   for (let attempt = 1; ; attempt++) {
     const addresses = options.addresses ?? (await freeAddresses(options.nodes ?? 3, SPARE_NODES, options.sentinel));
