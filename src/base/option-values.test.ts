@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { FolkmootError } from './errors.ts';
-import { flagsFor, nearest, parseBytes, plain, resolveOptions } from './option-values.ts';
+import { flagsFor, nearest, parseBytes, parseOption, plain, resolveOptions } from './option-values.ts';
+import { optionList } from './options.ts';
 
 function failure(work: () => unknown): FolkmootError {
   try {
@@ -138,10 +139,19 @@ test('sizes are read and printed', () => {
   expect(parseBytes('512mb')).toBe(536_870_912);
   expect(parseBytes('1GiB')).toBe(1_073_741_824);
   expect(parseBytes('10')).toBe(10);
-  for (const bad of ['', 'mb', '1.5mb', '1tb', '-1', {}]) expect(parseBytes(bad)).toBeUndefined();
+  expect(['1.5 GB', '512Mi', '1tb'].map(parseBytes)).toEqual([1.5 * 2 ** 30, 2 ** 29, 2 ** 40]);
+  for (const bad of ['', 'mb', '1.5', '1.500mb', '1,5gb', '2g', '-1', {}]) expect(parseBytes(bad)).toBeUndefined();
   expect(plain(536_870_912)).toBe('512mb');
   expect(plain(65_535)).toBe('65535');
 });
+
+test.each(optionList.filter(([name, { placeholder }]) => /bytes/i.test(name + placeholder)))(
+  '--%s takes a size with a unit',
+  (name, spec) => {
+    expect(parseOption(name, spec, '2mb', name)).toBe(2 ** 21);
+    expect(() => parseOption(name, spec, '2m', name)).toThrow('kb, mb, gb or tb');
+  },
+);
 
 test('the nearest name is offered when it is near', () => {
   expect(nearest('redis-prot', ['redis-port', 'admin-port'])).toBe('redis-port');

@@ -4,7 +4,7 @@
  */
 import { canonicalHost } from './address.ts';
 import { FolkmootError } from './errors.ts';
-import type { CommandName, OptionSpec } from './options/option-spec.ts';
+import { type CommandName, type OptionSpec, runsNodes } from './options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, type OptionValues, optionList, optionsOf } from './options.ts';
 import { allPorts } from './ports.ts';
 
@@ -43,11 +43,11 @@ export function resolveOptions(command: CommandName, sources: OptionSources): Re
   }
   const resolved = values as unknown as OptionValues;
   checkTogether(command, resolved);
-  return { values: resolved, given, warnings: unknownVariables(sources.environment) };
+  return { values: resolved, given, warnings: unknownVariables(command, sources.environment) };
 }
 
 function isPath(spec: OptionSpec): boolean {
-  return spec.type === 'string' && (spec.placeholder === 'DIR' || spec.placeholder === 'FILE');
+  return spec.type === 'string' && ['DIR', 'FILE', 'TARGET'].includes(spec.placeholder);
 }
 
 /**
@@ -127,7 +127,8 @@ export function parseOption(name: OptionName, spec: OptionSpec, raw: unknown, so
       const value = spec.type === 'bytes' ? parseBytes(raw) : parseInteger(raw);
       const range = `from ${plain(spec.min)} to ${plain(spec.max)}`;
       if (value === undefined || value < spec.min || value > spec.max) {
-        return fail(spec.type === 'bytes' ? `it must be a size ${range} bytes` : `it must be a whole number ${range}`);
+        const size = `it must be a size ${range}, in bytes or with the unit kb, mb, gb or tb`;
+        return fail(spec.type === 'bytes' ? size : `it must be a whole number ${range}`);
       }
       return value;
     }
@@ -143,8 +144,8 @@ export function parseOption(name: OptionName, spec: OptionSpec, raw: unknown, so
       return list === undefined ? fail('it must be a list of names') : list;
     }
     case 'string':
-      if (typeof raw === 'string' && raw.trim() !== '') return raw.trim();
-      return fail('it must not be empty');
+      if (typeof raw !== 'string') return fail('it must be text in double quotes');
+      return raw.trim() === '' ? fail('it must not be empty') : raw.trim();
   }
 }
 
@@ -159,21 +160,21 @@ function parseInteger(raw: unknown): number | undefined {
   return Number(raw);
 }
 
-/** Redis's own rule would make `1k` 1,000 and `1kb` 1,024; here only the powers of 1,024 exist. */
+/** Units are powers of 1,024. `1k` is refused: it is 1,000 to Redis and 1,024 to Docker. So is `1.500gb`, which may be 1,500. */
 export function parseBytes(raw: unknown): number | undefined {
   if (typeof raw === 'number') return Number.isInteger(raw) ? raw : undefined;
   if (typeof raw !== 'string') return undefined;
-  const match = /^(\d{1,15})\s*(b|kb|kib|mb|mib|gb|gib)?$/i.exec(raw.trim());
+  const match = /^(\d{1,15})\s*b?$|^(\d{1,15}(?:\.\d\d?)?)\s*([kmgt])(?:b|ib?)$/.exec(raw.trim().toLowerCase());
   if (match === null) return undefined;
-  const factors: Record<string, number> = { k: 1_024, m: 1_024 ** 2, g: 1_024 ** 3 };
-  return Number(match[1]) * (factors[(match[2] ?? 'b').charAt(0).toLowerCase()] ?? 1);
+  const [, bytes, amount, prefix = ''] = match;
+  return bytes === undefined ? Math.round(Number(amount) * 1_024 ** ('kmgt'.indexOf(prefix) + 1)) : Number(bytes);
 }
 
 function parseBoolean(raw: unknown): boolean | undefined {
   if (typeof raw === 'boolean') return raw;
   if (typeof raw !== 'string') return undefined;
-  if (['true', 'yes', '1', 'on'].includes(raw.toLowerCase())) return true;
-  if (['false', 'no', '0', 'off'].includes(raw.toLowerCase())) return false;
+  if (['true', 'yes', '1', 'on'].includes(raw.trim().toLowerCase())) return true;
+  if (['false', 'no', '0', 'off'].includes(raw.trim().toLowerCase())) return false;
   return undefined;
 }
 
@@ -189,7 +190,7 @@ function parseList(raw: unknown): readonly string[] | undefined {
 
 /** Rules between options. */
 function checkTogether(command: CommandName, values: OptionValues): void {
-  if (command !== 'start' && command !== 'up') return;
+  if (!runsNodes(command)) return;
   if (values['support-duration-ms'] < 3 * values['heartbeat-interval-ms']) {
     throw new FolkmootError(
       'OPTION_INVALID',
@@ -215,17 +216,20 @@ function isServiceLink(variable: string, environment: OptionSources['environment
   return service !== undefined && /^(?:tcp|udp|sctp):\/\//.test(environment[`${service}_PORT`] ?? '');
 }
 
-/** A misspelt variable would otherwise be ignored without a word. */
-function unknownVariables(environment: OptionSources['environment']): string[] {
+/** A command that runs no node may share its environment with an application, so it names only what looks misspelt. */
+function unknownVariables(command: CommandName, environment: OptionSources['environment']): string[] {
   const known = new Set(optionList.map(([name]) => environmentName(name)));
-  const names = [...known];
+  const bare = (variable: string): string => variable.slice('FOLKMOOT_'.length);
+  const own = optionsOf(command).flatMap(([name, spec]) => (spec.flagOnly ? [] : bare(environmentName(name))));
   return Object.keys(environment)
     .filter(
       (variable) => variable.startsWith('FOLKMOOT_') && !known.has(variable) && !isServiceLink(variable, environment),
     )
-    .map((variable) => {
-      const near = nearest(variable, names);
-      return `environment variable ${variable} is not an option${near === undefined ? '' : `; did you mean ${near}?`}`;
+    .flatMap((variable) => {
+      const near = nearest(bare(variable), own);
+      const text = `environment variable ${variable} is not an option`;
+      if (near !== undefined) return `${text}; did you mean FOLKMOOT_${near}?`;
+      return runsNodes(command) ? text : [];
     });
 }
 

@@ -14,9 +14,10 @@ export const backupCommand: Command = {
   folkmoot backup forget /mnt/backups    the cluster expects no more seals there, nor the old ones`,
   argument: {
     name: 'target',
-    description: 'a folder, or s3://BUCKET/PREFIX; list, verify, status or forget may come first',
+    description: 'a folder, or s3://BUCKET/PREFIX; create, list, verify, status or forget may come first',
     isMany: true,
     isOptional: true,
+    isPath: true,
   },
   run: async (context) => (await import('./backup/actions.ts')).runBackupCommand(context),
 };

@@ -19,6 +19,8 @@ export interface SingleCommand extends Described {
     readonly description: string;
     readonly isMany?: true;
     readonly isOptional?: true;
+    /** It may name a file or a folder. */
+    readonly isPath?: true;
   };
   /** The exit code when it rejects, for commands to which `failed` means something else. */
   readonly errorCode?: ExitCode;
@@ -52,8 +54,10 @@ export interface CommandContext {
   readonly argument: string;
   /** All of them, where the argument may be many words. */
   readonly words: readonly string[];
-  /** Things to tell the operator that do not stop the command. */
+  /** About the options. They have been printed, except for `start` and `up`, which log them. */
   readonly warnings: readonly string[];
+  /** One line on stderr, about something that does not stop the command. */
+  warn(text: string): void;
   /** Reads the options again, config file included. */
   reload(): Promise<OptionValues>;
   /** One line on stdout: the command's own output. Everything else goes to stderr. */

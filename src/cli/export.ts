@@ -18,7 +18,7 @@ From the Cassandra door it writes one table as CSV for cqlsh's COPY FROM. From t
   folkmoot export dump.rdb --from redis://node-1:6380
   folkmoot export orders.csv --from cassandra://node-1/shop/orders
   folkmoot export shop.dump --from postgres://admin@node-1/shop`,
-  argument: { name: 'file', description: 'the file to write' },
+  argument: { name: 'file', description: 'the file to write', isPath: true },
   async run({ argument, options, print }) {
     const { from: url = 'redis://127.0.0.1', 'source-password': password } = options;
     if (isPostgresUrl(url)) await exportDump({ url, password }, argument, print);

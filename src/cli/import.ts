@@ -80,7 +80,7 @@ export const importCommand: Command = {
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1
   folkmoot import orders.csv --to cassandra://node-1/shop/orders
   folkmoot import shop.dump --to postgres://admin@node-1/shop`,
-  argument: { name: 'source', description: 'URL of what to copy, or a file: RDB, AOF, CSV, or one of pg_dump' },
+  argument: { name: 'source', description: 'URL of what to copy, or a file: RDB, AOF, CSV, or a dump made by pg_dump', isPath: true },
   async run(context) {
     const importer = importerOf(context);
     if (importer === undefined) {

@@ -26,7 +26,7 @@ test('a folder keeps its number of nodes', async () => {
   await expect(LocalFolder.open(path, 5, nothing)).rejects.toMatchObject({
     code: 'FOLDER_NODE_COUNT',
     message: `${path} holds a cluster of 3 nodes, not 5`,
-    cure: 'Use --nodes=3, or another folder with --data.',
+    cure: 'Leave out --nodes, or name another folder with --data.',
   });
   await (await LocalFolder.open(path, 3, nothing)).release();
 });

@@ -5,6 +5,7 @@
  *   DIR/process.lock   who uses it now
  *   DIR/node-1 ...     one data folder a node
  */
+import { existsSync } from 'node:fs';
 import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -15,6 +16,23 @@ import { closeToOthers, PRIVATE_FILE } from '../node/private-folder.ts';
 
 const MARKER = 'cluster.json';
 const FORMAT = 1;
+const NODE_FILE = 'node.json';
+
+/** How many nodes the local cluster in this folder has; undefined for any other folder. */
+export async function localNodeCount(path: string | undefined): Promise<number | undefined> {
+  if (path === undefined) return undefined;
+  return parseMarker(await readFile(join(path, MARKER), 'utf8').catch(() => ''))?.nodes;
+}
+
+/** For commands that take the folder of one node. Before 0.4, `start` made a node here, and that one still starts. */
+export async function refuseLocalCluster(path: string): Promise<void> {
+  if (existsSync(join(path, NODE_FILE)) || (await localNodeCount(path)) === undefined) return;
+  throw new FolkmootError(
+    'FOLDER_UNUSABLE',
+    `${path} holds a local cluster, not the data of one node`,
+    `Run it with folkmoot up --data=${path}. Its nodes have their own folders, such as ${join(path, 'node-1')}.`,
+  );
+}
 
 export class LocalFolder {
   readonly path: string;
@@ -87,7 +105,9 @@ export class LocalFolder {
       throw new FolkmootError(
         'FOLDER_UNUSABLE',
         `${this.path} holds other things ("${others[0]}") and no local cluster`,
-        'Set --data to a new or empty folder.',
+        others.includes(NODE_FILE)
+          ? 'It is the folder of one node: run it with folkmoot start, or set --data to a new or empty folder.'
+          : 'Set --data to a new or empty folder.',
       );
     }
     const marker = parseMarker(text);
@@ -101,7 +121,7 @@ export class LocalFolder {
       throw new FolkmootError(
         'FOLDER_NODE_COUNT',
         `${this.path} holds a cluster of ${marker.nodes} nodes, not ${nodes}`,
-        `Use --nodes=${marker.nodes}, or another folder with --data.`,
+        'Leave out --nodes, or name another folder with --data.',
       );
     }
     return true;

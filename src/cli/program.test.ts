@@ -69,6 +69,37 @@ describe('wrong command lines are cause, cure and exit code 2', () => {
   });
 });
 
+describe('slips', () => {
+  test.each([
+    [['up', '--data', '--postgres=off'], /--data needs a value, but is followed by the option --postgres\n.*--data=DIR/],
+    [['cert', '--dir', '--verbose'], /--dir needs a value/],
+    [['pg', 'status', '--host', '-h'], /--host needs a value/],
+    [['status', '--password', '--json'], /--password needs a value/],
+    [['backup', '\u2014follow'], /Did you mean --follow\?/],
+    [['backup', 'help'], /Did you mean folkmoot backup --help\?/],
+    [['export', 'help'], /Did you mean folkmoot export --help\?/],
+  ])('folkmoot %j is refused with a suggestion', async (args, expected) => {
+    const commands = probe(args[0] as Command['name'], async () => 0);
+    expect(await run(args, {}, commands)).toEqual({ code: 2, out: '', err: expect.stringMatching(expected) });
+  });
+
+  test.each([
+    [['--password', '--x7Kq'], '--x7Kq'],
+    [['--password=--json'], '--json'],
+  ])('a value may begin with a dash: %j', async (args, password) => {
+    const commands = probe('status', async ({ options }) => (options.password === password ? 0 : 1));
+    expect((await run(['status', ...args], {}, commands)).code).toBe(0);
+  });
+
+  test('a misspelt variable gets a warning, and that of an application does not', async () => {
+    const environment = { FOLKMOOT_HOTS: 'db-1', FOLKMOOT_CONNECTION: 'redis://db-1' };
+    const commands = probe('status', async () => 0);
+    expect((await run(['status'], environment, commands)).err).toBe(
+      'folkmoot status: warning: environment variable FOLKMOOT_HOTS is not an option; did you mean FOLKMOOT_HOST?\n',
+    );
+  });
+});
+
 describe('a command', () => {
   test('gets values from flags and environment, its argument, and prints on stdout', async () => {
     const commands = probe('drain', async ({ options, argument, print }) => {

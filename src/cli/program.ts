@@ -4,12 +4,13 @@
  */
 
 import { Command as CommanderCommand, CommanderError, Option } from 'commander';
-import { describeError } from '../base/errors.ts';
+import { describeError, FolkmootError } from '../base/errors.ts';
 import { plain } from '../base/option-values.ts';
-import type { OptionSpec } from '../base/options/option-spec.ts';
+import { type OptionSpec, runsNodes } from '../base/options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, optionsOf } from '../base/options.ts';
 import { VERSION } from '../base/package.ts';
 import { loadOptions } from '../node/options.ts';
+import { refuseHelpAsPath, refuseSlips } from './argument-slips.ts';
 import {
   type Command,
   type CommandContext,
@@ -50,11 +51,13 @@ export async function runCommandLine(
     });
   }
   try {
+    const named = commands.find(({ name }) => name === args[0]);
+    if (named !== undefined) refuseSlips(named.name, args.slice(1));
     await program.parseAsync([...args], { from: 'user' });
     return exitCode;
   } catch (error) {
-    if (error instanceof Misunderstood) {
-      output.err(error.message);
+    if (error instanceof FolkmootError) {
+      output.err(`folkmoot ${args[0]}: ${error.message}\n  ${error.cure}\n`);
       return ExitCode.usage;
     }
     if (!(error instanceof CommanderError)) throw error;
@@ -125,10 +128,8 @@ function addCommand(
 }
 
 /** Words that fit no subcommand of a group. */
-class Misunderstood extends Error {
-  constructor({ name }: CommandGroup, words: readonly string[], cure: string) {
-    super(`folkmoot ${name}: folkmoot ${name} does not understand "${words.join(' ')}"\n  ${cure}\n`);
-  }
+function misunderstood({ name }: CommandGroup, words: readonly string[], cure: string): FolkmootError {
+  return new FolkmootError('OPTION_INVALID', `folkmoot ${name} does not understand "${words.join(' ')}"`, cure);
 }
 
 function addSubcommands(
@@ -145,12 +146,12 @@ function addSubcommands(
     leaf.action(() => run({ ...group, run: subcommand.run }, leaf.args));
     leaf.exitOverride((error) => {
       if (error.code !== 'commander.missingArgument' && error.code !== 'commander.excessArguments') throw error;
-      throw new Misunderstood(group, parent.args, `Write ${usageOf(group, subcommand)}.`);
+      throw misunderstood(group, parent.args, `Write ${usageOf(group, subcommand)}.`);
     });
   }
   parent.exitOverride((error) => {
     if (error.code !== 'commander.unknownCommand') throw error;
-    throw new Misunderstood(group, parent.args, `It knows ${parent.commands.map((each) => each.name()).join(', ')}.`);
+    throw misunderstood(group, parent.args, `It knows ${parent.commands.map((each) => each.name()).join(', ')}.`);
   });
 }
 
@@ -184,12 +185,16 @@ async function runCommand(
   const load = () => loadOptions(command.name, flags, environment);
   try {
     const { values, given, warnings } = await load();
+    const warn = (text: string): void => output.err(`folkmoot ${command.name}: warning: ${text}\n`);
+    if (!runsNodes(command.name)) warnings.forEach(warn);
+    refuseHelpAsPath(command, words);
     const context: CommandContext = {
       options: values,
       given,
       argument: words[0] ?? '',
       words,
       warnings,
+      warn,
       reload: async () => (await load()).values,
       print: (line) => output.out(`${line}\n`),
     };

@@ -10,6 +10,6 @@ export const restoreCommand: Command = {
   folkmoot restore /mnt/backups --time 2026-03-01T14:30:00Z --keyspace shop --as shop_before
   folkmoot restore /mnt/backups --database shop --as shop_before
   folkmoot restore /mnt/backups --keys 'cart:*' --from-db 0 --replace --dry-run`,
-  argument: { name: 'target', description: 'a folder, or s3://BUCKET/PREFIX' },
+  argument: { name: 'target', description: 'a folder, or s3://BUCKET/PREFIX', isPath: true },
   run: async (context) => (await import('./backup/run-restore.ts')).restoreBackup(context),
 };

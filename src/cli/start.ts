@@ -16,6 +16,7 @@ import type { ScheduledBackup } from './backup/scheduled.ts';
 import { saveCodeCache } from './code-cache.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest } from './first-access.ts';
+import { refuseLocalCluster } from './local-folder.ts';
 import { readyLine } from './ready-line.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
 import { followLabOrders } from './up/lab-link.ts';
@@ -41,6 +42,7 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
   if (options.data === undefined) {
     throw new FolkmootError('OPTION_INVALID', '--data is missing', 'Name the folder for the data: --data=DIR.');
   }
+  await refuseLocalCluster(options.data);
   const logger = createLogger({
     level: options['log-level'],
     format: options['log-format'],

@@ -11,7 +11,7 @@ import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
 import { portsFrom } from '../node/options.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
-import { LocalFolder } from './local-folder.ts';
+import { LocalFolder, localNodeCount } from './local-folder.ts';
 import { readyLine } from './ready-line.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
 
@@ -35,7 +35,8 @@ interface LocalCluster {
 }
 
 async function runUp(given: CommandContext): Promise<ExitCode> {
-  const context = { ...given, options: await withPostgres(given) };
+  const stored = given.given.has('nodes') ? undefined : await localNodeCount(given.options.data);
+  const context = { ...given, options: { ...(await withPostgres(given)), nodes: stored ?? given.options.nodes } };
   const { options } = context;
   const logger = createLogger({
     level: options['log-level'],
@@ -148,7 +149,7 @@ async function serve(
     nodes,
     logger,
     authority: certificates === null ? null : await readFile(join(certificates, 'ca.crt')),
-    makeNode: () => nextNode(cluster, logger),
+    makeNode: () => nextNode(cluster),
     started: (node) => void watch(node),
   });
   announce();
@@ -158,10 +159,7 @@ async function serve(
 }
 
 /** A node that joins the others; from now on the folder is for one more. */
-async function nextNode(
-  { nodes, folder, flags, ports, certificates }: LocalCluster,
-  logger: RootLogger,
-): Promise<ChildNode> {
+async function nextNode({ nodes, folder, flags, ports, certificates }: LocalCluster): Promise<ChildNode> {
   const addresses = await standardAddresses(nodes.length + 1, ports);
   const added = addresses.slice(-1);
   await checkAddresses(added);
@@ -171,8 +169,6 @@ async function nextNode(
       added.map(({ host }) => host),
     );
   await folder.setNodeCount(addresses.length);
-  if (!folder.temporary)
-    logger.info({}, `a node was added: the next "up" on this folder needs --nodes=${addresses.length}`);
   return localNodes({ addresses, folder: folder.path, flags, log: 'inherit', certificates }).at(-1) as ChildNode;
 }
 

@@ -47,7 +47,7 @@ interface OptionBase {
 export type OptionSpec = OptionBase &
   (
     | { readonly type: 'integer'; readonly default: number; readonly min: number; readonly max: number }
-    /** A count of bytes; `64mb` is understood (kb, mb, gb are powers of 1,024). */
+    /** A count of bytes; `64mb` is understood (kb, mb, gb, tb are powers of 1,024). */
     | { readonly type: 'bytes'; readonly default: number; readonly min: number; readonly max: number }
     | { readonly type: 'boolean'; readonly default: boolean }
     | { readonly type: 'choice'; readonly default: string; readonly choices: readonly string[] }
@@ -76,3 +76,7 @@ export const CLIENT: readonly CommandName[] = [
   'backup',
   'restore',
 ];
+
+export function runsNodes(command: CommandName): boolean {
+  return LOCAL.includes(command);
+}

@@ -1,4 +1,5 @@
-/** Which of `folkmoot backup TARGET`, `list`, `verify`, `status` and `forget` is meant. */
+/** Which of `folkmoot backup [create] TARGET`, `list`, `verify`, `status` and `forget` is meant. */
+import { existsSync } from 'node:fs';
 import { openRepository } from '../../backup/repository/repository.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { CommandContext, ExitCode } from '../command.ts';
@@ -8,6 +9,7 @@ import { askForBackup, takeBackup } from './run-backup.ts';
 import { followBackup } from './run-follow.ts';
 import { showClusterStatus, showTargetStatus } from './status.ts';
 import { repositoryOptionsOf } from './target.ts';
+import { commandLike, confirmNewFolder, refuseMistypedBucket } from './target-slips.ts';
 import { verifyBackups } from './verify.ts';
 
 const ACTIONS = new Map([
@@ -20,17 +22,40 @@ export async function runBackupCommand(context: CommandContext): Promise<ExitCod
   const { words, argument, options } = context;
   if (options.now !== (words.length === 0)) {
     const problem = options.now ? '--now takes no target' : 'the target is missing';
-    throw new FolkmootError('OPTION_INVALID', problem, 'Write folkmoot backup TARGET, or folkmoot backup --now.');
+    throw new FolkmootError('OPTION_INVALID', problem, 'Write folkmoot backup create TARGET, or folkmoot backup --now.');
   }
   if (options.now) return askForBackup(context);
-  const action = ACTIONS.get(argument);
-  if (argument === 'forget') {
-    if (words.length === 2) return forgetTarget(context, words[1] ?? '');
-  } else if (words.length === 1 && action === undefined) return (options.follow ? followBackup : takeBackup)(context);
-  if (words.length === 1 && argument === 'status') return showClusterStatus(context);
-  if (words.length !== 2 || action === undefined) {
-    const cure = 'Write folkmoot backup [list | verify | status | forget] TARGET.';
-    throw new FolkmootError('OPTION_INVALID', `"${words.join(' ')}" does not name one target`, cure);
+  if (words.length === 1) return runWithOneWord(context);
+  const [, target = ''] = words;
+  if (words.length === 2) {
+    if (argument === 'forget') return forgetTarget(context, target);
+    refuseMistypedBucket(target);
+    if (argument === 'create') return create({ ...context, argument: target });
+    const action = ACTIONS.get(argument);
+    if (action !== undefined) return action(context, await openRepository(await repositoryOptionsOf(target, options)));
   }
-  return action(context, await openRepository(await repositoryOptionsOf(words[1] ?? '', options)));
+  throw misunderstood(context);
+}
+
+async function runWithOneWord(context: CommandContext): Promise<ExitCode> {
+  const { argument } = context;
+  if (argument === 'status') return showClusterStatus(context);
+  // Before 0.4, `create` could only be the name of a folder.
+  if (ACTIONS.has(argument) || argument === 'forget' || (argument === 'create' && !existsSync(argument)))
+    throw misunderstood(context);
+  refuseMistypedBucket(argument);
+  await confirmNewFolder(context);
+  return create(context);
+}
+
+function create(context: CommandContext): Promise<ExitCode> {
+  return (context.options.follow ? followBackup : takeBackup)(context);
+}
+
+function misunderstood({ words, argument }: CommandContext): FolkmootError {
+  const meant = words.length > 2 ? undefined : commandLike(argument);
+  const cure = meant
+    ? `Did you mean ${meant}?`
+    : 'Write folkmoot backup [create | list | verify | status | forget] TARGET.';
+  return new FolkmootError('OPTION_INVALID', `"${words.join(' ')}" does not name one target`, cure);
 }

@@ -17,6 +17,7 @@ import { type Asker, type AskOptions, decodeMessage, encodeMessage } from '../..
 import type { Failure, Schedule } from '../../cluster/backup/schedules.ts';
 import type { ChildMessage } from './child-messages.ts';
 import { repositoryOptionsOf, scheduleOf } from './target.ts';
+import { refuseMistypedBucket } from './target-slips.ts';
 
 const LOOK_MS = 1_000;
 const LOOKS_PER_OFFER = 10;
@@ -49,6 +50,7 @@ export class ScheduledBackup {
 
   /** Rejects with OPTION_INVALID for what no backup could work with. The target itself is not asked: it may be down. */
   static async check(target: string, options: OptionValues, logger: Logger): Promise<ScheduledBackup> {
+    refuseMistypedBucket(target);
     if (options.keep !== undefined) parseRetention(options.keep);
     const schedule = await scheduleOf(await repositoryOptionsOf(target, options), options, 'nodes');
     return new ScheduledBackup(schedule, options, logger);
