@@ -14,7 +14,7 @@ export function commandsPage(): string {
       COMMANDS.map(({ name, summary }) => [`[${name}](#${name})`, summary]),
     ),
     paragraph(
-      'Exit codes: 0 success, 1 failure, 2 wrong command line, 3 no verdict (`verify`). The options are described in [Configuration](configuration.md).',
+      'The exit code is 0 for success, 1 for a failure and 2 for a wrong command line. `verify`, `doctor` and `upgrade` also use 3, as described below. The options are described in [Configuration](configuration.md).',
     ),
     ...COMMANDS.flatMap((command) => {
       const { name, details } = command;

@@ -21,10 +21,17 @@ const INTRODUCTION = `An option comes from the first of these that names it:
 2. the environment: \`FOLKMOOT_REDIS_PORT=6400\`,
 3. the JSON file that \`--config=FILE\` (or \`FOLKMOOT_CONFIG\`) names: \`{ "redis-port": 6400 }\`.
 
-Bad values and unknown names are errors. One file may serve all commands; [Command line](cli.md) lists the options of
-each. Sizes take \`kb\`, \`mb\` and \`gb\` (powers of 1,024). Lists are comma-separated, or given several times. SIGHUP reloads
-the options marked *reloadable* from the file; the others need a restart. Those marked *flag only* come from the command
-line alone.`;
+An invalid value is an error, and so is an unknown name on the command line or in the file. An unknown \`FOLKMOOT_\` variable
+is not an error. \`start\` and \`up\` log a warning about it; the other commands warn only if it looks like a misspelling of
+one of their options.
+
+Only \`start\` and \`up\` read the file, and both can use the same one. [Command line](cli.md) lists the options of each command.
+
+A size is a number of bytes, or has one of the units \`kb\`, \`mb\`, \`gb\` and \`tb\`, which are powers of 1,024: \`64mb\`, \`1.5gb\`.
+To give a list, separate its items with commas or repeat the flag. If a value begins with a dash, attach it with \`=\`.
+
+On SIGHUP, \`start\` reads the options marked *reloadable* from the file again. All other changes need a restart. Options marked
+*flag only* can be given only on the command line.`;
 
 export function configurationPage(): string {
   const sections = GROUPS.flatMap((group) => {

@@ -4,11 +4,11 @@ import { code, page, paragraph, table } from './markdown.ts';
 
 /** The general cure of each code. The error itself carries the particular one. */
 const CURES: Readonly<Record<ErrorCode, string>> = {
-  OUTCOME_UNKNOWN: 'Check whether it took effect before you repeat it, unless it is idempotent.',
+  OUTCOME_UNKNOWN: 'Check whether the write took effect before you repeat it, unless it is idempotent.',
   UNAVAILABLE: 'Bring a majority of the nodes back; `folkmoot status` shows which are missing.',
   OVERLOADED: 'Back off and retry.',
   TOO_MANY_CLIENTS: 'Close connections, or raise `--max-clients`.',
-  TOO_LARGE: 'Send less at a time.',
+  TOO_LARGE: 'Split the request into smaller ones.',
   CROSS_SLOT: 'Give the keys a common hash tag.',
   DRAINING: 'Use another node.',
   NOT_FORMED: 'Run `folkmoot init` once.',
@@ -35,7 +35,7 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
   HISTORY_DIVERGED:
     'Keep the folder, and read [Copies of data folders](../operations/cluster.md#copies-of-data-folders).',
   FOLDER_TOO_NEW: 'Run the newer version.',
-  FOLDER_NODE_COUNT: 'Use the same `--nodes` as before, or another folder.',
+  FOLDER_NODE_COUNT: 'Leave out `--nodes`, or use another folder.',
   DISK_FULL: 'Free space or enlarge the disk.',
   DISK_FAILED: 'Check the disk, or [replace the node](../operations/cluster.md#replace-a-dead-machine).',
   UNRECOVERABLE: 'Keep all files, and read [Damage](../internals/damage.md).',
@@ -44,16 +44,17 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
   DATA_DAMAGED: '[Replace the node](../operations/cluster.md#replace-a-dead-machine); its peers have the data.',
   WRONG_CLUSTER: 'Check the addresses in `--join`.',
   WRONG_VERSION: 'Finish the [upgrade](../operations/upgrading.md), one version at a time.',
-  NODE_UNREACHABLE: 'Check that it runs, and `--host`, `--admin-port` and `--ca`.',
-  NODE_ENDED: 'Read the end of its log.',
+  NODE_UNREACHABLE: 'Check that the node is running, and check `--host`, `--admin-port` and `--ca`.',
+  NODE_ENDED: "Read the end of that node's log.",
   TIMED_OUT: 'Check `folkmoot status`: a change may still be in progress.',
   BACKUP_TARGET_FULL: 'Make room, or keep fewer backups. The cluster is not affected.',
   BACKUP_TARGET_UNREACHABLE: 'Check the server and `--s3-endpoint`.',
   BACKUP_TARGET_REFUSED: 'Check the permissions of the folder, or the bucket, its region and the keys.',
-  BACKUP_HISTORY_LOST: 'Mount the folder or put the backups back, or give them up with `folkmoot backup forget`.',
+  BACKUP_HISTORY_LOST:
+    'Mount the folder or put the backups back, or tell the cluster to stop expecting them with `folkmoot backup forget`.',
   BACKUP_IN_USE: 'Stop the other backup, or use another target.',
   BACKUP_WRONG_KEY: 'Give the passphrase that the target was created with, if any.',
-  BACKUP_DAMAGED: '`folkmoot backup verify` shows which moments can still be restored.',
+  BACKUP_DAMAGED: '`folkmoot backup verify` shows which restore points can still be restored.',
   BACKUP_TOO_NEW: 'Use the version that made it, or a later one.',
 };
 
@@ -68,8 +69,8 @@ export function errorsPage(): string {
     'Errors',
     'src/base/errors.ts and scripts/docs/errors-page.ts',
     paragraph(
-      'These are the codes of the admin API and of `FolkmootError`. The command line prints the same errors as two lines: cause and cure. Database clients get errors of their own protocol: see [Redis](../doors/redis.md), [Cassandra](../doors/cql.md) and [PostgreSQL](../doors/postgres.md).',
+      'These are the codes of the admin API and of `FolkmootError`. The command line prints the same errors as two lines: what happened, and what to do. Database clients get errors of their own protocol: see [Redis](../doors/redis.md), [Cassandra](../doors/cql.md) and [PostgreSQL](../doors/postgres.md).',
     ),
-    table(['code', 'HTTP', 'cause', 'cure'], rows),
+    table(['code', 'HTTP', 'what happened', 'what to do'], rows),
   );
 }

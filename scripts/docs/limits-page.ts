@@ -20,15 +20,15 @@ export function limitsPage(): string {
     table(
       ['what', 'limit'],
       [
-        ['Redis and CQL: one log entry', bytes(ENTRY_BYTES_MAX)],
-        ['Redis: a collection that is copied', bytes(COPY_BYTES_MAX)],
-        ['CQL: a frame', bytes(FRAME_BYTES_MAX)],
+        ['Redis and CQL: the changes of one atomic write (one entry of the Raft log)', bytes(ENTRY_BYTES_MAX)],
+        ['Redis: a collection that one command copies as a whole', bytes(COPY_BYTES_MAX)],
+        ['CQL: one protocol message (frame)', bytes(FRAME_BYTES_MAX)],
         ['CQL: the values of one write', bytes(WRITE_BYTES_MAX)],
         ['CQL: a partition key', bytes(KEY_VALUE_BYTES_MAX)],
         ['CQL: characters in a keyspace name', count(NAME_LENGTH_MAX)],
         ['CQL: columns of a table', count(COLUMNS_MAX)],
-        ['CQL: nesting in a statement', count(NESTING_MAX)],
-        ['PostgreSQL: named statements of a session', count(DEFAULT_LIMITS.statements_max)],
+        ['CQL: levels of nesting in a statement', count(NESTING_MAX)],
+        ['PostgreSQL: named prepared statements in one session', count(DEFAULT_LIMITS.statements_max)],
       ],
     ),
   );

@@ -49,7 +49,7 @@ export class NotEntitled extends FolkmootError {
   readonly user: string;
 
   constructor(user: string) {
-    super('FORBIDDEN', `"${user}" is no superuser`, 'Changes are for superusers.');
+    super('FORBIDDEN', `"${user}" is not a superuser`, 'Changes are for superusers.');
     this.user = user;
   }
 }

@@ -65,7 +65,8 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     access: 'user',
     path: '/api/doctor',
-    summary: 'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the cure.',
+    summary:
+      'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the fix (`cure`).',
     answer: async (source) => {
       const [checkup, postgres] = await Promise.all([source.checkup(), source.postgresCheckups()]);
       return json(200, { findings: findingsOf({ ...checkup, postgres }) });

@@ -10,7 +10,7 @@ export function gapBefore(time_ms: number | undefined, seal: SealRef): string | 
   if (time_ms === undefined || time_ms - seal.time_ms <= GAP_MS_MAX) return null;
   const minutes = Math.round((time_ms - seal.time_ms) / 60_000);
   const gap = minutes < 120 ? `${minutes} min` : `${Math.round(minutes / 60)} h`;
-  return `the backup does not cover ${new Date(time_ms).toISOString()}: the last seal before it is ${gap} older`;
+  return `the backup does not cover ${new Date(time_ms).toISOString()}: the last restore point before it is ${gap} older`;
 }
 
 /** For a restore beside live data. To name the seal's own time confirms it. */
@@ -20,6 +20,6 @@ export function checkCovered(time_ms: number | undefined, seal: SealRef): void {
   throw new FolkmootError(
     'NOT_FOUND',
     gap,
-    `To restore that seal, write --time ${new Date(seal.time_ms).toISOString()}`,
+    `To use that restore point, write --time ${new Date(seal.time_ms).toISOString()}`,
   );
 }

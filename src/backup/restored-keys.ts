@@ -33,7 +33,7 @@ export async function chooseMoves(link: ClusterLink, stage: Stage, selection: Ke
   throw new FolkmootError(
     'NOT_FOUND',
     `no key of the backup matches "${pattern}"${from === 'all' ? '' : ` in database ${from}`} at that time`,
-    'Check the pattern, or choose an earlier seal with --time.',
+    'Check the pattern, or choose an earlier restore point with --time.',
   );
 }
 

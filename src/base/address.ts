@@ -22,7 +22,7 @@ export function parseAddress(text: string, defaultPort: number, option: string):
   const [, host, digits] = /^(\[[^\]]+\]|[^:[\]]+)(?::(\d+))?$/.exec(text) ?? [];
   const cure = 'Use HOST or HOST:PORT. An IPv6 address with a port needs brackets: [2001:db8::1]:PORT.';
   if (host === undefined)
-    throw new FolkmootError('OPTION_INVALID', `--${option} is "${text}", which is no address`, cure);
+    throw new FolkmootError('OPTION_INVALID', `--${option} is "${text}", which is not an address`, cure);
   if (digits === undefined) return { host: canonicalHost(host), port: defaultPort };
   const port = Number(digits);
   if (port < 1 || port > PORT_MAX)

@@ -19,47 +19,47 @@ export const PORTS = {
   redis: {
     option: 'redis-port',
     default: 6_379,
-    description: 'Redis Cluster protocol.',
+    description: 'The port for Redis Cluster clients.',
     column: 'redis',
   },
   /** Redis single-endpoint port. */
   redisSingle: {
     option: 'redis-single-port',
     default: 6_380,
-    description: 'Redis protocol for clients that know no cluster: any node answers for all keys.',
+    description: 'The single-endpoint port, for Redis clients without cluster support. Any node answers for all keys.',
     column: 'single',
   },
   /** Cassandra's native protocol. */
   cql: {
     option: 'cql-port',
     default: 9_042,
-    description: "Cassandra's native protocol. Drivers assume the same port on all nodes.",
+    description: 'The port for Cassandra drivers (CQL). Drivers assume the same port on all nodes.',
     column: 'cql',
   },
   /** PostgreSQL's protocol, to the primary; 0 where the door is closed. */
   postgres: {
     option: 'postgres-port',
     default: 5_432,
-    description: 'PostgreSQL protocol, to the primary through any node.',
+    description: 'The port for PostgreSQL clients. Any node forwards them to the primary.',
     closedBy: 'postgres',
   },
   /** The same, to the standbys. */
   postgresRead: {
     option: 'postgres-read-port',
     default: 5_433,
-    description: 'PostgreSQL protocol, to the standbys: for reads.',
+    description: 'The port for PostgreSQL clients that only read. It forwards them to the standbys.',
     closedBy: 'postgres',
   },
   admin: {
     option: 'admin-port',
     default: 7_070,
-    description: 'HTTP: health, metrics, status and the administration API.',
+    description: 'The HTTP port for the console, health checks, metrics and the admin API.',
     column: 'admin',
   },
   peer: {
     option: 'peer-port',
     default: 7_071,
-    description: 'Nodes among themselves.',
+    description: 'The port (TCP and UDP) on which nodes talk to each other.',
   },
 } as const satisfies Record<string, PortSpec>;
 
@@ -68,7 +68,8 @@ const OPTIONAL_PORTS = {
   sentinel: {
     option: 'sentinel-port',
     default: 0,
-    description: 'Redis Sentinel protocol, usually 26379: tells clients which single-endpoint port to use. 0: closed.',
+    description:
+      'The port for Redis Sentinel clients, usually 26379. It tells them which single-endpoint port to use. With 0 it stays closed.',
   },
 } as const satisfies Record<string, PortSpec>;
 

@@ -6,7 +6,7 @@ import { type Command, ExitCode } from './command.ts';
 export const certCommand: Command = {
   name: 'cert',
   summary: 'make the certificates of a cluster',
-  details: `Makes an authority for the cluster and one certificate for each host, each in a folder that its node is started with, and one for clients. Run again in the same folder it makes new certificates of the same authority: for further hosts, or before the old ones expire (running nodes take them over by themselves).
+  details: `Creates a certificate authority (CA) for the cluster, a folder with a certificate for each host, and a folder "client" for clients. Start each node with its own folder as --tls-dir. If you run the command again in the same directory, it issues new certificates from the same CA: do that to add hosts, or before the old certificates expire. Running nodes load replaced certificates by themselves.
 
   folkmoot cert --dir=certs --hosts=10.0.0.1,10.0.0.2,10.0.0.3
   folkmoot start --tls-dir=certs/10.0.0.1 ...

@@ -11,8 +11,8 @@ const POLL_MS = 200;
 
 export const compactCommand: Command = {
   name: 'compact',
-  summary: 'give free space in the stores back to the disks',
-  details: `Rewrites the store of NODE, or of all nodes one after the other, while they serve. Space that deletions have freed is used again without this, but the file never shrinks by itself. Needs free disk space for a copy of the node's data. Waits until it is done; if you interrupt it, the node at work goes on.
+  summary: 'shrink the data files, to return free space to the disk',
+  details: `Rewrites the data file of NODE, or of all nodes one after the other, while they keep serving clients. A node reuses the space of deleted data without this command, but its file never shrinks by itself. Each node needs enough free disk space for a copy of its data. The command waits until all is done. If you interrupt it, the node that is being compacted still finishes.
 
   folkmoot compact
   folkmoot compact node-2`,

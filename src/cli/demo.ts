@@ -28,8 +28,9 @@ const ADMIN_TIMEOUT_MS = 5_000;
 
 export const demoCommand: Command = {
   name: 'demo',
-  summary: 'see a cluster survive: write, kill -9, read back',
-  details: `Starts three nodes in a temporary folder on free addresses, writes through the Redis, the Cassandra and, where its programs are installed, the PostgreSQL door, kills a node that leads at every door with SIGKILL, starts it again, and reads every acknowledged write back through each node; then does the same with all three nodes killed at once, and with a node that falls silent (SIGSTOP). At the end a fourth node joins and takes its share. Exit code 1 when anything is lost.`,
+  summary: 'watch a cluster survive killed nodes without losing a write',
+  details:
+    'Starts three nodes in a temporary folder, on free addresses, and writes to them with Redis, Cassandra and, if it is installed, PostgreSQL clients. It kills a leading node with SIGKILL, starts it again, and reads every acknowledged write back through each node. It repeats this with all three nodes killed at once, and with a node that freezes (SIGSTOP). At the end a fourth node joins and takes over a part of the data. The exit code is 1 if any write is lost.',
   run: runDemo,
 };
 

@@ -8,9 +8,9 @@ import { type Command, ExitCode } from './command.ts';
 
 export const doctorCommand: Command = {
   name: 'doctor',
-  summary: 'say what is wrong or soon will be, and how to mend it',
+  summary: 'find current and upcoming problems, and say how to fix them',
   details:
-    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups and hot slots, through the node on --host. It needs no quorum. Exit code 0: nothing but advice; 1: an error, or no answer; 3: warnings only.',
+    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups and overloaded hash slots, through the node on --host. It works even when a majority of the nodes is down. The exit code is 0 if there is at most advice, 3 if there are warnings, and 1 if there is an error or the node does not answer.',
   async run({ options, print }) {
     const findings = await askForFindings(adminClient(options));
     if (options.json) print(JSON.stringify({ findings } satisfies DoctorReport, undefined, 2));

@@ -6,8 +6,8 @@ import { drainLines } from './dry-run.ts';
 
 export const drainCommand: Command = {
   name: 'drain',
-  summary: 'hand the leadership of a node over',
-  details: `Makes other nodes lead what NODE leads, without a gap, and keeps it so until you undo that or start NODE again; clients may stay connected to it. Refuses, and changes nothing, when no other node can lead. SIGTERM does the same before it ends a node.
+  summary: 'move all leadership away from a node, for maintenance',
+  details: `Hands everything that NODE leads over to other nodes, without failing requests. NODE leads nothing until you run the command with --undo or restart the node. Clients may stay connected to it. If no other node can take over, the command refuses and changes nothing. A node that gets SIGTERM drains itself before it exits.
 
   folkmoot drain node-2 --dry-run
   folkmoot drain node-2

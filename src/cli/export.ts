@@ -11,9 +11,9 @@ import { type Command, ExitCode } from './command.ts';
 export const exportCommand: Command = {
   name: 'export',
   summary: 'write data as a file for Redis, Cassandra or PostgreSQL',
-  details: `Writes keys and functions to a file that Redis 7.0 or newer, and folkmoot import, can load. The cluster keeps working: each key is consistent, but the file is not a snapshot of one instant. Exits with 1 if anything was left out.
+  details: `From a Redis URL, writes the keys and functions to an RDB file, which Redis 7.0 or newer and "folkmoot import" can load. The cluster keeps serving clients. Each key is consistent, but the file is not a snapshot of one instant. The exit code is 1 if anything was left out.
 
-From the Cassandra door it writes one table as CSV for cqlsh's COPY FROM. From the PostgreSQL door it runs pg_dump, in the format that the name suggests: .sql, .tar, .dump, or a folder.
+From a Cassandra URL, it writes one table as CSV for cqlsh's COPY FROM. From a PostgreSQL URL, it runs pg_dump, in the format that the file name suggests: .sql, .tar, .dump, or a folder.
 
   folkmoot export dump.rdb --from redis://node-1:6380
   folkmoot export orders.csv --from cassandra://node-1/shop/orders

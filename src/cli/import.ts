@@ -70,7 +70,7 @@ function importerOf({ argument, options: { to } }: CommandContext): Importer | u
 export const importCommand: Command = {
   name: 'import',
   summary: 'copy another database into a cluster',
-  details: `Copies schema and rows of a running Cassandra into a running cluster, with write times and times to live. From a Redis or Valkey it copies keys and functions, and compares both sides; with --follow it also copies changes until Ctrl-C, and waits for a side that is away. After a break, the same command goes on where it was. Exits with 1 if anything was left out.
+  details: `Copies data from another database, or from a file, into a running cluster. From a running Cassandra it copies the schema and the rows, with their write times and TTLs. From a running Redis or Valkey it copies keys and functions, and then compares both sides. With --follow it keeps copying changes from Redis until Ctrl-C, and waits if either side is unreachable. If a copy from a running database is interrupted, run the same command again and it resumes. The exit code is 1 if anything was left out.
 
   folkmoot import redis://old-host --follow
   folkmoot import redis://node-1:6380 --to redis://old-host:6379 --follow
@@ -80,7 +80,11 @@ export const importCommand: Command = {
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1
   folkmoot import orders.csv --to cassandra://node-1/shop/orders
   folkmoot import shop.dump --to postgres://admin@node-1/shop`,
-  argument: { name: 'source', description: 'URL of what to copy, or a file: RDB, AOF, CSV, or a dump made by pg_dump', isPath: true },
+  argument: {
+    name: 'source',
+    description: 'URL of what to copy, or a file: RDB, AOF, CSV, or a dump made by pg_dump',
+    isPath: true,
+  },
   async run(context) {
     const importer = importerOf(context);
     if (importer === undefined) {

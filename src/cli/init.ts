@@ -5,12 +5,12 @@ import { accessRequest } from './first-access.ts';
 
 export const initCommand: Command = {
   name: 'init',
-  summary: 'form the cluster, once in its life',
-  details: `Forms the cluster from the members that were started with the same --join list. Ask any one of them, once.
+  summary: 'form a new cluster from started nodes',
+  details: `Forms the cluster from the nodes that were started with the same --join list. Run it once, against any one of them.
 
   folkmoot init --host=10.0.0.1 --superuser=admin
 
-asks for the password of the first user, unless FOLKMOOT_SUPERUSER_PASSWORD or --superuser-password-file has it. Without a user nobody is asked who they are, which only addresses of this machine (127.0.0.0/8) allow unless you say --auth=off.`,
+The command asks for the password of the superuser, unless FOLKMOOT_SUPERUSER_PASSWORD or --superuser-password-file gives it. Without --superuser the cluster has no authentication. That is accepted only if the nodes listen on loopback addresses (127.0.0.0/8), or if you pass --auth=off.`,
   async run({ options, given, print }) {
     const access = await accessRequest({ options, given }, process.stdin.isTTY === true);
     const { clusterId, next } = await adminClient(options).init(access);

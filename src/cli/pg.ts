@@ -18,7 +18,8 @@ const CONSENT = 'lose-what-only-they-have';
 export const pgCommand: CommandGroup = {
   name: 'pg',
   summary: 'show and change the PostgreSQL servers',
-  details: 'Shows and changes the groups of PostgreSQL servers, through the node on --host.',
+  details:
+    'Shows and changes the PostgreSQL servers, through the node on --host. A group is one primary with its standbys. A cluster begins with one group; if it has more, choose one with --group.',
   subcommands: [
     { syntax: 'status', summary: 'show the primary, the standbys and their lag', run: throughNode(showStatus) },
     { syntax: 'sessions [USER]', summary: 'list the clients of all nodes', run: throughNode(listSessions) },
@@ -29,20 +30,28 @@ export const pgCommand: CommandGroup = {
     },
     {
       syntax: 'switchover [NODE]',
-      summary: 'change the primary; running transactions get five seconds',
+      summary: 'change the primary; running transactions get five seconds to finish',
       run: throughNode(switchOver),
     },
-    { syntax: 'readers <COUNT>', summary: 'have that many more servers for the read port', run: throughNode(readers) },
+    {
+      syntax: 'readers <COUNT>',
+      summary: 'set the number of extra read replicas behind the read port',
+      run: throughNode(readers),
+    },
     {
       syntax: 'groups [add]',
       summary: 'list the groups and their databases, or add an empty one',
       run: throughNode(groups),
     },
     { syntax: 'move <DATABASE>', summary: 'move a database to a new group while it is in use', run: throughNode(move) },
-    { syntax: 'cancel-move', summary: 'leave the database in its group', run: throughNode(cancelMove) },
-    { syntax: 'reinit <NODE>', summary: 'copy the data to a standby anew', run: throughNode(reinit) },
+    {
+      syntax: 'cancel-move',
+      summary: 'cancel the running move; the database stays in its group',
+      run: throughNode(cancelMove),
+    },
+    { syntax: 'reinit <NODE>', summary: 'replace the data of a standby with a fresh copy', run: throughNode(reinit) },
     { syntax: 'set <NAME> <VALUE>', summary: 'change a setting of PostgreSQL on all servers', run: throughNode(set) },
-    { syntax: 'reset <NAME>', summary: "return to PostgreSQL's default", run: throughNode(reset) },
+    { syntax: 'reset <NAME>', summary: 'return a setting to its default', run: throughNode(reset) },
     {
       syntax: 'upgrade <VERSION>',
       summary: 'change to a newer major version; SQL is unavailable meanwhile',
@@ -50,7 +59,7 @@ export const pgCommand: CommandGroup = {
     },
     {
       syntax: 'override [EPOCH] [WORDS]',
-      summary: 'go on without servers that are lost for ever; says first what that means',
+      summary: 'continue without servers that are lost for good; run it without arguments to see the consequences',
       run: throughNode(override),
     },
   ],

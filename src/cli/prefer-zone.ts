@@ -8,7 +8,7 @@ const NONE = 'none';
 export const preferZoneCommand: Command = {
   name: 'prefer-zone',
   summary: 'keep leaders and the SQL primary in one zone',
-  details: `Stores the zone and returns. The leaders of all tablets and the primaries of PostgreSQL then move there, and return there after a failure. Each move of a primary is a switchover, which empties unlogged tables. A client in that zone waits for one round trip to the nearest other zone when it writes, and for none when it reads. "folkmoot status" shows the progress.
+  details: `Sets the preferred zone and returns at once. The leaders of all tablets and the PostgreSQL primaries then move to that zone, and return there after a failure. Each move of a primary is a switchover, which empties unlogged tables. For a client in that zone, a write takes one round trip to the nearest other zone, and a read stays within the zone. "folkmoot status" shows the progress.
 
   folkmoot prefer-zone frankfurt
   folkmoot prefer-zone ${NONE}`,

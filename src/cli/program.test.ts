@@ -71,7 +71,10 @@ describe('wrong command lines are cause, cure and exit code 2', () => {
 
 describe('slips', () => {
   test.each([
-    [['up', '--data', '--postgres=off'], /--data needs a value, but is followed by the option --postgres\n.*--data=DIR/],
+    [
+      ['up', '--data', '--postgres=off'],
+      /--data needs a value, but is followed by the option --postgres\n.*--data=DIR/,
+    ],
     [['cert', '--dir', '--verbose'], /--dir needs a value/],
     [['pg', 'status', '--host', '-h'], /--host needs a value/],
     [['status', '--password', '--json'], /--password needs a value/],

@@ -37,13 +37,16 @@ export async function runCommandLine(
   let exitCode: ExitCode = ExitCode.ok;
   const program = new CommanderCommand('folkmoot')
     .description(
-      'A database cluster of equal nodes that agree by Raft. Clients of Redis Cluster, Cassandra and PostgreSQL use it as they are.',
+      'A database cluster of equal nodes that agree by Raft. Clients of Redis Cluster, Cassandra and PostgreSQL connect to it unchanged.',
     )
     .version(VERSION, '-V, --version', 'print the version')
     .helpOption('-h, --help', 'print this help')
     .helpCommand(false)
     .configureOutput({ writeOut: output.out, writeErr: output.err, outputError: () => undefined })
-    .addHelpText('after', '\nTry it: folkmoot demo. Options of a command: folkmoot COMMAND --help.')
+    .addHelpText(
+      'after',
+      '\nTo try it, run "folkmoot demo". For the options of a command, run "folkmoot COMMAND --help".',
+    )
     .exitOverride();
   for (const command of commands) {
     addCommand(program, command, async (chosen, flags, words) => {

@@ -12,8 +12,8 @@ import { withStoppedFolder } from './stopped-folder.ts';
 
 export const recoverCommand: Command = {
   name: 'recover',
-  summary: 'go on with the survivors after a majority is lost for good',
-  details: `The last resort when most nodes will never come back: acknowledged writes that only they had are lost. Stop the surviving nodes and run this on the folder of each, naming all survivors every time. It says what may be missing, and asks before it changes anything. Then start them all: each tablet goes on from its best surviving replica, and the other nodes are refused from then on.
+  summary: 'restart from the surviving nodes after a majority is lost for good',
+  details: `This is the last resort when a majority of the nodes will never come back. Acknowledged writes that only those nodes had are lost. Stop the surviving nodes and run this command on the data folder of each, naming all survivors every time. It reports what may be missing, and asks before it changes anything. Then start the survivors. Each tablet continues from its most complete surviving replica, and the lost nodes are rejected from then on.
 
   folkmoot recover db-1 db-4 --data=/var/lib/folkmoot`,
   argument: { name: 'node', description: 'id, name or host of every surviving node', isMany: true },

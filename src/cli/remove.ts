@@ -18,7 +18,7 @@ const PROGRESS_MS = 3_000;
 export const removeCommand: SingleCommand = {
   name: 'remove',
   summary: 'take a node out of the cluster',
-  details: `Moves the replicas of NODE to other nodes, or gives them up where no other node is free, and takes NODE off the list. A node that runs hands over first and ends by itself; one that is dead is refused when it comes back. Refuses when tablets or the group of PostgreSQL servers would lose their majority, or when the replicas fit nowhere. Waits until it is done and the voters of the metadata are right, shows the bytes and time left or what it waits for, and gives up waiting after --timeout-ms without progress.
+  details: `Moves the replicas of NODE to other nodes and removes NODE from the cluster. A replica is dropped if every other node already has one of that tablet. A running node hands over its leadership and then exits; a dead node is rejected if it comes back. The command refuses if a tablet or a group of PostgreSQL servers would lose its majority, or if no node has room for the replicas. It shows its progress, and waits until the replicas have moved and the node no longer votes on the cluster's metadata. It stops waiting after --timeout-ms without progress.
 
   folkmoot remove node-2 --dry-run
   folkmoot remove node-2`,

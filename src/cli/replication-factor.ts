@@ -8,7 +8,7 @@ import { replicationLine } from './status.ts';
 export const replicationFactorCommand: Command = {
   name: 'replication-factor',
   summary: 'change the number of replicas of each tablet',
-  details: `Stores the new factor and returns; replicas are copied or given up in the background, while the cluster serves. A factor above the number of nodes is reached as nodes join. Lowering it needs all nodes alive. "folkmoot status" shows the factor and the progress.
+  details: `Sets the number of replicas of each tablet and returns at once. Replicas are then copied or dropped in the background, while the cluster keeps serving clients. A factor above the number of nodes is reached as more nodes join. To lower the factor, all nodes must be up. "folkmoot status" shows the factor and the progress.
 
   folkmoot replication-factor 3 --dry-run
   folkmoot replication-factor 3`,

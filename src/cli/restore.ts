@@ -4,7 +4,7 @@ import type { Command } from './command.ts';
 export const restoreCommand: Command = {
   name: 'restore',
   summary: 'restore a backup, or a part of it',
-  details: `Restores everything into a new, empty cluster of any size, which refuses clients until that is complete. A part is restored beside what a cluster has, while it serves. Run it again after an interruption, and it resumes.
+  details: `Restores a whole backup into a new, empty cluster of any size. That cluster refuses clients until the restore is complete. With --keyspace, --database or --keys, it restores only that part, into a cluster that keeps its other data and keeps serving clients. If the command is interrupted, run it again and it resumes.
 
   folkmoot restore /mnt/backups --host node-1
   folkmoot restore /mnt/backups --time 2026-03-01T14:30:00Z --keyspace shop --as shop_before

@@ -31,7 +31,7 @@ const LOADED_AFTER_MS = 5_000;
 export const startCommand: Command = {
   name: 'start',
   summary: 'run one node',
-  details: `Runs one node in the foreground until SIGTERM or Ctrl-C. Start one on each machine with the same --join list, then form the cluster once with "folkmoot init". Prints one line that begins with "ready" when every door serves.
+  details: `Runs one node in the foreground until SIGTERM or Ctrl-C. Start one on each machine with the same --join list, then form the cluster once with "folkmoot init". The command prints a line that begins with "ready" when all ports accept clients.
 
   folkmoot start --data=/var/lib/folkmoot --listen=10.0.0.1 --join=10.0.0.1,10.0.0.2,10.0.0.3`,
   run: runStart,

@@ -18,7 +18,7 @@ export const statusCommand: Command = {
   name: 'status',
   summary: 'show the nodes of a cluster',
   details:
-    'Shows the nodes of a cluster, as the node on --host sees them, which loss of a node or zone it would not survive, and which repairs or moves wait.',
+    'Shows the nodes of a cluster and the state of PostgreSQL, as the node on --host sees them. It also warns if the cluster would not survive the loss of a node or zone, and lists repairs and moves that are waiting.',
   async run({ options, print }) {
     const client = adminClient(options);
     const status = await client.status();

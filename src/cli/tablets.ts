@@ -10,9 +10,9 @@ import { left, right, table } from './table.ts';
 
 export const tabletsCommand: Command = {
   name: 'tablets',
-  summary: 'show the tablets and who leads them; split or merge them',
+  summary: 'show the tablets (shards) and their leaders; split or merge them',
   details:
-    'Shows the tablets: their slots, leader and replicas, and how far the slowest replica is behind. "tablets split ID [SLOT]" splits one in the middle or before SLOT, and "tablets merge ID" merges it with the next, while they serve.',
+    'Shows each tablet (a shard of the Redis and CQL data) with its hash slots, leader and replicas, and how far its slowest replica is behind. "tablets split ID [SLOT]" splits a tablet in the middle, or before SLOT. "tablets merge ID" merges it with the tablet that has the next slots. Tablets keep serving clients during both.',
   argument: { name: 'change', description: 'split ID [SLOT], or merge ID', isMany: true, isOptional: true },
   async run(context) {
     const { options, words, print } = context;

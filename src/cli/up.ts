@@ -18,7 +18,7 @@ import { listenForStop, type StopSignals } from './stop-signals.ts';
 export const upCommand: Command = {
   name: 'up',
   summary: 'run a local cluster until Ctrl-C',
-  details: `Runs a cluster on this machine until Ctrl-C or SIGTERM: node N on 127.0.0.N, one process each. Where only 127.0.0.1 exists, as on macOS, each further node has ports that are 100 higher. Prints one line that begins with "ready" when every door serves. With --data the data stays, and the next "up" on the folder serves it again.
+  details: `Runs a cluster on this machine until Ctrl-C or SIGTERM. Each node is a process, and node N listens on 127.0.0.N. Where only 127.0.0.1 exists, as on macOS, each further node uses ports that are 100 higher. The command prints a line that begins with "ready" when all ports accept clients. With --data the data is kept, and the next "up" on that folder starts the same nodes again.
 
   folkmoot up --data=./cluster
   redis-cli -c -h 127.0.0.1 -p 6379`,

@@ -11,9 +11,9 @@ import { readNewPassword } from './user-password.ts';
 export const userCommand: CommandGroup = {
   name: 'user',
   summary: 'show and change who may log in',
-  details: `Shows and changes the users of the cluster, who are the same at every door, through the node on --host.
+  details: `Shows and changes the users of the cluster, through the node on --host. Redis, CQL and PostgreSQL share the same users.
 
-Without a terminal the new password is the first line of the standard input. What a user may do with data is said at the doors: GRANT in SQL and CQL, ACL SETUSER in Redis.`,
+Without a terminal, the new password is read from the first line of the standard input. To give a user access to data, use GRANT in SQL and CQL, and ACL SETUSER in Redis.`,
   subcommands: [
     { syntax: 'list', summary: 'list users and roles', run: throughNode(list) },
     { syntax: 'add <NAME> [superuser]', summary: 'add a user; asks for the password', run: throughNode(add) },

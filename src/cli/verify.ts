@@ -10,15 +10,15 @@ const GAPS_SECONDS_MIN = 30;
 
 export const verifyCommand: Command = {
   name: 'verify',
-  summary: 'see that a cluster keeps its promises: disturb it, check every answer',
-  details: `Starts a cluster of throw-away nodes on free addresses of this machine. Clients use it through every door while its nodes are killed, paused, cut off from each other and restarted. Every answer goes through a linearizability checker, and in the end everything is read back. Needs no privileges.
+  summary: 'test the guarantees: inject faults into a temporary cluster and check every answer',
+  details: `Starts a cluster of throw-away nodes on free addresses of this machine. Redis, CQL and SQL clients use it while its nodes are killed, paused, cut off from each other and restarted. Every answer goes through a linearizability checker, and in the end everything is read back. The command needs no privileges.
 
-A run of 30 seconds or more on three or more nodes also measures the write gap at each door after one node is killed, and after one falls silent (SIGSTOP).
+A run of 30 seconds or more on three or more nodes also measures, for each protocol, how long writes stop after one node is killed, and after one freezes (SIGSTOP).
 
-Exit code 0: valid. 1: a violation. 2: the command line is wrong. 3: it could not run to its end, or proved nothing. The history is written to --out, with pictures when there is a violation.
+The exit code is 0 if all answers were valid, 1 for a violation, 2 for a wrong command line, and 3 if the run could not finish or proved nothing. The history of operations is written to --out, with pictures when there is a violation.
 
   folkmoot verify --seconds=10
-  folkmoot verify --sabotage=lost-write     a client lies: the verdict must be a violation`,
+  folkmoot verify --sabotage=lost-write     fakes a lost write, which the checker must report`,
   run: runVerify,
   errorCode: ExitCode.unproved,
 };

@@ -25,7 +25,7 @@ export class Files {
   async get({ name, sha256 }: ObjectRef): Promise<Buffer> {
     const file = await this.target.read(name);
     if (file === null) throw damaged(name, 'is missing');
-    if (checksumOf(file) !== sha256) throw damaged(name, 'is damaged: it is not what its seal lists');
+    if (checksumOf(file) !== sha256) throw damaged(name, 'is damaged: it is not what its restore point lists');
     return this.#envelope.unwrap(name, file);
   }
 

@@ -44,7 +44,7 @@ export class S3Requests {
     this.#origin = options.isVirtualHosted ? `${protocol}//${bucket}.${host}` : origin;
     this.#bucketUrl = options.isVirtualHosted ? this.#origin : `${origin}/${bucket}`;
     if (URL.canParse(this.#bucketUrl)) return;
-    throw new FolkmootError('OPTION_INVALID', `${this.#origin} is no address`, 'Leave --s3-virtual-hosted out.');
+    throw new FolkmootError('OPTION_INVALID', `${this.#origin} is not an address`, 'Leave --s3-virtual-hosted out.');
   }
 
   /** Resolves with the body of the answer; with null when there is no such key. */

@@ -121,7 +121,11 @@ export class PostgresRestore implements SqlRestore {
     if (part === undefined) {
       const all = [...new Set(groupsIn(last).flatMap(databasesIn))].join(', ');
       const text = `the backup has no database "${name}" as of ${new Date(seal.time_ms).toISOString()}`;
-      throw new FolkmootError('NOT_FOUND', text, `It has ${all || 'no SQL'}. Choose an earlier seal with --time.`);
+      throw new FolkmootError(
+        'NOT_FOUND',
+        text,
+        `It has ${all || 'no SQL'}. Choose an earlier restore point with --time.`,
+      );
     }
     if (!isDryRun && (await groupsOf(link)).databases.includes(as))
       throw new FolkmootError('BAD_REQUEST', `the database "${as}" exists`, 'Choose another name with --as.');

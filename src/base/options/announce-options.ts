@@ -10,7 +10,7 @@ function announcedPort(option: PortOption) {
     min: 0,
     max: 65_535,
     placeholder: 'PORT',
-    description: `Advertised --${option}, behind a port mapping. 0: the same.`,
+    description: `The port at which clients reach --${option} through a port mapping. 0 means that there is no mapping.`,
     commands: START,
     reloadable: false,
   } as const satisfies OptionSpec;
@@ -27,13 +27,14 @@ export const ANNOUNCE_OPTIONS = {
     default: undefined,
     placeholder: 'HOST',
     description:
-      'Address advertised to clients, for NAT, containers and port mappings. Nodes use it too if --listen is 0.0.0.0 or ::, or --announce-peer-port is set. Default: --listen.',
+      'The address advertised to clients, for use behind NAT, in containers and with port mappings. Other nodes use it too if --listen is 0.0.0.0 or ::, or if --announce-peer-port is set. The default is --listen.',
     commands: START,
     reloadable: false,
   },
   ...ANNOUNCED_PORTS,
   'announce-peer-port': {
     ...announcedPort('peer-port'),
-    description: 'Advertised --peer-port (TCP and UDP) at --announce; use it in --join too. 0: no mapping.',
+    description:
+      'The port (TCP and UDP) at which other nodes reach --peer-port through a port mapping on the --announce address. Use this port in --join too. 0 means that there is no mapping.',
   },
 } as const satisfies Record<string, OptionSpec>;

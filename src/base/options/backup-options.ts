@@ -12,7 +12,7 @@ export const BACKUP_OPTIONS = {
     commands: ['start', 'up'],
     placeholder: 'TARGET',
     description:
-      'Back the cluster up continuously to this bucket or shared folder. Give it to all nodes: one at a time does it.',
+      'Back up the cluster continuously to this S3 bucket or shared folder. Give all nodes the same target; one node at a time runs the backup.',
   },
   'seal-every-ms': {
     ...BACKUP,
@@ -21,7 +21,7 @@ export const BACKUP_OPTIONS = {
     min: 100,
     max: 3_600_000,
     placeholder: 'MS',
-    description: 'With --follow: interval between restore points (seals).',
+    description: 'How often a continuous backup (--follow or --backup-to) creates a restore point.',
   },
   'full-every-hours': {
     ...BACKUP,
@@ -30,7 +30,7 @@ export const BACKUP_OPTIONS = {
     min: 1,
     max: 336,
     placeholder: 'HOURS',
-    description: 'With --follow: interval between full backups.',
+    description: 'How often a continuous backup (--follow or --backup-to) takes a new full backup.',
   },
   'max-pause-ms': {
     ...BACKUP,
@@ -41,7 +41,7 @@ export const BACKUP_OPTIONS = {
     max: 5_000,
     placeholder: 'MS',
     description:
-      'A ceiling for how long a restore point may pause writes. The limit in use begins at 15 ms and grows as needed; with 0, up to six round trips or 100 ms, whichever is more.',
+      'The longest time that creating a restore point may pause writes. The backup first allows 15 ms, and raises that as needed up to this maximum. With 0, the maximum is six round trips between the nodes or 100 ms, whichever is more.',
   },
   'copy-percent': {
     ...BACKUP,
@@ -50,14 +50,15 @@ export const BACKUP_OPTIONS = {
     min: 1,
     max: 100,
     placeholder: 'PERCENT',
-    description: 'Throttle: the share of time that a full backup copies while a node is busy. 100 disables it.',
+    description:
+      'While a node is busy with clients, a full backup copies from it for only this share of the time. 100 turns the throttling off.',
   },
   keep: {
     ...BACKUP,
     ...TEXT,
     placeholder: 'RULE',
     description:
-      'Retention policy, such as within=3d,last=2,daily=7,weekly=4,monthly=12; within defaults to one day. Without it nothing is deleted.',
+      'Which backups to keep, such as within=3d,last=2,daily=7,weekly=4,monthly=12. `within` defaults to one day. Without this option all complete backups are kept, and only the leftovers of failed attempts are deleted.',
   },
   restore: {
     ...BACKUP,
@@ -67,36 +68,38 @@ export const BACKUP_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'With verify: also restore into a scratch node on this machine, and compare. Takes --time and --scratch.',
+      'With `backup verify`: also restore the backup into a temporary node on this machine, and compare the data. --time and --scratch apply to that restore.',
   },
   time: {
     ...RESTORE,
     commands: ['restore', 'backup'],
     ...TEXT,
     placeholder: 'TIME',
-    description: 'Point in time to restore, such as 2026-03-01T14:30:00Z: the last seal up to then.',
+    description:
+      'The time to restore to, such as 2026-03-01T14:30:00Z. The last restore point at or before that time is used.',
   },
   keyspace: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this CQL keyspace.' },
   database: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore only this SQL database.' },
-  as: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore it under this name.' },
+  as: { ...RESTORE, ...TEXT, placeholder: 'NAME', description: 'Restore the keyspace or database under this name.' },
   keys: {
     ...RESTORE,
     ...TEXT,
     placeholder: 'PATTERN',
-    description: 'Restore only the Redis keys that match, as in KEYS.',
+    description: 'Restore only the Redis keys that match this pattern, written as for the KEYS command.',
   },
   'from-db': {
     ...RESTORE,
     ...TEXT,
     placeholder: 'NUMBER',
     description:
-      'With --keys: the Redis database to take them from, or "all". Without it all are searched, but --replace refuses keys of several.',
+      'With --keys: the Redis database to take the keys from, or "all". Without this option all databases are searched, but --replace is refused if keys match in more than one.',
   },
   'to-db': {
     ...RESTORE,
     ...TEXT,
     placeholder: 'NUMBER',
-    description: 'With --from-db: the Redis database to put them into, if it is another one.',
+    description:
+      'With --from-db: the Redis database to put the keys into. The default is the database that they came from.',
   },
   'dry-run': {
     ...RESTORE,
@@ -111,7 +114,7 @@ export const BACKUP_OPTIONS = {
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'Restore everything but the SQL data, as into a cluster without PostgreSQL.',
+    description: 'Restore everything except the SQL data, for example into a cluster without PostgreSQL.',
   },
   replace: {
     ...RESTORE,
@@ -125,6 +128,7 @@ export const BACKUP_OPTIONS = {
     commands: ['restore', 'backup'],
     ...TEXT,
     placeholder: 'DIR',
-    description: 'Directory to unpack the backup in, kept after an interruption. Default: a temporary one.',
+    description:
+      'The directory to unpack the backup in. It is kept if the restore is interrupted. The default is a temporary directory.',
   },
 } as const satisfies Record<string, OptionSpec>;

@@ -10,18 +10,23 @@ const TEXT = {
 } as const;
 
 export const TARGET_OPTIONS = {
-  's3-endpoint': { ...TEXT, placeholder: 'URL', description: 'The server of an s3:// target. There is no default.' },
+  's3-endpoint': {
+    ...TEXT,
+    placeholder: 'URL',
+    description: 'The URL of the server for an s3:// target. There is no default.',
+  },
   's3-region': { ...TEXT, default: 'us-east-1', placeholder: 'REGION', description: 'The region of the bucket.' },
   's3-access-key': { ...TEXT, placeholder: 'ID', description: 'The access key for the bucket.' },
   's3-secret-key': {
     ...TEXT,
     placeholder: 'SECRET',
-    description: 'Its secret. Flags are visible to other users: prefer FOLKMOOT_S3_SECRET_KEY.',
+    description:
+      'The secret key for the bucket. Other users of the machine can see flags, so prefer FOLKMOOT_S3_SECRET_KEY.',
   },
   's3-session-token': {
     ...TEXT,
     placeholder: 'TOKEN',
-    description: 'With temporary keys. Prefer FOLKMOOT_S3_SESSION_TOKEN.',
+    description: 'The session token that comes with temporary S3 keys. Prefer FOLKMOOT_S3_SESSION_TOKEN to the flag.',
   },
   's3-virtual-hosted': {
     ...TEXT,
@@ -33,7 +38,8 @@ export const TARGET_OPTIONS = {
   passphrase: {
     ...TEXT,
     placeholder: 'TEXT',
-    description: 'Encrypts a new target, and opens an encrypted one. Prefer FOLKMOOT_PASSPHRASE or the file below.',
+    description:
+      'The passphrase that encrypts a new backup target, or opens an encrypted one. Prefer FOLKMOOT_PASSPHRASE or --passphrase-file to the flag.',
   },
   'passphrase-file': { ...TEXT, placeholder: 'FILE', description: 'A file whose first line is the passphrase.' },
 } as const satisfies Record<string, OptionSpec>;

@@ -8,7 +8,7 @@ export const CLUSTER_OPTIONS = {
     default: [],
     placeholder: 'HOST,...',
     description:
-      'Seed nodes (HOST or HOST:PEER-PORT): all initial members, this node included, or members of the cluster to join. Without it the node forms its own cluster.',
+      'The nodes to contact at the start, each as HOST or HOST:PEER-PORT. For a new cluster, list all its nodes, including this one. To join an existing cluster, list some of its members. Without this option the node forms a cluster of its own.',
     commands: START,
     reloadable: false,
   },
@@ -19,7 +19,8 @@ export const CLUSTER_OPTIONS = {
     min: 1,
     max: 9,
     placeholder: 'N',
-    description: 'How many nodes to start.',
+    description:
+      'How many nodes to start. Without it, `up` on an existing --data directory starts all the nodes stored there.',
     commands: ['up', 'verify'],
     reloadable: false,
     flagOnly: true,
@@ -31,7 +32,8 @@ export const CLUSTER_OPTIONS = {
     min: 0,
     max: 2_000,
     placeholder: 'N',
-    description: 'Number of tablets (shards) of a new cluster. 0: four per initial node.',
+    description:
+      'How many tablets a new cluster begins with. A tablet is a shard: a part of the Redis and CQL data that has its own replicas and leader. 0 means four tablets per initial node.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -43,7 +45,7 @@ export const CLUSTER_OPTIONS = {
     max: 7,
     placeholder: 'N',
     description:
-      'Replicas of each tablet in a new cluster, reached as nodes join; `folkmoot replication-factor` changes it later. A majority of them must be up; an even number survives no more than the odd one below.',
+      'How many replicas each tablet of a new cluster gets, once there are enough nodes. `folkmoot replication-factor` changes it later. A majority of the replicas must be up, so an even number survives no more failures than the odd number below it.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -55,7 +57,7 @@ export const CLUSTER_OPTIONS = {
     max: 86_400_000,
     placeholder: 'MS',
     description:
-      'Rebalance replicas and leaders to a node once it has been up this long; 0 disables it, and automatic splits and merges too. Use the same value on all nodes.',
+      'How long a node must have been up before replicas and leaders are moved to it. 0 turns off rebalancing, and also automatic splits and merges. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -67,7 +69,7 @@ export const CLUSTER_OPTIONS = {
     max: 1024 ** 4,
     placeholder: 'BYTES',
     description:
-      'Split a tablet that holds more; 0 leaves all splits and merges to `folkmoot tablets`. Use the same value on all nodes.',
+      'Split a tablet when it grows beyond this size. With 0, tablets are split and merged only by `folkmoot tablets`. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -78,7 +80,8 @@ export const CLUSTER_OPTIONS = {
     min: 0,
     max: 7 * 86_400_000,
     placeholder: 'MS',
-    description: 'Merge small and quiet tablets once they are this old.',
+    description:
+      'How old tablets must be before they are merged automatically. Only small tablets with little traffic are merged.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -90,7 +93,7 @@ export const CLUSTER_OPTIONS = {
     max: 7 * 86_400_000,
     placeholder: 'MS',
     description:
-      'Rebuild the replicas of a node elsewhere once it has been dead this long; 0 disables it. Use the same value on all nodes.',
+      'How long a node must have been down before its replicas are rebuilt on other nodes. 0 turns this off. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -101,7 +104,7 @@ export const CLUSTER_OPTIONS = {
     choices: ['spread', 'together'],
     placeholder: 'HOW',
     description:
-      'Redis database 0 of a new cluster. `spread`: over all tablets, as in Redis Cluster. `together`: on one tablet, so that any keys can be used in one command, as on a single Redis.',
+      'Where a new cluster keeps the keys of Redis database 0. `spread` distributes them over all tablets, as Redis Cluster does. `together` keeps them on one tablet, so that one command can use any keys, as on a single Redis.',
     commands: ['up', 'start', 'init'],
     reloadable: false,
   },
@@ -110,7 +113,8 @@ export const CLUSTER_OPTIONS = {
     type: 'list',
     default: ['mymaster'],
     placeholder: 'NAME,...',
-    description: 'The names under which clients of --sentinel-port ask for the master. Use the same on all nodes.',
+    description:
+      'The master names that Sentinel clients may ask for on --sentinel-port. Use the same names on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -122,7 +126,7 @@ export const CLUSTER_OPTIONS = {
     max: 4,
     placeholder: 'N',
     description:
-      'Keep the cluster version from rising above N until "folkmoot upgrade finish"; after that the option is ignored. At 3, the nodes can return to release 0.3. Use the same value on all nodes.',
+      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; after that the option is ignored. While the version is 3, the nodes can return to release 0.3. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -132,7 +136,7 @@ export const CLUSTER_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'Instead of `folkmoot init`: the first node of --join forms the cluster, with --superuser, once all of them answer and none belongs to one.',
+      'Form the cluster without `folkmoot init`. The first node in --join does so, with the user from --superuser, once all listed nodes answer and none of them belongs to a cluster.',
     commands: START,
     reloadable: false,
   },

@@ -11,7 +11,8 @@ export const LIMIT_OPTIONS = {
     min: 1,
     max: 1_000_000,
     placeholder: 'N',
-    description: 'Maximum client connections per door and node.',
+    description:
+      'The maximum number of client connections that a node accepts for each protocol (Redis, CQL and PostgreSQL).',
     commands: LOCAL,
     reloadable: false,
   },
@@ -33,7 +34,8 @@ export const LIMIT_OPTIONS = {
     min: MIB,
     max: 16 * 1_024 * MIB,
     placeholder: 'BYTES',
-    description: 'Bytes of writes in flight in one tablet; past it clients wait or are told to try again.',
+    description:
+      'The maximum size of all unfinished writes to one tablet. Beyond it, clients wait or are told to try again.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -45,7 +47,7 @@ export const LIMIT_OPTIONS = {
     max: 1_024 * 1_024 * MIB,
     placeholder: 'BYTES',
     description:
-      'Memory for the requests and replies of all clients of one node; past it the largest connections are closed. 0 is a quarter of the memory.',
+      'The memory that one node may use for the requests and replies of all its clients. Beyond it, the node closes the connections that use the most. 0 means a quarter of the available memory.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -57,7 +59,7 @@ export const LIMIT_OPTIONS = {
     max: 16 * 1_024 * MIB,
     placeholder: 'BYTES',
     description:
-      'Rate limit for the replicas that this node copies to others. While it is busy, rebalancing gets a sixteenth.',
+      'The maximum rate at which this node copies replicas to other nodes. While the node is busy, copies for rebalancing get a sixteenth of this rate.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -68,7 +70,7 @@ export const LIMIT_OPTIONS = {
     min: 0,
     max: 64 * 1_024 * MIB,
     placeholder: 'BYTES',
-    description: 'Read cache size per node; 0 disables it.',
+    description: 'The size of the read cache of each node. 0 turns the cache off.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -12,7 +12,7 @@ export const TIMING_OPTIONS = {
     min: 10,
     max: 10_000,
     placeholder: 'MS',
-    description: 'Interval between heartbeats of nodes.',
+    description: 'How often nodes send heartbeats to each other.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -24,7 +24,7 @@ export const TIMING_OPTIONS = {
     max: 60_000,
     placeholder: 'MS',
     description:
-      'Failure detection timeout and lease duration: the minimum time until a dead leader is replaced. At least three heartbeats.',
+      "How long a node may be silent before it counts as failed. This is also the length of a leader's lease, and so the minimum time until a dead leader is replaced. It must be at least three heartbeat intervals.",
     commands: LOCAL,
     reloadable: false,
   },
@@ -35,7 +35,7 @@ export const TIMING_OPTIONS = {
     min: 5,
     max: 1_000,
     placeholder: 'MS',
-    description: "Raft's unit of time.",
+    description: 'The length of a Raft tick, the unit of --election-ticks.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -47,7 +47,7 @@ export const TIMING_OPTIONS = {
     max: 100,
     placeholder: 'N',
     description:
-      'Election timeout in ticks, randomized up to twice this. The first election after --support-duration-ms begins sooner.',
+      'The Raft election timeout in ticks. Each wait is chosen at random between this value and twice this value. The first election after a leader has been silent for --support-duration-ms begins sooner.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -59,7 +59,7 @@ export const TIMING_OPTIONS = {
     max: 60_000,
     placeholder: 'MS',
     description:
-      'Longest time before changes are flushed to the store; at the default, a minute under sustained writes. Durability rests on the WAL.',
+      'The longest time before changes are flushed from memory to the store on disk. With the default value, a tablet under sustained writes waits up to a minute. This does not affect durability, since every write is already in the write-ahead log.',
     commands: LOCAL,
     reloadable: false,
   },
@@ -82,7 +82,7 @@ export const TIMING_OPTIONS = {
     max: 600_000,
     placeholder: 'MS',
     description:
-      'Timeout for each step of a graceful shutdown: handing over PostgreSQL, handing over tablets, closing connections.',
+      'The time limit for each step of a graceful shutdown: handing over the PostgreSQL primary, handing over the leadership of tablets, and closing connections.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -22,7 +22,11 @@ export async function runBackupCommand(context: CommandContext): Promise<ExitCod
   const { words, argument, options } = context;
   if (options.now !== (words.length === 0)) {
     const problem = options.now ? '--now takes no target' : 'the target is missing';
-    throw new FolkmootError('OPTION_INVALID', problem, 'Write folkmoot backup create TARGET, or folkmoot backup --now.');
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      problem,
+      'Write folkmoot backup create TARGET, or folkmoot backup --now.',
+    );
   }
   if (options.now) return askForBackup(context);
   if (words.length === 1) return runWithOneWord(context);

@@ -8,7 +8,7 @@ test.each(['2026-03-01T14:30:00.000Z', '2026-03-01 14:30Z', '2026-03-01T16:30+02
 test.each(['', '5', '2026-03-01', '2026-03-01T14:30', '2026-02-30T14:30Z', '2026-03-01T25:00Z'])(
   '"%s" is refused',
   (text) => {
-    expect(() => parseTime(text)).toThrow('no time with a zone');
+    expect(() => parseTime(text)).toThrow('not a time with a zone');
   },
 );
 

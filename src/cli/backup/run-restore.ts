@@ -54,7 +54,10 @@ function selectionOf(options: OptionValues): Selection | OneDatabase {
 function databaseNumber(flag: string, text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
   if (/^\d+$/.test(text) && Number(text) < DATABASE_COUNT) return Number(text);
-  throw invalid(`${flag} is "${text}", which is no Redis database`, `Write a number from 0 to ${DATABASE_COUNT - 1}.`);
+  throw invalid(
+    `${flag} is "${text}", which is not a Redis database`,
+    `Write a number from 0 to ${DATABASE_COUNT - 1}.`,
+  );
 }
 
 /** The zone is required: a wrong guess would restore the wrong hour without a word. */
@@ -64,7 +67,7 @@ export function parseTime(text: string): number {
   // Date.parse takes the 30th of February.
   if (day !== undefined && !Number.isNaN(time_ms) && new Date(day).toJSON()?.startsWith(day)) return time_ms;
   throw invalid(
-    `--time is "${text}", which is no time with a zone`,
+    `--time is "${text}", which is not a time with a zone`,
     'Write 2026-03-01T14:30:00Z or 2026-03-01T16:30+02:00.',
   );
 }

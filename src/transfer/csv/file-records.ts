@@ -80,7 +80,9 @@ async function* piecesOf(
   } catch (error) {
     if (errnoOf(error) !== 'ERR_ENCODING_INVALID_ENCODED_DATA') throw error;
     // A chunk may begin in the middle of a character.
-    const [readable = ''] = (line > 1 ? /^\ufffd{0,3}[^\ufffd]*/ : /^[^\ufffd]*/).exec(new TextDecoder(marked ?? encoding).decode(chunk)) ?? [];
+    const [readable = ''] =
+      (line > 1 ? /^\ufffd{0,3}[^\ufffd]*/ : /^[^\ufffd]*/).exec(new TextDecoder(marked ?? encoding).decode(chunk)) ??
+      [];
     const advice = `save it as UTF-8, or name its encoding: for Excel in Western languages, ${adding('encoding=windows-1252')}`;
     throw new Misread(line + lineEndsIn(readable), undefined, `the file is not in ${marked ?? encoding}; ${advice}`);
   }

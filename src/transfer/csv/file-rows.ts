@@ -101,7 +101,8 @@ function cellAt({ name, type }: RawColumn, field: Field, line: number, options: 
     const advice =
       error instanceof SyntaxError && type.kind === 'native'
         ? undefined
-        : (adviceFor(type, field) ?? (isFirst ? `if this line names the columns, ${adding('header=true')}` : undefined));
+        : (adviceFor(type, field) ??
+          (isFirst ? `if this line names the columns, ${adding('header=true')}` : undefined));
     throw new Misread(line, name, advice === undefined ? problem : `${problem}; ${advice}`);
   }
 }

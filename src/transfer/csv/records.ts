@@ -62,7 +62,8 @@ export class RecordReader {
 
   /** The last record, if it has no line end. */
   end(): Generator<Field[]> {
-    if (this.#place === 'quoted' || this.#isEscaped) throw new SyntaxError('the file ends within this field; a closing quote may be missing');
+    if (this.#place === 'quoted' || this.#isEscaped)
+      throw new SyntaxError('the file ends within this field; a closing quote may be missing');
     return this.read('\n');
   }
 

@@ -81,7 +81,7 @@ export function oneKeyspace(content: SectionContent, name: string, as: string): 
     throw new FolkmootError(
       'NOT_FOUND',
       `the backup has no keyspace ${name} at that time`,
-      `It has ${names.join(', ') || 'none'}. Choose an earlier seal with --time.`,
+      `It has ${names.join(', ') || 'none'}. Choose an earlier restore point with --time.`,
     );
   }
   if (!isValidName(as)) throw unusable(as, `Use up to ${NAME_LENGTH_MAX} letters, digits and underscores.`);
