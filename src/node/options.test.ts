@@ -52,6 +52,11 @@ test('a config file that is missing or no JSON is an error with the path', async
   });
 });
 
+test('a mistake in the config file is named with its line', async () => {
+  const config = await fileWith('{\n  "redis-port": 1,\n}\n');
+  await expect(loadOptions('start', { config }, {})).rejects.toThrow(/at line 3$/);
+});
+
 test('every option of a node gets its value', async () => {
   const flags = {
     'max-clients': '5',

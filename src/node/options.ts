@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import type { FirstAccess } from '../admin/admin-source.ts';
 import { decodeText } from '../base/decode-text.ts';
-import { FolkmootError } from '../base/errors.ts';
+import { describeError, FolkmootError } from '../base/errors.ts';
 import { type Logger, silentLogger } from '../base/log.ts';
 import { type OptionSources, type ResolvedOptions, resolveOptions } from '../base/option-values.ts';
 import type { CommandName } from '../base/options/option-spec.ts';
@@ -43,10 +43,11 @@ async function readConfigFile(path: string): Promise<unknown> {
   try {
     return JSON.parse(text);
   } catch (error) {
-    const detail = error instanceof Error ? error.message : String(error);
-    throw new FolkmootError('CONFIG_FILE', `${path} is not JSON: ${detail}`, 'Write it as {"redis-port": 6379, ...}.', {
-      cause: error,
-    });
+    const detail = describeError(error)
+      .text.replace(/position (\d+).*/, (_all, at) => `line ${text.slice(0, Number(at)).split('\n').length}`)
+      .replace(/\s+/g, ' ');
+    const cure = 'Write it as {"redis-port": 6379, ...}, without comments and without a comma after the last entry.';
+    throw new FolkmootError('CONFIG_FILE', `${path} is not JSON: ${detail}`, cure, { cause: error });
   }
 }
 
