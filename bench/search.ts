@@ -128,7 +128,8 @@ async function measureQueries(size: number): Promise<void> {
 }
 
 async function measureVectors(size: number, dimensions: number): Promise<void> {
-  const blob = (): string => Buffer.from(Float32Array.from({ length: dimensions }, Math.random).buffer).toString('latin1');
+  const blob = (): string =>
+    Buffer.from(Float32Array.from({ length: dimensions }, Math.random).buffer).toString('latin1');
   const schema = `PREFIX 1 v: SCHEMA group TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM ${dimensions} DISTANCE_METRIC COSINE`;
   await ask(client, 'FT.CREATE', 'v', ...schema.split(' '));
   await load(0, size, (n) => ['HSET', `v:${n}`, 'group', String(n % 100), 'v', blob()], 'with vectors');

@@ -65,18 +65,24 @@ test('the rate limiter counts each visitor for itself', async () => {
   ]);
 });
 
-test.skipIf(!hasPostgres)(`the three programs of the README read what they wrote${needs(hasPostgres, 'PostgreSQL')}`, async () => {
-  const { host, ports } = cluster.nodes[0] as (typeof cluster.nodes)[number];
-  const actual = { 5432: ports.postgres, 5433: ports.postgresRead, 6379: ports.redis, 9042: ports.cql };
-  const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
-  const printed: string[] = [];
-  for (const [, text = ''] of readme.matchAll(/```js\n(.*?)```/gs)) {
-    const program = text.replace(/127\.0\.0\.1:(\d+)/g, (_all, port: keyof typeof actual) => `${host}:${actual[port]}`);
-    const args = ['--input-type=module', '--eval', program];
-    printed.push((await promisify(execFile)(process.execPath, args, { cwd: EXAMPLES, timeout: 60_000 })).stdout);
-  }
-  expect(printed).toEqual(['Oulu\n', 'Oulu\n', 'Oulu\n']);
-});
+test.skipIf(!hasPostgres)(
+  `the three programs of the README read what they wrote${needs(hasPostgres, 'PostgreSQL')}`,
+  async () => {
+    const { host, ports } = cluster.nodes[0] as (typeof cluster.nodes)[number];
+    const actual = { 5432: ports.postgres, 5433: ports.postgresRead, 6379: ports.redis, 9042: ports.cql };
+    const readme = readFileSync(new URL('../README.md', import.meta.url), 'utf8');
+    const printed: string[] = [];
+    for (const [, text = ''] of readme.matchAll(/```js\n(.*?)```/gs)) {
+      const program = text.replace(
+        /127\.0\.0\.1:(\d+)/g,
+        (_all, port: keyof typeof actual) => `${host}:${actual[port]}`,
+      );
+      const args = ['--input-type=module', '--eval', program];
+      printed.push((await promisify(execFile)(process.execPath, args, { cwd: EXAMPLES, timeout: 60_000 })).stdout);
+    }
+    expect(printed).toEqual(['Oulu\n', 'Oulu\n', 'Oulu\n']);
+  },
+);
 
 describe('getting started', () => {
   const JARS = jarsOf('examples/java');
