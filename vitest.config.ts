@@ -8,7 +8,7 @@ const ALONE = [
   'src/node/warm-up.test.ts',
   'src/pg/group/activity.test.ts',
   'src/pg/server/unknown-room.pg.test.ts',
-  'src/storage/lmdb-store.test.ts',
+  'src/storage/store/lmdb-store.test.ts',
 ];
 
 /** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them, or are skipped. */

@@ -97,8 +97,7 @@ const forbidden = [
     severity: 'error',
     from: {
       path: '^src/(raft|tablet|storage|cluster)/',
-      pathNot:
-        '(\\.test|test-support|liveness/(worker|udp-network)|storage/(lmdb-|node-store|unchecked-starts|free-space|volume-space))',
+      pathNot: '(\\.test|test-support|liveness/(worker|udp-network)|storage/(store/|free-space|volume-space))',
     },
     to: { path: '^(node:)?(fs|net|dgram|child_process|timers|worker_threads)' },
   },

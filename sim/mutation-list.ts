@@ -21,14 +21,14 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'cache-keeps-a-written-key',
     focus: 'disks',
-    edits: [{ file: 'src/storage/flush-set.ts', find: 'if (!cache.isInUse) return;', replace: 'return;' }],
+    edits: [{ file: 'src/storage/overlay/flush-set.ts', find: 'if (!cache.isInUse) return;', replace: 'return;' }],
   },
   {
     name: 'frozen-generation-is-not-read',
     focus: 'disks',
     edits: [
       {
-        file: 'src/storage/overlay.ts',
+        file: 'src/storage/overlay/overlay.ts',
         find: 'if (seen === undefined) seen = this.#frozen?.get(key, hashed);',
         replace: '',
       },
@@ -37,7 +37,9 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'commit-ends-later-writes',
     focus: 'disks',
-    edits: [{ file: 'src/storage/pending-cells.ts', find: 'if (cell.sequence !== sequence) continue;', replace: '' }],
+    edits: [
+      { file: 'src/storage/overlay/pending-cells.ts', find: 'if (cell.sequence !== sequence) continue;', replace: '' },
+    ],
   },
   {
     name: 'sleepers-miss-a-change-of-support',
@@ -223,7 +225,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'disks',
     edits: [
       {
-        file: 'src/storage/wal-format.ts',
+        file: 'src/storage/wal/format.ts',
         find: '  if (crc32(from.subarray(at + 8, at + BATCH_HEADER_BYTES + payloadLength), salt) !== crc) return null;\n',
         replace: '',
       },
@@ -486,32 +488,32 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'durable-blocks-written-again',
     focus: 'disks',
-    edits: [{ file: 'src/storage/wal.ts', find: 'options.blockBytes ?? BLOCK_BYTES', replace: '512' }],
+    edits: [{ file: 'src/storage/wal/wal.ts', find: 'options.blockBytes ?? BLOCK_BYTES', replace: '512' }],
   },
   {
     name: 'failed-write-stays-in-the-cache',
     focus: 'disks',
-    edits: [{ file: 'src/storage/wal.ts', find: 'this.#eraseAndFail(file, new', replace: 'this.#fail(new' }],
+    edits: [{ file: 'src/storage/wal/wal.ts', find: 'this.#eraseAndFail(file, new', replace: 'this.#fail(new' }],
   },
   {
     name: 'full-disk-ends-the-node',
     focus: 'disks',
-    edits: [{ file: 'src/storage/wal.ts', find: 'if (isDiskFull(error)) {', replace: 'if (false) {' }],
+    edits: [{ file: 'src/storage/wal/wal.ts', find: 'if (isDiskFull(error)) {', replace: 'if (false) {' }],
   },
   {
     name: 'aborted-flush-forgotten',
     focus: 'disks',
-    edits: [{ file: 'src/storage/overlay.ts', find: 'this.#young = frozen;', replace: '' }],
+    edits: [{ file: 'src/storage/overlay/overlay.ts', find: 'this.#young = frozen;', replace: '' }],
   },
   {
     name: 'needed-segment-recycled',
     focus: 'disks',
-    edits: [{ file: 'src/storage/wal.ts', find: 'if (this.#groups.isNeeded(oldest)) return;', replace: '' }],
+    edits: [{ file: 'src/storage/wal/wal.ts', find: 'if (this.#groups.isNeeded(oldest)) return;', replace: '' }],
   },
   {
     name: 'damage-taken-for-a-torn-tail',
     focus: 'disks',
-    edits: [{ file: 'src/storage/wal-recovery.ts', find: 'if (later === null) break;', replace: 'break;' }],
+    edits: [{ file: 'src/storage/wal/recovery.ts', find: 'if (later === null) break;', replace: 'break;' }],
   },
   {
     name: 'range-delete-forgotten-in-a-flush',

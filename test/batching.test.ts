@@ -8,7 +8,7 @@ import { Cluster, Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { LinkOutput } from '../src/cluster/transport/output.ts';
 import { completeNodeOptions, Node } from '../src/index.ts';
-import { PendingBatch } from '../src/storage/pending-batch.ts';
+import { PendingBatch } from '../src/storage/overlay/pending-batch.ts';
 import { RaftFrameWriter } from '../src/tablet/raft-frame.ts';
 import { freePorts } from './support/ports.ts';
 

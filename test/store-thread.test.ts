@@ -7,15 +7,15 @@ import { pathToFileURL } from 'node:url';
 import type { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../src/node/launch/addresses.ts';
-import { FlushSet } from '../src/storage/flush-set.ts';
-import { StoreThreadCode } from '../src/storage/lmdb-thread.ts';
-import { NodeStore } from '../src/storage/node-store.ts';
 import type { MayRest } from '../src/storage/ordered-store.ts';
-import { Overlay, type PendingBatch } from '../src/storage/overlay.ts';
+import { FlushSet } from '../src/storage/overlay/flush-set.ts';
+import { Overlay, type PendingBatch } from '../src/storage/overlay/overlay.ts';
+import { StoreThreadCode } from '../src/storage/store/lmdb-thread.ts';
+import { NodeStore } from '../src/storage/store/node-store.ts';
 import { killCommands, portFlags, RunningCommand } from './support/command.ts';
 import { connectRedis } from './support/connect-redis.ts';
 
-const WORKER = new URL('../dist/storage/lmdb-worker.js', import.meta.url);
+const WORKER = new URL('../dist/storage/store/lmdb-worker.js', import.meta.url);
 const KEYS = 3_500;
 const key = (at: number) => `key:${String(at).padStart(5, '0')}`;
 

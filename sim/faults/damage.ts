@@ -12,7 +12,7 @@ import {
   getSegmentHeader,
   padded,
   segmentNumber,
-} from '../../src/storage/wal-format.ts';
+} from '../../src/storage/wal/format.ts';
 import type { Tablet } from '../../src/tablet/tablet.ts';
 import type { Machine } from '../cluster/machine.ts';
 import { WAL_FOLDER } from '../cluster/node-process.ts';

@@ -13,7 +13,7 @@ import {
   padded,
   RecordKind,
   type WalRecord,
-} from '../../src/storage/wal-format.ts';
+} from '../../src/storage/wal/format.ts';
 import type { DiskObserver } from '../world/sim-disk.ts';
 import { Violation } from './violation.ts';
 

@@ -45,7 +45,7 @@ import { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 import { groupsRemovalGuard } from '../pg/groups/removal-guard.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { pretendFull } from '../storage/free-space.ts';
-import { Wal } from '../storage/wal.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { adminUsers } from './admin-users.ts';
 import { AuditFile } from './audit-file.ts';
 import { gatherCheckup, serveVitals } from './checkups.ts';

@@ -12,14 +12,14 @@ import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
-import type { LmdbStoreOptions } from '../storage/lmdb-store.ts';
-import { StoreThreadCode } from '../storage/lmdb-thread.ts';
-import { NodeStore } from '../storage/node-store.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
+import type { LmdbStoreOptions } from '../storage/store/lmdb-store.ts';
+import { StoreThreadCode } from '../storage/store/lmdb-thread.ts';
+import { NodeStore } from '../storage/store/node-store.ts';
 
 /** From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of. */
 const STORE_WORKER = new URL(
-  `../storage/lmdb-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`,
+  `../storage/store/lmdb-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`,
   import.meta.url,
 );
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../base/log.ts';
-import { LmdbStore } from '../storage/lmdb-store.ts';
+import { LmdbStore } from '../storage/store/lmdb-store.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealDisk } from './real-disk.ts';
 

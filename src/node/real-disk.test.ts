@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Disk, DiskFile } from '../base/disk.ts';
 import { silentLogger } from '../base/log.ts';
 import { Prng } from '../base/prng.ts';
-import { Wal } from '../storage/wal.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { RealDisk } from './real-disk.ts';
 
 let folder = '';

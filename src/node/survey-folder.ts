@@ -6,7 +6,7 @@ import { type Survey, surveyStorage } from '../cluster/membership/recovery/inven
 import type { NodeId } from '../cluster/view.ts';
 import { GROUP_SECTION, type GroupId, type GroupRecord } from '../pg/group/group-record.ts';
 import { readGroups } from '../pg/groups/directory.ts';
-import { recoverLog } from '../storage/wal-recovery.ts';
+import { recoverLog } from '../storage/wal/recovery.ts';
 import { openCheckedStore, sparesIn } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';
 import { RealDisk } from './real-disk.ts';

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { DamagedError } from './errors.ts';
 import { MemoryStore } from './memory-store.test-support.ts';
 import type { ByteKey } from './ordered-store.ts';
-import { type FlushSet, Overlay, type PendingBatch } from './overlay.ts';
+import { type FlushSet, Overlay, type PendingBatch } from './overlay/overlay.ts';
 import { decodeSnapshotChunk, encodeSnapshotChunk, SnapshotReader, SnapshotReceiver } from './snapshot.ts';
 
 const key = (i: number): ByteKey => `k${String(i).padStart(6, '0')}`;

@@ -16,7 +16,7 @@ import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
 import { DamagedError } from './errors.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
-import type { Overlay } from './overlay.ts';
+import type { Overlay } from './overlay/overlay.ts';
 import { type ByteCursor, getVarint, putVarint } from './varint.ts';
 
 export const SNAPSHOT_CHUNK_VERSION = 1;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { ConfChangeType } from '../raft/types.ts';
 import { MemoryStore } from '../storage/memory-store.test-support.ts';
-import { CHECKPOINT_AT, segmentName } from '../storage/wal-format.ts';
-import type { RecoveredGroup } from '../storage/wal-types.ts';
+import { CHECKPOINT_AT, segmentName } from '../storage/wal/format.ts';
+import type { RecoveredGroup } from '../storage/wal/types.ts';
 import { lostReplicas } from './damage.ts';
 import { get, Outcome, Probe, put, Rig, TABLET } from './host-rig.test-support.ts';
 import { replicaId } from './replica-id.ts';

@@ -12,7 +12,7 @@
  * All are lost when the store has seen a later batch than the log holds (`logWitness`).
  */
 import { type Message, MessageType } from '../raft/types.ts';
-import type { RecoveredGroup, WalRecovery } from '../storage/wal-types.ts';
+import type { RecoveredGroup, WalRecovery } from '../storage/wal/types.ts';
 import type { Tablet } from './tablet.ts';
 import type { TabletMeta } from './tablet-meta.ts';
 

@@ -12,7 +12,7 @@
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import type { RoomWaits } from './room-waits.ts';
 
 const LOOK_INTERVAL_MS = 250;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { MemoryStore } from '../storage/memory-store.test-support.ts';
-import { Overlay } from '../storage/overlay.ts';
+import { Overlay } from '../storage/overlay/overlay.ts';
 import { encodeWriteBatch } from '../storage/write-batch.ts';
 import { FlushSchedule } from './flush-schedule.ts';
 

@@ -14,7 +14,7 @@ import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Entry, LogIndex, OlderEntries } from '../raft/types.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
-import { LOG_ENTRY_BYTES } from '../storage/overlay.ts';
+import { LOG_ENTRY_BYTES } from '../storage/overlay/overlay.ts';
 import { Backlog, slicePart } from './backlog.ts';
 import { BacklogFiles } from './backlog-files.ts';
 import { storedBytes } from './stored-bytes.ts';

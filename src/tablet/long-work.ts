@@ -6,7 +6,7 @@
  */
 import type { Raft } from '../raft/raft.ts';
 import type { ByteKey, Visitor } from '../storage/ordered-store.ts';
-import type { Overlay } from '../storage/overlay.ts';
+import type { Overlay } from '../storage/overlay/overlay.ts';
 
 /** Between two announcements: about a millisecond. An entry is a step, and so is each KB of its value. */
 const STEPS = 1_024;

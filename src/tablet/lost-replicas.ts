@@ -7,7 +7,7 @@ import type { Logger } from '../base/log.ts';
 import type { Entry, LogIndex } from '../raft/types.ts';
 import { type DamagedError, isNoRoom } from '../storage/errors.ts';
 import type { ByteKey, OrderedStore } from '../storage/ordered-store.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import type { LostReplica } from './damage.ts';
 import type { StoreQueue } from './store-queue.ts';
 import { entriesAfter } from './stuck-tails.ts';

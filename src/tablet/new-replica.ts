@@ -1,6 +1,6 @@
 /** A replica is in the log before it is in the store (damage.ts). */
 import type { ReplicaId } from '../raft/types.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { encodeConfState } from './conf-state-codec.ts';
 import { newState, type RaftState } from './recovered-state.ts';
 import type { NewReplica } from './tablet-host-options.ts';

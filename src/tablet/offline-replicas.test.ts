@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { MemoryDisk } from '../storage/memory-disk.test-support.ts';
 import { MemoryStore } from '../storage/memory-store.test-support.ts';
-import { openWal } from '../storage/wal.test-support.ts';
+import { openWal } from '../storage/wal/wal.test-support.ts';
 import { OfflineReplica, ReplicaRewriter } from './offline-replicas.ts';
 import { replicaId } from './replica-id.ts';
 

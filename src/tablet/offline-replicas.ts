@@ -10,9 +10,9 @@ import {
   type StoreChange,
   storeChange,
 } from '../storage/ordered-store.ts';
-import { Overlay } from '../storage/overlay.ts';
-import type { Wal } from '../storage/wal.ts';
-import type { WalRecovery } from '../storage/wal-types.ts';
+import { Overlay } from '../storage/overlay/overlay.ts';
+import type { WalRecovery } from '../storage/wal/types.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { EMPTY_CONF_STATE, encodeConfState } from './conf-state-codec.ts';
 import { lostReplicas } from './damage.ts';
 import { LongWork } from './long-work.ts';

@@ -1,7 +1,7 @@
 /** What a replica starts with: after a restart put together from what the store has applied and what the WAL holds beyond it. */
 import { assert } from '../base/assert.ts';
 import type { Entry, HardState, ReplicaId, SnapshotMeta } from '../raft/types.ts';
-import type { RecoveredGroup } from '../storage/wal-types.ts';
+import type { RecoveredGroup } from '../storage/wal/types.ts';
 import { decodeConfState, EMPTY_CONF_STATE } from './conf-state-codec.ts';
 import type { TabletMeta } from './tablet-meta.ts';
 

@@ -3,8 +3,8 @@
 import { raftDefaults } from '../raft/config.ts';
 import { Raft } from '../raft/raft.ts';
 import type { ReplicaId, SupportOracle } from '../raft/types.ts';
-import { Overlay } from '../storage/overlay.ts';
-import { ReadCachePool } from '../storage/read-cache.ts';
+import { Overlay } from '../storage/overlay/overlay.ts';
+import { ReadCachePool } from '../storage/overlay/read-cache.ts';
 import type { LogRetention } from './log-retention.ts';
 import type { RaftState } from './recovered-state.ts';
 import { nodeOf } from './replica-id.ts';

@@ -12,7 +12,7 @@ import {
   type OrderedStore,
   STORE_TRANSACTION_CHANGES_MAX,
 } from '../storage/ordered-store.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import type { StoreQueue } from './store-queue.ts';
 import type { Tablet } from './tablet.ts';
 import { encodeTabletMeta, metaKey, metaOf } from './tablet-meta.ts';

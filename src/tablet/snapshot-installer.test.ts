@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { MemoryStore } from '../storage/memory-store.test-support.ts';
-import { Overlay } from '../storage/overlay.ts';
+import { Overlay } from '../storage/overlay/overlay.ts';
 import { SnapshotReader } from '../storage/snapshot.ts';
 import { encodeWriteBatch } from '../storage/write-batch.ts';
 import { RoomWaits } from './room-waits.ts';

@@ -3,7 +3,7 @@ import { assert } from '../base/assert.ts';
 import type { Logger } from '../base/log.ts';
 import { type Message, MessageType, type SnapshotMeta } from '../raft/types.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { encodeConfState, membersOf } from './conf-state-codec.ts';
 import type { SnapshotSink, SupportSource } from './peer-link.ts';
 import { readRaftFrame } from './raft-frame.ts';

@@ -10,7 +10,6 @@
 import { assert } from '../base/assert.ts';
 import type { Clock, Timer } from '../base/clock.ts';
 import { isNoRoom } from '../storage/errors.ts';
-import { FlushSet } from '../storage/flush-set.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -19,7 +18,8 @@ import {
   STORE_TRANSACTION_BYTES,
   STORE_TRANSACTION_CHANGES_MAX,
 } from '../storage/ordered-store.ts';
-import type { Wal } from '../storage/wal.ts';
+import { FlushSet } from '../storage/overlay/flush-set.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { BUSY_FREE_BYTES_MIN, FlushSchedule, type FlushScheduleOptions } from './flush-schedule.ts';
 import type { LogRetention } from './log-retention.ts';
 import type { StoreQueue } from './store-queue.ts';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { Prng } from '../base/prng.ts';
-import { Wal } from '../storage/wal.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { Outcome, put, Rig, type Station, TABLET } from './host-rig.test-support.ts';
 import { replicaId } from './replica-id.ts';
 import { encodeLostMeta, metaKey, readMetas } from './tablet-meta.ts';

@@ -5,8 +5,8 @@
  */
 import type { Clock } from '../base/clock.ts';
 import type { Entry, LogIndex } from '../raft/types.ts';
-import type { Wal } from '../storage/wal.ts';
-import { RECORD_HEADER_BYTES } from '../storage/wal-format.ts';
+import { RECORD_HEADER_BYTES } from '../storage/wal/format.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import type { Tablet } from './tablet.ts';
 
 const LOOK_INTERVAL_MS = 500;

@@ -12,7 +12,7 @@ import { assert } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import type { LogIndex, Term } from '../raft/types.ts';
 import type { ByteKey, KeyFinder, KeyRange, OrderedStore } from '../storage/ordered-store.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import type { LostReplicas } from './lost-replicas.ts';
 import { type LoggedReplica, logNewReplica } from './new-replica.ts';
 import type { AfterPart, ReplicaSweeper } from './replica-sweeper.ts';

@@ -5,7 +5,7 @@
 import { assert, unreachable } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../storage/ordered-store.ts';
-import type { Overlay, PendingBatch } from '../storage/overlay.ts';
+import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type Transaction } from './operation.ts';
 

@@ -28,7 +28,7 @@ import type { Ready } from '../raft/ready.ts';
 import { type ConfChange, type ConfState, type Entry, EntryType, type ReplicaId, Role } from '../raft/types.ts';
 import { DamagedError } from '../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
-import type { Overlay, PendingBatch } from '../storage/overlay.ts';
+import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { Handover } from './handover.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type TabletOperation, type TabletRead, type Transaction } from './operation.ts';

@@ -1,7 +1,7 @@
 /** Tablets that sleep, and what wakes them. */
 import { expect, it } from 'vitest';
 import { EntryType } from '../raft/types.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { get, Outcome, put, Rig } from './host-rig.test-support.ts';
 import type { Tablet } from './tablet.ts';
 import { Ticker } from './ticker.ts';

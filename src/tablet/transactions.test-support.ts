@@ -1,4 +1,4 @@
-import { Overlay } from '../storage/overlay.ts';
+import { Overlay } from '../storage/overlay/overlay.ts';
 import { SortedStore } from '../storage/sorted-store.test-support.ts';
 import type { Transaction } from './operation.ts';
 import { LeaderTransaction } from './tablet-transaction.ts';

@@ -13,7 +13,7 @@ import type { Raft } from '../raft/raft.ts';
 import type { AppendTicket, Ready } from '../raft/ready.ts';
 import { type Message, MessageType } from '../raft/types.ts';
 import type { DamagedError } from '../storage/errors.ts';
-import type { Wal } from '../storage/wal.ts';
+import type { Wal } from '../storage/wal/wal.ts';
 import { CommitNews } from './commit-news.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
-import { Overlay } from '../../storage/overlay.ts';
+import { Overlay } from '../../storage/overlay/overlay.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 import { type CatalogOptions, ClusterCatalog } from './catalog.ts';

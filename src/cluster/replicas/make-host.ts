@@ -23,7 +23,7 @@ const FLUSH_CHANGES_MAX = threshold('tablet.flush-changes', 32_000, 4);
 const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /**
- * The log ended in a write that was cut off, or whose last batch is damaged: they look the same (storage/wal-recovery.ts). A
+ * The log ended in a write that was cut off, or whose last batch is damaged: they look the same (storage/wal/recovery.ts). A
  * majority that lives on has a leader by then, which gives back what may be missing before this node votes for anybody.
  */
 const TORN_TAIL_SILENCE_MS = 2_500;

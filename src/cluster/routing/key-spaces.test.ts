@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
-import { Overlay } from '../../storage/overlay.ts';
+import { Overlay } from '../../storage/overlay/overlay.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import { slotRanges, TABLE_SPACE_FIRST } from './key-spaces.ts';
 

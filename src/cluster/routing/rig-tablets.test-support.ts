@@ -8,7 +8,7 @@ import { Scheduler } from '../../base/scheduler.ts';
 import { TestClock } from '../../base/test-clock.test-support.ts';
 import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
 import { SortedStore } from '../../storage/sorted-store.test-support.ts';
-import { Wal } from '../../storage/wal.ts';
+import { Wal } from '../../storage/wal/wal.ts';
 import { turns } from '../../tablet/host-rig.test-support.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { replicaId } from '../../tablet/replica-id.ts';

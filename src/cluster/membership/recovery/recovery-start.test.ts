@@ -5,7 +5,7 @@ import { NO_PORTS } from '../../../base/ports.ts';
 import { Prng } from '../../../base/prng.ts';
 import { MemoryDisk } from '../../../storage/memory-disk.test-support.ts';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
-import { Wal } from '../../../storage/wal.ts';
+import { Wal } from '../../../storage/wal/wal.ts';
 import { OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import {

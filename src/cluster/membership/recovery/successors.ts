@@ -3,7 +3,7 @@
  * that the recovered metadata has.
  */
 
-import type { Wal } from '../../../storage/wal.ts';
+import type { Wal } from '../../../storage/wal/wal.ts';
 import { OfflineReplica, type OfflineStorage, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';

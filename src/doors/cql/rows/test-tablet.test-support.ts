@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '../../../base/clock.ts';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../../../storage/ordered-store.ts';
-import { Overlay } from '../../../storage/overlay.ts';
+import { Overlay } from '../../../storage/overlay/overlay.ts';
 import { RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 

@@ -1,7 +1,7 @@
 /** What a command on a long queue reads of the store, while its earlier changes are not flushed yet. */
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
-import { Overlay } from '../../../storage/overlay.ts';
+import { Overlay } from '../../../storage/overlay/overlay.ts';
 import { OfflineExecutor, type OrderedMap } from '../offline-executor.ts';
 import { Request } from '../protocol/request.ts';
 

@@ -1,0 +1,211 @@
+/**
+ * What was read from the store lately: single values (value-cache.ts) and runs of entries (run-cache.ts). A read through LMDB with its
+ * checksum costs more than all the rest of a pipelined GET.
+ *
+ * Each overlay has a cache of its own, and those of a node share a pool of memory: what is read gets the room, and who changes a
+ * range looks through the keys of one tablet only. Runs take up to half of the pool, in two generations; values take the rest.
+ *
+ * Once the room is nearly used, a key gets in only when it was asked for twice within a while: under reads that are spread
+ * over more keys than there is room for, nearly everything would be forgotten before it is read again.
+ *
+ * Whoever changes the store says so here (`replace`, `deleteRanges`, `flushed`, `clear`).
+ */
+
+import type { ByteKey, OrderedStore, Visitor } from '../ordered-store.ts';
+import type { HashedKey } from './hashed-key.ts';
+import type { RangeSet } from './range-set.ts';
+import { RunCache, type RunMemory } from './run-cache.ts';
+import { ValueCache, ValueMemory } from './value-cache.ts';
+
+/** Up to this part of their room, values get in at their first read. */
+const OPEN_PART = 3 / 4;
+/** Larger values cost little more from the store, for what they would push out. */
+const VALUE_BYTES_MAX = 16 * 1024;
+/** Bits that remember keys which were asked for once, by hash; emptied when a quarter of them may be set. */
+const SEEN_BITS = 2 ** 18;
+const SEEN_MAX = SEEN_BITS / 4;
+
+export class ReadCache {
+  readonly #pool: ReadCachePool;
+  readonly #values: ValueCache;
+  readonly #ascending: RunCache;
+  readonly #descending: RunCache;
+  /** Since the last flush. */
+  #isRead = false;
+
+  /** Made by its pool. */
+  constructor(pool: ReadCachePool) {
+    this.#pool = pool;
+    this.#values = new ValueCache(pool.values);
+    this.#ascending = new RunCache(pool, false);
+    this.#descending = new RunCache(pool, true);
+  }
+
+  /** Keys, and runs of keys. */
+  get size(): number {
+    return this.#values.size + this.#ascending.size + this.#descending.size;
+  }
+
+  /** False on a follower that nobody reads: `replace` would do nothing. */
+  get isInUse(): boolean {
+    return this.#isRead || this.#values.size > 0;
+  }
+
+  /** Shared with every other reader: not to be changed. Null for a key that the store is known not to have. */
+  get(key: HashedKey): Buffer | null | undefined {
+    this.#isRead = true;
+    return this.#values.get(key);
+  }
+
+  /** `value` is what the store has for `key`, which the cache does not have. */
+  add(key: ByteKey, hashed: HashedKey, value: Buffer | null): void {
+    if (this.#pool.admitsValue(key)) this.#add(hashed, value);
+  }
+
+  /** As `scan` of the store, without the cells above it. Values are shared: not to be changed. */
+  scan(store: OrderedStore, lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
+    (reverse ? this.#descending : this.#ascending).scan(store, lo, hi, visit);
+  }
+
+  /** A flush has ended: cells hide no longer what it wrote. */
+  flushed(): void {
+    this.#isRead = false;
+    this.#ascending.clear();
+    this.#descending.clear();
+  }
+
+  /**
+   * The store gets another value for the key, or none. A key that is here stays, and others get in while there is room to spare: what
+   * was written is soon read, if only by its next write.
+   */
+  replace(key: HashedKey, value: Buffer | null): void {
+    const isKept = this.#values.remove(key) || (this.#isRead && this.#pool.hasSpareRoom);
+    if (isKept && value !== null) this.#add(key, value);
+  }
+
+  /** The store has nothing left in these ranges. It is done in steps, and no key of them may be added meanwhile. */
+  deleteRanges(ranges: RangeSet): Generator<void> {
+    return this.#values.removeRanges(ranges);
+  }
+
+  clear(): void {
+    this.#values.clear();
+    this.flushed();
+  }
+
+  /** Nobody reads here any more: the pool has its memory back. */
+  close(): void {
+    this.clear();
+    this.#pool.closed(this);
+  }
+
+  /** Called by the pool: a generation of runs is full. Returns whether something was forgotten. */
+  turn(): boolean {
+    return [this.#ascending.turn(), this.#descending.turn()].includes(true);
+  }
+
+  #add(key: HashedKey, value: Buffer | null): void {
+    if (value !== null && value.length > VALUE_BYTES_MAX) return;
+    this.#values.add(key, value);
+    this.#pool.makeRoom();
+  }
+}
+
+/** The memory of the read caches of a node. */
+export class ReadCachePool implements RunMemory {
+  readonly values: ValueMemory;
+  readonly #caches = new Set<ReadCache>();
+  readonly #bytesMax: number;
+  /** Of runs. */
+  readonly #generationBytes: number;
+  #youngBytes = 0;
+  #oldBytes = 0;
+  #hasForgottenRuns = false;
+  #seen: Uint32Array | null = null;
+  #seenCount = 0;
+
+  /** `bytesMax` is the memory to use, approximately. 0 caches nothing. */
+  constructor(bytesMax: number) {
+    this.values = new ValueMemory(bytesMax);
+    this.#bytesMax = bytesMax;
+    this.#generationBytes = bytesMax / 4;
+  }
+
+  open(): ReadCache {
+    const cache = new ReadCache(this);
+    this.#caches.add(cache);
+    return cache;
+  }
+
+  /** Called by the cache. */
+  closed(cache: ReadCache): void {
+    this.#caches.delete(cache);
+  }
+
+  admits(key: ByteKey): boolean {
+    return this.#bytesMax > 0 && (!this.#hasForgottenRuns || this.#wasAskedFor(key));
+  }
+
+  admitsValue(key: ByteKey): boolean {
+    return this.#bytesMax > 0 && (this.hasSpareRoom || this.#wasAskedFor(key));
+  }
+
+  get hasSpareRoom(): boolean {
+    return this.values.liveBytes < this.#valueBytesMax() * OPEN_PART;
+  }
+
+  /** Forgets the oldest values while the pool holds too much. */
+  makeRoom(): void {
+    this.values.shrinkTo(this.#valueBytesMax());
+  }
+
+  #valueBytesMax(): number {
+    return this.#bytesMax - this.#youngBytes - this.#oldBytes;
+  }
+
+  /** Remembers that it is asked for now. */
+  #wasAskedFor(key: ByteKey): boolean {
+    this.#seen ??= new Uint32Array(SEEN_BITS / 32);
+    const seen = this.#seen;
+    const hash = hashOf(key) % SEEN_BITS;
+    const word = seen[hash >>> 5] as number;
+    const bit = 1 << (hash & 31);
+    if ((word & bit) !== 0) return true;
+    this.#seenCount += 1;
+    if (this.#seenCount > SEEN_MAX) {
+      this.#seenCount = 0;
+      seen.fill(0);
+    } else seen[hash >>> 5] = word | bit;
+    return false;
+  }
+
+  /** Room in the young generation; false when there is never enough. */
+  claim(bytes: number): boolean {
+    if (this.#youngBytes + bytes > this.#generationBytes) {
+      this.#turn();
+      if (bytes > this.#generationBytes) return false;
+    }
+    this.#youngBytes += bytes;
+    this.makeRoom();
+    return true;
+  }
+
+  /** What was claimed is not used any more. */
+  release(youngBytes: number, oldBytes: number): void {
+    this.#youngBytes -= youngBytes;
+    this.#oldBytes -= oldBytes;
+  }
+
+  #turn(): void {
+    this.#oldBytes = this.#youngBytes;
+    this.#youngBytes = 0;
+    for (const cache of this.#caches) if (cache.turn()) this.#hasForgottenRuns = true;
+  }
+}
+
+/** FNV-1a, which unlike the tables' hash is the same in every process: what is cached decides what a simulation reads. */
+function hashOf(key: ByteKey): number {
+  let hash = 0x811c9dc5;
+  for (let i = 0; i < key.length; i++) hash = Math.imul(hash ^ key.charCodeAt(i), 0x01000193);
+  return (hash ^ (hash >>> 15)) >>> 0;
+}

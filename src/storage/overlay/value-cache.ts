@@ -1,0 +1,202 @@
+/**
+ * The values of one read cache (read-cache.ts). Records are appended to blocks, and the oldest block is forgotten as a whole. A hit
+ * costs two cache misses and changes nothing. A block is never written twice, so a value that was handed out stays as it is.
+ *
+ * A record, in words:   mark | the key (hashed-key.ts) | the value
+ * The mark is the value's length in bytes plus one, or 0 for a key that the store does not have. It is inverted when the record is removed.
+ */
+import { viewOf } from '../../base/view-of.ts';
+import { HashSlots, NO_SLOT } from './hash-slots.ts';
+import { HashedKey, wordsOf } from './hashed-key.ts';
+import type { RangeSet } from './range-set.ts';
+
+const KEY = 1;
+const WORD_BYTES = 4;
+/** A record's slot, with its share of the empty ones. */
+const SLOT_BYTES = 16;
+/** An address is the number of a block, from 1, and a place in it. */
+const PLACE_BITS = 14;
+const PLACE_MASK = 2 ** PLACE_BITS - 1;
+const BLOCKS_MAX = 2 ** (31 - PLACE_BITS);
+/** Each block has twice the size of the one before, so that a tablet that is hardly read takes little. */
+const BLOCK_WORDS_MIN = 64;
+/** A pool has at least so many blocks. */
+const POOL_BLOCKS_MIN = 16;
+
+export interface CacheBlock {
+  readonly cache: ValueCache;
+  readonly number: number;
+  readonly memory: ArrayBuffer;
+  readonly words: Int32Array;
+  readonly bytes: Buffer;
+  /** In words. */
+  used: number;
+}
+
+/** What the value caches of a node hold together. */
+export class ValueMemory {
+  /** Oldest first. */
+  readonly blocks = new Set<CacheBlock>();
+  readonly blockWords_max: number;
+  heldBytes = 0;
+  /** The part of it that has not been removed or replaced. */
+  liveBytes = 0;
+
+  constructor(bytesMax: number) {
+    this.blockWords_max = Math.min(2 ** PLACE_BITS, Math.floor(bytesMax / POOL_BLOCKS_MIN / WORD_BYTES));
+  }
+
+  shrinkTo(bytes: number): void {
+    if (this.heldBytes <= bytes) return;
+    for (const block of this.blocks) {
+      block.cache.forget(block);
+      if (this.heldBytes <= bytes) return;
+    }
+  }
+}
+
+const walked = new HashedKey();
+
+export class ValueCache {
+  readonly #memory: ValueMemory;
+  #slots = new HashSlots();
+  /** By number. */
+  #blocks: (CacheBlock | undefined)[] = [undefined];
+  #freeNumbers: number[] = [];
+  #open: CacheBlock | undefined;
+  #liveBytes = 0;
+
+  constructor(memory: ValueMemory) {
+    this.#memory = memory;
+  }
+
+  get size(): number {
+    return this.#slots.size;
+  }
+
+  /** Null for a key that is known to be absent. */
+  get(key: HashedKey): Buffer | null | undefined {
+    const slot = this.#find(key);
+    if (slot === NO_SLOT) return undefined;
+    const address = this.#slots.address(slot);
+    const { memory, words } = this.#blockOf(address);
+    const at = address & PLACE_MASK;
+    const mark = words[at] as number;
+    return mark === 0 ? null : viewOf(memory, (at + KEY + key.recordWords) * WORD_BYTES, mark - 1);
+  }
+
+  /** For a key that is not here. Key and value together fit into the largest block. */
+  add(key: HashedKey, value: Uint8Array | null): void {
+    const mark = value === null ? 0 : value.length + 1;
+    const size = KEY + key.recordWords + wordsOf(mark - 1);
+    let block = this.#open;
+    if (block === undefined || block.used + size > block.words.length) block = this.#openBlock(size);
+    if (block === undefined) return;
+    const at = block.used;
+    block.used += size;
+    block.words[at] = mark;
+    key.writeTo(block.words, at + KEY);
+    if (value !== null) block.bytes.set(value, (at + KEY + key.recordWords) * WORD_BYTES);
+    this.#slots.add(key.hash, (block.number << PLACE_BITS) | at);
+    this.#count(1, size);
+  }
+
+  /** False when the key was not here. */
+  remove(key: HashedKey): boolean {
+    const slot = this.#find(key);
+    if (slot === NO_SLOT) return false;
+    const address = this.#slots.address(slot);
+    const { words } = this.#blockOf(address);
+    const at = address & PLACE_MASK;
+    words[at] = ~(words[at] as number);
+    this.#slots.remove(slot);
+    this.#count(-1, recordWords(words, at));
+    return true;
+  }
+
+  /** Yields after about as much as the largest block holds. */
+  *removeRanges(ranges: RangeSet): Generator<void> {
+    let words = 0;
+    for (const block of this.#blocks.slice()) {
+      if (block === undefined || this.#blocks[block.number] !== block) continue;
+      this.#removeFrom(block, ranges);
+      words += block.used;
+      if (words <= PLACE_MASK) continue;
+      words = 0;
+      yield;
+    }
+  }
+
+  forget(block: CacheBlock): void {
+    this.#removeFrom(block, null);
+    this.#release(block);
+  }
+
+  clear(): void {
+    for (const block of this.#blocks) if (block !== undefined) this.#release(block);
+    this.#memory.heldBytes -= this.size * SLOT_BYTES;
+    this.#memory.liveBytes -= this.#liveBytes;
+    this.#liveBytes = 0;
+    this.#slots = new HashSlots();
+    this.#blocks = [undefined];
+    this.#freeNumbers = [];
+  }
+
+  #find(key: HashedKey): number {
+    const slots = this.#slots;
+    let slot = slots.first(key.hash);
+    for (; slot !== NO_SLOT; slot = slots.next(slot, key.hash)) {
+      const address = slots.address(slot);
+      if (key.isAt(this.#blockOf(address).words, (address & PLACE_MASK) + KEY)) break;
+    }
+    return slot;
+  }
+
+  #blockOf(address: number): CacheBlock {
+    return this.#blocks[address >> PLACE_BITS] as CacheBlock;
+  }
+
+  /** The keys within `ranges`, or all. */
+  #removeFrom({ words, bytes, used }: CacheBlock, ranges: RangeSet | null): void {
+    for (let at = 0; at < used; at += recordWords(words, at)) {
+      if ((words[at] as number) < 0) continue;
+      const from = (at + KEY + 1) * WORD_BYTES;
+      if (ranges === null || ranges.has(bytes.latin1Slice(from, from + (words[at + KEY] as number))))
+        this.remove(walked.ofRecord(words, at + KEY));
+    }
+  }
+
+  #count(sign: number, words: number): void {
+    const bytes = sign * (SLOT_BYTES + words * WORD_BYTES);
+    this.#liveBytes += bytes;
+    this.#memory.liveBytes += bytes;
+    this.#memory.heldBytes += sign * SLOT_BYTES;
+  }
+
+  /** Undefined when the addresses are used up, at 8 GiB for one tablet. */
+  #openBlock(words_min: number): CacheBlock | undefined {
+    const number = this.#freeNumbers.pop() ?? this.#blocks.length;
+    if (number >= BLOCKS_MAX) return undefined;
+    const doubled = Math.max(BLOCK_WORDS_MIN, 2 * (this.#open?.words.length ?? 0));
+    const memory = new ArrayBuffer(Math.max(words_min, Math.min(doubled, this.#memory.blockWords_max)) * WORD_BYTES);
+    const block = { cache: this, number, memory, words: new Int32Array(memory), bytes: Buffer.from(memory), used: 0 };
+    this.#blocks[number] = block;
+    this.#open = block;
+    this.#memory.blocks.add(block);
+    this.#memory.heldBytes += memory.byteLength;
+    return block;
+  }
+
+  #release(block: CacheBlock): void {
+    if (block === this.#open) this.#open = undefined;
+    this.#blocks[block.number] = undefined;
+    this.#freeNumbers.push(block.number);
+    this.#memory.blocks.delete(block);
+    this.#memory.heldBytes -= block.memory.byteLength;
+  }
+}
+
+function recordWords(words: Int32Array, at: number): number {
+  const mark = words[at] as number;
+  return KEY + 1 + wordsOf(words[at + KEY] as number) + wordsOf((mark < 0 ? ~mark : mark) - 1);
+}

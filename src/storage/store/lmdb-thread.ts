@@ -1,0 +1,256 @@
+/**
+ * The serving thread's side of the store thread (lmdb-worker.ts). It copies the tables of a large write into shared memory, and decides
+ * after each transaction when the next may begin. The thread starts with the first large write and ends when the node is quiet.
+ *
+ * Only one of the two threads writes at a time: `write` settles only when the store thread has answered or is gone.
+ */
+
+import { statSync } from 'node:fs';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
+import { Worker } from 'node:worker_threads';
+import { threshold } from '../../base/thresholds.ts';
+import type { KeyRange, MayRest, StoreChange } from '../ordered-store.ts';
+import type { KeyTable } from '../overlay/key-table.ts';
+import { FILE_NAME, type LmdbDatabase, LOCK_NAME, LOWEST_KEY } from './lmdb-database.ts';
+import { TableChanges } from './table-changes.ts';
+
+/** A write of so many changes starts the thread. Once it runs, it gets those of a tenth, too. */
+const LARGE_CHANGES = threshold('storage.thread-changes', 1_000, 4);
+/** More is made of large values, which cost as much to hand over as to write. */
+const COPY_BYTES_MAX = 128 * 1024 * 1024;
+/** Beside clients that keep the serving thread at least half busy, work is followed by a rest of so many times its length. */
+const REST_FACTOR = 10;
+const REST_MS_MAX = 200;
+/** Without rests, the tables are copied for so long in a turn of the event loop. */
+const HURRIED_TURN_MS = 2;
+/** The thread ends after so long without work, if the serving thread has been less busy than this meanwhile. */
+const UNUSED_MS = 5_000;
+const QUIET_UTILIZATION = 0.05;
+const YOUNG_GENERATION_MIB = 12;
+
+export interface StoreWrite {
+  readonly path: string;
+  readonly ranges: readonly KeyRange[];
+  readonly trailer: readonly StoreChange[];
+  readonly changes_max: number;
+}
+
+export interface StoreJob extends StoreWrite {
+  readonly memory: SharedArrayBuffer;
+  readonly tables: readonly { readonly at: number; readonly end: number }[];
+}
+
+export type ToStoreThread = StoreJob | 'continue' | 'stop';
+/** A number is that of the changes in a transaction that has ended. */
+export type FromStoreThread = 'ready' | 'done' | 'full' | number;
+
+/** What the threads of a node's stores run: the code that was installed when the node started. */
+export class StoreThreadCode {
+  readonly file: URL;
+  readonly #identity: string;
+  #warn: ((error: unknown) => void) | undefined;
+
+  /** `file` is the built lmdb-worker.ts. `warn` is told of the first thread that cannot start. */
+  constructor(file: URL, warn?: (error: unknown) => void) {
+    this.file = file;
+    this.#identity = this.#identityNow();
+    this.#warn = warn;
+  }
+
+  get isReplaced(): boolean {
+    return this.#identityNow() !== this.#identity;
+  }
+
+  failedToStart(error: unknown): void {
+    this.#warn?.(error);
+    this.#warn = undefined;
+  }
+
+  #identityNow(): string {
+    const stats = statSync(this.file, { throwIfNoEntry: false });
+    return [stats?.ino, stats?.mtimeMs, stats?.size].join();
+  }
+}
+
+export class StoreThread {
+  readonly #code: StoreThreadCode;
+  readonly #database: LmdbDatabase;
+  readonly #inodes: string;
+  #running: RunningThread | null = null;
+  #stopped: Promise<void> = Promise.resolve();
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(code: StoreThreadCode, path: string, database: LmdbDatabase) {
+    this.#code = code;
+    this.#database = database;
+    this.#inodes = inodesAt(path);
+  }
+
+  /** False when the caller has to write it: it is small, the thread cannot start, or memory or disk are full. Rejects once the thread has died. */
+  async write(write: StoreWrite, entries: Iterable<StoreChange>, mayRest?: MayRest): Promise<boolean> {
+    if (this.#running?.failure) throw this.#running.failure;
+    const tables = tablesOf(entries);
+    if (tables === null || !this.#isLarge(write.ranges, tables)) return false;
+    clearTimeout(this.#timer);
+    this.#running ??= await this.#start(write.path);
+    if (this.#running === null) return false;
+    try {
+      return await this.#running.write(write, tables, new Rests(mayRest));
+    } finally {
+      // Reads would go on seeing the state before.
+      this.#database.resetReadTxn();
+      this.#stopWhenQuiet();
+    }
+  }
+
+  /** Not during a write. */
+  close(): Promise<void> {
+    clearTimeout(this.#timer);
+    if (this.#running !== null) this.#stopped = this.#running.stop();
+    this.#running = null;
+    return this.#stopped;
+  }
+
+  #isLarge(ranges: readonly KeyRange[], tables: readonly KeyTable[]): boolean {
+    const changes_min = LARGE_CHANGES.value / (this.#running === null ? 1 : 10);
+    let changes = tables.reduce((sum, { size }) => sum + size, ranges.length);
+    for (const { lo, hi } of ranges) {
+      if (changes >= changes_min) break;
+      const limit = Math.ceil(changes_min - changes);
+      if (lo < hi) changes += [...this.#database.getKeys({ start: lo || LOWEST_KEY, end: hi, limit })].length;
+    }
+    return changes >= changes_min;
+  }
+
+  async #start(path: string): Promise<RunningThread | null> {
+    await this.#stopped;
+    try {
+      if (this.#code.isReplaced) throw new Error('the package was changed after the node had started');
+      if (inodesAt(path) !== this.#inodes) throw new Error(`the files in ${path} are not those that the node has open`);
+      const thread = new RunningThread(this.#code.file, path);
+      await thread.answer();
+      return thread;
+    } catch (error) {
+      // Also when out of threads, files or memory: slower is better than not at all.
+      this.#code.failedToStart(error);
+      return null;
+    }
+  }
+
+  #stopWhenQuiet(): void {
+    const since = performance.eventLoopUtilization();
+    this.#timer = setTimeout(() => {
+      if (this.#running?.failure) return;
+      if (performance.eventLoopUtilization(since).utilization < QUIET_UTILIZATION) void this.close();
+      else this.#stopWhenQuiet();
+    }, UNUSED_MS).unref();
+  }
+}
+
+function inodesAt(path: string): string {
+  return [FILE_NAME, LOCK_NAME].map((name) => statSync(`${path}/${name}`, { throwIfNoEntry: false })?.ino).join();
+}
+
+/** Null for entries that are not handed over. */
+function tablesOf(entries: Iterable<StoreChange>): KeyTable[] | null {
+  if (!(entries instanceof TableChanges)) return Array.isArray(entries) && entries.length === 0 ? [] : null;
+  const tables = entries.parts.map(({ table }) => table);
+  return copyBytesOf(tables) <= COPY_BYTES_MAX ? tables : null;
+}
+
+function copyBytesOf(tables: readonly KeyTable[]): number {
+  return tables.reduce((sum, { copyBytes }) => sum + copyBytes, 0);
+}
+
+class RunningThread {
+  /** Set once it has ended. */
+  failure: Error | undefined;
+  readonly #worker: Worker;
+  readonly #ended: Promise<void>;
+  #waiting: { resolve(answer: FromStoreThread): void; reject(error: Error): void } | undefined;
+  /** Used again, since the garbage collector does not count shared memory. */
+  #memory = new SharedArrayBuffer(0);
+
+  constructor(file: URL, path: string) {
+    const resourceLimits = { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB };
+    this.#worker = new Worker(file, { workerData: path, name: 'store', execArgv: [], resourceLimits });
+    let cause: Error | undefined;
+    this.#worker.on('message', (answer: FromStoreThread) => this.#waiting?.resolve(answer));
+    this.#worker.on('error', (error: Error) => {
+      cause = error;
+    });
+    this.#ended = new Promise((resolve) => {
+      this.#worker.on('exit', (code) => {
+        this.failure = new Error(`the store thread has ended: ${cause?.message ?? `exit code ${code}`}`, { cause });
+        this.#waiting?.reject(this.failure);
+        resolve();
+      });
+    });
+  }
+
+  async write(write: StoreWrite, tables: readonly KeyTable[], rests: Rests): Promise<boolean> {
+    const bytes = copyBytesOf(tables);
+    try {
+      if (bytes > this.#memory.byteLength) this.#memory = new SharedArrayBuffer(2 ** Math.ceil(Math.log2(bytes)));
+    } catch {
+      return false;
+    }
+    const places = [];
+    let at = 0;
+    for (const table of tables) {
+      for (const _ of table.copyTo(this.#memory, at)) await rests.afterCopying();
+      places.push({ at, end: table.end });
+      at += table.copyBytes;
+      await rests.afterCopying();
+    }
+    let answer = await this.answer({ ...write, memory: this.#memory, tables: places });
+    for (; typeof answer === 'number'; answer = await this.answer('continue')) await rests.afterWriting(answer);
+    return answer === 'done';
+  }
+
+  answer(message?: ToStoreThread): Promise<FromStoreThread> {
+    return new Promise((resolve, reject) => {
+      this.#waiting = { resolve, reject };
+      if (this.failure !== undefined) reject(this.failure);
+      else if (message !== undefined) this.#worker.postMessage(message);
+    });
+  }
+
+  stop(): Promise<void> {
+    this.#worker.postMessage('stop');
+    return this.#ended;
+  }
+}
+
+/** The pauses of one write. They leave processors and disk to clients, so a node without clients makes next to none. */
+class Rests {
+  readonly #mayRest: MayRest | undefined;
+  #written = 0;
+  #since_ms = performance.now();
+  #load = performance.eventLoopUtilization();
+
+  constructor(mayRest: MayRest | undefined) {
+    this.#mayRest = mayRest;
+  }
+
+  async afterCopying(): Promise<void> {
+    const took_ms = performance.now() - this.#since_ms;
+    if (this.#mayRest?.(0)) await sleep(Math.min(took_ms, HURRIED_TURN_MS) * REST_FACTOR);
+    else if (took_ms >= HURRIED_TURN_MS) await nextTurn();
+    else return;
+    this.#resume();
+  }
+
+  async afterWriting(changes: number): Promise<void> {
+    this.#written += changes;
+    const busy = Math.min(1, 2 * performance.eventLoopUtilization(this.#load).utilization);
+    const rest_ms = Math.min(REST_MS_MAX, (performance.now() - this.#since_ms) * REST_FACTOR * busy);
+    if (this.#mayRest?.(this.#written) && rest_ms >= 1) await sleep(rest_ms);
+    this.#resume();
+  }
+
+  #resume(): void {
+    this.#since_ms = performance.now();
+    this.#load = performance.eventLoopUtilization();
+  }
+}
