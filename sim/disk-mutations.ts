@@ -5,14 +5,14 @@ export const DISK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'full-follower-takes-no-snapshot',
     focus: 'filling',
-    edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: ' && message.context !== SNAPSHOT_FITTING', replace: '' }],
+    edits: [{ file: 'src/tablet/snapshots/traffic.ts', find: ' && message.context !== SNAPSHOT_FITTING', replace: '' }],
   },
   {
     name: 'waits-for-room-in-the-queue',
     focus: 'filling',
     edits: [
       {
-        file: 'src/tablet/store-queue.ts',
+        file: 'src/tablet/flush/store-queue.ts',
         find: 'this.#waits.retry(() => this.run(job))',
         replace: 'this.run(() => this.#waits.retry(job))',
       },

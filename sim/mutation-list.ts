@@ -7,7 +7,7 @@ import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 
 const TURN = 'src/tablet/turn-driver.ts';
-const RECOVERED = 'src/tablet/recovered-state.ts';
+const RECOVERED = 'src/tablet/replicas/recovered-state.ts';
 const SEAL = 'src/cluster/backup/seal.ts';
 const TABLET = 'src/tablet/tablet.ts';
 const FOLLOWING = 'src/raft/following.ts';
@@ -52,13 +52,13 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'backlog-wrong-previous-term',
     focus: 'snapshots',
     edits: [
-      { file: 'src/tablet/backlog.ts', find: 'entries[start - 1]?.term ?? previousTerm', replace: 'previousTerm' },
+      { file: 'src/tablet/log/backlog.ts', find: 'entries[start - 1]?.term ?? previousTerm', replace: 'previousTerm' },
     ],
   },
   {
     name: 'backlog-outlives-snapshot',
     focus: 'snapshots',
-    edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: 'flusher.replacing(tablet);', replace: '' }],
+    edits: [{ file: 'src/tablet/snapshots/traffic.ts', find: 'flusher.replacing(tablet);', replace: '' }],
   },
   {
     name: 'commands-retry-by-themselves',
@@ -191,7 +191,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'disks',
     edits: [
       {
-        file: 'src/tablet/store-flusher.ts',
+        file: 'src/tablet/flush/store-flusher.ts',
         find: 'await store.write(ranges, FlushSet.entriesOf(sets), trailer,',
         replace: 'await store.write([], [], trailer);\n    await store.write(ranges, FlushSet.entriesOf(sets), [],',
       },
@@ -248,7 +248,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'snapshots',
     edits: [
       {
-        file: 'src/tablet/replica-sweeper.ts',
+        file: 'src/tablet/replicas/replica-sweeper.ts',
         find: 'await store.write([], [], [[metaKey(tablet.id),',
         replace: 'await store.write(tablet.ranges(store) ?? [], [], [[metaKey(tablet.id),',
       },
@@ -430,7 +430,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'disks',
     edits: [
       {
-        file: 'src/tablet/store-flusher.ts',
+        file: 'src/tablet/flush/store-flusher.ts',
         find: 'if (!isOne || inSteps) await store.write([], [], before);',
         replace: '',
       },
@@ -439,19 +439,25 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'store-ahead-of-the-log',
     focus: 'disks',
-    edits: [{ file: 'src/tablet/store-flusher.ts', find: 'await whenDurable(wal.flush());', replace: '' }],
+    edits: [{ file: 'src/tablet/flush/store-flusher.ts', find: 'await whenDurable(wal.flush());', replace: '' }],
   },
   {
     name: 'flushes-after-a-failed-flush',
     focus: 'disks',
     edits: [
-      { file: 'src/tablet/store-flusher.ts', find: 'if (set !== null) tablet.overlay.abortFlush(set);', replace: ';' },
+      {
+        file: 'src/tablet/flush/store-flusher.ts',
+        find: 'if (set !== null) tablet.overlay.abortFlush(set);',
+        replace: ';',
+      },
     ],
   },
   {
     name: 'snapshot-keeps-old-keys',
     focus: 'snapshots',
-    edits: [{ file: 'src/tablet/replica-sweeper.ts', find: 'return tablet.ranges(store);', replace: 'return [];' }],
+    edits: [
+      { file: 'src/tablet/replicas/replica-sweeper.ts', find: 'return tablet.ranges(store);', replace: 'return [];' },
+    ],
   },
   {
     name: 'install-forgotten-at-a-restart',
@@ -474,7 +480,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'snapshots',
     edits: [
       {
-        file: 'src/tablet/snapshot-traffic.ts',
+        file: 'src/tablet/snapshots/traffic.ts',
         find: 'if (!raft.isLeader || tablet.damaged',
         replace: 'if (!tablet.serving || tablet.damaged',
       },
@@ -483,7 +489,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'waits-for-a-silent-sender',
     focus: 'snapshots',
-    edits: [{ file: 'src/tablet/snapshot-traffic.ts', find: '      installer.abort();', replace: '      return;' }],
+    edits: [{ file: 'src/tablet/snapshots/traffic.ts', find: '      installer.abort();', replace: '      return;' }],
   },
   {
     name: 'durable-blocks-written-again',
@@ -519,7 +525,11 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'range-delete-forgotten-in-a-flush',
     focus: 'disks',
     edits: [
-      { file: 'src/tablet/store-flusher.ts', find: 'for (const range of set.ranges) ranges.push(range);', replace: '' },
+      {
+        file: 'src/tablet/flush/store-flusher.ts',
+        find: 'for (const range of set.ranges) ranges.push(range);',
+        replace: '',
+      },
     ],
   },
   {
@@ -645,7 +655,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'full-disk-is-full-for-ever',
     focus: 'disks',
-    edits: [{ file: 'src/tablet/disk-room.ts', find: 'wal.tryAgain();', replace: 'void 0;' }],
+    edits: [{ file: 'src/tablet/room/disk-room.ts', find: 'wal.tryAgain();', replace: 'void 0;' }],
   },
   {
     name: 'broken-link-is-not-seen',

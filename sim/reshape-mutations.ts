@@ -57,7 +57,7 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     focus: 'reshapes',
     edits: [
       {
-        file: 'src/tablet/succession.ts',
+        file: 'src/tablet/replicas/succession.ts',
         find: 'flusher.flushNow(sources.flatMap(({ id }) => tablets.get(id) ?? []));\n    await turns.whenDurable(logged);\n    if (!isWhole() || sources.some(({ id, index }) => flusher.flushedIndexOf(id) < index)) return false;',
         replace: 'turns.whenDurable(logged);',
       },
@@ -79,7 +79,7 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     focus: 'reshapes',
     edits: [
       {
-        file: 'src/tablet/succession.ts',
+        file: 'src/tablet/replicas/succession.ts',
         find: 'sweeper.remove(ids, unowned, afterPart)',
         replace: 'sweeper.remove(ids, () => [], afterPart)',
       },
@@ -88,7 +88,7 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'unborn-successor-counts-as-lost',
     focus: 'reshapes',
-    edits: [{ file: 'src/tablet/damage.ts', find: 'term > baseTerm', replace: 'term > 1' }],
+    edits: [{ file: 'src/tablet/replicas/damage.ts', find: 'term > baseTerm', replace: 'term > 1' }],
   },
   {
     name: 'backup-keeps-its-first-tablets',

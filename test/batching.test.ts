@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { LinkOutput } from '../src/cluster/transport/output.ts';
 import { completeNodeOptions, Node } from '../src/index.ts';
 import { PendingBatch } from '../src/storage/overlay/pending-batch.ts';
-import { RaftFrameWriter } from '../src/tablet/raft-frame.ts';
+import { RaftFrameWriter } from '../src/tablet/peers/raft-frame.ts';
 import { freePorts } from './support/ports.ts';
 
 // The thread of the heartbeats runs built code.

@@ -13,7 +13,7 @@ import { newSpace } from '../doors/cql/schema/ddl-tables.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { nextGroupId } from '../pg/groups/directory-rules.ts';
-import { OfflineReplica } from '../tablet/offline-replicas.ts';
+import { OfflineReplica } from '../tablet/replicas/offline-replicas.ts';
 import { openStore } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';
 import { recoverSections } from './recover-sections.ts';

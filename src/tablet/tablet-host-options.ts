@@ -10,7 +10,7 @@ import type { KeyFinder, KeyRange, OrderedStore } from '../storage/ordered-store
 import type { WalRecovery } from '../storage/wal/types.ts';
 import type { Wal } from '../storage/wal/wal.ts';
 import type { WorkListener } from './long-work.ts';
-import type { PeerLink, SnapshotPace, SupportSource } from './peer-link.ts';
+import type { PeerLink, SnapshotPace, SupportSource } from './peers/peer-link.ts';
 import type { Tablet, TabletLimits } from './tablet.ts';
 
 export interface TabletHostOptions {
@@ -37,7 +37,7 @@ export interface TabletHostOptions {
   readonly needsAllVotes?: boolean;
   readonly tick_ms: number;
   readonly snapshotPace?: SnapshotPace | undefined;
-  /** Whether all nodes understand the request for a snapshot of a limited size (snapshot-fit.ts). */
+  /** Whether all nodes understand the request for a snapshot of a limited size (snapshots/fit.ts). */
   readonly mayLimitSnapshots: () => boolean;
   readonly electionTicks: number;
   readonly heartbeatTicks: number;

@@ -29,12 +29,12 @@ import { type ConfChange, type ConfState, type Entry, EntryType, type ReplicaId,
 import { DamagedError } from '../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
+import { isLarge } from './flush/write-pace.ts';
 import { Handover } from './handover.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type TabletOperation, type TabletRead, type Transaction } from './operation.ts';
 import type { RequestBatch } from './request-batch.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
-import { isLarge } from './write-pace.ts';
 
 export interface TabletLimits {
   /** A batch this large is sealed before the turn ends, so that one entry stays a reasonable message. */

@@ -6,7 +6,7 @@
  * leaders still send a rare heartbeat, so that whatever a lost message has left undone is done in the end.
  */
 import type { Clock } from '../base/clock.ts';
-import type { SupportSource } from './peer-link.ts';
+import type { SupportSource } from './peers/peer-link.ts';
 import type { Tablet } from './tablet.ts';
 
 const SLEEPING_HEARTBEAT_TICKS = 200;

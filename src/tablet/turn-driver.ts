@@ -14,13 +14,13 @@ import type { AppendTicket, Ready } from '../raft/ready.ts';
 import { type Message, MessageType } from '../raft/types.ts';
 import type { DamagedError } from '../storage/errors.ts';
 import type { Wal } from '../storage/wal/wal.ts';
-import { CommitNews } from './commit-news.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
-import type { PeerOutbox } from './peer-outbox.ts';
+import { CommitNews } from './peers/commit-news.ts';
+import type { PeerOutbox } from './peers/peer-outbox.ts';
 import { RequestBatch } from './request-batch.ts';
-import { ONLY_REMOVALS } from './room-rules.ts';
-import type { SnapshotSender } from './snapshot-sender.ts';
+import { ONLY_REMOVALS } from './room/room-rules.ts';
+import type { SnapshotSender } from './snapshots/sender.ts';
 import type { Tablet, TabletHostLink } from './tablet.ts';
 import type { HostCounters, TabletHostEvents } from './tablet-host-options.ts';
 

@@ -8,7 +8,7 @@ import type { NodeId, SlotSpan, TabletId } from '../view.ts';
 import type { Cut } from './seal.ts';
 import type { TabletSpan } from './stream.ts';
 
-/** The imaginary entry that a new group's log begins after (tablet/recovered-state.ts). */
+/** The imaginary entry that a new group's log begins after (tablet/replicas/recovered-state.ts). */
 const FOUNDING_INDEX = 1;
 
 export interface Handover {

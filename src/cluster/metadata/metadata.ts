@@ -11,7 +11,7 @@ import type { ReplicaId } from '../../raft/types.ts';
 import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
-import type { Source } from '../../tablet/succession.ts';
+import type { Source } from '../../tablet/replicas/succession.ts';
 import { type Announced, type NodeId, type NodePorts, SLOT_COUNT, type SlotSpan, type TabletId } from '../view.ts';
 
 export const METADATA_TABLET = 1;

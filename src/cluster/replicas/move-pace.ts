@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/clock.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import { SNAPSHOT_CHUNK_BYTES } from '../../storage/snapshot.ts';
-import type { SnapshotPace } from '../../tablet/peer-link.ts';
+import type { SnapshotPace } from '../../tablet/peers/peer-link.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { BulkPacer } from '../transport/bulk.ts';
 import type { NodeId, TabletId } from '../view.ts';

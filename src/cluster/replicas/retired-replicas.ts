@@ -8,7 +8,7 @@ import type { ReplicaId } from '../../raft/types.ts';
 import { isNoRoom } from '../../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
-import { FITTING_SHARE } from '../../tablet/snapshot-fit.ts';
+import { FITTING_SHARE } from '../../tablet/snapshots/fit.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { METADATA_TABLET, type Metadata, type Origin, type TabletRecord } from '../metadata/metadata.ts';
 import { slotRanges } from '../routing/key-spaces.ts';

@@ -3,7 +3,7 @@
 import type { Clock } from '../../base/clock.ts';
 import { count, listOf, recordOf } from '../../base/shape.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
-import { storedBytes } from '../../tablet/stored-bytes.ts';
+import { storedBytes } from '../../tablet/room/stored-bytes.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';

@@ -1,5 +1,5 @@
 /** Fits the transport's bulk streams to what tablets ask of a snapshot stream. */
-import type { PeerLink, SnapshotSink, SnapshotStream } from '../../tablet/peer-link.ts';
+import type { PeerLink, SnapshotSink, SnapshotStream } from '../../tablet/peers/peer-link.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { BulkHandler } from '../transport/types.ts';
 import type { NodeId } from '../view.ts';

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
-import type { Source } from '../../tablet/succession.ts';
+import type { Source } from '../../tablet/replicas/succession.ts';
 import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY } from '../backup/records.ts';
 import { readCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';

@@ -1,7 +1,7 @@
 /** Splits and merges as changes of the metadata (docs/internals/reshaping.md). Pure functions. */
 import { assert } from '../../base/assert.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
-import type { Source } from '../../tablet/succession.ts';
+import type { Source } from '../../tablet/replicas/succession.ts';
 import type { Metadata, Origin, TabletRecord } from '../metadata/metadata.ts';
 import { isConfirmed, rebuildingNodes } from '../metadata/tablet-record.ts';
 import type { NodeId, Slot, TabletId } from '../view.ts';

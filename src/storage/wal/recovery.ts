@@ -8,7 +8,7 @@
  *
  * More that proves that something is gone: a file shorter than its header says; a prepared segment without the one before it
  * (it is prepared when that one's first batch is durable). What the store knows of the log is the host's to compare
- * (tablet/damage.ts).
+ * (tablet/replicas/damage.ts).
  *
  * What cannot be told apart: damage to the very last batch of all looks like a torn write. `Wal.close`, and `Wal.settle` when
  * the log has been at rest for a moment, therefore write one more batch with nothing of value in it, so that only a crash

@@ -2,8 +2,8 @@
 import { FolkmootError } from '../../../base/errors.ts';
 import { count, listOf, optional, orNull, recordOf, type TypeOf, text } from '../../../base/shape.ts';
 import type { KeyFinder, KeyRange, OrderedStore } from '../../../storage/ordered-store.ts';
-import { OfflineReplica, type OfflineStorage } from '../../../tablet/offline-replicas.ts';
-import { readSpares } from '../../../tablet/spare-replicas.ts';
+import { OfflineReplica, type OfflineStorage } from '../../../tablet/replicas/offline-replicas.ts';
+import { readSpares } from '../../../tablet/replicas/spare-replicas.ts';
 import { readFence } from '../../catalog/tablet-fences.ts';
 import { METADATA_RANGE, METADATA_TABLET, type Metadata, readMetadata } from '../../metadata/metadata.ts';
 import { lastSpaceIn, slotRanges } from '../../routing/key-spaces.ts';

@@ -6,8 +6,8 @@ import { Prng } from '../../../base/prng.ts';
 import { MemoryDisk } from '../../../storage/memory-disk.test-support.ts';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { Wal } from '../../../storage/wal/wal.ts';
-import { OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { OfflineReplica, ReplicaRewriter } from '../../../tablet/replicas/offline-replicas.ts';
 import {
   deleteTablet,
   METADATA_TABLET,

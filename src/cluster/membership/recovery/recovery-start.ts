@@ -6,9 +6,9 @@
 
 import { FolkmootError } from '../../../base/errors.ts';
 import type { KeyFinder, OrderedStore } from '../../../storage/ordered-store.ts';
-import { copyState, OfflineReplica, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
-import { saveSpare } from '../../../tablet/spare-replicas.ts';
+import { copyState, OfflineReplica, ReplicaRewriter } from '../../../tablet/replicas/offline-replicas.ts';
+import { saveSpare } from '../../../tablet/replicas/spare-replicas.ts';
 import { delay } from '../../metadata/group.ts';
 import { METADATA_TABLET } from '../../metadata/metadata.ts';
 import type { HostPort } from '../../transport/peer-addresses.ts';

@@ -5,7 +5,7 @@ import type { Metadata } from '../../metadata/metadata.ts';
 import { replicasWanted } from '../../placement/replication-factor.ts';
 import type { Identity } from '../identity.ts';
 
-/** Where a data folder keeps them (tablet/spare-replicas.ts). */
+/** Where a data folder keeps them (tablet/replicas/spare-replicas.ts). */
 export interface Spares {
   /** Null when there is none, and none is to be made. */
   open(mayCreate: boolean): Promise<OrderedStore | null>;

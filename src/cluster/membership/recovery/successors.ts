@@ -4,9 +4,9 @@
  */
 
 import type { Wal } from '../../../storage/wal/wal.ts';
-import { OfflineReplica, type OfflineStorage, ReplicaRewriter } from '../../../tablet/offline-replicas.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
+import { OfflineReplica, type OfflineStorage, ReplicaRewriter } from '../../../tablet/replicas/offline-replicas.ts';
 import { encodeTabletMeta, metaKey, RETIRED_META } from '../../../tablet/tablet-meta.ts';
 import { type CatalogRecords, TransactionRecords } from '../../catalog/catalog-store.ts';
 import { METADATA_TABLET } from '../../metadata/metadata.ts';

@@ -1,0 +1,62 @@
+import { expect, it } from 'vitest';
+import { MemoryStore } from '../../storage/memory-store.test-support.ts';
+import { Overlay } from '../../storage/overlay/overlay.ts';
+import { encodeWriteBatch } from '../../storage/write-batch.ts';
+import { FlushSchedule } from './flush-schedule.ts';
+
+/** One tablet, written in rounds of half a second. */
+function scheduled({
+  free_bytes = 2 ** 40,
+  overlayBytesMax = 2 ** 28,
+  isDelete = false,
+  keyOf = (n: number) => `${n % 997}:::::${n}`,
+} = {}) {
+  let now_ms = 0;
+  let keys = 0;
+  const overlay = new Overlay(new MemoryStore());
+  const tablet = { id: 0, overlay, installing: false };
+  const schedule = new FlushSchedule({
+    clock: { monotonic_ms: () => now_ms },
+    flushInterval_ms: 10_000,
+    busyFlushInterval_ms: 60_000,
+    flushChangesMax: 5_000,
+    limits: { overlayBytesMax },
+    freeBytes: () => free_bytes,
+  });
+  schedule.add(tablet);
+  /** Seconds until the tablet is due, when each round brings so many new keys. */
+  const dueAt = (changesAt: (second: number) => number) => {
+    do {
+      now_ms += schedule.round_ms;
+      const entries = Array.from({ length: changesAt(now_ms / 1_000) }, () => ({ key: keyOf(keys++) }));
+      const values = entries.map(() => (isDelete ? null : Buffer.alloc(8)));
+      if (entries.length > 0) overlay.applyEncoded(encodeWriteBatch([], entries, values), overlay.appliedIndex + 1);
+      schedule.noteRound([tablet]);
+    } while (schedule.takeDue([tablet], overlay.heldBytes).length === 0);
+    return now_ms / 1_000;
+  };
+  return { schedule, dueAt };
+}
+
+it('lets a tablet that is written without a pause wait longer, until it pauses', () => {
+  expect(scheduled().dueAt(() => 100)).toBe(60);
+  expect(scheduled().dueAt((second) => (second <= 20 ? 100 : 0))).toBe(20.5);
+  expect(scheduled().dueAt(() => 1)).toBe(10);
+});
+
+it('does not wait longer on a small disk, with little memory, or with many changes that a scan would stall on', () => {
+  expect(scheduled({ free_bytes: 2 ** 30 }).dueAt(() => 100)).toBe(10);
+  expect(scheduled({ overlayBytesMax: 2 ** 20 }).dueAt(() => 100)).toBeLessThan(10);
+  expect(scheduled({ keyOf: (n) => `oneset${n}` }).dueAt(() => 100)).toBe(25);
+  expect(scheduled({ isDelete: true }).dueAt(() => 100)).toBe(25);
+  expect(scheduled().dueAt(() => 1_000)).toBe(12.5);
+});
+
+it('begins no long flush between the two flushes of a split', () => {
+  const { schedule, dueAt } = scheduled();
+  const changesAt = (second: number) => {
+    if (second === 9.5) schedule.keepStoreFree();
+    return second < 10 ? 500 : 0;
+  };
+  expect(dueAt(changesAt)).toBe(11.5);
+});

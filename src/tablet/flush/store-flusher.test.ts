@@ -1,0 +1,63 @@
+import { expect, test, vi } from 'vitest';
+import type { MayRest, OrderedStore } from '../../storage/ordered-store.ts';
+import { Outcome, put, Rig } from '../host-rig.test-support.ts';
+
+const KIB = 1024;
+
+async function leader() {
+  const rig = new Rig(1, { overlayBytesMax: 16 * KIB * KIB });
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  const write = async (key: string, bytes: number) => {
+    const probe = put(key, 'v'.repeat(bytes));
+    station.tablet.submit(probe);
+    await rig.until(() => probe.outcome === Outcome.done);
+  };
+  const pass = async (ms: number) => {
+    const until_ms = rig.clock.monotonic_ms() + ms;
+    await rig.until(() => rig.clock.monotonic_ms() >= until_ms, 2 * ms);
+  };
+  await pass(1_000);
+  return { rig, station, write, pass };
+}
+
+/** A flush of 1 MiB that does not end. */
+async function duringFlush() {
+  const all = await leader();
+  const store: OrderedStore = all.station.store;
+  const written = vi
+    .spyOn(store, 'write')
+    .mockImplementation((...args) => (args[4] === undefined ? Promise.resolve() : new Promise(() => undefined)));
+  await all.write('first', KIB * KIB);
+  await all.rig.until(() => written.mock.lastCall?.[4] !== undefined);
+  return { ...all, mayRest: written.mock.lastCall?.[4] as MayRest };
+}
+
+test('a flush rests only while it frees memory faster than writers take it', async () => {
+  const { write, mayRest } = await duringFlush();
+  expect(mayRest(0)).toBe(true);
+  await write('second', 256 * KIB);
+  expect([mayRest(0), mayRest(2)]).toEqual([false, true]);
+  await write('third', KIB * KIB);
+  expect(mayRest(2)).toBe(false);
+});
+
+test('a flush does not rest for ever', async () => {
+  const { pass, mayRest } = await duringFlush();
+  await pass(29_000);
+  expect(mayRest(0)).toBe(true);
+  await pass(2_000);
+  expect(mayRest(0)).toBe(false);
+});
+
+test('the flusher sleeps when all is stored, and a write wakes it', async () => {
+  const { rig, station, write, pass } = await leader();
+  const timers = vi.spyOn(rig.clock, 'every');
+  for (const key of ['k', 'l']) {
+    timers.mockClear();
+    await write(key, 1);
+    expect(timers).toHaveBeenCalled();
+    await rig.until(() => station.store.get(key) !== undefined);
+    await pass(1_000);
+  }
+});

@@ -1,0 +1,35 @@
+import { expect, test } from 'vitest';
+import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
+import { MemoryStore } from '../../storage/memory-store.test-support.ts';
+import { openWal } from '../../storage/wal/wal.test-support.ts';
+import { replicaId } from '../replica-id.ts';
+import { OfflineReplica, ReplicaRewriter } from './offline-replicas.ts';
+
+const TABLET = 2;
+
+test('a replica whose removal was cut short does not pass for a sound one', async () => {
+  const disk = new MemoryDisk();
+  const store = new MemoryStore();
+  const first = await openWal(disk);
+  const source = new OfflineReplica(store);
+  source.change(0, (transaction) => {
+    for (const key of ['a', 'b']) transaction.put(key, Buffer.from(key));
+  });
+  await new ReplicaRewriter({ store, wal: first.wal }).found(TABLET, replicaId(1, 1), source, 5);
+  await first.durable();
+  await first.wal.close();
+  const { wal, recovery } = await openWal(disk);
+  const read = () => OfflineReplica.readAll({ store, recovery, lastBatch: wal.durableBatch }).get(TABLET)?.term;
+  expect(read()).toBe(5);
+
+  // A write to the store may leave a prefix of its changes.
+  store.write = async (ranges, entries, trailer) => {
+    if (ranges.length === 0) return store.apply(ranges, entries, trailer);
+    store.entries.delete('a');
+    throw new Error('cut short');
+  };
+  const removal = new ReplicaRewriter({ store, wal }).remove(TABLET, [{ lo: 'a', hi: 'c' }]);
+  await expect(removal).rejects.toThrow('cut short');
+  await wal.close();
+  expect(read()).toBeUndefined();
+});

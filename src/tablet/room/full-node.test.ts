@@ -1,0 +1,246 @@
+import { expect, it } from 'vitest';
+import { ConfChangeType } from '../../raft/types.ts';
+import { Outcome, Probe, put, Rig, type Station, TABLET, turns } from '../host-rig.test-support.ts';
+import { replicaId } from '../replica-id.ts';
+
+const VALUE = 'v'.repeat(4_000);
+const KEYS = 60;
+const SMALL_STORE_BYTES = (KEYS / 3) * VALUE.length;
+
+const deleteAll = (): Probe => new Probe((transaction) => void transaction.deleteRange('k', 'l'));
+
+async function writeKeys(rig: Rig, leader: Station): Promise<void> {
+  for (let n = 0; n < KEYS; n++) expect((await rig.run(leader, put(`k${n}`, VALUE))).outcome).toBe(Outcome.done);
+}
+
+function tellWhoIsFull(rig: Rig): void {
+  const stations = rig.stations.filter(({ isUp }) => isUp);
+  const nodes = stations.filter(({ host }) => host.fullReason !== '').map(({ node }) => node);
+  for (const { host, node } of stations) host.fullNodes = new Set(nodes.filter((other) => other !== node));
+}
+
+/** Station 3 has no room for most of what the others have committed, in its store or its log. */
+async function withFullFollower(rig: Rig): Promise<{ leader: Station; small: Station }> {
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  small.store.capacity = SMALL_STORE_BYTES;
+  small.disk.capacity = 2 * 64 * 1024;
+  await rig.run(leader, put('a', 'kept'));
+  await writeKeys(rig, leader);
+  await rig.until(() => small.host.fullReason !== '');
+  expect(small.tablet.raft.lastIndex).toBeLessThan(leader.tablet.raft.commitIndex);
+  return { leader, small };
+}
+
+it.each([
+  ['has the log that it lacks', 64 * 1024 * 1024],
+  ['has that log no more', 1_024],
+])(
+  'a full follower keeps its state until the data is deleted, then catches up: the leader %s',
+  async (_, retainedLogBytes) => {
+    const rig = new Rig(3, { retainedLogBytes });
+    const { leader, small } = await withFullFollower(rig);
+    await rig.pass(3_000);
+    expect([small.tablet.installing, rig.appliedAt(3, 'k0')]).toEqual([false, VALUE]);
+
+    await rig.run(leader, deleteAll());
+    await rig.until(() => small.host.fullReason === '');
+    rig.crash(2);
+    expect((await rig.run(leader, put('b', 'new'))).outcome).toBe(Outcome.done);
+    rig.crash(3);
+    await rig.start(small);
+    await rig.until(() => rig.appliedAt(3, 'b') === 'new');
+    expect([rig.appliedAt(3, 'a'), rig.appliedAt(3, 'k0'), small.failures]).toEqual(['kept', undefined, []]);
+  },
+);
+
+it('a full follower names no limit to a cluster that would not understand it', async () => {
+  const rig = new Rig(3, { mayLimitSnapshots: false });
+  const { leader } = await withFullFollower(rig);
+  await rig.run(leader, deleteAll());
+  await rig.pass(3_000);
+  expect(rig.snapshotsOpened).toBe(0);
+});
+
+it('a replica is removed while its flush has no room, and the node is full no more', async () => {
+  const rig = new Rig(3);
+  const { small } = await withFullFollower(rig);
+  await rig.until(() => small.host.counters.flushesAborted > 0);
+  const removed = small.host.remove(TABLET);
+  await rig.until(() => small.host.fullReason === '');
+  await removed;
+  expect(small.store.count('a', 'z')).toBe(0);
+});
+
+it('a snapshot without room leaves nothing behind, and is sent again only when it fits', async () => {
+  const rig = new Rig(2);
+  await rig.found([1]);
+  const leader = await rig.elect(1);
+  await writeKeys(rig, leader);
+  await rig.run(leader, put('a', 'kept'));
+  const small = rig.station(2);
+  small.store.capacity = SMALL_STORE_BYTES;
+  const replica = replicaId(2, 1);
+  void small.host.create([{ id: TABLET, replica, founders: null }]);
+  await rig.until(() => small.host.get(TABLET) !== undefined);
+  leader.tablet.proposeConfChange({ transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica }] });
+  await rig.until(() => small.tablet.installing);
+  await rig.pass(3_000);
+  const opened = rig.snapshotsOpened;
+  await rig.pass(3_000);
+  expect([rig.snapshotsOpened, small.store.count('a', 'z')]).toEqual([opened, 0]);
+  // So the planner calls the copy off.
+  expect(small.host.fullReason).toContain('no room for a copy');
+
+  await rig.run(leader, deleteAll());
+  await rig.until(() => rig.appliedAt(2, 'a') === 'kept');
+  expect(small.host.fullReason).toBe('');
+});
+
+it('a node counts as full while it has no room for the state of a voter', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 1_024 });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  small.store.capacity = SMALL_STORE_BYTES;
+  rig.partition([1, 2], [3]);
+  await writeKeys(rig, leader);
+  await rig.until(() => leader.tablet.raft.firstIndex > KEYS);
+  rig.heal();
+  await rig.until(() => small.host.fullReason.includes('no room for a copy of tablet'));
+  expect(small.host.roomBytes).toBe(0);
+
+  small.store.capacity = Number.POSITIVE_INFINITY;
+  await rig.until(() => rig.appliedAt(3, `k${KEYS - 1}`) === VALUE);
+  expect(small.host.fullReason).toBe('');
+});
+
+it('elections do not use up the log of a full follower, which needs its end to get out', async () => {
+  const rig = new Rig(3);
+  const { small } = await withFullFollower(rig);
+  for (let n = 0; n < 30; n++) {
+    const heir = rig.station(3 - rig.leader().node);
+    rig.leader().tablet.transferLeadership(replicaId(heir.node, 1));
+    await rig.until(() => heir.tablet.serving);
+    await rig.pass(100);
+  }
+  await rig.run(rig.leader(), deleteAll());
+  await rig.until(() => small.host.fullReason === '');
+  await rig.run(rig.leader(), put('b', 'new'));
+  await rig.until(() => rig.appliedAt(3, 'b') === 'new');
+});
+
+it('a full leader does not use up its reserve between two looks at the disk', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  leader.store.capacity = 0;
+  leader.disk.capacity = 2 * 64 * 1024;
+  let outcome: Outcome | null = Outcome.done;
+  // Less time passes than two looks are apart.
+  for (let n = 0; outcome === Outcome.done; n++) {
+    const write = put(`k${n}`, VALUE);
+    leader.tablet.submit(write);
+    while (write.outcome === null) {
+      rig.clock.advance(0.5);
+      await turns(1);
+    }
+    outcome = write.outcome;
+  }
+  expect(outcome).toBe(Outcome.full);
+  expect(leader.wal?.roomBytes).toBeGreaterThan(8 * 1024);
+});
+
+it('a full node takes a snapshot of the metadata, from which it learns what it may remove', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 1_024, isMetadata: () => true });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  rig.crash(3);
+  await writeKeys(rig, leader);
+  await rig.until(() => leader.tablet.raft.firstIndex > KEYS);
+  small.store.capacity = 0;
+  rig.partition([1, 2], [3]);
+  await rig.start(small);
+  await rig.until(() => small.host.fullReason !== '');
+  rig.heal();
+  await rig.until(() => rig.appliedAt(3, `k${KEYS - 1}`) === VALUE, 5_000);
+});
+
+it.each([
+  [3, [2, 3], []],
+  [5, [3, 4, 5], []],
+  [2, [2], []],
+  [3, [2], [3]],
+])(
+  'of %i voters %j fill up with many writes in flight, %j are down, and a deletion commits',
+  async (count, full, down) => {
+    const segmentBytes = 256 * 1024;
+    const rig = new Rig(count, { segmentBytes });
+    await rig.found(rig.stations.map(({ node }) => node));
+    const first = await rig.elect(1);
+    await rig.run(first, put('a', 'kept'));
+    for (const node of full) {
+      rig.station(node).store.capacity = 4 * SMALL_STORE_BYTES;
+      rig.station(node).disk.capacity = 2 * segmentBytes;
+    }
+    for (const node of down) rig.crash(node);
+    const running = rig.stations.filter(({ isUp }) => isUp);
+    // The leader has not heard yet that they are full.
+    const writes: Probe[] = [];
+    const small = VALUE.slice(0, 1_600);
+    while (first.tablet.inFlightBytes < 80 * VALUE.length) {
+      writes.push(put(`k${writes.length}`, small));
+      first.tablet.submit(writes.at(-1) as Probe);
+      await rig.pass(5);
+    }
+    await rig.until(() => {
+      tellWhoIsFull(rig);
+      return running.some(({ tablet }) => tablet !== first.tablet && tablet.serving);
+    });
+    const leader = rig.leader();
+    for (const [n, { outcome }] of writes.entries()) {
+      if (outcome === Outcome.done) expect(rig.appliedAt(leader.node, `k${n}`)).toBe(small);
+    }
+    expect(rig.appliedAt(leader.node, `k${writes.length - 1}`)).toBeUndefined();
+
+    // As a full node does. The deletion is larger than what the writes have left of their part of the reserve.
+    leader.tablet.transferLeadership(replicaId(1, 1));
+    await rig.until(() => first.tablet.serving);
+    const deletion = new Probe((transaction) => {
+      for (const end of 'lmno') transaction.deleteRange('k', end.repeat(1_000));
+    });
+    expect((await rig.run(first, Object.assign(deletion, { usesReserve: true }))).outcome).toBe(Outcome.done);
+    await rig.until(() => {
+      tellWhoIsFull(rig);
+      return running.every(({ host }) => host.fullReason === '');
+    });
+    expect((await rig.run(rig.leader(), put('b', 'new'))).outcome).toBe(Outcome.done);
+    await rig.until(() => running.every(({ node }) => rig.appliedAt(node, 'b') === 'new'));
+    expect(running.map(({ node }) => rig.appliedAt(node, 'a'))).toEqual(Array(running.length).fill('kept'));
+  },
+);
+
+it('full voters that cannot reach each other do not use up their reserve with elections', async () => {
+  const segmentBytes = 512 * 1024;
+  const rig = new Rig(3, { segmentBytes });
+  await rig.found([1, 2, 3]);
+  const first = await rig.elect(1);
+  for (const node of [2, 3]) {
+    rig.station(node).store.capacity = SMALL_STORE_BYTES;
+    rig.station(node).disk.capacity = 2 * segmentBytes;
+  }
+  rig.partition([2], [3]);
+  for (let n = 0; first.tablet.inFlightBytes < 50 * VALUE.length; n++) {
+    first.tablet.submit(put(`k${n}`, VALUE));
+    await rig.pass(5);
+  }
+  tellWhoIsFull(rig);
+  await rig.pass(90_000);
+  rig.heal();
+  await rig.until(() => rig.stations.some(({ tablet }) => tablet.serving), 90_000);
+  rig.leader().tablet.transferLeadership(replicaId(1, 1));
+  await rig.until(() => first.tablet.serving);
+  expect((await rig.run(first, Object.assign(deleteAll(), { usesReserve: true }))).outcome).toBe(Outcome.done);
+});

@@ -1,0 +1,124 @@
+/**
+ * Replaces a replica's state by the content of a snapshot. Steps, each durable before the next, so that a crash in between
+ * leaves a replica that knows that it is not whole:
+ *   1. the replica is marked as installing, and emptied (replica-sweeper.ts);
+ *   2. write the chunks;
+ *   3. write the new applied index and members, without the mark.
+ *
+ * A chunk that finds no room ends the snapshot.
+ */
+
+import type { Logger } from '../../base/log.ts';
+import { isNoRoom } from '../../storage/errors.ts';
+import { type ByteKey, type OrderedStore, storeChange } from '../../storage/ordered-store.ts';
+import { SnapshotReceiver } from '../../storage/snapshot.ts';
+import type { StoreQueue } from '../flush/store-queue.ts';
+import type { SnapshotSink } from '../peers/peer-link.ts';
+
+/** A transaction needs room for a few pages with each change, and the reserve is small. */
+const RESERVE_ENTRIES_MAX = 16;
+
+export type InstallEnding = 'complete' | 'broken' | 'noRoom';
+
+export interface SnapshotInstallerOptions {
+  readonly store: OrderedStore;
+  readonly queue: StoreQueue;
+  /** Step 1. */
+  readonly emptied: Promise<void>;
+  /** What finds no room otherwise is written into the store's reserve. */
+  readonly usesReserve: boolean;
+  readonly metaKey: ByteKey;
+  /** `consistentIndex`: the newest state that a chunk shows. */
+  readonly metaWhenInstalled: (consistentIndex: number) => Uint8Array;
+  /** Called once. */
+  readonly done: (ending: InstallEnding, consistentIndex: number) => void;
+  readonly logger: Logger;
+}
+
+export class SnapshotInstaller implements SnapshotSink {
+  readonly #options: SnapshotInstallerOptions;
+  readonly #receiver = new SnapshotReceiver();
+  #consistentIndex = 0;
+  #over = false;
+
+  constructor(options: SnapshotInstallerOptions) {
+    this.#options = options;
+    options.emptied.catch((error: unknown) => this.#fail(error));
+  }
+
+  chunk(chunk: Buffer, taken: (error?: Error) => void): void {
+    if (this.#over) {
+      taken(new Error('the snapshot is not installed any more'));
+      return;
+    }
+    this.#write(chunk).then(
+      () => taken(),
+      (error: unknown) => {
+        this.#fail(error);
+        taken(error instanceof Error ? error : new Error(String(error)));
+      },
+    );
+  }
+
+  end(finished: (complete: boolean) => void): void {
+    if (this.#over) {
+      finished(false);
+      return;
+    }
+    if (!this.#receiver.done) {
+      this.abort();
+      finished(false);
+      return;
+    }
+    const { queue, store, metaKey, metaWhenInstalled } = this.#options;
+    queue
+      .run(() => store.write([], [], [[metaKey, metaWhenInstalled(this.#consistentIndex)]]))
+      .then(
+        () => {
+          this.#finish('complete');
+          finished(true);
+        },
+        (error: unknown) => {
+          this.#fail(error);
+          finished(false);
+        },
+      );
+  }
+
+  abort(): void {
+    this.#finish('broken');
+  }
+
+  async #write(chunk: Buffer): Promise<void> {
+    await this.#options.emptied;
+    if (this.#over) return;
+    const decoded = this.#receiver.accept(chunk);
+    this.#consistentIndex = Math.max(this.#consistentIndex, decoded.appliedIndex);
+    // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
+    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(decoded.entries)));
+  }
+
+  async #store(entries: readonly (readonly [ByteKey, Uint8Array])[]): Promise<void> {
+    const { store, usesReserve } = this.#options;
+    const changes = entries.map(([key, value]) => storeChange(key, value));
+    try {
+      await store.write([], changes, [], true);
+    } catch (error) {
+      if (!usesReserve || !isNoRoom(error)) throw error;
+      for (let at = 0; at < entries.length; at += RESERVE_ENTRIES_MAX)
+        await store.write([], [], entries.slice(at, at + RESERVE_ENTRIES_MAX));
+    }
+  }
+
+  #fail(error: unknown): void {
+    if (this.#over) return;
+    this.#options.logger.warn({ error: String(error) }, 'a snapshot could not be installed');
+    this.#finish(isNoRoom(error) ? 'noRoom' : 'broken');
+  }
+
+  #finish(ending: InstallEnding): void {
+    if (this.#over) return;
+    this.#over = true;
+    this.#options.done(ending, this.#consistentIndex);
+  }
+}
