@@ -1,13 +1,13 @@
 /**
  * Takes the primary of PostgreSQL off a sick node by an ordinary switchover. A standby on a well node asks for it, since the sick
- * one may not get a word through. If that takes long, or the node's network is bad, the others elect without it (pg/group/suspicion.ts).
+ * one may not get a word through. If that takes long, or the node's network is bad, the others elect without it (pg/group/members/suspicion.ts).
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
+import { needsVoter } from '../pg/group/members/suspicion.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import { needsVoter } from '../pg/group/suspicion.ts';
 import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 
 const LOOK_INTERVAL_MS = 250;

@@ -5,7 +5,7 @@ import type { GroupLink } from './group-link.ts';
 import type { GroupOperations } from './group-operations.ts';
 import { FIRST_GROUP, type GroupRecord, VOTERS_MAX } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
-import { type Observations, Suspicion } from './suspicion.ts';
+import { type Observations, Suspicion } from './members/suspicion.ts';
 
 /** For the switchover from a primary whose node is being removed. */
 const RELIEVE_MS = 30_000;

@@ -7,10 +7,6 @@ import { ClusterVersion, hasVersion, versionObstacle } from '../../cluster/clust
 import type { NodeId } from '../../cluster/view.ts';
 import { SLOT_COPIES_SINCE } from '../server/slots.ts';
 import { refusalOf } from '../server/user-settings.ts';
-import type { GroupLink } from './group-link.ts';
-import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
-import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
-import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
 import {
   bestSuccessor,
   drainedSuccessor,
@@ -19,7 +15,11 @@ import {
   type SlotAtStake,
   slotObstacles,
   unknownSlots,
-} from './successor.ts';
+} from './failover/successor.ts';
+import type { GroupLink } from './group-link.ts';
+import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
+import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
+import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
 const TICK_MS = 25;

@@ -26,10 +26,10 @@ import {
   VOTERS_MAX,
   type Voter,
 } from './group-record.ts';
-import { changeMembers, type MembershipRequest } from './membership-rules.ts';
+import { changeMembers, type MembershipRequest } from './members/membership-rules.ts';
 import { beginRestore, type RestoreRequest } from './restore.ts';
 import { applySetting } from './setting-rules.ts';
-import { type SlotsRequest, withSlots } from './slot-rules.ts';
+import { type SlotsRequest, withSlots } from './slots/slot-rules.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =

@@ -7,8 +7,15 @@ import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { currentChoice, earlyFollowers } from './choices.ts';
-import { CommitWatch } from './commit-watch.ts';
 import { DiskGuard } from './disk-guard.ts';
+import { CommitWatch } from './failover/commit-watch.ts';
+import { LeaseSupport } from './failover/lease-support.ts';
+import { PrimaryLease } from './failover/primary-lease.ts';
+import { SilenceWatch } from './failover/silence-watch.ts';
+import { StallWatch } from './failover/stall-watch.ts';
+import type { StopReport } from './failover/stop-hold.ts';
+import { bestSuccessor, reportedSlots } from './failover/successor.ts';
+import { WitnessWatch } from './failover/witness-watch.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import type { GroupLink, GroupOptions } from './group-link.ts';
 import type { GroupPicture } from './group-picture.ts';
@@ -21,21 +28,14 @@ import {
   membersOf,
   pledgesNeeded,
 } from './group-record.ts';
-import { isHeldElsewhere } from './last-copy.ts';
-import { LeaseSupport } from './lease-support.ts';
-import { LogRetention } from './log-retention.ts';
-import { PrimaryLease } from './primary-lease.ts';
-import { RetryWatch } from './retry-watch.ts';
-import { SilenceWatch } from './silence-watch.ts';
-import { SlotKeeper } from './slot-keeper.ts';
-import { StallWatch } from './stall-watch.ts';
-import { StandbyAdmission } from './standby-admission.ts';
-import { StandbySocket } from './standby-socket.ts';
-import { StandbyStreams } from './standby-streams.ts';
+import { SlotKeeper } from './slots/slot-keeper.ts';
+import { isHeldElsewhere } from './standbys/last-copy.ts';
+import { LogRetention } from './standbys/log-retention.ts';
+import { RetryWatch } from './standbys/retry-watch.ts';
+import { StandbyAdmission } from './standbys/standby-admission.ts';
+import { StandbySocket } from './standbys/standby-socket.ts';
+import { StandbyStreams } from './standbys/standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
-import type { StopReport } from './stop-hold.ts';
-import { bestSuccessor, reportedSlots } from './successor.ts';
-import { WitnessWatch } from './witness-watch.ts';
 
 export interface LocalOptions {
   readonly server: LocalServer;

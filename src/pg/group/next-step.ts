@@ -43,7 +43,7 @@ import {
 } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import type { MemberView, ServerView, Symptom } from './member-view.ts';
-import { seenOf } from './membership-rules.ts';
+import { seenOf } from './members/membership-rules.ts';
 
 /** What a server follows whose cut has begun and is not known to be complete. */
 export const CUTTING = 'cutting';

@@ -1,7 +1,7 @@
 /** Inputs for the plan of a group's members. */
 import type { MemberReport } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
-import type { PlanInput, ServerSite } from './wanted-voters.ts';
+import type { PlanInput, ServerSite } from './members/wanted-voters.ts';
 
 export interface Circumstances {
   /** Every server follows and has caught up, unless this says otherwise. */

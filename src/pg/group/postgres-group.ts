@@ -17,6 +17,7 @@ import { ConnectionStream } from '../relay/connection-stream.ts';
 import { ServerAccess } from '../relay/server-access.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { LOOK_MS } from './activity.ts';
+import { ANY_EPOCH, StopHold } from './failover/stop-hold.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import { type DirectorOptions, GroupDirector } from './group-director.ts';
 import { GroupLink, type LinkOptions } from './group-link.ts';
@@ -24,10 +25,9 @@ import { GroupOperations } from './group-operations.ts';
 import { type GroupPicture, pictureOf } from './group-picture.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, inGroup, membersOf } from './group-record.ts';
 import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './local-member.ts';
-import { readPrimarySlots } from './primary-slots.ts';
-import { askShippedPosition } from './shipped-position.ts';
-import { type SlotPicture, slotsOf } from './slot-rules.ts';
-import { ANY_EPOCH, StopHold } from './stop-hold.ts';
+import { readPrimarySlots } from './slots/primary-slots.ts';
+import { type SlotPicture, slotsOf } from './slots/slot-rules.ts';
+import { askShippedPosition } from './standbys/shipped-position.ts';
 
 export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
   /** The group that its servers follow while a move makes this one. */

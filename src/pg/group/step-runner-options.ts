@@ -5,12 +5,12 @@ import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import type { Activity } from './activity.ts';
+import type { WitnessWatch } from './failover/witness-watch.ts';
 import type { FolderHistory } from './folder-history.ts';
 import type { Held } from './group-calls.ts';
 import type { GroupRecord } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
-import type { Flushed } from './reader-limit.ts';
-import type { WitnessWatch } from './witness-watch.ts';
+import type { Flushed } from './standbys/reader-limit.ts';
 
 export interface StepRunnerOptions {
   readonly clock: Clock;

@@ -9,15 +9,15 @@
 import type { Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { DurableStateFile } from './durable-state-file.ts';
+import { PrimarySteps } from './failover/primary-steps.ts';
 import { withHistory } from './folder-history.ts';
 import type { GroupAnswer, MemberReport } from './group-calls.ts';
 import { afterChange, type GroupRecord, isOnlyVoter, lastRecordOf, learnerName } from './group-record.ts';
 import { MemberSettings } from './member-settings.ts';
 import type { MemberView, ServerView, Symptom } from './member-view.ts';
 import { isFinal, isWitness, mayJoin, nextStep, type Step, takesPart, whyFenceNow } from './next-step.ts';
-import { PrimarySteps } from './primary-steps.ts';
-import { RebuildSteps } from './rebuild-steps.ts';
-import { StandbySteps } from './standby-steps.ts';
+import { RebuildSteps } from './standbys/rebuild-steps.ts';
+import { StandbySteps } from './standbys/standby-steps.ts';
 import type { StepRunnerOptions } from './step-runner-options.ts';
 
 const TICK_MS = 25;

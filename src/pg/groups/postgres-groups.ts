@@ -15,7 +15,7 @@ import { changeSection, type GroupCluster, type GroupOptions } from '../group/gr
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from '../group/group-record.ts';
 import type { LocalOptions } from '../group/local-member.ts';
 import { PostgresGroup } from '../group/postgres-group.ts';
-import { serveShippedPositions } from '../group/shipped-position.ts';
+import { serveShippedPositions } from '../group/standbys/shipped-position.ts';
 import { DatabaseKeeper, type KeeperParts } from './database-keeper.ts';
 import { isHolding, type Move, openMove, readAbandoned, readDatabase, readGroups } from './directory.ts';
 import { changeDirectory, type DirectoryRequest } from './directory-rules.ts';

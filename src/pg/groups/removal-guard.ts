@@ -3,7 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { RemovalGuard } from '../../cluster/membership/removal-guards.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { hasNode } from '../group/group-record.ts';
-import { needsNode, refuseRemoval } from '../group/removal.ts';
+import { needsNode, refuseRemoval } from '../group/members/removal.ts';
 import { openMove, type Records, readGroups } from './directory.ts';
 
 export const groupsRemovalGuard: RemovalGuard = {

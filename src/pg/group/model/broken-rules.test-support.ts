@@ -1,7 +1,7 @@
 /** Rules that are broken on purpose, to see that the oracles notice. Without any, everything here is as it has to be. */
 import { afterChange, currentStart, type GroupRecord, voterName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
-import { seenOf } from '../membership-rules.ts';
+import { seenOf } from '../members/membership-rules.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';

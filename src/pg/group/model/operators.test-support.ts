@@ -1,7 +1,7 @@
 /** What people do to a group while the faults go on: they add, remove and lose machines, load in bulk, and restart. */
 import { FolkmootError } from '../../../base/errors.ts';
 import { hasNode, openChange, VOTERS_MAX } from '../group-record.ts';
-import { needsNode, refuseRemoval } from '../removal.ts';
+import { needsNode, refuseRemoval } from '../members/removal.ts';
 import type { Nemesis, NemesisOptions } from './nemesis.test-support.ts';
 import type { SimClients } from './sim-clients.test-support.ts';
 import type { SimNode } from './sim-node.test-support.ts';

@@ -1,7 +1,8 @@
 /** Heartbeats and promises of support as `cluster/liveness/liveness.ts` has them, and the leases that follow. */
+
+import { LeaseSupport } from '../failover/lease-support.ts';
+import { PrimaryLease } from '../failover/primary-lease.ts';
 import type { GroupRecord } from '../group-record.ts';
-import { LeaseSupport } from '../lease-support.ts';
-import { PrimaryLease } from '../primary-lease.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimNetwork } from './sim-network.test-support.ts';

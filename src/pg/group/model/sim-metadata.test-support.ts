@@ -1,11 +1,12 @@
 /** The metadata group: the group's record, which versions of it the nodes have applied, and who suspects whom. */
+
+import { STALL_MS } from '../failover/stall-watch.ts';
 import type { MemberReport } from '../group-calls.ts';
 import { type GroupRecord, learnerName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
-import { planMembers } from '../membership-plan.ts';
+import { planMembers } from '../members/membership-plan.ts';
+import type { ServerSite } from '../members/wanted-voters.ts';
 import { mayJoin } from '../next-step.ts';
-import { STALL_MS } from '../stall-watch.ts';
-import type { ServerSite } from '../wanted-voters.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';

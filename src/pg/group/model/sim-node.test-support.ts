@@ -1,8 +1,8 @@
 /** A node: its process, its server, and what it knows of the others. */
 import { type DurableState, NEW_MEMBER } from '../durable-state.ts';
-import type { LeaseSupport } from '../lease-support.ts';
-import type { PrimaryLease } from '../primary-lease.ts';
-import { Suspicion } from '../suspicion.ts';
+import type { LeaseSupport } from '../failover/lease-support.ts';
+import type { PrimaryLease } from '../failover/primary-lease.ts';
+import { Suspicion } from '../members/suspicion.ts';
 import { SimInstallation } from './sim-installation.test-support.ts';
 import type { Replica, SimServer } from './sim-server.test-support.ts';
 

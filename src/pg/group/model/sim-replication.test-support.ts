@@ -5,7 +5,7 @@
 
 import { hasNode, learnersOf, voterName } from '../group-record.ts';
 import { CUTTING } from '../next-step.ts';
-import { readerLimit } from '../reader-limit.ts';
+import { readerLimit } from '../standbys/reader-limit.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { Oracles } from './oracles.test-support.ts';

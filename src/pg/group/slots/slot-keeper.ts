@@ -1,0 +1,78 @@
+/**
+ * Lets logical slots outlive their primary. PostgreSQL copies them to a standby that follows through a physical slot. A
+ * serving primary makes one for each member and reports that; only then does the member use it, so no failover waits for
+ * a slot. The primary also tells the record which logical slots it has.
+ */
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
+import type { LocalServer } from '../../server/local-server.ts';
+import { memberSlot, SLOT_COPIES_SINCE } from '../../server/slots.ts';
+import type { MemberReport } from '../group-calls.ts';
+import type { GroupLink } from '../group-link.ts';
+import { type GroupRecord, membersOf } from '../group-record.ts';
+import { withSlots } from './slot-rules.ts';
+
+const LOOK_MS = 500;
+/** A standby that gives up its slot connects anew, which commits wait for. But it must not wait for a slot that is gone. */
+const FAILURES_MAX = 3;
+
+export class SlotKeeper {
+  /** Its part of the member's report. */
+  report: Pick<MemberReport, 'slots' | 'slotHolders'> = {};
+  readonly #server: LocalServer;
+  readonly #link: GroupLink;
+  #lookedAt_ms = Number.NEGATIVE_INFINITY;
+  #isBusy = false;
+  /** In a row, of keeping the members' slots. */
+  #failures = 0;
+
+  constructor(server: LocalServer, link: GroupLink) {
+    this.#server = server;
+    this.#link = link;
+  }
+
+  /** To be called several times a second. What fails is tried again then. */
+  look(): void {
+    const { record, clock, cluster, log } = this.#link;
+    const { state } = this.#server;
+    if (record?.phase !== 'serving' || (state !== 'primary' && state !== 'standby')) {
+      this.report = {};
+      return;
+    }
+    const now_ms = clock.monotonic_ms();
+    if (this.#isBusy || now_ms - this.#lookedAt_ms < LOOK_MS || !hasVersion(cluster.view(), ClusterVersion.v0_3))
+      return;
+    this.#lookedAt_ms = now_ms;
+    this.#isBusy = true;
+    (state === 'primary' ? this.#asPrimary(record) : this.#asStandby(record))
+      .catch((error: unknown) => log.debug({ error }, 'the replication slots of PostgreSQL were not looked after'))
+      .finally(() => {
+        this.#isBusy = false;
+      });
+  }
+
+  async #asPrimary(record: GroupRecord): Promise<void> {
+    const { self } = this.#link;
+    if (record.primary !== self) return;
+    const slots = await this.#server.slots();
+    const names = slots.map(({ name }) => name);
+    if (withSlots(record, names, 0) !== record) this.#link.tell({ type: 'slots', epoch: record.epoch, names });
+    const others = membersOf(record).flatMap(({ node }) => (node === self ? [] : [node]));
+    const canCopy = this.#server.majorVersion >= SLOT_COPIES_SINCE;
+    const kept = canCopy ? await this.#server.keepMemberSlots(others.map(memberSlot)).catch(() => null) : [];
+    this.#failures = kept === null ? this.#failures + 1 : 0;
+    const before = this.#failures <= FAILURES_MAX ? (this.report.slotHolders ?? []) : [];
+    const slotHolders = others.filter((node) => kept?.includes(memberSlot(node)) ?? before.includes(node));
+    this.report = { ...(slots.length > 0 && { slots }), ...(slotHolders.length > 0 && { slotHolders }) };
+  }
+
+  async #asStandby({ primary }: GroupRecord): Promise<void> {
+    const { self, reports } = this.#link;
+    if (this.#server.majorVersion < SLOT_COPIES_SINCE) return;
+    const isHolder = reports.get(primary)?.slotHolders?.includes(self) === true;
+    // Early releases of version 17 exit if they are to copy slots before their own restart with that level.
+    const hasSlot = isHolder && (await this.#server.walLevel()) === 'logical';
+    await this.#server.copySlots(hasSlot ? memberSlot(self) : '');
+    const slots = hasSlot ? await this.#server.slots() : [];
+    this.report = slots.length > 0 ? { slots } : {};
+  }
+}
