@@ -14,7 +14,7 @@ import { SCHEMA_RESTORER } from '../doors/cql/restore/schema-restorer.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import { PostgresDoor } from '../doors/postgres/door.ts';
 import { RedisDoor } from '../doors/redis/door.ts';
-import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
+import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { NodeOptions } from './node-api.ts';
 import { addressOfName } from './shared-lookup.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';

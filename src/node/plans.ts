@@ -16,9 +16,9 @@ import { metadataVoters } from '../cluster/placement/spread.ts';
 import { awaitedHeirs, chooseVoters, voterCount } from '../cluster/placement/voters.ts';
 import { explainVoterWait, explainWaits } from '../cluster/placement/waits.ts';
 import type { NodeId } from '../cluster/view.ts';
+import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
+import type { GroupOutlook } from '../pg/databases/server-placement.ts';
 import { hasNode, readersOf } from '../pg/group/group-record.ts';
-import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
-import type { GroupOutlook } from '../pg/groups/server-placement.ts';
 import { nodeOf } from '../tablet/replica-id.ts';
 import { successorsOf } from './postgres-groups.ts';
 

@@ -4,8 +4,8 @@ import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
+import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 
 /** For a start, and for a switchover. */
 export const POSTGRES_PATIENCE_MS = 20_000;

@@ -6,10 +6,10 @@ import type {
   PostgresStatus,
 } from '../admin/cluster-status.ts';
 import { formatLsn } from '../base/postgres-lsn.ts';
+import { lastMove, readDatabases } from '../pg/databases/directory.ts';
+import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { LOST_SLOT_MS } from '../pg/group/slots/slot-rules.ts';
-import { lastMove, readDatabases } from '../pg/groups/directory.ts';
-import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 import { MOVE_WAITS } from '../pg/planned/old-transactions.ts';
 
 export function postgresStatus(

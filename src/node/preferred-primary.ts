@@ -6,8 +6,8 @@ import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
+import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
 

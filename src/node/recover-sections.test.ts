@@ -11,8 +11,8 @@ import { recoverMetadata } from '../cluster/membership/recovery/recovered-metada
 import { putCluster, putRemoved, readMetadata } from '../cluster/metadata/metadata.ts';
 import { newSpace } from '../doors/cql/schema/ddl-tables.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
+import { nextGroupId } from '../pg/databases/directory-rules.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
-import { nextGroupId } from '../pg/groups/directory-rules.ts';
 import { OfflineReplica } from '../tablet/replicas/offline-replicas.ts';
 import { openStore } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';

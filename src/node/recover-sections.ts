@@ -2,8 +2,8 @@
 import type { RecoverSections } from '../cluster/membership/recovery/recovered-metadata.ts';
 import { newSpace } from '../doors/cql/schema/ddl-tables.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
+import { recoverGroups } from '../pg/databases/recovered-groups.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
-import { recoverGroups } from '../pg/groups/recovered-groups.ts';
 
 export const recoverSections: RecoverSections = (open, { survivors, lastSpace, lastGroup }) => {
   // A tablet may hold rows of a table that the surviving metadata never heard of. No new table must inherit them.

@@ -6,9 +6,9 @@ import type { Clock, Timer } from '../base/clock.ts';
 import type { Logger } from '../base/log.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
+import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import { needsVoter } from '../pg/group/members/suspicion.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
-import type { PostgresGroups } from '../pg/groups/postgres-groups.ts';
 
 const LOOK_INTERVAL_MS = 250;
 /** By then the metadata group has left the node, too. */

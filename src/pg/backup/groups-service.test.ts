@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { BackupService } from '../../cluster/backup/backup-service.ts';
-import type { PostgresGroups } from '../groups/postgres-groups.ts';
+import type { PostgresGroups } from '../databases/postgres-groups.ts';
 import type { CaptureService } from './capture-service.ts';
 import { GroupsService } from './groups-service.ts';
 

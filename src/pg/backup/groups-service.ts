@@ -4,9 +4,9 @@ import type { BackupService } from '../../cluster/backup/backup-service.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { SealRequest } from '../../cluster/backup/seal.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { readDatabases, STANDARD_DATABASES } from '../databases/directory.ts';
+import type { PostgresGroups } from '../databases/postgres-groups.ts';
 import type { GroupId } from '../group/group-record.ts';
-import { readDatabases, STANDARD_DATABASES } from '../groups/directory.ts';
-import type { PostgresGroups } from '../groups/postgres-groups.ts';
 import type { GroupsState, HandlersOf, SqlGroupsCalls, SqlMarks } from './calls.ts';
 import type { CaptureService } from './capture-service.ts';
 

@@ -23,7 +23,7 @@ export const ROLE_IS_FULL = 'too many connections for role';
 export const TOO_MANY_CONNECTIONS = '53300';
 /** With cannot_connect_now and admin_shutdown. */
 const PASSING = new Set(['57P03', TOO_MANY_CONNECTIONS, '57P01']);
-/** Closed, dropped, and a cancelled wait for its lock (pg/groups/database-fence.ts). */
+/** Closed, dropped, and a cancelled wait for its lock (pg/databases/database-fence.ts). */
 export const OF_OLD_COPY = new Set(['55000', '3D000', '57014']);
 
 export function isPassing(error: Buffer): boolean {
