@@ -60,6 +60,9 @@ const rooms = {
       ['protocol'],
     ],
   },
+  'src/tablet': { levels: [['snapshots'], ['replicas'], ['flush'], ['log'], ['room'], ['peers']] },
+  'src/storage': { levels: [['store'], ['overlay'], ['wal']] },
+  'src/pg/group': { levels: [['members'], ['failover'], ['standbys'], ['slots']] },
   sim: {
     above: '(?!swarm|focus)[^/]+\\.ts',
     levels: [['faults'], ['cluster', 'doors', 'load', 'oracles', 'transitions'], ['world']],
@@ -119,12 +122,13 @@ for (const [level, folders] of layers.entries()) {
 for (const [folder, { above, levels }] of Object.entries(rooms)) {
   for (const [level, names] of levels.entries()) {
     const banned = [
-      above,
+      ...(above === undefined ? [] : [above]),
       ...levels
         .slice(0, level)
         .flat()
         .map((name) => `${name}/`),
     ];
+    if (banned.length === 0) continue;
     forbidden.push({
       name: `${folder}/${names[0]}-points-down`,
       severity: 'error',

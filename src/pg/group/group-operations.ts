@@ -7,6 +7,10 @@ import { ClusterVersion, hasVersion, versionObstacle } from '../../cluster/clust
 import type { NodeId } from '../../cluster/view.ts';
 import { SLOT_COPIES_SINCE } from '../server/slots.ts';
 import { refusalOf } from '../server/user-settings.ts';
+import type { GroupLink } from './group-link.ts';
+import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
+import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
+import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
 import {
   bestSuccessor,
   drainedSuccessor,
@@ -15,11 +19,7 @@ import {
   type SlotAtStake,
   slotObstacles,
   unknownSlots,
-} from './failover/successor.ts';
-import type { GroupLink } from './group-link.ts';
-import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-picture.ts';
-import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
-import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
+} from './successor.ts';
 import { upgradeObstacle } from './upgrade.ts';
 
 const TICK_MS = 25;

@@ -14,7 +14,6 @@ import { PrimaryLease } from './failover/primary-lease.ts';
 import { SilenceWatch } from './failover/silence-watch.ts';
 import { StallWatch } from './failover/stall-watch.ts';
 import type { StopReport } from './failover/stop-hold.ts';
-import { bestSuccessor, reportedSlots } from './failover/successor.ts';
 import { WitnessWatch } from './failover/witness-watch.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import type { GroupLink, GroupOptions } from './group-link.ts';
@@ -36,6 +35,7 @@ import { StandbyAdmission } from './standbys/standby-admission.ts';
 import { StandbySocket } from './standbys/standby-socket.ts';
 import { StandbyStreams } from './standbys/standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
+import { bestSuccessor, reportedSlots } from './successor.ts';
 
 export interface LocalOptions {
   readonly server: LocalServer;

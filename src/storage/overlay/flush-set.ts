@@ -2,11 +2,11 @@
 
 import { threshold } from '../../base/thresholds.ts';
 import type { KeyRange } from '../ordered-store.ts';
-import { TableChanges } from '../store/table-changes.ts';
 import type { Generation } from './generation.ts';
 import { HashedKey } from './hashed-key.ts';
 import { FIRST_CELL } from './key-table.ts';
 import type { ReadCache } from './read-cache.ts';
+import { TableChanges } from './table-changes.ts';
 
 /** About half a millisecond. */
 const STEP_CELLS = threshold('storage.corrected-cells', 1_000, 4);

@@ -11,8 +11,8 @@ import { Worker } from 'node:worker_threads';
 import { threshold } from '../../base/thresholds.ts';
 import type { KeyRange, MayRest, StoreChange } from '../ordered-store.ts';
 import type { KeyTable } from '../overlay/key-table.ts';
+import { TableChanges } from '../overlay/table-changes.ts';
 import { FILE_NAME, type LmdbDatabase, LOCK_NAME, LOWEST_KEY } from './lmdb-database.ts';
-import { TableChanges } from './table-changes.ts';
 
 /** A write of so many changes starts the thread. Once it runs, it gets those of a tenth, too. */
 const LARGE_CHANGES = threshold('storage.thread-changes', 1_000, 4);

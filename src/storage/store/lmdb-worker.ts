@@ -5,11 +5,11 @@ import { StoreFullError } from '../errors.ts';
 import { CellOrder } from '../overlay/cell-order.ts';
 import { KeyTable } from '../overlay/key-table.ts';
 import { RangeSet } from '../overlay/range-set.ts';
+import { TableChanges } from '../overlay/table-changes.ts';
 import { FILE_NAME, openDatabase } from './lmdb-database.ts';
 import { StoreRoom } from './lmdb-store-room.ts';
 import type { FromStoreThread, StoreJob, ToStoreThread } from './lmdb-thread.ts';
 import { LmdbWrite } from './lmdb-write.ts';
-import { TableChanges } from './table-changes.ts';
 
 const port = parentPort as MessagePort;
 const database = openDatabase(workerData as string);

@@ -8,7 +8,6 @@
  *  3. Other nodes become readers, as many as are wanted. A reader that has caught up becomes a voter without a copy.
  */
 import { spread } from '../../../cluster/placement/spread.ts';
-import { bestSuccessor, reportedSlots } from '../failover/successor.ts';
 import {
   acknowledgersOf,
   afterChange,
@@ -19,6 +18,7 @@ import {
   type Voter,
 } from '../group-record.ts';
 import type { GroupRequest } from '../group-rules.ts';
+import { bestSuccessor, reportedSlots } from '../successor.ts';
 import { mayChangeMembers, seenOf } from './membership-rules.ts';
 import {
   isFit,

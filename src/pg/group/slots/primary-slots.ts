@@ -3,7 +3,7 @@ import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/clock.ts';
 import { IS_INVALID } from '../../server/slots.ts';
 import { askThrough } from '../ask-server.ts';
-import type { SlotAtStake } from '../failover/successor.ts';
+import type { SlotAtStake } from '../successor.ts';
 
 const READ = `SELECT slot_name, active, to_jsonb(s) @> '{"failover": true}' FROM pg_replication_slots s
   WHERE slot_type = 'logical' AND NOT temporary AND (${IS_INVALID}) IS NOT TRUE ORDER BY 1`;

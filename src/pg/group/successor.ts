@@ -1,8 +1,8 @@
 /** Which standby takes over from a living primary, and which logical slots that loses. */
-import type { Obstacle } from '../../../base/obstacles.ts';
-import type { NodeId } from '../../../cluster/view.ts';
-import type { MemberReport } from '../group-calls.ts';
-import { hasCopy } from '../slots/slot-rules.ts';
+import type { Obstacle } from '../../base/obstacles.ts';
+import type { NodeId } from '../../cluster/view.ts';
+import type { MemberReport } from './group-calls.ts';
+import { hasCopy } from './slots/slot-rules.ts';
 
 /** A valid logical slot of the primary. */
 export interface SlotAtStake {

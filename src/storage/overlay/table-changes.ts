@@ -1,7 +1,7 @@
 /** The entries of a flush. Whoever iterates them sorts them; the store thread takes a copy of the tables instead. */
 
 import { type StoreChange, storeChange } from '../ordered-store.ts';
-import type { Generation } from '../overlay/generation.ts';
+import type { Generation } from './generation.ts';
 
 type Part = Pick<Generation, 'table' | 'order' | 'ranges'>;
 
