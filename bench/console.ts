@@ -21,7 +21,7 @@ type Paths = Readonly<Record<string, number>>;
 const ROWS: Readonly<Record<string, Paths>> = {
   Overview: { live: 1 },
   History: { live: 1, 'history?minutes=60': 10 },
-  Causes: { live: 1, causes: 2, tablets: 5 },
+  Diagnostics: { live: 1, causes: 2, tablets: 5 },
 };
 
 const cluster = await createCluster({ nodes: flags.number('nodes') });

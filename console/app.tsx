@@ -7,8 +7,8 @@ import { asApiError, get, logOut, sessionEvents } from './api.ts';
 import { type Cluster, ClusterContext, consoleOf, healthOf, nameOf, type WholeLive } from './cluster.ts';
 import { time } from './format.ts';
 import { useLoaded, useRoute } from './hooks.ts';
-import { CausesPage } from './pages/causes.tsx';
 import { DataPage } from './pages/data/data.tsx';
+import { DiagnosticsPage } from './pages/diagnostics.tsx';
 import { HistoryPage } from './pages/history.tsx';
 import { LabPage } from './pages/lab.tsx';
 import { ManagePage } from './pages/manage.tsx';
@@ -16,12 +16,15 @@ import { OverviewPage } from './pages/overview.tsx';
 import { ActionDialog } from './parts/action-dialog.tsx';
 import { Badge, Dialog, Loading, Problem } from './parts/basics.tsx';
 import { LoginForm } from './parts/login-form.tsx';
+import { Menu } from './parts/menu.tsx';
 import { ThemeButton } from './parts/theme-button.tsx';
 
 const RECENT_MAX = 90;
 
 interface Page {
   readonly path: string;
+  /** Of an earlier release, for bookmarks. */
+  readonly formerPath?: string;
   readonly title: string;
   readonly View: ComponentType;
 }
@@ -30,7 +33,7 @@ const OVERVIEW: Page = { path: '', title: 'Overview', View: OverviewPage };
 const PAGES: readonly Page[] = [
   OVERVIEW,
   { path: 'history', title: 'History', View: HistoryPage },
-  { path: 'causes', title: 'Causes', View: CausesPage },
+  { path: 'diagnostics', formerPath: 'causes', title: 'Diagnostics', View: DiagnosticsPage },
   { path: 'data', title: 'Data', View: DataPage },
   { path: 'manage', title: 'Manage', View: ManagePage },
 ];
@@ -68,7 +71,7 @@ function Console() {
   const [action, setAction] = useState<Action>();
   const [isLoggingIn, setLoggingIn] = useState(false);
   const pages = value?.live.hasLab ? [...PAGES, LAB] : PAGES;
-  const page = pages.find((candidate) => candidate.path === path) ?? OVERVIEW;
+  const page = pages.find((candidate) => path === candidate.path || path === candidate.formerPath) ?? OVERVIEW;
   const health = value && (error ? ({ tone: 'neutral', text: 'Disconnected' } as const) : healthOf(value.live));
   useLayoutEffect(() => {
     document.title = [health?.tone !== 'good' && health?.text, page.title, 'Folkmoot'].filter(Boolean).join(' · ');
@@ -95,13 +98,7 @@ function Console() {
         <span class="brand">
           <img src="console/icon.svg" alt="" /> Folkmoot
         </span>
-        <nav aria-label="Pages">
-          {pages.map((each) => (
-            <a key={each.path} href={`#/${each.path}`} aria-current={each === page ? 'page' : undefined}>
-              {each.title}
-            </a>
-          ))}
-        </nav>
+        <Menu entries={pages} current={page} />
         <div class="top-end">
           <span role="status">
             <Badge {...health} />

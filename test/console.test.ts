@@ -180,7 +180,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await sql?.query(`BEGIN; SELECT 'left open'`);
     const read = () => [redis.exists(MARKUP), cql.execute('SELECT id FROM shop.carts WHERE id = 7')];
     await redis.eval('for i = 1, 5000000 do end', 1, 'slow');
-    await ui.goTo('Causes');
+    await ui.goTo('Diagnostics');
     if (sql !== null) await ui.shows('Slow requests', 'SELECT pg_sleep($1)');
     await ui.shows('Slow requests', 'for i = 1, 5000000');
     const load = setInterval(() => void Promise.allSettled(Array.from({ length: 20 }, read).flat()), 100);
@@ -245,7 +245,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     const cards = {
       Overview: 'Nodes',
       History: 'Events',
-      Causes: 'Clients',
+      Diagnostics: 'Clients',
       Data: 'Keys',
       Manage: 'Users',
       'Try a failure': 'Processes',
@@ -342,7 +342,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   test('a user without rights sees the cluster, but no data, and changes nothing', async () => {
     await ui.button('Log out folkmoot').click();
     await ui.logIn(MARKUP, 'salasäna');
-    await ui.goTo('Causes');
+    await ui.goTo('Diagnostics');
     await ui.shows('Hot keys', 'superusers only');
     await ui.goTo('Manage');
     expect(await ui.button('Drain: node-2').isDisabled()).toBe(true);

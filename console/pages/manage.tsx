@@ -72,8 +72,8 @@ function Nodes() {
         label="Nodes"
         rows={nodes}
         columns={[
-          ['Node', ({ name }) => <strong>{name}</strong>],
-          ['State', (node) => <Badge {...stateOf(node, live)} />],
+          ['Node', ({ name }) => <strong>{name}</strong>, undefined, ({ name }) => name],
+          ['State', (node) => <Badge {...stateOf(node, live)} />, undefined, (node) => stateOf(node, live).text],
           [
             'Actions',
             (node) => (
@@ -195,7 +195,7 @@ function Users() {
           rows={users}
           empty="There are none: whoever can connect may do everything."
           columns={[
-            ['Name', (user) => <UserName user={user} />],
+            ['Name', (user) => <UserName user={user} />, undefined, ({ name }) => name],
             ['Actions', buttons, 'buttons'],
           ]}
         />

@@ -8,7 +8,7 @@ import { healthOf, stateOf, type Tone, useCluster, type WholeLive } from '../clu
 import { capitalised, counted, DOOR_TITLES, DOORS, duration, NOTHING, number, percent, rate, size } from '../format.ts';
 import { Badge, Card, Empty, Figures, Missing } from '../parts/basics.tsx';
 import { Sparkline } from '../parts/chart.tsx';
-import { Table } from '../parts/table.tsx';
+import { numberColumn, Table, textColumn } from '../parts/table.tsx';
 import { TabletMap } from '../parts/tablet-map.tsx';
 
 const FINDINGS_AT_FIRST = 3;
@@ -162,15 +162,15 @@ function Nodes() {
         label="Nodes"
         rows={nodes}
         columns={[
-          ['Node', ({ name }) => <strong>{name}</strong>],
-          ['State', (node) => <Badge {...stateOf(node, live)} />],
-          ['Zone', ({ zone }) => zone || NOTHING],
-          ['Address', ({ host }) => host],
-          ['Leads', ({ id, alive }) => (alive ? number(leaders.get(id) ?? 0) : NOTHING), 'number'],
-          ['CPU', ({ id }) => percent(usage.get(id)?.cpu), 'number'],
-          ['Memory', ({ id }) => size(usage.get(id)?.memory_bytes), 'number'],
-          ['Free disk', ({ id }) => size(usage.get(id)?.disk?.free_bytes), 'number'],
-          ['Uptime', uptime, 'number'],
+          ['Node', ({ name }) => <strong>{name}</strong>, undefined, ({ name }) => name],
+          ['State', (node) => <Badge {...stateOf(node, live)} />, undefined, (node) => stateOf(node, live).text],
+          textColumn('Zone', ({ zone }) => zone),
+          textColumn('Address', ({ host }) => host),
+          numberColumn('Leads', ({ id, alive }) => (alive ? (leaders.get(id) ?? 0) : null), number),
+          numberColumn('CPU', ({ id }) => usage.get(id)?.cpu, percent),
+          numberColumn('Memory', ({ id }) => usage.get(id)?.memory_bytes, size),
+          numberColumn('Free disk', ({ id }) => usage.get(id)?.disk?.free_bytes, size),
+          ['Uptime', uptime, 'number', ({ id }) => usage.get(id)?.uptime_s],
         ]}
       />
     </Card>

@@ -65,8 +65,13 @@ export class ConsolePage {
     await this.page.keyboard.press('Enter');
   }
 
-  goTo(name: string): Promise<void> {
-    return this.page.getByRole('navigation').getByRole('link', { name }).click();
+  async goTo(name: string): Promise<void> {
+    const navigation = this.page.getByRole('navigation');
+    await navigation.waitFor();
+    // On a phone, the links are behind a button.
+    const opener = navigation.getByRole('button');
+    if (await opener.isVisible()) await opener.click();
+    await navigation.getByRole('link', { name }).click();
   }
 
   async setLook(colorScheme: 'light' | 'dark', width: number): Promise<void> {

@@ -219,7 +219,7 @@ function Content({ type: { columns, noun }, load }: { readonly type: RedisType; 
   if (columns.length > 0) {
     return (
       <>
-        <RowTable label="Value" columns={columns} rows={items} decode={textOf} />
+        <RowTable label="Value" columns={columns} rows={items} isPartial={pieces.more !== undefined} decode={textOf} />
         <PiecesEnd
           pieces={pieces}
           loaded={counted(new Set(items.map(([first]) => first)).size, noun === 'byte' ? 'document' : noun)}

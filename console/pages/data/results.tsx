@@ -18,8 +18,9 @@ export function RowTable({
   label,
   columns,
   rows,
+  isPartial,
   decode = String,
-}: Pick<Rows, 'columns' | 'rows'> & { readonly label: string; readonly decode?: Decode }) {
+}: Pick<Rows, 'columns' | 'rows'> & { readonly label: string; readonly isPartial: boolean; readonly decode?: Decode }) {
   const cell = (value: Cell | undefined) => {
     if (value == null) return <span class="muted">null</span>;
     if (typeof value === 'string') return <LongText text={decode(value)} first={CELL_CHARS} />;
@@ -29,9 +30,14 @@ export function RowTable({
     <Table
       label={label}
       rows={rows}
-      columns={columns.map((name, index): Column<Row> => [name, (row) => cell(row[index]), 'code'])}
+      isPartial={isPartial}
+      columns={columns.map((name, index): Column<Row> => [name, (row) => cell(row[index]), 'code', (row) => startOf(row[index])])}
     />
   );
+}
+
+function startOf(cell: Cell | undefined): string | undefined {
+  return (typeof cell === 'string' ? cell : cell?.start)?.slice(0, CELL_CHARS);
 }
 
 export function InPieces({ value, decode }: { readonly value: LongValue; readonly decode: Decode }) {

@@ -108,7 +108,7 @@ function TableRows({ door, database, table }: Place & { readonly table: Row }) {
   return (
     <>
       <h3 class="code">{`${schema}.${name}`}</h3>
-      {pieces.items && <RowTable label="Rows" columns={columns.current} rows={pieces.items} />}
+      {pieces.items && <RowTable label="Rows" columns={columns.current} rows={pieces.items} isPartial={pieces.more !== undefined} />}
       <PiecesEnd pieces={pieces} loaded={counted(pieces.items?.length ?? 0, 'row')} />
     </>
   );

@@ -2,10 +2,10 @@
 import type { Causes, DoorName } from '../../src/admin/console-api.ts';
 import { get } from '../api.ts';
 import { nameOf, useCluster } from '../cluster.ts';
-import { DOOR_TITLES, duration, moment, NOTHING, number, rate, size } from '../format.ts';
+import { DOOR_TITLES, duration, moment, number, rate, size } from '../format.ts';
 import { useLoaded } from '../hooks.ts';
 import { Card, isRefusal, Loading, LongText, Meter, Missing, Problem, Refusal } from '../parts/basics.tsx';
-import { Table } from '../parts/table.tsx';
+import { numberColumn, Table, textColumn } from '../parts/table.tsx';
 import { useTabletReport } from '../parts/tablet-map.tsx';
 import { textOf } from '../redis-text.ts';
 
@@ -14,7 +14,7 @@ const STATEMENT_CHARS = 160;
 
 const doorTitle = ({ door }: { readonly door: string }): string => DOOR_TITLES[door as DoorName] ?? door;
 
-export function CausesPage() {
+export function DiagnosticsPage() {
   const { refresh_ms } = useCluster().live;
   // Nodes count keys for ten seconds after they were asked.
   const { value: causes, error } = useLoaded(
@@ -62,10 +62,10 @@ function HotTablets() {
           rows={rows}
           empty="No Redis or CQL requests in the last 15 seconds."
           columns={[
-            ['Tablet', ({ tablet }) => tablet],
-            ['Leader', ({ tablet }) => (leaderOf(tablet) === 0 ? 'none' : nameOf(live, leaderOf(tablet)))],
-            ['Size', ({ size_bytes }) => size(size_bytes), 'number'],
-            ['Requests', ({ requests_per_s }) => rate(requests_per_s), 'number'],
+            textColumn('Tablet', ({ tablet }) => String(tablet)),
+            textColumn('Leader', ({ tablet }) => (leaderOf(tablet) === 0 ? 'none' : nameOf(live, leaderOf(tablet)))),
+            numberColumn('Size', ({ size_bytes }) => size_bytes, size),
+            numberColumn('Requests', ({ requests_per_s }) => requests_per_s, rate),
             [
               'Share',
               ({ requests_per_s }) => <Meter share={requests_per_s / (rows[0]?.requests_per_s ?? 1)} />,
@@ -85,9 +85,9 @@ function HotKeys({ causes: { hotKeys } }: { readonly causes: Causes }) {
       rows={hotKeys.slice(0, HOT_MAX)}
       empty="No key stands out. Redis keys and CQL partitions are sampled while this page is open."
       columns={[
-        ['Key', ({ key }) => textOf(key), 'code'],
-        ['Door', doorTitle],
-        ['Requests, about', ({ requests_per_s }) => rate(requests_per_s), 'number'],
+        textColumn('Key', ({ key }) => textOf(key), 'code'),
+        textColumn('Door', doorTitle),
+        numberColumn('Requests, about', ({ requests_per_s }) => requests_per_s, rate),
         [
           'Share',
           ({ requests_per_s }) => <Meter share={requests_per_s / (hotKeys[0]?.requests_per_s ?? 1)} />,
@@ -108,12 +108,12 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
           rows={slow}
           empty="None. Redis commands appear from slowlog-log-slower-than on, statements from --slow-cql-ms and --slow-sql-ms."
           columns={[
-            ['Time', ({ at_ms }) => moment(at_ms)],
-            ['Door', doorTitle],
-            ['Took', ({ took_ms }) => duration(took_ms), 'number'],
-            ['Request', ({ text }) => <LongText text={text} first={STATEMENT_CHARS} />, 'code'],
-            ['Node', ({ node }) => node],
-            ['Client', ({ client }) => client || NOTHING],
+            ['Time', ({ at_ms }) => moment(at_ms), undefined, ({ at_ms }) => at_ms],
+            textColumn('Door', doorTitle),
+            numberColumn('Took', ({ took_ms }) => took_ms, duration),
+            ['Request', ({ text }) => <LongText text={text} first={STATEMENT_CHARS} />, 'code', ({ text }) => text],
+            textColumn('Node', ({ node }) => node),
+            textColumn('Client', ({ client }) => client),
           ]}
         />
       </Card>
@@ -124,12 +124,12 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
           rows={transactions}
           empty={isPartial ? 'None on the servers that have answered.' : 'None has been open for more than a second.'}
           columns={[
-            ['Open for', ({ age_ms }) => duration(age_ms), 'number'],
-            ['State', ({ state }) => state],
+            numberColumn('Open for', ({ age_ms }) => age_ms, duration),
+            textColumn('State', ({ state }) => state),
             ['Last statement', ({ statement }) => <LongText text={statement} first={STATEMENT_CHARS} />, 'code'],
-            ['User', ({ user }) => user],
-            ['Database', ({ database }) => database],
-            ['Server', ({ node, backendPid }) => `${node}, pid ${backendPid}`],
+            textColumn('User', ({ user }) => user),
+            textColumn('Database', ({ database }) => database),
+            textColumn('Server', ({ node, backendPid }) => `${node}, pid ${backendPid}`),
           ]}
         />
       </Card>
@@ -139,11 +139,11 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
           rows={clients}
           empty="Nobody is connected to a door."
           columns={[
-            ['Address', ({ address }) => address],
-            ['Door', doorTitle],
-            ['Library', ({ library }) => library || NOTHING],
-            ['User', ({ user }) => user || NOTHING],
-            ['Connections', ({ connections }) => number(connections), 'number'],
+            textColumn('Address', ({ address }) => address),
+            textColumn('Door', doorTitle),
+            textColumn('Library', ({ library }) => library),
+            textColumn('User', ({ user }) => user),
+            numberColumn('Connections', ({ connections }) => connections, number),
           ]}
         />
       </Card>
