@@ -12,6 +12,7 @@ import { DiagnosticsPage } from './pages/diagnostics.tsx';
 import { HistoryPage } from './pages/history.tsx';
 import { LabPage } from './pages/lab.tsx';
 import { ManagePage } from './pages/manage.tsx';
+import { NodePage } from './pages/node.tsx';
 import { OverviewPage } from './pages/overview.tsx';
 import { ActionDialog } from './parts/action-dialog.tsx';
 import { Badge, Dialog, Loading, Problem } from './parts/basics.tsx';
@@ -32,6 +33,7 @@ interface Page {
 const OVERVIEW: Page = { path: '', title: 'Overview', View: OverviewPage };
 const PAGES: readonly Page[] = [
   OVERVIEW,
+  { path: 'nodes', title: 'Nodes', View: NodePage },
   { path: 'history', title: 'History', View: HistoryPage },
   { path: 'diagnostics', formerPath: 'causes', title: 'Diagnostics', View: DiagnosticsPage },
   { path: 'data', title: 'Data', View: DataPage },

@@ -17,14 +17,21 @@ const RANGES = [
 ] as const;
 
 export function HistoryPage() {
+  const [, range] = useRoute();
+  return <HistoryView path="history" range={range} />;
+}
+
+/** Of the cluster, or of one node. The chosen range is put behind `path` in the address. */
+export function HistoryView(props: { readonly path: string; readonly range: string | undefined; readonly node?: number }) {
+  const { path, range, node } = props;
   const { refresh_ms } = useCluster().live;
-  const [, chosen] = useRoute();
-  const minutes = RANGES.find(([value]) => value === chosen)?.[0] ?? '15';
+  const minutes = RANGES.find(([value]) => value === range)?.[0] ?? '15';
+  const search = `minutes=${minutes}${node === undefined ? '' : `&node=${node}`}`;
   // As often as there is a new point: for the longer ranges every node reads its files.
   const interval_ms = Math.max(10 * refresh_ms, (Number(minutes) * 60_000) / 180);
   const { value: history, error } = useLoaded(
-    minutes,
-    () => get<History>(`console/history?minutes=${minutes}`),
+    search,
+    () => get<History>(`console/history?${search}`),
     interval_ms,
   );
   return (
@@ -34,19 +41,25 @@ export function HistoryPage() {
           label="Range"
           value={minutes}
           choices={RANGES}
-          onChange={(value) => location.assign(`#/history/${value}`)}
+          onChange={(value) => location.assign(`#/${path}/${value}`)}
         />
         {history && <p class="muted">A point covers {duration(history.step_ms)}. Dashed lines mark failures.</p>}
       </div>
       <Problem error={error} />
       <Missing names={history?.missing} />
-      {history === undefined ? !error && <Loading /> : <Recorded history={history} />}
+      {history === undefined ? !error && <Loading /> : <Recorded history={history} isOneNode={node !== undefined} />}
     </>
   );
 }
 
-function Recorded({ history }: { readonly history: History }) {
-  const { points, events } = history;
+function Recorded({ history, isOneNode }: { readonly history: History; readonly isOneNode: boolean }) {
+  const { points, events, missing } = history;
+  const timeline = (
+    <Card title="Events">
+      <Timeline events={events} />
+    </Card>
+  );
+  if (points.length === 0 && missing.length > 0) return timeline;
   if (points.length === 0) return <Empty>Nodes begin to record when the cluster is formed.</Empty>;
   // A young cluster would have a chart that is nearly empty.
   const from_ms = Math.max(history.from_ms, Math.min(points[0]?.at_ms ?? 0, history.to_ms - 12 * history.step_ms));
@@ -59,7 +72,11 @@ function Recorded({ history }: { readonly history: History }) {
       value: ({ doors }) => doors[door]?.[field],
     }));
   const one = (label: string, field: 'cpu' | 'memory_bytes' | 'diskFree_bytes'): Series<HistoryPoint>[] => [
-    { label, colour: 'leader', value: (point) => point[field] },
+    {
+      colour: 'leader',
+      value: (point) => point[field],
+      ...(isOneNode ? { label: 'This node' } : { label, owner: ({ nodes }) => nodes[field] }),
+    },
   ];
   return (
     <div class="row wide-first">
@@ -85,9 +102,7 @@ function Recorded({ history }: { readonly history: History }) {
           base={1_024}
         />
       </div>
-      <Card title="Events">
-        <Timeline events={events} />
-      </Card>
+      {timeline}
     </div>
   );
 }

@@ -7,7 +7,7 @@ import { nameOf, stateOf, useCluster } from '../cluster.ts';
 import { changeSetting, type DoorSetting, loadSettings } from '../door-settings.ts';
 import { counted, moment, NOTHING, size } from '../format.ts';
 import { useLoaded } from '../hooks.ts';
-import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal } from '../parts/basics.tsx';
+import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal, NodeLink } from '../parts/basics.tsx';
 import { Table } from '../parts/table.tsx';
 
 const BACKUP_STATES = {
@@ -72,7 +72,7 @@ function Nodes() {
         label="Nodes"
         rows={nodes}
         columns={[
-          ['Node', ({ name }) => <strong>{name}</strong>, undefined, ({ name }) => name],
+          ['Node', ({ id, name }) => <NodeLink id={id} name={name} />, undefined, ({ name }) => name],
           ['State', (node) => <Badge {...stateOf(node, live)} />, undefined, (node) => stateOf(node, live).text],
           [
             'Actions',

@@ -6,7 +6,7 @@ import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
 import { healthOf, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
 import { capitalised, counted, DOOR_TITLES, DOORS, duration, NOTHING, number, percent, rate, size } from '../format.ts';
-import { Badge, Card, Empty, Figures, Missing } from '../parts/basics.tsx';
+import { Badge, Card, Empty, Figures, Missing, NodeLink } from '../parts/basics.tsx';
 import { Sparkline } from '../parts/chart.tsx';
 import { numberColumn, Table, textColumn } from '../parts/table.tsx';
 import { TabletMap } from '../parts/tablet-map.tsx';
@@ -162,7 +162,7 @@ function Nodes() {
         label="Nodes"
         rows={nodes}
         columns={[
-          ['Node', ({ name }) => <strong>{name}</strong>, undefined, ({ name }) => name],
+          ['Node', ({ id, name }) => <NodeLink id={id} name={name} />, undefined, ({ name }) => name],
           ['State', (node) => <Badge {...stateOf(node, live)} />, undefined, (node) => stateOf(node, live).text],
           textColumn('Zone', ({ zone }) => zone),
           textColumn('Address', ({ host }) => host),
@@ -207,7 +207,7 @@ function Postgres({ postgres }: { readonly postgres: PostgresGroupStatus }) {
         label="Servers of PostgreSQL"
         rows={servers}
         columns={[
-          ['Server', ({ name }) => <strong>{name}</strong>],
+          ['Server', ({ node, name }) => <NodeLink id={node} name={name} />],
           ['Role', ({ role, alive }) => (alive ? role : 'down')],
           [
             'Lag',

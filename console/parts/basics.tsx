@@ -31,6 +31,14 @@ export function Badge({ tone, text }: { readonly tone: Tone; readonly text: stri
   return <span class={`badge ${tone}`}>{text}</span>;
 }
 
+export function NodeLink({ id, name }: { readonly id: number; readonly name: string }) {
+  return (
+    <a href={`#/nodes/${id}`}>
+      <strong>{name}</strong>
+    </a>
+  );
+}
+
 export function Figures({
   items,
 }: {

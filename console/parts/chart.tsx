@@ -18,6 +18,8 @@ export interface Series<Point> {
   readonly colour: string;
   /** Null leaves a gap. */
   value(point: Point): number | null | undefined;
+  /** Whose value it is, where that changes from point to point. */
+  owner?(point: Point): string;
 }
 
 export interface Span {
@@ -53,9 +55,10 @@ export function Chart<Point extends { readonly at_ms: number }>(props: ChartProp
     LEFT + ((width - LEFT - 4) * (at_ms - span.from_ms)) / (span.to_ms - span.from_ms);
   const y = (value: number): number => BOTTOM - ((BOTTOM - TOP) * value) / top;
   const middle = ({ at_ms }: Point): number => x(Math.min(at_ms + span.step_ms / 2, span.to_ms));
-  const textOf = ({ value }: Series<Point>, point: Point | undefined): string => {
+  const textOf = ({ value, owner }: Series<Point>, point: Point | undefined): string => {
     const found = point && value(point);
-    return found == null ? NOTHING : format(found);
+    if (point === undefined || found == null) return NOTHING;
+    return owner ? `${format(found)} (${owner(point)})` : format(found);
   };
   const lineOf = ({ value }: Series<Point>): string =>
     pathOf(
@@ -71,8 +74,8 @@ export function Chart<Point extends { readonly at_ms: number }>(props: ChartProp
       undefined,
     );
   const columns: Column<Point>[] = [
-    ['Time', ({ at_ms }) => moment(at_ms)],
-    ...series.map((each): Column<Point> => [each.label, (point) => textOf(each, point), 'number']),
+    ['Time', ({ at_ms }) => moment(at_ms), undefined, ({ at_ms }) => at_ms],
+    ...series.map((each): Column<Point> => [each.label, (point) => textOf(each, point), 'number', each.value]),
   ];
   const toggle = (
     <button

@@ -117,6 +117,8 @@ export interface HistoryPoint {
   readonly memory_bytes: number;
   /** Of the node that had least; null where none knew. */
   readonly diskFree_bytes: number | null;
+  /** The names of those nodes. */
+  readonly nodes: { readonly cpu: string; readonly memory_bytes: string; readonly diskFree_bytes: string };
 }
 
 export interface History {
@@ -256,7 +258,8 @@ export interface ConsoleSource {
   /** Resolves with `Live` as JSON, which is made once for all who ask. */
   live(tabletsVersion: string): Promise<string>;
   tablets(): Promise<TabletReport>;
-  history(span_ms: number): Promise<History>;
+  /** With `node`: its own charts, and the events that are about it. */
+  history(span_ms: number, node?: NodeId): Promise<History>;
   causes(): Promise<Causes>;
   query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult>;
   /** As `AdminSource.setDrained`, for any node. Resolves with the number of tablets that it leads then. */

@@ -3,7 +3,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { count, flag, listOf, oneOf, optional, recordOf, type Shape, text } from '../base/shape.ts';
 import type { DoorName, LabRequest, Query, Session } from './console-api.ts';
 import { consoleFile } from './console-files.ts';
-import { json, type Route } from './route.ts';
+import { isId, json, type Route } from './route.ts';
 
 const HISTORY_MINUTES_MAX = 7 * 24 * 60;
 
@@ -82,13 +82,15 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     access: 'user',
     withoutQuorum: true,
     path: '/api/console/history',
-    summary: '`?minutes=60`: rates and events, up to a week back.',
+    summary: '`?minutes=60`: rates and events, up to a week back. With `&node=ID`, those of one node.',
     answer: async (source, { search }) => {
       const minutes = Number(search.get('minutes') ?? 60);
       if (!Number.isInteger(minutes) || minutes < 1 || minutes > HISTORY_MINUTES_MAX) {
         throw bad(`"minutes" is not a whole number from 1 to ${HISTORY_MINUTES_MAX}`, 'Ask for ?minutes=60.');
       }
-      return json(200, await source.console.history(minutes * 60_000));
+      const node = search.has('node') ? Number(search.get('node')) : undefined;
+      if (node !== undefined && !isId(node)) throw bad('"node" is not the id of a node', 'See folkmoot status.');
+      return json(200, await source.console.history(minutes * 60_000, node));
     },
   },
   {

@@ -43,8 +43,8 @@ export class ConsoleService implements ConsoleSource {
   readonly #causes: SharedAnswer<Causes>;
   /** Any user may ask, and all nodes read their files for it: one at a time. */
   #lastHistory: Promise<unknown> = Promise.resolve();
-  /** Those that are being made or wait for it, by their span. */
-  readonly #histories = new Map<number, Promise<History>>();
+  /** Those that are being made or wait for it, by their span and node. */
+  readonly #histories = new Map<string, Promise<History>>();
   #lab: LabLink | null = null;
 
   constructor(node: ConsoleNode) {
@@ -76,16 +76,17 @@ export class ConsoleService implements ConsoleSource {
     return this.#live.tablets();
   }
 
-  async history(span_ms: number): Promise<History> {
-    const shared = this.#histories.get(span_ms);
+  async history(span_ms: number, node?: NodeId): Promise<History> {
+    const key = `${span_ms} ${node}`;
+    const shared = this.#histories.get(key);
     if (shared !== undefined) return shared;
     if (this.#histories.size >= HISTORIES_MAX) {
       throw new FolkmootError('OVERLOADED', `${HISTORIES_MAX} histories are being read`, 'Try again in a moment.');
     }
     const history = this.#lastHistory
-      .then(() => this.recorder.gather(span_ms))
-      .finally(() => this.#histories.delete(span_ms));
-    this.#histories.set(span_ms, history);
+      .then(() => this.recorder.gather(span_ms, node))
+      .finally(() => this.#histories.delete(key));
+    this.#histories.set(key, history);
     this.#lastHistory = history.catch(() => undefined);
     return history;
   }

@@ -8,6 +8,7 @@ import type { ClusterEvent, EventKind, History } from '../../admin/console-api.t
 import type { Timer } from '../../base/clock.ts';
 import { count, finite, listOf, recordOf, type Shape, type TypeOf, text } from '../../base/shape.ts';
 import { ClusterVersion } from '../../cluster/cluster-version.ts';
+import type { NodeId } from '../../cluster/view.ts';
 import { askAll } from '../ask-all.ts';
 import type { ConsoleNode } from '../console-node.ts';
 import { refreshInterval_ms } from '../live-view.ts';
@@ -69,16 +70,23 @@ export class Recorder {
     await Promise.all([this.#samples.flush(), this.#events.flush()]);
   }
 
-  /** Of the whole cluster. */
-  async gather(span_ms: number): Promise<History> {
+  /** Of the whole cluster, or of one node. All are asked even then: it is the others that record a node's death. */
+  async gather(span_ms: number, only?: NodeId): Promise<History> {
     const { cluster } = this.#node;
     const step_ms = SAMPLE_MS * Math.ceil(span_ms / POINTS_MAX / SAMPLE_MS);
     const to_ms = Math.ceil(cluster.clock.wall_ms());
     const from_ms = Math.floor((to_ms - span_ms) / step_ms) * step_ms;
     const { answers, missing } = await askAll(cluster, HISTORY, { from_ms, to_ms, step_ms }, TIMEOUT_MS);
-    const points = pointsOf(answers.flatMap(({ result }) => result.steps));
-    const events = mergeEvents(new Map(answers.map(({ name, result }) => [name, result.events])));
-    return { from_ms, to_ms, step_ms, points, events: thinnedTo(EVENTS_MAX, events), missing };
+    const onlyName = cluster.view().nodes.find(({ id }) => id === only)?.name;
+    // The subject of a new primary may be followed by its group.
+    const isWanted = (subject: string): boolean =>
+      only === undefined || subject === onlyName || subject.startsWith(`${onlyName} (`);
+    const steps = answers
+      .filter(({ name }) => isWanted(name))
+      .flatMap(({ name, result }) => result.steps.map((step) => ({ ...step, node: name })));
+    const all = mergeEvents(new Map(answers.map(({ name, result }) => [name, result.events])));
+    const events = thinnedTo(EVENTS_MAX, all.filter(({ subject }) => isWanted(subject)));
+    return { from_ms, to_ms, step_ms, points: pointsOf(steps), events, missing: missing.filter(isWanted) };
   }
 
   async #ownHistory({ from_ms, to_ms, step_ms }: TypeOf<typeof span>): Promise<TypeOf<typeof ownHistory>> {

@@ -64,20 +64,29 @@ export class Steps {
   }
 }
 
+/** With the name of its node. */
+type NodeStep = Sample & { readonly node: string };
+
 /** Of the steps of all nodes. */
-export function pointsOf(steps: readonly Sample[]): HistoryPoint[] {
-  const byTime = new Map<number, Sample[]>();
+export function pointsOf(steps: readonly NodeStep[]): HistoryPoint[] {
+  const byTime = new Map<number, NodeStep[]>();
   for (const step of steps) byTime.set(step.at_ms, [...(byTime.get(step.at_ms) ?? []), step]);
   const points = [...byTime].map(([at_ms, nodes]) => {
     // Not each node's own span: the clients of one that died went on at the others, and would count twice.
     const span_ms = Math.max(...nodes.map((node) => node.span_ms));
     const perSecond = nodes.reduce<Sample['doors']>((sum, { doors }) => combine(sum, doors, 1_000 / span_ms), []);
+    const top = (value: (step: Sample) => number): NodeStep =>
+      nodes.reduce((best, step) => (value(step) > value(best) ? step : best));
+    const busiest = top((step) => step.cpu_ms / step.span_ms);
+    const largest = top((step) => step.memory_bytes);
+    const fullest = top((step) => -(step.diskFree_bytes ?? Number.POSITIVE_INFINITY));
     return {
       at_ms,
       doors: Object.fromEntries(perSecond.map((counts) => [counts.door, ratesOf(counts)])),
-      cpu: rounded(Math.max(...nodes.map((node) => node.cpu_ms / node.span_ms))),
-      memory_bytes: Math.max(...nodes.map((node) => node.memory_bytes)),
-      diskFree_bytes: least(nodes.map((node) => node.diskFree_bytes)),
+      cpu: rounded(busiest.cpu_ms / busiest.span_ms),
+      memory_bytes: largest.memory_bytes,
+      diskFree_bytes: fullest.diskFree_bytes,
+      nodes: { cpu: busiest.node, memory_bytes: largest.node, diskFree_bytes: fullest.node },
     };
   });
   return points.sort((a, b) => a.at_ms - b.at_ms);
