@@ -22,6 +22,7 @@ const ROWS: Readonly<Record<string, Paths>> = {
   Overview: { live: 1 },
   History: { live: 1, 'history?minutes=60': 10 },
   Diagnostics: { live: 1, causes: 2, tablets: 5 },
+  Statements: { live: 1, statements: 5 },
 };
 
 const cluster = await createCluster({ nodes: flags.number('nodes') });

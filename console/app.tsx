@@ -14,6 +14,7 @@ import { LabPage } from './pages/lab.tsx';
 import { ManagePage } from './pages/manage.tsx';
 import { NodePage } from './pages/node.tsx';
 import { OverviewPage } from './pages/overview.tsx';
+import { StatementsPage } from './pages/statements.tsx';
 import { ActionDialog } from './parts/action-dialog.tsx';
 import { Badge, Dialog, Loading, Problem } from './parts/basics.tsx';
 import { LoginForm } from './parts/login-form.tsx';
@@ -36,6 +37,7 @@ const PAGES: readonly Page[] = [
   { path: 'nodes', title: 'Nodes', View: NodePage },
   { path: 'history', title: 'History', View: HistoryPage },
   { path: 'diagnostics', formerPath: 'causes', title: 'Diagnostics', View: DiagnosticsPage },
+  { path: 'statements', title: 'Statements', View: StatementsPage },
   { path: 'data', title: 'Data', View: DataPage },
   { path: 'manage', title: 'Manage', View: ManagePage },
 ];

@@ -2,9 +2,10 @@
 import { createContext } from 'preact';
 import { useContext } from 'preact/hooks';
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
-import type { Live, Session } from '../src/admin/console-api.ts';
+import type { DoorName, Live, Session } from '../src/admin/console-api.ts';
 import { isCutOff } from '../src/admin/cut-off.ts';
 import type { Action } from './actions.ts';
+import { DOORS } from './format.ts';
 
 export type WholeLive = Live & { readonly tablets: readonly TabletStatus[] };
 export type Tone = 'good' | 'warning' | 'bad' | 'neutral';
@@ -29,6 +30,10 @@ export function useCluster(): Cluster {
 
 export function nameOf({ status }: Live, node: number): string {
   return status.nodes.find(({ id }) => id === node)?.name ?? (node === status.self ? 'this node' : `node ${node}`);
+}
+
+export function openDoors({ status }: Live): DoorName[] {
+  return DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
 }
 
 export function consoleOf({ host, ports }: NodeStatus): string {

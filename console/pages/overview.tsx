@@ -4,8 +4,8 @@ import { type NodeStatus, type PostgresGroupStatus, postgresGroupsOf } from '../
 import type { DoorName } from '../../src/admin/console-api.ts';
 import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
-import { healthOf, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
-import { capitalised, counted, DOOR_TITLES, DOORS, duration, NOTHING, number, percent, rate, size } from '../format.ts';
+import { healthOf, openDoors, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
+import { capitalised, counted, DOOR_TITLES, duration, NOTHING, number, percent, rate, size } from '../format.ts';
 import { Badge, Card, Empty, Figures, Missing, NodeLink } from '../parts/basics.tsx';
 import { Sparkline } from '../parts/chart.tsx';
 import { numberColumn, Table, textColumn } from '../parts/table.tsx';
@@ -20,7 +20,8 @@ const SEVERITIES: Readonly<Record<Severity, { tone: Tone; text: string }>> = {
 };
 
 export function OverviewPage() {
-  const { status, tablets, missing } = useCluster().live;
+  const { live } = useCluster();
+  const { status, tablets, missing } = live;
   if (tablets.length === 0) return <Health />;
   if (isCutOff(status)) {
     return (
@@ -30,13 +31,12 @@ export function OverviewPage() {
       </>
     );
   }
-  const doors = DOORS.filter((door) => status.nodes.some(({ ports }) => ports[door] !== 0));
   return (
     <>
       <Health />
       <Missing names={missing} />
       <div class="row">
-        {doors.map((door) => (
+        {openDoors(live).map((door) => (
           <DoorCard key={door} door={door} />
         ))}
       </div>

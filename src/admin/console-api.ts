@@ -177,6 +177,28 @@ export interface Causes {
   readonly missingPostgres: readonly string[];
 }
 
+/** All requests of one kind, since the nodes have started or their counts were reset. */
+export interface StatementCost {
+  readonly door: DoorName;
+  /** Empty but for SQL. */
+  readonly database: string;
+  /** The name of a Redis command, or a statement with placeholders for its values. */
+  readonly text: string;
+  /** For CQL, both are estimated from a sample. */
+  readonly calls: number;
+  readonly total_ms: number;
+}
+
+export interface Statements {
+  /** For each door, the costliest first. */
+  readonly costs: readonly StatementCost[];
+  readonly missing: readonly string[];
+  /** As in `Causes`. */
+  readonly missingPostgres: readonly string[];
+  /** Names of the nodes with a PostgreSQL server that lacks pg_stat_statements. */
+  readonly uncountedPostgres: readonly string[];
+}
+
 export interface Query {
   /** For Redis: the words of the command, bytes as Latin-1. */
   readonly words?: readonly string[];
@@ -261,6 +283,7 @@ export interface ConsoleSource {
   /** With `node`: its own charts, and the events that are about it. */
   history(span_ms: number, node?: NodeId): Promise<History>;
   causes(): Promise<Causes>;
+  statements(): Promise<Statements>;
   query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult>;
   /** As `AdminSource.setDrained`, for any node. Resolves with the number of tablets that it leads then. */
   setDrained(node: NodeId, isDrained: boolean): Promise<number>;

@@ -101,6 +101,13 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     answer: async (source) => json(200, await source.console.causes()),
   },
   {
+    method: 'GET',
+    access: 'owner',
+    path: '/api/console/statements',
+    summary: 'Redis commands and CQL and SQL statements, ranked by their total time.',
+    answer: async (source) => json(200, await source.console.statements()),
+  },
+  {
     method: 'POST',
     access: 'login',
     path: '/api/console/query/:door',

@@ -6,6 +6,7 @@ import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { rounded } from './readings.ts';
 import { SharedAnswer } from './shared-answer.ts';
+import { withoutPasswords } from './without-passwords.ts';
 
 const ownCauses = recordOf({
   hotKeys: listOf(recordOf({ door: text, key: text, requests_per_s: finite })),
@@ -80,11 +81,6 @@ export async function gatherCauses({ cluster }: ConsoleNode): Promise<Causes> {
     missing,
     missingPostgres: answers.filter(({ result }) => result.isPostgresMissing).map(({ name }) => name),
   };
-}
-
-/** A password may be quoted in many ways, within other quotes, and cut off: so all is hidden from where one could begin. */
-function withoutPasswords(statement: string): string {
-  return statement.replace(/(password[^'$=]*)['$=].*/is, '$1***').replace(/(:\/\/[^\s:/@]*:)[^\s@]*(?=@|$)/g, '$1***');
 }
 
 function grouped(clients: readonly ClientGroup[]): ClientGroup[] {

@@ -110,3 +110,21 @@ test('a drain waits until the new leaders are heard of', async () => {
   const service = serviceWith({ status: () => statuses.pop() ?? largeStatus(3, 0) });
   expect(await service.setDrained(1, true)).toBe(0);
 });
+
+test('statements are added up and ranked for each door, and show no password', async () => {
+  const costs = () => [
+    { text: 'GET', calls: 9, total_ms: 1 },
+    { text: 'EVAL', calls: 1, total_ms: 2 },
+  ];
+  const rows = [
+    ['shop', "ALTER ROLE a PASSWORD 'first'", '1', '2'],
+    ['shop', "ALTER ROLE a PASSWORD 'second'", '1', '3'],
+    [null, null, null, null],
+  ];
+  const doors = [{ name: 'redis', state: 'closed', costs }] as unknown as ConsoleNode['doors'];
+  expect(await serviceWith({ doors, queryPostgres: async () => rows }).statements()).toMatchObject({
+    costs: [{ text: 'EVAL' }, { text: 'GET' }, { text: 'ALTER ROLE a PASSWORD ***', calls: 2, total_ms: 5 }],
+    missing: ['node-2'],
+    uncountedPostgres: ['node-1'],
+  });
+});

@@ -8,6 +8,7 @@ import type {
   LabRequest,
   Query,
   QueryResult,
+  Statements,
   TabletReport,
 } from '../admin/console-api.ts';
 import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
@@ -21,6 +22,7 @@ import { Recorder } from './history/recorder.ts';
 import { LiveView } from './live-view.ts';
 import { DoorQueries } from './query/door-queries.ts';
 import { SharedAnswer } from './shared-answer.ts';
+import { gatherStatements, serveStatements } from './statements.ts';
 
 const DRAIN = {
   name: 'console.drain',
@@ -32,6 +34,7 @@ const DRAIN_TIMEOUT_MS = 60_000;
 const NEW_LEADERS_MS = 3_000;
 const POLL_MS = 100;
 const CAUSES_AGE_MS = 1_500;
+const STATEMENTS_AGE_MS = 4_000;
 const HISTORIES_MAX = 8;
 
 export class ConsoleService implements ConsoleSource {
@@ -41,6 +44,7 @@ export class ConsoleService implements ConsoleSource {
   readonly #live: LiveView;
   readonly #queries: DoorQueries;
   readonly #causes: SharedAnswer<Causes>;
+  readonly #statements: SharedAnswer<Statements>;
   /** Any user may ask, and all nodes read their files for it: one at a time. */
   #lastHistory: Promise<unknown> = Promise.resolve();
   /** Those that are being made or wait for it, by their span and node. */
@@ -54,7 +58,9 @@ export class ConsoleService implements ConsoleSource {
     this.#live = new LiveView(node, this.fullBackups);
     this.#queries = new DoorQueries(node);
     this.#causes = new SharedAnswer(node.cluster.clock, () => gatherCauses(node));
+    this.#statements = new SharedAnswer(node.cluster.clock, () => gatherStatements(node));
     serveCauses(node);
+    serveStatements(node);
     node.cluster.rpc.serve(DRAIN, (isDrained) =>
       node.setDrained(isDrained).then(
         async () => ({ leads: await tabletsLedBy(node, isDrained ? NEW_LEADERS_MS : 0), failure: null }),
@@ -93,6 +99,10 @@ export class ConsoleService implements ConsoleSource {
 
   causes(): Promise<Causes> {
     return this.#causes.get(CAUSES_AGE_MS);
+  }
+
+  statements(): Promise<Statements> {
+    return this.#statements.get(STATEMENTS_AGE_MS);
   }
 
   query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult> {

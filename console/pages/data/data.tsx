@@ -2,8 +2,8 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { DoorName } from '../../../src/admin/console-api.ts';
-import { useCluster } from '../../cluster.ts';
-import { counted, DOOR_TITLES, DOORS, duration } from '../../format.ts';
+import { openDoors, useCluster } from '../../cluster.ts';
+import { counted, DOOR_TITLES, duration } from '../../format.ts';
 import { useLoaded, useRoute, useTask } from '../../hooks.ts';
 import { Card, Choice, LongText, Problem, Refusal } from '../../parts/basics.tsx';
 import { replyText, textOf, wordsOf } from '../../redis-text.ts';
@@ -39,7 +39,7 @@ export function DataPage() {
       </Card>
     );
   }
-  const doors = DOORS.filter((door) => live.status.nodes.some(({ ports }) => ports[door] !== 0));
+  const doors = openDoors(live);
   const door = doors.find((each) => each === chosen) ?? 'redis';
   const choice = (
     <Choice

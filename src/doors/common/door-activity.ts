@@ -23,6 +23,14 @@ export interface SlowEntry {
   readonly client: string;
 }
 
+/** All requests of one kind since the node has started. */
+export interface RequestCost {
+  /** The name of a command, or a statement without its values. */
+  readonly text: string;
+  readonly calls: number;
+  readonly total_ms: number;
+}
+
 export interface DoorActivity {
   readonly clients: readonly DoorClient[];
   readonly slow: readonly SlowEntry[];

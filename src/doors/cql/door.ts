@@ -12,11 +12,12 @@ import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 import { type Lease, NO_LEASE_TEXT } from '../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
-import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
+import type { DoorActivity, DoorTraffic, RequestCost } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
 import type { HotKeys } from '../common/hot-keys.ts';
 import { RequestMonitor } from '../common/request-monitor.ts';
+import { StatementCosts } from './session/statement-costs.ts';
 import { SlowStatements } from '../common/slow-statements.ts';
 import { CqlError, ErrorCode } from './errors.ts';
 import { registerCqlMetrics } from './metrics.ts';
@@ -107,6 +108,7 @@ export class CqlDoor implements Door {
       statements: new PreparedStatements(engine),
       statistics: this.statistics,
       slowQueries: new SlowStatements('CQL', options, options.slowQuery_ms),
+      costs: new StatementCosts(),
       lobby: new Lobby(),
       memory: this.#ports.memory,
       supported: SUPPORTED,
@@ -168,6 +170,10 @@ export class CqlDoor implements Door {
       return { address: remote, library: `${driver} ${driverVersion}`.trim(), user };
     });
     return { clients, slow: this.#context.slowQueries.recent, hotKeys: this.#options.rows.hotPartitions.top() };
+  }
+
+  costs(): RequestCost[] {
+    return this.#context.costs.all();
   }
 
   connect(socket: Socket): void {

@@ -15,13 +15,14 @@ import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
-import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
+import type { DoorActivity, DoorTraffic, RequestCost } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
 import { HotKeys } from '../common/hot-keys.ts';
 import { localUserOf } from '../common/local-socket.ts';
 import { Acl } from './acl/acl.ts';
 import { AclLog } from './acl/acl-log.ts';
+import { commandsByName } from './acl/command-access.ts';
 import { RedisBackground } from './background.ts';
 import { Blocking } from './blocking/blocking.ts';
 import { commandSpecs } from './commands/all.ts';
@@ -253,6 +254,12 @@ export class RedisDoor implements Door {
       return { address: remoteHost, library: `${libraryName} ${libraryVersion}`.trim(), user };
     });
     return { clients, slow: this.#services.executor.slowLog.recent(), hotKeys: this.#host.hotKeys.top() };
+  }
+
+  costs(): RequestCost[] {
+    return [...commandsByName(this.#services.table.all())].flatMap(([name, { times }]) =>
+      times ? { text: name.toUpperCase().replace('|', ' '), calls: times.count, total_ms: times.sum_us / 1_000 } : [],
+    );
   }
 
   connect(socket: Socket): void {

@@ -7,6 +7,7 @@ import type { ClientMemory } from '../../common/client-memory.ts';
 import type { RequestMonitor } from '../../common/request-monitor.ts';
 import type { SlowStatements } from '../../common/slow-statements.ts';
 import type { StatementEngine } from './engine.ts';
+import type { StatementCosts } from './statement-costs.ts';
 import type { PreparedStatements } from './statements.ts';
 
 export interface DoorStatistics {
@@ -31,6 +32,7 @@ export interface ConnectionContext<Connection> {
   readonly statements: PreparedStatements;
   readonly statistics: DoorStatistics;
   readonly slowQueries: SlowStatements;
+  readonly costs: StatementCosts;
   /** What OPTIONS is answered with. */
   readonly supported: Readonly<Record<string, readonly string[]>>;
   /** Why nothing is answered: the node does not know schema and users yet, or a restore runs. Empty when it serves. */

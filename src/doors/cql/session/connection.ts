@@ -419,6 +419,7 @@ export class Connection implements Requester, AnswerOwner {
     const { clock, statistics, slowQueries } = this.#host;
     const took_ms = clock.monotonic_ms() - start_ms;
     statistics.monitor.took(took_ms);
+    if (statistics.monitor.isSampled()) this.#host.costs.addSample(statement, took_ms);
     if (!slowQueries.takes(took_ms)) return;
     slowQueries.add(statement === null ? 'BATCH' : withoutValues(statement.text), this.user, this.remote, took_ms);
   }
