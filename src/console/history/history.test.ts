@@ -12,6 +12,8 @@ import { pointsOf, type Sample, Steps } from './samples.ts';
 
 const DAY_MS = 86_400_000;
 
+const named = (steps: readonly Sample[]) => steps.map((step, at) => ({ ...step, node: `node-${at + 1}` }));
+
 describe('the files of the history', () => {
   let folder: string;
   beforeEach(async () => {
@@ -84,7 +86,7 @@ describe('points', () => {
     const steps = new Steps(0, 60_000, 10_000);
     steps.add(sampleOf(5_000, 10_000, [100]));
     steps.add(sampleOf(40_000, 10_000, [300]));
-    const points = pointsOf(steps.samples).map(({ at_ms, doors, cpu }) => [at_ms, doors.redis?.requests_per_s, cpu]);
+    const points = pointsOf(named(steps.samples)).map(({ at_ms, doors, cpu }) => [at_ms, doors.redis?.requests_per_s, cpu]);
     expect(points).toEqual([
       [0, 10, 0.5],
       [10_000, 10, 0.5],
@@ -95,14 +97,20 @@ describe('points', () => {
   test('percentiles are those of all requests, not a mean of the nodes', () => {
     const fast = sampleOf(0, 1_000, [0, 0, 0, 0, 995]);
     const slow = sampleOf(0, 1_000, [...Array<number>(13).fill(0), 5]);
-    expect(pointsOf([fast, slow])[0]?.doors.redis).toMatchObject({
+    expect(pointsOf(named([fast, slow]))[0]?.doors.redis).toMatchObject({
       requests_per_s: 1_000,
       p99_ms: expect.closeTo(1, 1),
     });
   });
 
   test('clients that went on at another node count once', () => {
-    expect(pointsOf([sampleOf(0, 1_000, [100]), sampleOf(0, 10_000, [900])])[0]?.doors.redis?.requests_per_s).toBe(100);
+    expect(pointsOf(named([sampleOf(0, 1_000, [100]), sampleOf(0, 10_000, [900])]))[0]?.doors.redis?.requests_per_s).toBe(100);
+  });
+
+  test('a point names the busiest, the largest and the fullest node', () => {
+    const usual = { ...sampleOf(0, 1_000, []), cpu_ms: 1, memory_bytes: 1, diskFree_bytes: null };
+    const steps = [{ ...usual, memory_bytes: 2 }, { ...usual, diskFree_bytes: 5 }, { ...usual, cpu_ms: 2 }];
+    expect(pointsOf(named(steps))[0]?.nodes).toEqual({ cpu: 'node-3', memory_bytes: 'node-1', diskFree_bytes: 'node-2' });
   });
 });
 
