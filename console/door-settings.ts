@@ -1,7 +1,7 @@
 /** The settings of the Redis and CQL doors that hold for the whole cluster. They go through the doors, with the user's rights. */
 import type { DoorName } from '../src/admin/console-api.ts';
 import type { Action } from './actions.ts';
-import { commandLine } from './format.ts';
+import { shellLine } from './format.ts';
 import { query, redis, rowsOf } from './pages/data/queries.ts';
 import { bytesOf } from './redis-text.ts';
 
@@ -43,10 +43,7 @@ export function changeSetting({ door, name, value: initial }: DoorSetting, chang
     fields: [{ name: 'value', label: 'Value', initial, isOptional: true }],
     ...(mayEvict && { confirmation: name }),
     command: ({ value = '' }) =>
-      commandLine(...(door === 'cql' ? ['-e', update(value)] : ['CONFIG', 'SET', name, value])).replace(
-        'folkmoot',
-        door === 'cql' ? 'cqlsh' : 'redis-cli',
-      ),
+      door === 'cql' ? shellLine('cqlsh', '-e', update(value)) : shellLine('redis-cli', 'CONFIG', 'SET', name, value),
     button: {
       verb: 'Change',
       async run({ value = '' }) {

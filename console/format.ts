@@ -66,9 +66,13 @@ export function capitalised(text: string): string {
 }
 
 /** A command that can be pasted into a shell, whatever the names in it are. */
-export function commandLine(...words: readonly (string | number)[]): string {
-  const quoted = words
+export function shellLine(...words: readonly (string | number)[]): string {
+  return words
     .map(String)
-    .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`));
-  return ['folkmoot', ...quoted].join(' ');
+    .map((word) => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`))
+    .join(' ');
+}
+
+export function commandLine(...words: readonly (string | number)[]): string {
+  return shellLine('folkmoot', ...words);
 }

@@ -202,6 +202,12 @@ export interface Statements {
 export interface Query {
   /** For Redis: the words of the command, bytes as Latin-1. */
   readonly words?: readonly string[];
+  /** For Redis, in place of `words`: `value` has TYPE, MEMORY USAGE and PTTL for each of these keys, null where it is refused. */
+  readonly describe?: readonly string[];
+  /** For Redis: the result is to have a `digest` of its value. */
+  readonly withDigest?: boolean;
+  /** For Redis: `words` run only while the command `read`, which reads `key`, gives a value with this digest. Else `CONFLICT`. */
+  readonly ifUnchanged?: { readonly key: string; readonly read: readonly string[]; readonly digest: string };
   /** For CQL and SQL: one statement. */
   readonly text?: string;
   /** Redis: a number. SQL: a name. */
@@ -243,7 +249,7 @@ export interface Rows {
 }
 
 /** `error`: what the door has answered instead. */
-export type QueryResult = { readonly value: RedisValue } | Rows | { readonly error: string };
+export type QueryResult = { readonly value: RedisValue; readonly digest?: string } | Rows | { readonly error: string };
 
 export type LabAction = 'start-load' | 'stop-load' | 'add' | 'kill' | 'pause' | 'cut-off' | 'heal';
 

@@ -10,6 +10,9 @@ const HISTORY_MINUTES_MAX = 7 * 24 * 60;
 const isDoor: Shape<DoorName> = oneOf('redis', 'cql', 'postgres');
 const isQuery = recordOf({
   words: optional(listOf(text)),
+  describe: optional(listOf(text)),
+  withDigest: optional(flag),
+  ifUnchanged: optional(recordOf({ key: text, read: listOf(text), digest: text })),
   text: optional(text),
   database: optional(text),
   write: optional(flag),

@@ -56,6 +56,7 @@ function DoorData({ door, choice }: { readonly door: DoorName; readonly choice: 
   const [database, setDatabase] = useState({ redis: '0', cql: '', postgres: 'postgres' }[door]);
   const [write, setWrite] = useState(false);
   const [changes, setChanges] = useState(0);
+  const changed = (): void => setChanges((before) => before + 1);
   const known = useLoaded(String(changes), async () =>
     door === 'postgres' ? (await rowsOf(door, { text: SQL_DATABASES, rows: 1_000 })).rows.flat() : [],
   );
@@ -86,9 +87,9 @@ function DoorData({ door, choice }: { readonly door: DoorName; readonly choice: 
           </label>
         </div>
       </div>
-      <Command door={door} database={database} write={write} onChanged={() => setChanges((before) => before + 1)} />
+      <Command door={door} database={database} write={write} onChanged={changed} />
       {door === 'redis' ? (
-        <Keys key={database} database={database} changes={changes} />
+        <Keys key={database} database={database} write={write} changes={changes} onChanged={changed} />
       ) : (
         <Tables key={database} door={door} database={database} changes={changes} />
       )}

@@ -1,113 +1,40 @@
-/** The keys of the Redis door, and the value of one. Keys are bytes as Latin-1 until they are shown. */
-import { useState } from 'preact/hooks';
-import type { Cell } from '../../../src/admin/console-api.ts';
-import { counted, duration, size } from '../../format.ts';
-import { useLoaded } from '../../hooks.ts';
-import { Card, Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
+/** The keys of the Redis door as a tree, beside the value of one. Keys are bytes as Latin-1 until they are shown. */
+import { useMemo, useState } from 'preact/hooks';
+import { counted, duration, NOTHING, number, size } from '../../format.ts';
+import { Card, Empty, Problem } from '../../parts/basics.tsx';
+import { Table } from '../../parts/table.tsx';
 import { bytesOf, textOf } from '../../redis-text.ts';
+import { type KeyFacts, useKeyFacts } from './key-facts.ts';
+import { LINES_AT_A_TIME, type Line, linesOf } from './key-tree.ts';
+import { KeyValue } from './key-value.tsx';
 import { type PieceLoader, redis, usePieces } from './queries.ts';
-import { NameList, PiecesEnd, RowTable } from './results.tsx';
+import { type Scanned, typeTitle } from './redis-types.ts';
+import { PiecesEnd } from './results.tsx';
 
-const STRING_PIECE_BYTES = 65_536;
 /** A pattern that matches little would walk all keys in one go. */
 const SCANS_PER_PIECE = 20;
+/** Names are small, and a tree needs many to show its shape. */
+const KEYS_PER_ITEM = 20;
+const NAME_CHARS = 200;
+const INDENT_PX = 14;
+const INDENTS_MAX = 8;
 
-/** Where a reply is long, its values may be of `LongValue`, which only tables are given. */
-type Scanned = [cursor: string, items: string[]];
-type Ask = <Value extends string | number | readonly (string | readonly (string | string[])[])[]>(
-  ...words: (string | number)[]
-) => Promise<Value>;
-
-interface RedisType {
-  /** The words before the key. */
-  readonly lengthCommand: string;
-  readonly noun: string;
-  readonly columns: readonly string[];
-  loader(ask: Ask, key: string, length: number): PieceLoader<Cell[]>;
+interface KeysProps {
+  readonly database: string;
+  readonly write: boolean;
+  /** Goes up when keys may have come or gone. */
+  readonly changes: number;
+  readonly onChanged: () => void;
 }
 
-function pairs(flat: readonly string[]): string[][] {
-  return flat.flatMap((item, index) => (index % 2 === 0 ? [[item, flat[index + 1] ?? '']] : []));
-}
-
-function scanning(command: string, rows: (items: string[]) => string[][]): RedisType['loader'] {
-  return (ask, key) =>
-    async (cursor = '0', count) => {
-      const [next, items] = await ask<Scanned>(command, key, cursor, 'COUNT', count);
-      return { items: rows(items), next: next === '0' ? undefined : next };
-    };
-}
-
-function ranging(
-  read: (ask: Ask, key: string, first: number, last: number) => Promise<string[][]>,
-  fixedCount?: number,
-): RedisType['loader'] {
-  return (ask, key, length) =>
-    async (cursor = '0', count) => {
-      const end = Number(cursor) + (fixedCount ?? count);
-      return { items: await read(ask, key, Number(cursor), end - 1), next: end < length ? String(end) : undefined };
-    };
-}
-
-const TYPES: Readonly<Record<string, RedisType>> = {
-  string: {
-    lengthCommand: 'STRLEN',
-    noun: 'byte',
-    columns: [],
-    loader: ranging(
-      async (ask, key, first, last) => [[await ask<string>('GETRANGE', key, first, last)]],
-      STRING_PIECE_BYTES,
-    ),
-  },
-  hash: { lengthCommand: 'HLEN', noun: 'field', columns: ['Field', 'Value'], loader: scanning('HSCAN', pairs) },
-  set: {
-    lengthCommand: 'SCARD',
-    noun: 'member',
-    columns: ['Member'],
-    loader: scanning('SSCAN', (items) => items.map((item) => [item])),
-  },
-  list: {
-    lengthCommand: 'LLEN',
-    noun: 'element',
-    columns: ['Index', 'Element'],
-    loader: ranging(async (ask, key, first, last) =>
-      (await ask<string[]>('LRANGE', key, first, last)).map((item, index) => [String(first + index), item]),
-    ),
-  },
-  zset: {
-    lengthCommand: 'ZCARD',
-    noun: 'member',
-    columns: ['Member', 'Score'],
-    loader: ranging(async (ask, key, first, last) =>
-      pairs(await ask<string[]>('ZRANGE', key, first, last, 'WITHSCORES')),
-    ),
-  },
-  stream: {
-    lengthCommand: 'XLEN',
-    noun: 'message',
-    columns: ['ID', 'Field', 'Value'],
-    loader:
-      (ask, key) =>
-      async (cursor = '-', count) => {
-        const entries = await ask<[string, string[]][]>('XRANGE', key, cursor, '+', 'COUNT', count);
-        const items = entries.flatMap(([id, fields]) => pairs(fields).map((pair) => [id, ...pair]));
-        return { items, next: entries.length < count ? undefined : `(${entries.at(-1)?.[0]}` };
-      },
-  },
-  'ReJSON-RL': {
-    lengthCommand: 'JSON.DEBUG MEMORY',
-    noun: 'byte',
-    columns: ['Document'],
-    loader: (ask, key) => async () => ({ items: [[await ask<string>('JSON.GET', key)]], next: undefined }),
-  },
-};
-
-export function Keys({ database, changes }: { readonly database: string; readonly changes: number }) {
+export function Keys({ database, write, changes, onChanged }: KeysProps) {
   const [search, setSearch] = useState({ pattern: '*', round: 0 });
+  const [opened, setOpened] = useState<ReadonlyMap<string, number>>(new Map());
   const [chosen, setChosen] = useState<string>();
+  const [edits, setEdits] = useState(0);
   const version = `${changes} ${search.round}`;
   return (
-    <div class="row wide-last">
+    <div class="row">
       <Card title="Keys">
         <form
           class="inline-form"
@@ -129,112 +56,128 @@ export function Keys({ database, changes }: { readonly database: string; readonl
           />
           <button type="submit">Find</button>
         </form>
-        <KeyList key={version} database={database} pattern={search.pattern} chosen={chosen} onChoose={setChosen} />
+        <KeyList
+          key={version}
+          {...{ database, edits, opened, chosen }}
+          pattern={search.pattern}
+          onOpen={setOpened}
+          onChoose={setChosen}
+        />
       </Card>
       <Card title="Value">
         {chosen === undefined ? (
           <Empty>Choose a key.</Empty>
         ) : (
-          <Value key={`${version} ${chosen}`} database={database} name={chosen} />
+          <KeyValue
+            key={`${version} ${edits} ${chosen}`}
+            {...{ database, write }}
+            name={chosen}
+            onEdited={() => setEdits((before) => before + 1)}
+            onDeleted={onChanged}
+          />
         )}
       </Card>
     </div>
   );
 }
 
-function KeyList(props: {
-  readonly database: string;
-  readonly pattern: string;
-  readonly chosen: string | undefined;
-  readonly onChoose: (key: string) => void;
-}) {
-  const pieces = usePieces<string>(async (first = '0', count) => {
-    const items: string[] = [];
+function scanner(database: string, pattern: string): PieceLoader<string> {
+  return async (first = '0', count) => {
+    const wanted = KEYS_PER_ITEM * count;
+    let items: string[] = [];
     let cursor = first;
-    for (let scans = 0; scans < SCANS_PER_PIECE && items.length < count; scans++) {
-      const [next, keys] = await redis<Scanned>(
-        props.database,
-        'SCAN',
-        cursor,
-        'MATCH',
-        bytesOf(props.pattern),
-        'COUNT',
-        5 * count,
-      );
-      items.push(...keys.filter((key) => typeof key === 'string'));
+    for (let scans = 0; scans < SCANS_PER_PIECE && items.length < wanted; scans++) {
+      const [next, keys] = await redis<Scanned>(database, 'SCAN', cursor, 'MATCH', bytesOf(pattern), 'COUNT', wanted / 2);
+      items = items.concat(keys.filter((key) => typeof key === 'string'));
       cursor = next;
       if (cursor === '0') return { items, next: undefined };
     }
     return { items, next: cursor };
-  });
-  const keys = [...new Set(pieces.items)].sort();
-  const empty = pieces.more
-    ? 'None yet; there are more keys to search.'
-    : 'No key matches. In a pattern, * stands for anything.';
+  };
+}
+
+interface TreeProps {
+  readonly opened: ReadonlyMap<string, number>;
+  readonly chosen: string | undefined;
+  readonly onOpen: (opened: ReadonlyMap<string, number>) => void;
+  readonly onChoose: (key: string) => void;
+}
+
+function KeyList(props: TreeProps & { readonly database: string; readonly pattern: string; readonly edits: number }) {
+  const { database, pattern, edits, opened } = props;
+  const pieces = usePieces(scanner(database, pattern));
+  const keys = useMemo(() => [...new Set(pieces.items)], [pieces.items]);
+  const lines = useMemo(() => linesOf(keys, opened), [keys, opened]);
+  const shownKeys = lines.filter(({ kind }) => kind === 'key').map(({ path }) => path);
+  const { facts, error } = useKeyFacts(database, shownKeys, edits);
+  const isPartial = pieces.more !== undefined;
+  const ofKey = (line: Line, text: (facts: KeyFacts) => string): string => {
+    const found = line.kind === 'key' ? facts.get(line.path) : undefined;
+    return found ? text(found) : '';
+  };
+  const sizeOf = (line: Line): string => {
+    if (line.kind !== 'folder') return ofKey(line, ({ size_bytes }) => size(size_bytes));
+    return `${number(line.count)}${isPartial ? '+' : ''} keys`;
+  };
   return (
     <>
+      {isPartial && (
+        <p class="notice warning">
+          The scan is not finished, so any folder may lack keys. Load more, or search with a narrower pattern.
+        </p>
+      )}
+      <Problem error={error} />
       {pieces.items && (
-        <NameList
-          names={keys.map((key) => [key, textOf(key)])}
-          chosen={props.chosen}
-          empty={empty}
-          onChoose={props.onChoose}
-        />
+        <div class="tree">
+          <Table<Line>
+            label="Keys"
+            rows={lines}
+            empty={isPartial ? 'None yet.' : 'No key matches. In a pattern, * stands for anything.'}
+            columns={[
+              ['Key', (line) => <LineButton {...props} line={line} />],
+              ['Type', (line) => ofKey(line, typeText)],
+              ['Size', sizeOf, 'number'],
+              ['Expires in', (line) => ofKey(line, expiryText), 'number'],
+            ]}
+          />
+        </div>
       )}
       <PiecesEnd pieces={pieces} loaded={counted(keys.length, 'key')} />
     </>
   );
 }
 
-function Value({ database, name }: { readonly database: string; readonly name: string }) {
-  const ask: Ask = (...words) => redis(database, ...words);
-  const { value: facts, error } = useLoaded(name, async () => {
-    const [typeName, life_ms] = await Promise.all([ask<string>('TYPE', name), ask<number>('PTTL', name)]);
-    const type = TYPES[typeName];
-    return type
-      ? { typeName, type, life_ms: Number(life_ms), length: await ask<number>(...type.lengthCommand.split(' '), name) }
-      : null;
-  });
-  if (error) return <Problem error={error} />;
-  if (facts === undefined) return <Loading />;
-  if (facts === null) return <Empty>The key is gone.</Empty>;
-  const { typeName, type, life_ms, length } = facts;
-  return (
-    <>
-      <h3 class="code">
-        <LongText text={textOf(name)} first={200} />
-      </h3>
-      <p class="muted">
-        {typeName} · {type.noun === 'byte' ? size(length) : counted(length, type.noun)} ·{' '}
-        {life_ms < 0 ? 'does not expire' : `expires in ${duration(life_ms)}`}
-      </p>
-      <Content type={type} load={type.loader(ask, name, length)} />
-    </>
-  );
+function typeText({ type }: KeyFacts): string {
+  return type === 'none' ? 'gone' : typeTitle(type ?? NOTHING);
 }
 
-function Content({ type: { columns, noun }, load }: { readonly type: RedisType; readonly load: PieceLoader<Cell[]> }) {
-  const pieces = usePieces(load);
-  const { items = [] } = pieces;
-  if (columns.length > 0) {
+function expiryText({ type, expiresAt_ms }: KeyFacts): string {
+  if (expiresAt_ms === null || type === 'none') return NOTHING;
+  if (expiresAt_ms === Number.POSITIVE_INFINITY) return 'never';
+  return expiresAt_ms > Date.now() ? duration(expiresAt_ms - Date.now()) : 'due';
+}
+
+function LineButton({ line, opened, chosen, onOpen, onChoose }: TreeProps & { readonly line: Line }) {
+  const { path, name, depth } = line;
+  const shown = (bytes: string): string => textOf(bytes.slice(0, NAME_CHARS)) || '(empty)';
+  const style = { marginLeft: `${INDENT_PX * Math.min(depth, INDENTS_MAX)}px` };
+  const show = (count: number): void => onOpen(new Map(opened).set(path, count));
+  const close = (): void => onOpen(new Map([...opened].filter(([folder]) => folder !== path)));
+  if (line.kind === 'rest') {
+    const more = (): void => show((opened.get(path) ?? LINES_AT_A_TIME) + LINES_AT_A_TIME);
     return (
-      <>
-        <RowTable label="Value" columns={columns} rows={items} isPartial={pieces.more !== undefined} decode={textOf} />
-        <PiecesEnd
-          pieces={pieces}
-          loaded={counted(new Set(items.map(([first]) => first)).size, noun === 'byte' ? 'document' : noun)}
-        />
-      </>
+      <button type="button" class="link" style={style} onClick={more}>
+        {number(line.count)} more
+      </button>
     );
   }
-  const bytes = items.join('');
+  const state =
+    line.kind === 'folder'
+      ? { 'aria-expanded': line.isOpen, onClick: line.isOpen ? close : () => show(LINES_AT_A_TIME) }
+      : { 'aria-current': path === chosen, onClick: () => onChoose(path) };
   return (
-    <>
-      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reachable by keyboard */}
-      <pre class="output" tabIndex={0}>
-        {textOf(bytes)}
-      </pre>
-      <PiecesEnd pieces={pieces} loaded={size(bytes.length)} />
-    </>
+    <button type="button" style={style} title={shown(path)} aria-label={shown(path)} {...state}>
+      {shown(name)}
+    </button>
   );
 }

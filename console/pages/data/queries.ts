@@ -5,6 +5,8 @@ import { ApiError, asApiError, post } from '../../api.ts';
 import { type Task, useTask } from '../../hooks.ts';
 
 const PIECE_ITEMS = 100;
+const NO_RIGHT = /^NOPERM /;
+const NO_RIGHT_CURE = '(A superuser can give you this right with ACL SETUSER.)';
 
 interface Origin {
   readonly door: DoorName;
@@ -13,11 +15,15 @@ interface Origin {
 
 const origins = new WeakMap<LongValue, Origin>();
 
-export async function query(door: DoorName, asked: Query): Promise<Rows | { readonly value: RedisValue }> {
+export async function query(door: DoorName, asked: Query): Promise<Exclude<QueryResult, { error: string }>> {
   const result = await post<QueryResult>(`console/query/${door}`, asked);
-  if ('error' in result) throw new ApiError('DOOR', result.error);
+  if ('error' in result) throw new ApiError('DOOR', result.error, NO_RIGHT.test(result.error) ? NO_RIGHT_CURE : '');
   for (const value of longValuesIn('value' in result ? result.value : result.rows)) origins.set(value, { door, asked });
   return result;
+}
+
+export function lacksRedisRight(error: ApiError | undefined): boolean {
+  return error?.code === 'DOOR' && NO_RIGHT.test(error.message);
 }
 
 export function longValuesIn(value: RedisValue): LongValue[] {

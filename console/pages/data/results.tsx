@@ -1,4 +1,5 @@
 /** The parts that the browsers of all doors share. */
+import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Cell, LongValue, Rows } from '../../../src/admin/console-api.ts';
 import { counted } from '../../format.ts';
@@ -14,26 +15,24 @@ export type Row = Rows['rows'][number];
 /** From what a door has sent to what is shown. */
 type Decode = (sent: string) => string;
 
-export function RowTable({
-  label,
-  columns,
-  rows,
-  isPartial,
-  decode = String,
-}: Pick<Rows, 'columns' | 'rows'> & { readonly label: string; readonly isPartial: boolean; readonly decode?: Decode }) {
+interface RowTableProps extends Pick<Rows, 'columns' | 'rows'> {
+  readonly label: string;
+  readonly isPartial: boolean;
+  readonly decode?: Decode;
+  readonly buttons?: ((row: Row) => ComponentChildren) | undefined;
+}
+
+export function RowTable({ label, columns, rows, isPartial, decode = String, buttons }: RowTableProps) {
   const cell = (value: Cell | undefined) => {
     if (value == null) return <span class="muted">null</span>;
     if (typeof value === 'string') return <LongText text={decode(value)} first={CELL_CHARS} />;
     return <InPieces value={value} decode={decode} />;
   };
-  return (
-    <Table
-      label={label}
-      rows={rows}
-      isPartial={isPartial}
-      columns={columns.map((name, index): Column<Row> => [name, (row) => cell(row[index]), 'code', (row) => startOf(row[index])])}
-    />
+  const shown = columns.map(
+    (name, index): Column<Row> => [name, (row) => cell(row[index]), 'code', (row) => startOf(row[index])],
   );
+  if (buttons) shown.push(['Actions', buttons, 'buttons']);
+  return <Table label={label} rows={rows} isPartial={isPartial} columns={shown} />;
 }
 
 function startOf(cell: Cell | undefined): string | undefined {

@@ -1,0 +1,121 @@
+/** The value of one Redis key, with the buttons that change it. */
+import { useState } from 'preact/hooks';
+import type { Cell } from '../../../src/admin/console-api.ts';
+import { useCluster } from '../../cluster.ts';
+import { counted, duration, size } from '../../format.ts';
+import { useLoaded } from '../../hooks.ts';
+import { Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
+import { textOf } from '../../redis-text.ts';
+import { changeExpiry, deleteKey } from './key-actions.ts';
+import { type PieceLoader, redis, usePieces } from './queries.ts';
+import { type Ask, type RedisType, TYPES, typeTitle } from './redis-types.ts';
+import { InPieces, PiecesEnd, type Row, RowTable } from './results.tsx';
+import { TextView } from './text-view.tsx';
+import { ValueEditor } from './value-editor.tsx';
+
+const NAME_CHARS = 200;
+
+interface KeyValueProps {
+  readonly database: string;
+  readonly name: string;
+  readonly write: boolean;
+  readonly onEdited: () => void;
+  readonly onDeleted: () => void;
+}
+
+export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValueProps) {
+  const { propose } = useCluster();
+  /** The field, index or member that is being edited; empty for a whole value. */
+  const [part, setPart] = useState<string>();
+  const ask: Ask = (...words) => redis(database, ...words);
+  const { value: facts, error } = useLoaded(name, async () => {
+    const [typeName, life_ms] = await Promise.all([ask<string>('TYPE', name), ask<number>('PTTL', name)]);
+    const type = TYPES[typeName];
+    return type
+      ? { typeName, type, life_ms: Number(life_ms), length: await ask<number>(...type.lengthCommand.split(' '), name) }
+      : null;
+  });
+  if (error) return <Problem error={error} />;
+  if (facts === undefined) return <Loading />;
+  if (facts === null) return <Empty>The key is gone.</Empty>;
+  const { typeName, type, life_ms, length } = facts;
+  const isWhole = type.columns.length === 0;
+  const button = (label: string, onClick: () => void, style?: string) => (
+    <button type="button" class={style} disabled={!write} title={write ? undefined : 'Allow changes first'} onClick={onClick}>
+      {label}
+    </button>
+  );
+  return (
+    <>
+      <h3 class="code">
+        <LongText text={textOf(name)} first={NAME_CHARS} />
+      </h3>
+      <div class="bar">
+        <p class="muted">
+          {typeTitle(typeName)} · {type.noun === 'byte' ? size(length) : counted(length, type.noun)} ·{' '}
+          {life_ms < 0 ? 'does not expire' : `expires in ${duration(life_ms)}`}
+        </p>
+        <div class="tools">
+          {isWhole && button('Edit', () => setPart(''))}
+          {button('Expiry', () => propose(changeExpiry(database, name, life_ms, onEdited)))}
+          {button('Delete', () => propose(deleteKey(database, name, onDeleted)), 'risky')}
+        </div>
+      </div>
+      <Content type={type} load={type.loader(ask, name, length)} onEdit={write && type.edit ? setPart : undefined} />
+      {part !== undefined && type.edit && (
+        <ValueEditor
+          title={`Edit ${textOf((isWhole ? name : part).slice(0, NAME_CHARS))}`}
+          label={type.columns[1] ?? 'Value'}
+          {...{ database, name }}
+          edit={type.edit(name, part)}
+          isDocument={type.title === 'JSON'}
+          onClose={() => setPart(undefined)}
+          onSaved={onEdited}
+        />
+      )}
+    </>
+  );
+}
+
+function Content({
+  type: { columns, noun, title },
+  load,
+  onEdit,
+}: {
+  readonly type: RedisType;
+  readonly load: PieceLoader<Cell[]>;
+  readonly onEdit: ((part: string) => void) | undefined;
+}) {
+  const pieces = usePieces(load);
+  const { items = [] } = pieces;
+  if (columns.length > 0) {
+    const editButton = ([part]: Row) =>
+      typeof part === 'string' && (
+        <button type="button" class="link" aria-label={`Edit: ${textOf(part.slice(0, NAME_CHARS))}`} onClick={() => onEdit?.(part)}>
+          Edit
+        </button>
+      );
+    return (
+      <>
+        <RowTable
+          label="Value"
+          columns={columns}
+          rows={items}
+          isPartial={pieces.more !== undefined}
+          decode={textOf}
+          buttons={onEdit && editButton}
+        />
+        <PiecesEnd pieces={pieces} loaded={counted(new Set(items.map(([first]) => first)).size, noun)} />
+      </>
+    );
+  }
+  const first = items[0]?.[0];
+  if (first != null && typeof first !== 'string') return <InPieces value={first} decode={textOf} />;
+  const bytes = items.join('');
+  return (
+    <>
+      <TextView bytes={bytes} isPiece={title !== 'JSON'} />
+      <PiecesEnd pieces={pieces} loaded={size(bytes.length)} />
+    </>
+  );
+}

@@ -1,0 +1,115 @@
+/** How a value of each type of Redis is read in pieces, and how a part of it is changed. Keys and values are bytes as Latin-1. */
+import type { Cell } from '../../../src/admin/console-api.ts';
+import type { PieceLoader } from './queries.ts';
+
+const STRING_PIECE_BYTES = 65_536;
+
+/** Where a reply is long, its values may be of `LongValue`, which only tables are given. */
+export type Scanned = [cursor: string, items: string[]];
+export type Ask = <Value extends string | number | readonly (string | readonly (string | string[])[])[]>(
+  ...words: (string | number)[]
+) => Promise<Value>;
+
+/** The commands that read and write one value. Writing keeps the expiry of the key, and that of a field. */
+export interface Edit {
+  readonly read: readonly string[];
+  write(value: string): readonly string[];
+}
+
+export interface RedisType {
+  /** Where TYPE has a name that few know. */
+  readonly title?: string;
+  /** The words before the key. */
+  readonly lengthCommand: string;
+  readonly noun: string;
+  readonly columns: readonly string[];
+  loader(ask: Ask, key: string, length: number): PieceLoader<Cell[]>;
+  /** `part` is the first cell of a row. Left out where nothing can be changed in place. */
+  edit?(key: string, part: string): Edit;
+}
+
+function pairs(flat: readonly string[]): string[][] {
+  return flat.flatMap((item, index) => (index % 2 === 0 ? [[item, flat[index + 1] ?? '']] : []));
+}
+
+function scanning(command: string, rows: (items: string[]) => string[][]): RedisType['loader'] {
+  return (ask, key) =>
+    async (cursor = '0', count) => {
+      const [next, items] = await ask<Scanned>(command, key, cursor, 'COUNT', count);
+      return { items: rows(items), next: next === '0' ? undefined : next };
+    };
+}
+
+function ranging(
+  read: (ask: Ask, key: string, first: number, last: number) => Promise<string[][]>,
+  fixedCount?: number,
+): RedisType['loader'] {
+  return (ask, key, length) =>
+    async (cursor = '0', count) => {
+      const end = Number(cursor) + (fixedCount ?? count);
+      return { items: await read(ask, key, Number(cursor), end - 1), next: end < length ? String(end) : undefined };
+    };
+}
+
+export const TYPES: Readonly<Record<string, RedisType>> = {
+  string: {
+    lengthCommand: 'STRLEN',
+    noun: 'byte',
+    columns: [],
+    loader: ranging(
+      async (ask, key, first, last) => [[await ask<string>('GETRANGE', key, first, last)]],
+      STRING_PIECE_BYTES,
+    ),
+    edit: (key) => ({ read: ['GET', key], write: (value) => ['SET', key, value, 'KEEPTTL'] }),
+  },
+  hash: { lengthCommand: 'HLEN', noun: 'field', columns: ['Field', 'Value'], loader: scanning('HSCAN', pairs),
+ edit: (key, field) => ({ read: ['HGET', key, field], write: (value) => ['HSETEX', key, 'KEEPTTL', 'FIELDS', '1', field, value] }) },
+  set: {
+    lengthCommand: 'SCARD',
+    noun: 'member',
+    columns: ['Member'],
+    loader: scanning('SSCAN', (items) => items.map((item) => [item])),
+  },
+  list: {
+    lengthCommand: 'LLEN',
+    noun: 'element',
+    columns: ['Index', 'Element'],
+    loader: ranging(async (ask, key, first, last) =>
+      (await ask<string[]>('LRANGE', key, first, last)).map((item, index) => [String(first + index), item]),
+    ),
+    edit: (key, index) => ({ read: ['LINDEX', key, index], write: (value) => ['LSET', key, index, value] }),
+  },
+  zset: {
+    lengthCommand: 'ZCARD',
+    noun: 'member',
+    columns: ['Member', 'Score'],
+    loader: ranging(async (ask, key, first, last) =>
+      pairs(await ask<string[]>('ZRANGE', key, first, last, 'WITHSCORES')),
+    ),
+    edit: (key, member) => ({ read: ['ZSCORE', key, member], write: (score) => ['ZADD', key, score, member] }),
+  },
+  stream: {
+    lengthCommand: 'XLEN',
+    noun: 'message',
+    columns: ['ID', 'Field', 'Value'],
+    loader:
+      (ask, key) =>
+      async (cursor = '-', count) => {
+        const entries = await ask<[string, string[]][]>('XRANGE', key, cursor, '+', 'COUNT', count);
+        const items = entries.flatMap(([id, fields]) => pairs(fields).map((pair) => [id, ...pair]));
+        return { items, next: entries.length < count ? undefined : `(${entries.at(-1)?.[0]}` };
+      },
+  },
+  'ReJSON-RL': {
+    title: 'JSON',
+    lengthCommand: 'JSON.DEBUG MEMORY',
+    noun: 'byte',
+    columns: [],
+    loader: (ask, key) => async () => ({ items: [[await ask<string>('JSON.GET', key)]], next: undefined }),
+    edit: (key) => ({ read: ['JSON.GET', key], write: (document) => ['JSON.SET', key, '$', document] }),
+  },
+};
+
+export function typeTitle(name: string): string {
+  return TYPES[name]?.title ?? name;
+}
