@@ -38,12 +38,14 @@ export function post<Reply>(path: string, body: object): Promise<Reply> {
 export async function logIn(name: string, password: string): Promise<void> {
   const basic = btoa(String.fromCharCode(...new TextEncoder().encode(`${name}:${password}`)));
   const { token } = await send<{ token: string }>('login', { method: 'POST' }, `Basic ${basic}`);
+  sessionStorage.clear();
   sessionStorage.setItem(TOKEN, token);
   sessionEvents.dispatchEvent(new Event('change'));
 }
 
+/** With the token goes all else that the tab has kept for its user, such as their commands. */
 export function logOut(): void {
-  sessionStorage.removeItem(TOKEN);
+  sessionStorage.clear();
   sessionEvents.dispatchEvent(new Event('change'));
 }
 
