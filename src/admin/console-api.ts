@@ -239,6 +239,8 @@ export type RedisValue = Cell | number | boolean | { readonly error: string } | 
 
 export interface Rows {
   readonly columns: readonly string[];
+  /** Of the columns, as the door's language names them. Left out where they are not known. */
+  readonly types?: readonly string[] | undefined;
   readonly rows: readonly (readonly Cell[])[];
   readonly hasMore: boolean;
   readonly next?: string;

@@ -15,21 +15,27 @@ export type Row = Rows['rows'][number];
 /** From what a door has sent to what is shown. */
 type Decode = (sent: string) => string;
 
-interface RowTableProps extends Pick<Rows, 'columns' | 'rows'> {
+interface RowTableProps extends Pick<Rows, 'columns' | 'types' | 'rows'> {
   readonly label: string;
   readonly isPartial: boolean;
   readonly decode?: Decode;
   readonly buttons?: ((row: Row) => ComponentChildren) | undefined;
 }
 
-export function RowTable({ label, columns, rows, isPartial, decode = String, buttons }: RowTableProps) {
+export function RowTable({ label, columns, types, rows, isPartial, decode = String, buttons }: RowTableProps) {
   const cell = (value: Cell | undefined) => {
     if (value == null) return <span class="muted">null</span>;
     if (typeof value === 'string') return <LongText text={decode(value)} first={CELL_CHARS} />;
     return <InPieces value={value} decode={decode} />;
   };
+  const title = (name: string, type: string | undefined) => (
+    <>
+      {name}
+      {type && <span class="column-type"> {type}</span>}
+    </>
+  );
   const shown = columns.map(
-    (name, index): Column<Row> => [name, (row) => cell(row[index]), 'code', (row) => startOf(row[index])],
+    (name, index): Column<Row> => [title(name, types?.[index]), (row) => cell(row[index]), 'code', (row) => startOf(row[index])],
   );
   if (buttons) shown.push(['Actions', buttons, 'buttons']);
   return <Table label={label} rows={rows} isPartial={isPartial} columns={shown} />;

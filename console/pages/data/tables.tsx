@@ -1,5 +1,6 @@
 /** The tables of the CQL or the SQL door, and the rows of one. */
 import { useRef, useState } from 'preact/hooks';
+import type { Rows } from '../../../src/admin/console-api.ts';
 import { counted } from '../../format.ts';
 import { Card, Empty } from '../../parts/basics.tsx';
 import { rowsOf, usePieces } from './queries.ts';
@@ -26,16 +27,16 @@ function quoted(name: Row[number] | undefined): string {
 /** CQL pages by the door's own state, SQL by offset. */
 async function page(door: TableDoor, database: string, text: string, cursor: string | undefined, count: number) {
   if (door === 'cql') {
-    const { columns, rows, next } = await rowsOf(door, { text, rows: count, ...(cursor && { page: cursor }) });
-    return { columns, items: rows, next };
+    const { columns, types, rows, next } = await rowsOf(door, { text, rows: count, ...(cursor && { page: cursor }) });
+    return { columns, types, items: rows, next };
   }
   const offset = Number(cursor ?? 0);
-  const { columns, rows } = await rowsOf(door, {
+  const { columns, types, rows } = await rowsOf(door, {
     text: `${text} LIMIT ${count} OFFSET ${offset}`,
     database,
     rows: count,
   });
-  return { columns, items: rows, next: rows.length < count ? undefined : String(offset + count) };
+  return { columns, types, items: rows, next: rows.length < count ? undefined : String(offset + count) };
 }
 
 interface Place {
@@ -93,7 +94,7 @@ function TableList({
 
 function TableRows({ door, database, table }: Place & { readonly table: Row }) {
   const [schema, name, primaryKey] = table;
-  const columns = useRef<readonly string[]>([]);
+  const head = useRef<Pick<Rows, 'columns' | 'types'>>({ columns: [] });
   const pieces = usePieces<Row>(async (cursor, count) => {
     const piece = await page(
       door,
@@ -102,13 +103,13 @@ function TableRows({ door, database, table }: Place & { readonly table: Row }) {
       cursor,
       count,
     );
-    columns.current = piece.columns;
+    head.current = { columns: piece.columns, types: piece.types };
     return piece;
   });
   return (
     <>
       <h3 class="code">{`${schema}.${name}`}</h3>
-      {pieces.items && <RowTable label="Rows" columns={columns.current} rows={pieces.items} isPartial={pieces.more !== undefined} />}
+      {pieces.items && <RowTable label="Rows" {...head.current} rows={pieces.items} isPartial={pieces.more !== undefined} />}
       <PiecesEnd pieces={pieces} loaded={counted(pieces.items?.length ?? 0, 'row')} />
     </>
   );

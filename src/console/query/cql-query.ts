@@ -5,7 +5,7 @@ import { FrameConnection, readError } from '../../clients/cql/frame-connection.t
 import { parse } from '../../doors/cql/language/parse.ts';
 import type { ByteReader } from '../../doors/cql/protocol/byte-reader.ts';
 import { Consistency, Opcode } from '../../doors/cql/protocol/messages.ts';
-import type { DataType } from '../../doors/cql/types/data-type.ts';
+import { type DataType, typeText } from '../../doors/cql/types/data-type.ts';
 import { readOption } from '../../doors/cql/types/option.ts';
 import { literalText } from '../../doors/cql/types/text.ts';
 import { refuseCqlState } from './connection-state.ts';
@@ -49,8 +49,24 @@ function rowsOf(body: ByteReader): Rows {
   if (head === null) return { columns: [], rows: [], hasMore: false, tag: 'Done' };
   const { columns, state } = head;
   const rows = Array.from({ length: body.int() }, () => columns.map(({ type }) => cellText(type, body.bytes())));
+  const types = columns.map(({ type }) => typeName(type));
   const next = state === null ? {} : { next: state.toString('base64') };
-  return { columns: columns.map(({ name }) => name), rows, hasMore: state !== null, ...next };
+  return { columns: columns.map(({ name }) => name), types, rows, hasMore: state !== null, ...next };
+}
+
+/** The protocol does not say what is frozen. */
+function typeName(type: DataType): string {
+  switch (type.kind) {
+    case 'list':
+    case 'set':
+      return `${type.kind}<${typeName(type.element)}>`;
+    case 'map':
+      return `map<${typeName(type.key)}, ${typeName(type.value)}>`;
+    case 'tuple':
+      return `tuple<${type.elements.map(typeName).join(', ')}>`;
+    default:
+      return type.kind === 'udt' ? type.name : typeText(type);
+  }
 }
 
 function cellText(type: DataType, cell: Buffer | null): string | null {

@@ -17,6 +17,8 @@ import { QUERY_TIMEOUT_MS, readOnlyError, rowLimit, statementOf } from './limits
 
 /** After a column's name in a RowDescription: table, number, type, size, modifier, format. */
 const COLUMN_FIELD_BYTES = 18;
+const TYPE_OFFSET = 6;
+const MODIFIER_OFFSET = 12;
 /** The server is to give up before the console does, which could not say what became of the statement. */
 const STATEMENT_TIMEOUT_MS = QUERY_TIMEOUT_MS - 3_000;
 const READ_ONLY_TRANSACTION = '25006';
@@ -40,7 +42,6 @@ export async function querySql(socket: Socket, query: Query, user: string, bytes
   if (others.length === 0) refuseSqlState(statement);
   if (!query.write && slipsThroughReadOnly(statement)) throw readOnlyError();
   const exchange = exchangeOver(socket, rowLimit(query), bytes_max);
-  const simple = (text: string): Buffer => messageOf('Q', zeroEnded(text));
   const opening = [
     startup({
       user: user || 'postgres',
@@ -56,12 +57,22 @@ export async function querySql(socket: Socket, query: Query, user: string, bytes
     if ('error' in result) return result;
   }
   const answers = await exchange(extendedQuery(sql, query.write ? ALL_ROWS : rowLimit(query)));
-  const result = resultOf(answers, mayLeaveState(sql) ? [STATE_ENDED] : []);
+  const untyped = resultOf(answers, mayLeaveState(sql) ? [STATE_ENDED] : []);
+  const result = 'error' in untyped ? untyped : { ...untyped, types: await typesOf(answers, exchange) };
   if (query.write) return result;
   // Left open, the transaction would cost the pool its connection.
   await exchange(simple('ROLLBACK')).catch(() => undefined);
   if ('error' in result && result.error.endsWith(`${READ_ONLY_TRANSACTION})`)) throw readOnlyError();
   return result;
+}
+
+/** The statement has run, so whatever fails here costs only the names of the types. */
+async function typesOf(answers: Answers, exchange: (sent: Buffer) => Promise<Answers>): Promise<string[] | undefined> {
+  const calls = columnsOf(answers.messages).map(({ type, modifier }) => `pg_catalog.format_type(${type}, ${modifier})`);
+  if (calls.length === 0) return undefined;
+  const named = await exchange(simple(`SELECT ${calls.join(', ')}`)).catch(() => undefined);
+  const row = named?.messages.find(({ type }) => type === 'D');
+  return row && rowOf(row.body).map(String);
 }
 
 /** A read-only transaction confirms these, and its rollback then undoes them. */
@@ -119,6 +130,10 @@ function exchangeOver(socket: Socket, rows_max: number, bytes_max: number): (sen
 
 const SYNC = messageOf('S');
 
+function simple(sql: string): Buffer {
+  return messageOf('Q', zeroEnded(sql));
+}
+
 /** Parse, Bind, Describe, Execute and Sync, without names or parameters. */
 function extendedQuery(sql: string, rows: number): Buffer {
   const limit = Buffer.alloc(5);
@@ -139,11 +154,10 @@ function resultOf({ messages, hasMore }: Answers, ownWarnings: readonly string[]
     const { sqlstate, text } = errorOf(failure);
     return { error: `${text} (SQLSTATE ${sqlstate})` };
   }
-  const description = find('T');
   const completion = find('C');
   const warnings = [...noticesIn(messages), ...ownWarnings];
   return {
-    columns: description === undefined ? [] : columnsOf(description),
+    columns: columnsOf(messages).map(({ name }) => name),
     rows: messages.filter(({ type }) => type === 'D').map(({ body }) => rowOf(body)),
     hasMore,
     ...(completion && { tag: textFields(completion)[0] ?? '' }),
@@ -159,12 +173,14 @@ function noticesIn(messages: readonly Message[]): string[] {
     : shown;
 }
 
-function columnsOf(body: Buffer): string[] {
+function columnsOf(messages: readonly Message[]): { name: string; type: number; modifier: number }[] {
+  const body = messages.find(({ type }) => type === 'T')?.body;
+  if (body === undefined) return [];
   let at = 2;
   return Array.from({ length: body.readInt16BE(0) }, () => {
     const end = body.indexOf(0, at);
     const name = body.toString('utf8', at, end);
     at = end + 1 + COLUMN_FIELD_BYTES;
-    return name;
+    return { name, type: body.readUInt32BE(end + 1 + TYPE_OFFSET), modifier: body.readInt32BE(end + 1 + MODIFIER_OFFSET) };
   });
 }
