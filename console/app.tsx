@@ -7,6 +7,7 @@ import { asApiError, get, logOut, sessionEvents } from './api.ts';
 import { type Cluster, ClusterContext, consoleOf, healthOf, nameOf, type WholeLive } from './cluster.ts';
 import { time } from './format.ts';
 import { useLoaded, useRoute } from './hooks.ts';
+import { ConnectPage } from './pages/connect.tsx';
 import { DataPage } from './pages/data/data.tsx';
 import { DiagnosticsPage } from './pages/diagnostics.tsx';
 import { HistoryPage } from './pages/history.tsx';
@@ -39,6 +40,7 @@ const PAGES: readonly Page[] = [
   { path: 'diagnostics', formerPath: 'causes', title: 'Diagnostics', View: DiagnosticsPage },
   { path: 'statements', title: 'Statements', View: StatementsPage },
   { path: 'data', title: 'Data', View: DataPage },
+  { path: 'connect', title: 'Connect', View: ConnectPage },
   { path: 'manage', title: 'Manage', View: ManagePage },
 ];
 const LAB: Page = { path: 'try', title: 'Try a failure', View: LabPage };

@@ -65,6 +65,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Does it lose a write?', /Start a load.*Acknowledged([\d,]+)Read back\1Lost0/);
     await ui.goTo('Data');
     await ui.shows('Keys', 'try:');
+    await ui.goTo('Connect');
+    await ui.shows('Redis', /--tls --cacert ca.crt.*rediss:\/\/127/);
     await ui.goTo('Manage');
     expect(await ui.act('Remove: node-4', { 'to confirm': 'node-4' })).toBe('folkmoot remove node-4');
     await ui.card('Nodes').getByText('node-4').waitFor({ state: 'detached' });
@@ -114,6 +116,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
           lastBackup_ms: null,
           lastFullBackup: null,
           hasBackupSchedule: false,
+          hasTls: false,
           hasLab: false,
         };
         const { head, tablets } = pictureOf(largeStatus(100, 5_000, round), rest);

@@ -67,6 +67,8 @@ export interface Live {
   readonly backupSchedules?: readonly ScheduleHealth[];
   /** This node was started with `--backup-to`. */
   readonly hasBackupSchedule: boolean;
+  /** The doors of this node speak TLS. A proxy in front of the console says nothing about that. */
+  readonly hasTls: boolean;
   /** The cluster was started by `folkmoot up`. */
   readonly hasLab: boolean;
 }

@@ -12,6 +12,7 @@ export interface ConsoleNode {
   readonly doors: readonly Door[];
   readonly logger: Logger;
   readonly dataFolder: string;
+  readonly hasTls: boolean;
   status(): ClusterStatus;
   /** Has served since it was started. */
   hasStarted(): boolean;

@@ -110,7 +110,7 @@ export class LiveView {
       backupSchedules: health.schedules,
       hasBackupSchedule: this.#backups.hasSchedule,
     };
-    const rest = { now_ms, refresh_ms, findings, moves, ...backup, hasLab: this.hasLab };
+    const rest = { now_ms, refresh_ms, findings, moves, ...backup, hasTls: this.#node.hasTls, hasLab: this.hasLab };
     return pictureOf(status, { ...rest, usage: [], doors: {}, missing: [], ...rates });
   }
 

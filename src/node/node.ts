@@ -267,6 +267,7 @@ export class Node implements NodeApi, AdminSource {
       doors,
       logger,
       dataFolder: options.dataFolder,
+      hasTls: certificates !== null,
       status: () => this.status(),
       hasStarted: () => this.#ready,
       postgresEpoch: () => this.#groups.first.record?.epoch ?? 0,
