@@ -9,6 +9,7 @@ import { counted, moment, NOTHING, size } from '../format.ts';
 import { useLoaded } from '../hooks.ts';
 import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal, NodeLink } from '../parts/basics.tsx';
 import { Table } from '../parts/table.tsx';
+import { lacksRedisRight } from './data/queries.ts';
 
 const BACKUP_STATES = {
   ok: 'is on time',
@@ -24,7 +25,7 @@ export function ManagePage() {
   const { replicationFactor = 3 } = live.status;
   return (
     <>
-      {!mayChange && <p class="notice warning">{session.user} is no superuser, and can look but not change.</p>}
+      {!mayChange && <p class="notice warning">{session.user} is not a superuser, and can look but not change anything.</p>}
       <Nodes />
       <div class="row">
         <Card
@@ -67,7 +68,7 @@ function Nodes() {
   const { nodes, self } = live.status;
   const own = nodes.find(({ id }) => id === self);
   return (
-    <Card title="Nodes" tools={own && <ActionButton label="Add a node" action={actions.addNode(own)} />}>
+    <Card title="Nodes" tools={own && <ActionButton label="Add a node" action={actions.addNode(own, live.hasTls)} />}>
       <Table
         label="Nodes"
         rows={nodes}
@@ -151,7 +152,11 @@ function DoorSettings() {
   const { value: settings, error, reload } = useLoaded('settings', loadSettings);
   return (
     <Card title="Settings of Redis and CQL">
-      {isRefusal(error) ? <Refusal>Settings are read with the rights of a user.</Refusal> : <Problem error={error} />}
+      {isRefusal(error) || lacksRedisRight(error) ? (
+        <Refusal>These settings are shown to superusers, and to users who may run CONFIG GET.</Refusal>
+      ) : (
+        <Problem error={error} />
+      )}
       {settings === undefined && error === undefined && <Loading />}
       {settings && (
         <Table
