@@ -31,3 +31,17 @@ test('the time in which nobody writes to a tablet is no gap', async () => {
 test('a gap lasts from a write that is not acknowledged to the next that is', async () => {
   expect(await longestGap([true, false, true].map((isDone) => ({ takes_ms: 1, isDone })))).toBe(50_002);
 });
+
+test('a gap that has not ended grows until the writers stop', async () => {
+  let now_ms = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => now_ms);
+  let giveUp = (_isDone: boolean): void => undefined;
+  const write = () => new Promise<boolean>((resolve) => { giveUp = resolve; });
+  const writers = new Writers([{ write, close: () => giveUp(false) }], () => 0);
+  writers.start('k', 1);
+  now_ms = 4_000;
+  expect(writers.longestGapSoFar_ms).toBe(4_000);
+  await writers.abandon();
+  now_ms = 9_000;
+  expect(writers.longestGapSoFar_ms).toBe(4_000);
+});

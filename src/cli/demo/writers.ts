@@ -29,6 +29,7 @@ export class Writers {
   readonly #waits = new Map<number, Wait>();
   #lanes: Promise<void>[] = [];
   #stopping = false;
+  #stoppedAt_ms: number | undefined;
   /** Set while a gap is nobody's fault: all nodes are down. */
   #measuring = true;
 
@@ -40,11 +41,19 @@ export class Writers {
   /** Writes for about `seconds`; the pace keeps the number of writes within what can be read back. */
   start(prefix: string, seconds: number): void {
     this.#stopping = false;
+    this.#stoppedAt_ms = undefined;
     this.#measuring = true;
     this.#waits.clear();
     const lanes = this.#clients.length;
     const pace_ms = (1_000 * lanes) / Math.min(RATE_MAX, WRITES_MAX / seconds);
     this.#lanes = this.#clients.map((client, lane) => this.#write(client, `${prefix}:${lane}`, pace_ms, lane / lanes));
+  }
+
+  /** As in `log`, but with the gaps that have not ended: for who watches an outage. */
+  get longestGapSoFar_ms(): number {
+    const end_ms = this.#stoppedAt_ms ?? performance.now();
+    const open = [...this.#waits.values()].map(({ since_ms }) => end_ms - (since_ms ?? end_ms));
+    return Math.max(this.log.longestGap_ms, ...(this.#measuring ? open : []));
   }
 
   /** No gap is counted from here on; writing goes on. */
@@ -55,12 +64,14 @@ export class Writers {
   /** Resolves when the last write has been answered or given up. */
   async stop(): Promise<void> {
     this.#stopping = true;
+    this.#stoppedAt_ms ??= performance.now();
     await Promise.all(this.#lanes);
   }
 
   /** For when no node is left to answer. */
   async abandon(): Promise<void> {
     this.#stopping = true;
+    this.#stoppedAt_ms ??= performance.now();
     for (const client of this.#clients) client.close();
     await Promise.all(this.#lanes);
   }

@@ -46,14 +46,14 @@ export class TrialLoad {
   }
 
   get state(): LabLoad {
-    const { acknowledged, unknown, longestGap_ms } = this.#writers.log;
+    const { acknowledged, unknown } = this.#writers.log;
     return {
       isRunning: this.#isWriting,
       acknowledged: acknowledged.size,
       verified: this.#read.length,
       lost: this.#lost.size,
       unknown,
-      longestGap_ms: Math.round(longestGap_ms),
+      longestGap_ms: Math.round(this.#writers.longestGapSoFar_ms),
       refusal: this.#refusal,
     };
   }
