@@ -105,7 +105,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       ['SADD set m', 'Memberm'],
       ['ZADD zset 1.5 m', 'm1.5'],
       ['XADD stream 1-1 f v', '1-1fv'],
-      ['JSON.SET json $ [1.0,true]', 'Document[1.0,true]'],
+      ['JSON.SET json $ [1.0,true]', '[ 1.0, true ]'],
     ]) {
       await ui.run(written);
       await ui.button(written.split(' ')[1] ?? '').click();
@@ -125,6 +125,104 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Keys', 'No key matches');
   });
 
+  test('shows keys as a tree with type, size and expiry, and says when the scan is not finished', async () => {
+    const keys = Array.from({ length: 6_000 }, (_, id) => [`user:${id}`, 'x']);
+    await redis.mset(keys.flat());
+    await ui.button('Find').click();
+    await ui.shows('Keys', /The scan is not finished.*user:[\d,]+\+ keys/);
+    await redis.flushall();
+    await redis.mset(keys.slice(0, 150).flat());
+    await redis.expire('user:2', 7_200);
+    await ui.button('Find').click();
+    await ui.button('user:').click();
+    await ui.shows('Keys', /Expires inuser:150 keys0string\d+ Bnever1string\d+ Bnever2string\d+ B2 h3string/);
+    await ui.button('50 more').click();
+    await ui.shows('Keys', /149string\d+ Bnever/);
+    await ui.expectAccessible();
+  });
+
+  test('edits values and keeps their expiry, but overwrites neither a newer value nor bytes that are no text', async () => {
+    await redis.flushall();
+    await redis.set('text', `{"id":9007199254740993,"name":"${MARKUP}"}`, 'EX', 7_200);
+    await redis.set('binary', Buffer.from([0xff]));
+    await redis.call('HSETEX', 'hash', 'EX', 7_200, 'FIELDS', 1, 'city', 'Oulu');
+    await redis.call('JSON.SET', 'json', '$', '{"price":1.0}');
+    await redis.rpush('list', 'a', 'b');
+    await redis.zadd('zset', 1, 'm');
+    await redis.expire('json', 7_200);
+    const dialog = ui.page.getByRole('dialog');
+    const edit = async (key: string, opener: string, text: string) => {
+      await ui.button(key).click();
+      await ui.card('Value').getByRole('heading', { name: key }).waitFor();
+      await ui.button(opener).click();
+      await dialog.getByRole('textbox').fill(text);
+    };
+    const save = async () => {
+      await ui.button('Save').click();
+      await dialog.waitFor({ state: 'detached' });
+    };
+    await ui.page.getByLabel('Allow changes').uncheck();
+    await ui.button('Find').click();
+    await ui.button('text').click();
+    await ui.shows('Value', `{ "id": 9007199254740993, "name": "${MARKUP}" }`);
+    expect(await ui.button('Edit').isDisabled()).toBe(true);
+    await ui.page.getByLabel('Allow changes').check();
+    await edit('text', 'Edit', 'mine');
+    await redis.set('text', 'theirs', 'KEEPTTL');
+    await ui.button('Save').click();
+    await dialog.getByText('has changed since it was read').waitFor();
+    await ui.expectAccessible();
+    expect(await redis.get('text')).toBe('theirs');
+    await ui.button('Discard my text and load it again').click();
+    await expect.poll(() => dialog.getByRole('textbox').inputValue(), SLOW).toBe('theirs');
+    await dialog.getByRole('textbox').fill('meidän');
+    await save();
+    await ui.shows('Value', 'meidän');
+    for (const [key = '', opener = '', text = ''] of [
+      ['hash', 'Edit: city', 'Turku'],
+      ['json', 'Edit', '{\n  "price": 2.0\n}'],
+      ['list', 'Edit: 1', 'c'],
+      ['zset', 'Edit: m', '2.5'],
+    ]) {
+      await edit(key, opener, text);
+      await save();
+    }
+    const values = [redis.hget('hash', 'city'), redis.call('JSON.GET', 'json'), redis.lindex('list', 1), redis.zscore('zset', 'm')];
+    expect(await Promise.all(values)).toEqual(['Turku', '{"price":2.0}', 'c', '2.5']);
+    const lives = await Promise.all([redis.ttl('text'), redis.ttl('json'), redis.call('HTTL', 'hash', 'FIELDS', 1, 'city')]);
+    expect(Math.min(...lives.map(Number))).toBeGreaterThan(0);
+    await ui.button('binary').click();
+    await ui.button('Edit').click();
+    await dialog.getByText('bytes that a text editor would alter').waitFor();
+    await ui.button('Close').click();
+    await ui.act('Expiry', { Seconds: '7200' });
+    await ui.shows('Keys', /binarystring\d+ B2 h/);
+    await ui.act('Delete', { 'to confirm': 'delete' });
+    expect(await redis.exists('binary')).toBe(0);
+  });
+
+  test('remembers commands over a reload, but none with a password', async () => {
+    for (const command of ['ECHO first', 'ACL SETUSER passing >hunter2', 'ACL DELUSER passing', 'AUHT hunter2']) {
+      await ui.run(command);
+    }
+    await ui.page.reload();
+    const box = ui.page.getByLabel('Redis command');
+    await box.fill('half typed');
+    for (const [key = '', text] of [
+      ['ArrowUp', 'ACL DELUSER passing'],
+      ['ArrowUp', 'ECHO first'],
+      ['ArrowDown', 'ACL DELUSER passing'],
+      ['ArrowDown', 'half typed'],
+    ]) {
+      await box.press(key);
+      await expect.poll(() => box.inputValue(), SLOW).toBe(text);
+    }
+    await ui.button('Recent commands').click();
+    await ui.button('ECHO first').click();
+    await expect.poll(() => box.inputValue(), SLOW).toBe('ECHO first');
+    expect(await ui.page.evaluate('JSON.stringify([sessionStorage, localStorage])')).not.toContain('hunter2');
+  });
+
   test('browses the tables of CQL', async () => {
     await ui.button('CQL').click();
     const create = "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}";
@@ -136,7 +234,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.run(`INSERT INTO shop.carts (id, "${MARKUP}") VALUES (9007199254740993, '${MARKUP}')`);
     expect(await ui.run('SELECT count(*) FROM shop.carts')).toContain('without partition key');
     await ui.button('shop.carts').click();
-    await ui.shows('Rows', `id${MARKUP}9007199254740993${MARKUP}`);
+    await ui.shows('Rows', `id bigint${MARKUP} text9007199254740993${MARKUP}`);
     await cql.execute(`INSERT INTO shop.carts (id, "${MARKUP}") VALUES (1, ?)`, ['x'.repeat(5_000_000)]);
     await ui.page.getByLabel('Allow changes').uncheck();
     expect(await ui.run('SELECT * FROM shop.carts')).toContain('4,934,464 more characters');
@@ -153,8 +251,12 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.page.getByLabel('Allow changes').check();
       expect(await ui.run(create)).toContain('SELECT 150');
       await ui.button(`public.${MARKUP}`).click();
+      await ui.button('id integer').click();
+      await ui.shows('Rows', /id integer1234567891011.*Only the rows that are loaded are sorted/);
       await ui.button('Load more').click();
       await ui.shows('Rows', /150 rows$/);
+      await ui.button('id integer').click();
+      await ui.shows('Rows', 'id integer150149148');
       await ui.page.getByLabel('Allow changes').uncheck();
       expect(await ui.run("SELECT repeat('x', 5000000)")).toContain('4,934,464 more characters');
       await ui.page.getByLabel('Allow changes').check();
@@ -180,7 +282,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await sql?.query(`BEGIN; SELECT 'left open'`);
     const read = () => [redis.exists(MARKUP), cql.execute('SELECT id FROM shop.carts WHERE id = 7')];
     await redis.eval('for i = 1, 5000000 do end', 1, 'slow');
-    await ui.goTo('Diagnostics');
+    // The page had this address in release 0.3.
+    await ui.page.evaluate('location.hash = "#/causes"');
     if (sql !== null) await ui.shows('Slow requests', 'SELECT pg_sleep($1)');
     await ui.shows('Slow requests', 'for i = 1, 5000000');
     const load = setInterval(() => void Promise.allSettled(Array.from({ length: 20 }, read).flat()), 100);
@@ -197,10 +300,47 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.expectAccessible();
   });
 
+  test('ranks commands and statements by their total time', async () => {
+    await ui.goTo('Statements');
+    await ui.shows('Ranked by total time', /EVAL[\d.,]+ m?s1[\d.,]+ m?s/);
+    await ui.button('Command').click();
+    const names = await ui.card('Ranked by total time').locator('td.code').allTextContents();
+    expect(names.indexOf('EVAL')).toBeLessThan(names.indexOf('EXISTS'));
+    await ui.button('CQL').click();
+    await ui.shows('Ranked by total time', 'SELECT id FROM shop.carts WHERE id = ?');
+    if (!nodesFindPostgres) return;
+    await ui.button('SQL').click();
+    await ui.shows('Ranked by total time', 'does not count its statements');
+  });
+
+  test('has a page for each node, and addresses with which clients connect', async () => {
+    await ui.goTo('Overview');
+    await ui.card('Nodes').getByRole('link', { name: 'node-2' }).click();
+    await ui.shows('node-2', /Address127\.0\.0\.2.*Memory\d+ MB/);
+    await ui.shows('Replicas', /of 6 tablets.*Follower/);
+    await ui.shows('Memory', /This node \d+ MB/);
+    await ui.shows('Events', 'node-2 started');
+    expect(await ui.card('Events').textContent()).not.toContain('node-1 started');
+    await ui.goTo('History');
+    await ui.shows('CPU', /Busiest node .* \(node-\d\)/);
+    await ui.goTo('Connect');
+    await ui.shows('CQL', `cqlsh -u folkmoot 127.0.0.1 ${ports.cql}`);
+    const shown = async (card: string, at: number) => (await ui.card(card).locator('pre').nth(at).textContent()) ?? '';
+    const client = new Redis((await shown('Redis', 2)).replace('PASSWORD', 'folkmoot'));
+    expect(await client.acl('WHOAMI').finally(() => client.disconnect())).toBe('folkmoot');
+    if (!nodesFindPostgres) return;
+    const sql = new pg.Client((await shown('SQL', 1)).replace('@', ':folkmoot@'));
+    await sql.connect();
+    expect((await sql.query('SELECT current_user').finally(() => sql.end())).rows).toEqual([{ current_user: 'folkmoot' }]);
+  });
+
   test('drains a node and adds a user, and shows the commands that do the same', async () => {
     await ui.goTo('Overview');
     if (nodesFindPostgres) await ui.shows('PostgreSQL', /standby.*standby/);
     await ui.goTo('Manage');
+    await ui.button('Add a node').click();
+    expect((await ui.page.getByRole('dialog').textContent())?.includes('--postgres=on')).toBe(nodesFindPostgres);
+    await ui.button('Close').click();
     expect(await ui.act('Drain: node-2')).toBe('folkmoot drain node-2');
     expect(await ui.act('Undo drain: node-2')).toBe('folkmoot drain node-2 --undo');
     expect(await ui.act('Add a user', { Name: MARKUP, 'New password': 'salasäna' })).toBe(
@@ -244,9 +384,12 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   test("every page passes axe in the dark and at a phone's width", async () => {
     const cards = {
       Overview: 'Nodes',
+      Nodes: 'Replicas',
       History: 'Events',
       Diagnostics: 'Clients',
+      Statements: 'Ranked by total time',
       Data: 'Keys',
+      Connect: 'Redis',
       Manage: 'Users',
       'Try a failure': 'Processes',
     };
@@ -259,6 +402,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.goTo('Overview');
     await ui.shows('Tablets', /eu-west-1anode-\dnode-\deu-west-1bnode-2/);
     await ui.setLook('dark', 360);
+    expect(await ui.page.getByRole('navigation').getByRole('link').count()).toBe(0);
     for (const [page, card] of Object.entries(cards)) {
       await ui.goTo(page);
       await ui.card(card).waitFor();
@@ -315,6 +459,10 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.expectAccessible();
     await ui.button('Table of Requests').click();
     await ui.shows('Requests', /:\d\d[\d.,]*[1-9][\d.,]*\/s/);
+    await ui.goTo('Nodes');
+    await ui.page.getByRole('combobox').selectOption('node-3');
+    await ui.shows('node-3', 'Down');
+    await ui.shows('Events', 'node-3 stopped answering');
   });
 
   test('says when its connection breaks, and goes on when that returns', async () => {
@@ -341,11 +489,15 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
 
   test('a user without rights sees the cluster, but no data, and changes nothing', async () => {
     await ui.button('Log out folkmoot').click();
+    expect(await ui.page.evaluate('sessionStorage.length')).toBe(0);
     await ui.logIn(MARKUP, 'salasäna');
     await ui.goTo('Diagnostics');
     await ui.shows('Hot keys', 'superusers only');
+    await ui.goTo('Statements');
+    await ui.shows('Ranked by total time', 'superusers only');
     await ui.goTo('Manage');
     expect(await ui.button('Drain: node-2').isDisabled()).toBe(true);
+    await ui.shows('Settings of Redis and CQL', 'users who may run CONFIG GET');
     await ui.goTo('Data');
     await ui.shows('Keys', 'NOPERM');
     await ui.button('CQL').click();
