@@ -88,6 +88,19 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     );
   });
 
+  test('the console ranks the statements of all databases, and names the server that does not count them', async () => {
+    const headers = { Authorization: `Basic ${btoa('folkmoot:folkmoot')}` };
+    const url = `http://${late.host}:${late.ports.admin}/api/console/statements`;
+    await expect
+      .poll(async () => (await fetch(url, { headers })).json(), WAIT)
+      .toMatchObject({
+        costs: expect.arrayContaining([
+          expect.objectContaining({ database: 'shop', text: 'SELECT ST_Distance($1::geometry, $2)', calls: 1 }),
+        ]),
+        uncountedPostgres: [late.name],
+      });
+  });
+
   test('doctor and a switchover name that server, until it has them', async () => {
     const lack = new RegExp(`on ${late.name} lacks the library pg_cron .*postgis-3 \\(for database shop\\)`);
     expect.soft(await doctor()).toMatch(lack);

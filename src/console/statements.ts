@@ -26,9 +26,10 @@ const TEXT_CHARS_MAX = 1_000;
 
 /**
  * One row of nulls where pg_stat_statements is not loaded or not created. This runs as a superuser, so the view is looked for in
- * the extension's own schema: any user might have made one of that name elsewhere. The node's own statements are left out.
+ * the extension's own schema: any user might have made one of that name elsewhere.
  */
-const SQL_COSTS = `DO $$
+const SQL_COSTS = `SET pg_stat_statements.track = none;
+  DO $$
   DECLARE
     costs refcursor := 'costs';
     home text := (SELECT extnamespace::regnamespace::text FROM pg_catalog.pg_extension WHERE extname = 'pg_stat_statements');
@@ -38,7 +39,7 @@ const SQL_COSTS = `DO $$
     ELSE
       OPEN costs FOR EXECUTE format('SELECT d.datname, left(s.query, ${TEXT_CHARS_MAX}), sum(s.calls), sum(s.total_exec_time)
         FROM %s.pg_stat_statements s JOIN pg_catalog.pg_database d ON d.oid = s.dbid
-        WHERE s.toplevel AND pg_get_userbyid(s.userid) <> current_user
+        WHERE s.toplevel
         GROUP BY 1, 2 ORDER BY 4 DESC LIMIT ${ROWS_PER_DOOR_MAX}', home);
     END IF;
   END $$;
