@@ -30,8 +30,16 @@ function redis({ nodes, user, hasTls }: Target): Recipe[] {
   const sentinels = nodes.filter((node) => node.ports.sentinel);
   return [
     ['In a terminal', shellLine('redis-cli', '-c', '-h', host, '-p', ports.redis, ...flags)],
-    ['For a Redis Cluster client, which finds the other nodes itself', addresses(nodes, 'redis').map((address) => start + address).join('\n')],
-    ['For a client without cluster support: any node answers for all keys', start + formatAddress(host, ports.redisSingle)],
+    [
+      'For a Redis Cluster client, which finds the other nodes itself',
+      addresses(nodes, 'redis')
+        .map((address) => start + address)
+        .join('\n'),
+    ],
+    [
+      'For a client without cluster support: any node answers for all keys',
+      start + formatAddress(host, ports.redisSingle),
+    ],
     ...(sentinels.length > 0 ? [['For a Sentinel client', addresses(sentinels, 'sentinel').join('\n')] as const] : []),
   ];
 }

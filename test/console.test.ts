@@ -187,9 +187,18 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await edit(key, opener, text);
       await save();
     }
-    const values = [redis.hget('hash', 'city'), redis.call('JSON.GET', 'json'), redis.lindex('list', 1), redis.zscore('zset', 'm')];
+    const values = [
+      redis.hget('hash', 'city'),
+      redis.call('JSON.GET', 'json'),
+      redis.lindex('list', 1),
+      redis.zscore('zset', 'm'),
+    ];
     expect(await Promise.all(values)).toEqual(['Turku', '{"price":2.0}', 'c', '2.5']);
-    const lives = await Promise.all([redis.ttl('text'), redis.ttl('json'), redis.call('HTTL', 'hash', 'FIELDS', 1, 'city')]);
+    const lives = await Promise.all([
+      redis.ttl('text'),
+      redis.ttl('json'),
+      redis.call('HTTL', 'hash', 'FIELDS', 1, 'city'),
+    ]);
     expect(Math.min(...lives.map(Number))).toBeGreaterThan(0);
     await ui.button('binary').click();
     await ui.button('Edit').click();
@@ -331,7 +340,9 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     if (!nodesFindPostgres) return;
     const sql = new pg.Client((await shown('SQL', 1)).replace('@', ':folkmoot@'));
     await sql.connect();
-    expect((await sql.query('SELECT current_user').finally(() => sql.end())).rows).toEqual([{ current_user: 'folkmoot' }]);
+    expect((await sql.query('SELECT current_user').finally(() => sql.end())).rows).toEqual([
+      { current_user: 'folkmoot' },
+    ]);
   });
 
   test('drains a node and adds a user, and shows the commands that do the same', async () => {

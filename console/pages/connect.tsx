@@ -17,9 +17,13 @@ export function ConnectPage() {
   return (
     <>
       <p class="muted">
-        {session.hasUsers ? 'The same name and password work at every door.' : 'This cluster has no users, so no log-in is needed.'}{' '}
+        {session.hasUsers
+          ? 'The same name and password work at every door.'
+          : 'This cluster has no users, so no log-in is needed.'}{' '}
         {session.hasUsers && hasLab && 'A local cluster begins with the user folkmoot, whose password is the name. '}
-        {hasTls ? 'Clients need a copy of ca.crt, which is among the certificates of the nodes.' : 'The doors have no TLS.'}
+        {hasTls
+          ? 'Clients need a copy of ca.crt, which is among the certificates of the nodes.'
+          : 'The doors have no TLS.'}
       </p>
       {DOORS.map((door) => {
         const [first, ...others] = nodes.filter(({ ports }) => ports[door] !== 0).slice(0, ADDRESSES_MAX);
@@ -43,7 +47,11 @@ export function ConnectPage() {
 
 function Copyable({ recipe: [purpose, text], door }: { readonly recipe: Recipe; readonly door: string }) {
   const [outcome, setOutcome] = useState('');
-  const copy = () => navigator.clipboard.writeText(text).then(() => setOutcome('Copied'), () => setOutcome('Not allowed'));
+  const copy = () =>
+    navigator.clipboard.writeText(text).then(
+      () => setOutcome('Copied'),
+      () => setOutcome('Not allowed'),
+    );
   return (
     <div>
       <div class="recipe-head">

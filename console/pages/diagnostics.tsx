@@ -1,5 +1,13 @@
 /** Who and what keeps the cluster busy. */
-import type { Causes, DoorName } from '../../src/admin/console-api.ts';
+import type {
+  Causes,
+  ClientGroup,
+  DoorName,
+  HotKey,
+  SlowRequest,
+  SqlTransaction,
+  TabletUsage,
+} from '../../src/admin/console-api.ts';
 import { get } from '../api.ts';
 import { nameOf, useCluster } from '../cluster.ts';
 import { DOOR_TITLES, duration, moment, number, rate, size } from '../format.ts';
@@ -57,7 +65,7 @@ function HotTablets() {
       {rows === undefined ? (
         !error && <Loading />
       ) : (
-        <Table
+        <Table<TabletUsage>
           label="Hot tablets"
           rows={rows}
           empty="No Redis or CQL requests in the last 15 seconds."
@@ -80,7 +88,7 @@ function HotTablets() {
 
 function HotKeys({ causes: { hotKeys } }: { readonly causes: Causes }) {
   return (
-    <Table
+    <Table<HotKey>
       label="Hot keys"
       rows={hotKeys.slice(0, HOT_MAX)}
       empty="No key stands out. Redis keys and CQL partitions are sampled while this page is open."
@@ -103,7 +111,7 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
   return (
     <>
       <Card title="Slow requests">
-        <Table
+        <Table<SlowRequest>
           label="Slow requests"
           rows={slow}
           empty="None. Redis commands appear from slowlog-log-slower-than on, statements from --slow-cql-ms and --slow-sql-ms."
@@ -119,7 +127,7 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
       </Card>
       <Card title="Long SQL transactions">
         <Missing names={missingPostgres.map((name) => `PostgreSQL on ${name}`)} />
-        <Table
+        <Table<SqlTransaction>
           label="Long SQL transactions"
           rows={transactions}
           empty={isPartial ? 'None on the servers that have answered.' : 'None has been open for more than a second.'}
@@ -134,7 +142,7 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
         />
       </Card>
       <Card title="Clients">
-        <Table
+        <Table<ClientGroup>
           label="Clients"
           rows={clients}
           empty="Nobody is connected to a door."

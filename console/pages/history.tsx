@@ -22,18 +22,18 @@ export function HistoryPage() {
 }
 
 /** Of the cluster, or of one node. The chosen range is put behind `path` in the address. */
-export function HistoryView(props: { readonly path: string; readonly range: string | undefined; readonly node?: number }) {
+export function HistoryView(props: {
+  readonly path: string;
+  readonly range: string | undefined;
+  readonly node?: number;
+}) {
   const { path, range, node } = props;
   const { refresh_ms } = useCluster().live;
   const minutes = RANGES.find(([value]) => value === range)?.[0] ?? '15';
   const search = `minutes=${minutes}${node === undefined ? '' : `&node=${node}`}`;
   // As often as there is a new point: for the longer ranges every node reads its files.
   const interval_ms = Math.max(10 * refresh_ms, (Number(minutes) * 60_000) / 180);
-  const { value: history, error } = useLoaded(
-    search,
-    () => get<History>(`console/history?${search}`),
-    interval_ms,
-  );
+  const { value: history, error } = useLoaded(search, () => get<History>(`console/history?${search}`), interval_ms);
   return (
     <>
       <div class="bar">

@@ -7,7 +7,7 @@ import { nameOf, stateOf, useCluster } from '../cluster.ts';
 import { changeSetting, type DoorSetting, loadSettings } from '../door-settings.ts';
 import { counted, moment, NOTHING, size } from '../format.ts';
 import { useLoaded } from '../hooks.ts';
-import { ActionButton, Badge, Card, isRefusal, Loading, Problem, Refusal, NodeLink } from '../parts/basics.tsx';
+import { ActionButton, Badge, Card, isRefusal, Loading, NodeLink, Problem, Refusal } from '../parts/basics.tsx';
 import { Table } from '../parts/table.tsx';
 import { lacksRedisRight } from './data/queries.ts';
 
@@ -25,7 +25,9 @@ export function ManagePage() {
   const { replicationFactor = 3 } = live.status;
   return (
     <>
-      {!mayChange && <p class="notice warning">{session.user} is not a superuser, and can look but not change anything.</p>}
+      {!mayChange && (
+        <p class="notice warning">{session.user} is not a superuser, and can look but not change anything.</p>
+      )}
       <Nodes />
       <div class="row">
         <Card

@@ -19,7 +19,10 @@ export function NodePage() {
     <>
       <label class="inline">
         Node
-        <select value={node?.id} onChange={(event) => location.assign(`#/nodes/${event.currentTarget.value}/${range ?? ''}`)}>
+        <select
+          value={node?.id}
+          onChange={(event) => location.assign(`#/nodes/${event.currentTarget.value}/${range ?? ''}`)}
+        >
           {nodes.map(({ id, name }) => (
             <option key={id} value={id}>
               {name}
@@ -91,9 +94,12 @@ function Replicas({ node }: { readonly node: NodeStatus }) {
   const held = tablets.filter(({ replicas }) => replicas.includes(node.id));
   const led = held.filter((tablet) => roleIn(tablet, node) === 'Leader').length;
   return (
-    <Card title="Replicas" tools={<span class="muted">{`Leads ${number(led)} of ${counted(held.length, 'tablet')}`}</span>}>
+    <Card
+      title="Replicas"
+      tools={<span class="muted">{`Leads ${number(led)} of ${counted(held.length, 'tablet')}`}</span>}
+    >
       <Problem error={error} />
-      <Table
+      <Table<TabletStatus>
         label="Replicas"
         rows={held}
         step={TABLETS_AT_A_TIME}

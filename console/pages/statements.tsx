@@ -56,8 +56,8 @@ function Ranking({ door, statements }: { readonly door: DoorName; readonly state
       {uncounted.length > 0 && (
         <p class="notice warning">
           PostgreSQL on {listed(uncounted)} does not count its statements. Add <code>pg_stat_statements</code> to{' '}
-          <code>shared_preload_libraries</code> under <a href="#/manage">Manage</a>, restart the nodes one by one, and run{' '}
-          <code>CREATE EXTENSION pg_stat_statements</code> in the database <code>postgres</code>.
+          <code>shared_preload_libraries</code> under <a href="#/manage">Manage</a>, restart the nodes one by one, and
+          run <code>CREATE EXTENSION pg_stat_statements</code> in the database <code>postgres</code>.
         </p>
       )}
       <Table<StatementCost>

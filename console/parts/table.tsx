@@ -104,7 +104,11 @@ function Heading<Row>({
   // Of numbers, people look for the largest.
   const next = isDescending === undefined ? kind === 'number' : !isDescending;
   return (
-    <th scope="col" class={kind === 'number' ? kind : undefined} aria-sort={isDescending === undefined ? undefined : direction}>
+    <th
+      scope="col"
+      class={kind === 'number' ? kind : undefined}
+      aria-sort={isDescending === undefined ? undefined : direction}
+    >
       {order ? (
         <button type="button" class="sort" onClick={() => onSort(next)}>
           {title}

@@ -139,7 +139,9 @@ export function Command({
       {result &&
         'value' in result &&
         longValuesIn(result.value).map((value) => <InPieces key={value.index} value={value} decode={textOf} />)}
-      {rows && rows.columns.length > 0 && <RowTable label="Result" columns={rows.columns} types={rows.types} rows={rows.rows} isPartial={rows.hasMore} />}
+      {rows && rows.columns.length > 0 && (
+        <RowTable label="Result" columns={rows.columns} types={rows.types} rows={rows.rows} isPartial={rows.hasMore} />
+      )}
       <p role="status" class={outcome ? 'muted' : 'unseen'}>
         {outcome && `${summary ?? 'Answered'} in ${duration(outcome.took_ms)}`}
       </p>

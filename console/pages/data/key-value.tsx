@@ -41,7 +41,13 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
   const { typeName, type, life_ms, length } = facts;
   const isWhole = type.columns.length === 0;
   const button = (label: string, onClick: () => void, style?: string) => (
-    <button type="button" class={style} disabled={!write} title={write ? undefined : 'Allow changes first'} onClick={onClick}>
+    <button
+      type="button"
+      class={style}
+      disabled={!write}
+      title={write ? undefined : 'Allow changes first'}
+      onClick={onClick}
+    >
       {label}
     </button>
   );
@@ -91,7 +97,12 @@ function Content({
   if (columns.length > 0) {
     const editButton = ([part]: Row) =>
       typeof part === 'string' && (
-        <button type="button" class="link" aria-label={`Edit: ${textOf(part.slice(0, NAME_CHARS))}`} onClick={() => onEdit?.(part)}>
+        <button
+          type="button"
+          class="link"
+          aria-label={`Edit: ${textOf(part.slice(0, NAME_CHARS))}`}
+          onClick={() => onEdit?.(part)}
+        >
           Edit
         </button>
       );

@@ -87,7 +87,15 @@ function scanner(database: string, pattern: string): PieceLoader<string> {
     let items: string[] = [];
     let cursor = first;
     for (let scans = 0; scans < SCANS_PER_PIECE && items.length < wanted; scans++) {
-      const [next, keys] = await redis<Scanned>(database, 'SCAN', cursor, 'MATCH', bytesOf(pattern), 'COUNT', wanted / 2);
+      const [next, keys] = await redis<Scanned>(
+        database,
+        'SCAN',
+        cursor,
+        'MATCH',
+        bytesOf(pattern),
+        'COUNT',
+        wanted / 2,
+      );
       items = items.concat(keys.filter((key) => typeof key === 'string'));
       cursor = next;
       if (cursor === '0') return { items, next: undefined };

@@ -62,8 +62,16 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     ),
     edit: (key) => ({ read: ['GET', key], write: (value) => ['SET', key, value, 'KEEPTTL'] }),
   },
-  hash: { lengthCommand: 'HLEN', noun: 'field', columns: ['Field', 'Value'], loader: scanning('HSCAN', pairs),
- edit: (key, field) => ({ read: ['HGET', key, field], write: (value) => ['HSETEX', key, 'KEEPTTL', 'FIELDS', '1', field, value] }) },
+  hash: {
+    lengthCommand: 'HLEN',
+    noun: 'field',
+    columns: ['Field', 'Value'],
+    loader: scanning('HSCAN', pairs),
+    edit: (key, field) => ({
+      read: ['HGET', key, field],
+      write: (value) => ['HSETEX', key, 'KEEPTTL', 'FIELDS', '1', field, value],
+    }),
+  },
   set: {
     lengthCommand: 'SCARD',
     noun: 'member',

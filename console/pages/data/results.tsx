@@ -35,7 +35,12 @@ export function RowTable({ label, columns, types, rows, isPartial, decode = Stri
     </>
   );
   const shown = columns.map(
-    (name, index): Column<Row> => [title(name, types?.[index]), (row) => cell(row[index]), 'code', (row) => startOf(row[index])],
+    (name, index): Column<Row> => [
+      title(name, types?.[index]),
+      (row) => cell(row[index]),
+      'code',
+      (row) => startOf(row[index]),
+    ],
   );
   if (buttons) shown.push(['Actions', buttons, 'buttons']);
   return <Table label={label} rows={rows} isPartial={isPartial} columns={shown} />;

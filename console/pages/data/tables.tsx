@@ -109,7 +109,9 @@ function TableRows({ door, database, table }: Place & { readonly table: Row }) {
   return (
     <>
       <h3 class="code">{`${schema}.${name}`}</h3>
-      {pieces.items && <RowTable label="Rows" {...head.current} rows={pieces.items} isPartial={pieces.more !== undefined} />}
+      {pieces.items && (
+        <RowTable label="Rows" {...head.current} rows={pieces.items} isPartial={pieces.more !== undefined} />
+      )}
       <PiecesEnd pieces={pieces} loaded={counted(pieces.items?.length ?? 0, 'row')} />
     </>
   );

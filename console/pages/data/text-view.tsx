@@ -23,7 +23,15 @@ export function TextView({ bytes, isPiece }: { readonly bytes: string; readonly 
     <>
       {json && (
         <div>
-          <Choice label="View" value={view} choices={[['json', 'JSON'], ['raw', 'Raw']]} onChange={setView} />
+          <Choice
+            label="View"
+            value={view}
+            choices={[
+              ['json', 'JSON'],
+              ['raw', 'Raw'],
+            ]}
+            onChange={setView}
+          />
         </div>
       )}
       {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reachable by keyboard */}

@@ -31,7 +31,11 @@ interface Read {
 
 export function ValueEditor(props: EditorProps) {
   const { title, database, edit, isDocument, onClose } = props;
-  const { value: read, error, reload } = useLoaded('value', async (): Promise<Read> => {
+  const {
+    value: read,
+    error,
+    reload,
+  } = useLoaded('value', async (): Promise<Read> => {
     const result = await query('redis', { database, words: edit.read, withDigest: true });
     const { value, digest } = result as { value: RedisValue; digest: string };
     const text = editableText(value);
@@ -58,7 +62,11 @@ export function ValueEditor(props: EditorProps) {
 function editableText(value: RedisValue): string {
   if (value === null) throw new ApiError('NOT_FOUND', 'the value is gone');
   if (typeof value !== 'string' || value.length > EDITED_BYTES_MAX) {
-    throw new ApiError('TOO_LARGE', `the value is longer than ${EDITED_BYTES_MAX / 1_024} KB`, 'Change it with a Redis client.');
+    throw new ApiError(
+      'TOO_LARGE',
+      `the value is longer than ${EDITED_BYTES_MAX / 1_024} KB`,
+      'Change it with a Redis client.',
+    );
   }
   const text = textOf(value);
   // A text area would also turn each CR LF into LF.

@@ -36,7 +36,10 @@ test('a gap that has not ended grows until the writers stop', async () => {
   let now_ms = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => now_ms);
   let giveUp = (_isDone: boolean): void => undefined;
-  const write = () => new Promise<boolean>((resolve) => { giveUp = resolve; });
+  const write = () =>
+    new Promise<boolean>((resolve) => {
+      giveUp = resolve;
+    });
   const writers = new Writers([{ write, close: () => giveUp(false) }], () => 0);
   writers.start('k', 1);
   now_ms = 4_000;

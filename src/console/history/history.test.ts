@@ -86,7 +86,11 @@ describe('points', () => {
     const steps = new Steps(0, 60_000, 10_000);
     steps.add(sampleOf(5_000, 10_000, [100]));
     steps.add(sampleOf(40_000, 10_000, [300]));
-    const points = pointsOf(named(steps.samples)).map(({ at_ms, doors, cpu }) => [at_ms, doors.redis?.requests_per_s, cpu]);
+    const points = pointsOf(named(steps.samples)).map(({ at_ms, doors, cpu }) => [
+      at_ms,
+      doors.redis?.requests_per_s,
+      cpu,
+    ]);
     expect(points).toEqual([
       [0, 10, 0.5],
       [10_000, 10, 0.5],
@@ -104,13 +108,23 @@ describe('points', () => {
   });
 
   test('clients that went on at another node count once', () => {
-    expect(pointsOf(named([sampleOf(0, 1_000, [100]), sampleOf(0, 10_000, [900])]))[0]?.doors.redis?.requests_per_s).toBe(100);
+    expect(
+      pointsOf(named([sampleOf(0, 1_000, [100]), sampleOf(0, 10_000, [900])]))[0]?.doors.redis?.requests_per_s,
+    ).toBe(100);
   });
 
   test('a point names the busiest, the largest and the fullest node', () => {
     const usual = { ...sampleOf(0, 1_000, []), cpu_ms: 1, memory_bytes: 1, diskFree_bytes: null };
-    const steps = [{ ...usual, memory_bytes: 2 }, { ...usual, diskFree_bytes: 5 }, { ...usual, cpu_ms: 2 }];
-    expect(pointsOf(named(steps))[0]?.nodes).toEqual({ cpu: 'node-3', memory_bytes: 'node-1', diskFree_bytes: 'node-2' });
+    const steps = [
+      { ...usual, memory_bytes: 2 },
+      { ...usual, diskFree_bytes: 5 },
+      { ...usual, cpu_ms: 2 },
+    ];
+    expect(pointsOf(named(steps))[0]?.nodes).toEqual({
+      cpu: 'node-3',
+      memory_bytes: 'node-1',
+      diskFree_bytes: 'node-2',
+    });
   });
 });
 

@@ -85,7 +85,10 @@ export class Recorder {
       .filter(({ name }) => isWanted(name))
       .flatMap(({ name, result }) => result.steps.map((step) => ({ ...step, node: name })));
     const all = mergeEvents(new Map(answers.map(({ name, result }) => [name, result.events])));
-    const events = thinnedTo(EVENTS_MAX, all.filter(({ subject }) => isWanted(subject)));
+    const events = thinnedTo(
+      EVENTS_MAX,
+      all.filter(({ subject }) => isWanted(subject)),
+    );
     return { from_ms, to_ms, step_ms, points: pointsOf(steps), events, missing: missing.filter(isWanted) };
   }
 

@@ -67,7 +67,11 @@ async function sendIfUnchanged(
     if (watched instanceof RespError) return watched;
     if (current instanceof RespError) return current;
     if (digestOf(current) !== digest) {
-      throw new FolkmootError('CONFLICT', 'the value has changed since it was read, and nothing was written', 'Load it again.');
+      throw new FolkmootError(
+        'CONFLICT',
+        'the value has changed since it was read, and nothing was written',
+        'Load it again.',
+      );
     }
     // One by one: after a MULTI that was refused, the command would run by itself.
     for (const command of [['MULTI'], words]) {

@@ -181,6 +181,10 @@ function columnsOf(messages: readonly Message[]): { name: string; type: number; 
     const end = body.indexOf(0, at);
     const name = body.toString('utf8', at, end);
     at = end + 1 + COLUMN_FIELD_BYTES;
-    return { name, type: body.readUInt32BE(end + 1 + TYPE_OFFSET), modifier: body.readInt32BE(end + 1 + MODIFIER_OFFSET) };
+    return {
+      name,
+      type: body.readUInt32BE(end + 1 + TYPE_OFFSET),
+      modifier: body.readInt32BE(end + 1 + MODIFIER_OFFSET),
+    };
   });
 }

@@ -17,7 +17,6 @@ import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts
 import { FlushQueue } from '../common/flush-queue.ts';
 import type { HotKeys } from '../common/hot-keys.ts';
 import { RequestMonitor } from '../common/request-monitor.ts';
-import { StatementCosts } from './session/statement-costs.ts';
 import { SlowStatements } from '../common/slow-statements.ts';
 import { CqlError, ErrorCode } from './errors.ts';
 import { registerCqlMetrics } from './metrics.ts';
@@ -32,6 +31,7 @@ import type { ConnectionContext, DoorStatistics } from './session/connection-con
 import type { StatementEngine } from './session/engine.ts';
 import { NodeEvents, type NodeSource } from './session/node-events.ts';
 import { writeError } from './session/responses.ts';
+import { StatementCosts } from './session/statement-costs.ts';
 import { PreparedStatements } from './session/statements.ts';
 
 export interface CqlDoorOptions extends ListenOptions {
