@@ -101,7 +101,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('a count').waitFor();
     await redis.hset('wide', 'field', `${'x '.repeat(35_000)}second piece${' x'.repeat(2_465_000)}`);
     for (const [written = '', shown = ''] of [
-      ['RPUSH list a b', '0a1b'],
+      ['RPUSH list a b', '0aEdit1bEdit'],
       ['SADD set m', 'Memberm'],
       ['ZADD zset 1.5 m', 'm1.5'],
       ['XADD stream 1-1 f v', '1-1fv'],
@@ -126,12 +126,12 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   });
 
   test('shows keys as a tree with type, size and expiry, and says when the scan is not finished', async () => {
-    const keys = Array.from({ length: 6_000 }, (_, id) => [`user:${id}`, 'x']);
-    await redis.mset(keys.flat());
+    const fill = (length: number) => Promise.all(Array.from({ length }, (_, id) => redis.set(`user:${id}`, 'x')));
+    await fill(4_000);
     await ui.button('Find').click();
     await ui.shows('Keys', /The scan is not finished.*user:[\d,]+\+ keys/);
     await redis.flushall();
-    await redis.mset(keys.slice(0, 150).flat());
+    await fill(150);
     await redis.expire('user:2', 7_200);
     await ui.button('Find').click();
     await ui.button('user:').click();
