@@ -92,13 +92,14 @@ export function removeNode({ id, name }: NodeStatus, self: number): Action {
 
 /** The new node gets the doors of the one that it joins, and a zone if that has one. */
 export function addNode({ host, ports, zone }: NodeStatus, hasTls: boolean): Action {
+  const hasZone = zone !== undefined && zone !== '' && zone !== 'default';
   return {
     title: 'Add a node',
     effect:
       'Give the new machine the certificates or the secret of the cluster, and run this on it. Replicas move to it by themselves.',
     fields: [
       { name: 'host', label: 'Its address', initial: '10.0.0.4' },
-      ...(zone ? [{ name: 'zone', label: 'Its zone', initial: zone }] : []),
+      ...(hasZone ? [{ name: 'zone', label: 'Its zone', initial: zone }] : []),
     ],
     command: (values) =>
       commandLine(
@@ -106,7 +107,7 @@ export function addNode({ host, ports, zone }: NodeStatus, hasTls: boolean): Act
         '--data=/var/lib/folkmoot',
         `--listen=${values['host']}`,
         `--join=${formatAddress(host, ports.peer)}`,
-        ...(zone ? [`--zone=${values['zone']}`] : []),
+        ...(hasZone ? [`--zone=${values['zone']}`] : []),
         ...(hasTls ? ['--tls-dir=/etc/folkmoot/tls'] : []),
         ...(ports.postgres ? ['--postgres=on'] : []),
         ...(ports.sentinel ? [`--sentinel-port=${ports.sentinel}`] : []),

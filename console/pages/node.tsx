@@ -46,6 +46,7 @@ export function NodePage() {
 function Summary({ node }: { readonly node: NodeStatus }) {
   const { live } = useCluster();
   const usage = live.usage.find((each) => each.node === node.id);
+  const disk = usage?.disk;
   const groups = postgresGroupsOf(live.status);
   const roles = groups.flatMap(({ id, servers }) =>
     servers
@@ -71,7 +72,7 @@ function Summary({ node }: { readonly node: NodeStatus }) {
             ['Uptime', duration(usage && 1_000 * usage.uptime_s)],
             ['CPU', percent(usage?.cpu)],
             ['Memory', size(usage?.memory_bytes)],
-            ['Free disk', usage?.disk ? `${size(usage.disk.free_bytes)} of ${size(usage.disk.size_bytes)}` : NOTHING],
+            ['Free disk', disk ? `${size(disk.free_bytes)}, ${percent(disk.free_bytes / disk.size_bytes)}` : NOTHING],
             ['PostgreSQL', roles.join(', ') || NOTHING],
           ]}
         />
