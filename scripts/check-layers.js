@@ -7,7 +7,7 @@ const layers = [
   ['testing', 'transfer'],
   ['backup'],
   ['node'],
-  ['console'],
+  ['console-api'],
   ['clients'],
   ['doors', 'admin', 'pg'],
   ['cluster'],

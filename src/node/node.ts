@@ -30,7 +30,7 @@ import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
-import { ConsoleService } from '../console/console-service.ts';
+import { ConsoleService } from '../console-api/console-service.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';

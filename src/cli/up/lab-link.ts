@@ -1,7 +1,7 @@
 /** A node's end of "Try a failure": it passes the console's requests on to `folkmoot up`, which owns the processes. */
 import type { Lab } from '../../admin/console-api.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import type { LabLink } from '../../console/console-node.ts';
+import type { LabLink } from '../../console-api/console-node.ts';
 import { type ParentOrder, type ReportedError, report } from '../../node/launch/supervision.ts';
 import type { Node } from '../../node/node.ts';
 
