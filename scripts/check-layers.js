@@ -10,7 +10,7 @@ const layers = [
   ['console-api'],
   ['clients'],
   ['doors', 'admin', 'pg'],
-  ['cluster'],
+  ['cluster', 'postgres-rules'],
   ['tablet'],
   ['storage'],
   ['raft'],

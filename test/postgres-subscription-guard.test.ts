@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { SUBSCRIPTION_GUARD as GUARD } from '../src/base/postgres-names.ts';
 import type { PostgresDoor } from '../src/doors/postgres/door.ts';
 import { startGateway, TestNodes } from '../src/doors/postgres/gateway.test-support.ts';
 import {
@@ -14,6 +13,7 @@ import {
   RealServer,
   TestServers,
 } from '../src/doors/postgres/real-servers.test-support.ts';
+import { SUBSCRIPTION_GUARD as GUARD } from '../src/postgres-rules/names.ts';
 
 const WAIT = { timeout: 15_000 };
 const SOURCE = "CONNECTION 'port=-1' PUBLICATION p WITH (connect = false)";

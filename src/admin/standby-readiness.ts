@@ -1,6 +1,6 @@
 /** Whether the PostgreSQL servers of this node could stand in for another one, for the probes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseLsn } from '../base/postgres-lsn.ts';
+import { parseLsn } from '../postgres-rules/lsn.ts';
 import type { AdminSource } from './admin-source.ts';
 import { type PostgresGroupStatus, postgresGroupsOf } from './cluster-status.ts';
 

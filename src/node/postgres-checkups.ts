@@ -1,7 +1,6 @@
 /** What `folkmoot doctor` asks the PostgreSQL servers themselves. It enters every database, so nothing repeats it unasked. */
 import type { PostgresCheckup } from '../admin/doctor/checkup.ts';
 import type { Clock } from '../base/clock.ts';
-import { SUBSCRIPTION_GUARD } from '../base/postgres-names.ts';
 import type { Rpc } from '../cluster/transport/rpc.ts';
 import { askInstalledFiles } from '../pg/extensions/installed-files.ts';
 import {
@@ -16,6 +15,7 @@ import {
 } from '../pg/extensions/needed-files.ts';
 import { askServer } from '../pg/group/ask-server.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import { SUBSCRIPTION_GUARD } from '../postgres-rules/names.ts';
 
 const PRELOADED = 'shared_preload_libraries';
 const OF_DATABASE = `${FILES_OF_DATABASE} UNION SELECT 'disabled', '' FROM pg_event_trigger

@@ -5,12 +5,12 @@ import type {
   PostgresServerStatus,
   PostgresStatus,
 } from '../admin/cluster-status.ts';
-import { formatLsn } from '../base/postgres-lsn.ts';
 import { lastMove, readDatabases } from '../pg/databases/directory.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { LOST_SLOT_MS } from '../pg/group/slots/slot-rules.ts';
 import { MOVE_WAITS } from '../pg/planned/old-transactions.ts';
+import { formatLsn } from '../postgres-rules/lsn.ts';
 
 export function postgresStatus(
   groups: PostgresGroups,

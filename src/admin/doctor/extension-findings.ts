@@ -1,6 +1,6 @@
 /** Findings about what is installed in one group's servers and databases. */
 import { listed } from '../../base/listed.ts';
-import { SUBSCRIPTION_GUARD } from '../../base/postgres-names.ts';
+import { SUBSCRIPTION_GUARD } from '../../postgres-rules/names.ts';
 import type { Finding, PostgresCheckup } from './checkup.ts';
 
 /** Goes with every advice to change the primary. */

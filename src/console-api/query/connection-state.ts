@@ -3,7 +3,7 @@
  * forgotten, and the next would act in another database or outside the transaction. So it is refused.
  */
 import { FolkmootError } from '../../base/errors.ts';
-import type { Token } from '../../base/postgres-tokens.ts';
+import type { Token } from '../../postgres-rules/tokens.ts';
 
 /** The first group of the pattern names the command. */
 type Rule = readonly [pattern: RegExp, cure: string];

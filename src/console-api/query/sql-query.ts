@@ -6,12 +6,12 @@
 
 import type { Socket } from 'node:net';
 import type { Query, QueryResult } from '../../admin/console-api.ts';
-import { statementsOf, type Token, wordAt } from '../../base/postgres-tokens.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
 import { errorOf, messageOf, startup } from '../../clients/postgres/postgres-connection.ts';
 import { ReplyTooLarge } from '../../doors/common/local-socket.ts';
 import { analyse } from '../../doors/postgres/sql/analyse.ts';
 import { type Message, MessageReader, rowOf, textFields, zeroEnded } from '../../pg/server/wire-messages.ts';
+import { statementsOf, type Token, wordAt } from '../../postgres-rules/tokens.ts';
 import { refuseSqlState } from './connection-state.ts';
 import { QUERY_TIMEOUT_MS, readOnlyError, rowLimit, statementOf } from './limits.ts';
 

@@ -7,9 +7,9 @@
  * what has got past them.
  */
 
-import { SUBSCRIPTION_GUARD as GUARD } from '../../base/postgres-names.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Router } from '../../cluster/view.ts';
+import { SUBSCRIPTION_GUARD as GUARD } from '../../postgres-rules/names.ts';
 import type { PoolContext } from './pool/pool-context.ts';
 import { Probe } from './pool/probe.ts';
 

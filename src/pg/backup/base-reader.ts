@@ -1,7 +1,7 @@
 /** Hands out the stream of a BASE_BACKUP in numbered pieces, reading one ahead. PostgreSQL checks every page that it sends. */
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
-import { parseLsn } from '../../base/postgres-lsn.ts';
+import { parseLsn } from '../../postgres-rules/lsn.ts';
 import { PostgresError, WireClient } from '../server/wire-client.ts';
 import { type BasePiece, PIECE_BYTES } from './calls.ts';
 import { REPLICATION } from './primary-reader.ts';

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import { conninfoOf, quotedName } from '../server/configuration.ts';
 import { makePrivate, SOCKET_NAME } from '../server/folders.ts';
 import type { Row } from '../server/local-server.ts';

@@ -2,8 +2,8 @@
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
-import { formatLsn } from '../../base/postgres-lsn.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
+import { formatLsn } from '../../postgres-rules/lsn.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import { LOG_AT } from '../server/log-stream.ts';
 import { LastingClient } from '../server/sessions.ts';
 import { PostgresError, WireClient } from '../server/wire-client.ts';

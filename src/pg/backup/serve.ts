@@ -1,9 +1,9 @@
 /** Gives SQL its part in a node's backup service. A call is for the first group unless its arguments name another. */
 import { FolkmootError } from '../../base/errors.ts';
-import { GROUP_DATABASE } from '../../base/postgres-names.ts';
 import type { BackupService } from '../../cluster/backup/backup-service.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { Handler } from '../../cluster/backup/requests.ts';
+import { GROUP_DATABASE } from '../../postgres-rules/names.ts';
 import type { PostgresGroups } from '../databases/postgres-groups.ts';
 import { FIRST_GROUP, type GroupId } from '../group/group-record.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';

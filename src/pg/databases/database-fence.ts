@@ -4,7 +4,7 @@
  * that such a statement needs, however it finds the database. They wait, and fail if the database leaves.
  */
 import { setTimeout as pause } from 'node:timers/promises';
-import { LEAVING } from '../../base/postgres-names.ts';
+import { LEAVING } from '../../postgres-rules/names.ts';
 import { quotedName } from '../server/configuration.ts';
 import { LastingClient } from '../server/sessions.ts';
 import type { WireClient } from '../server/wire-client.ts';

@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
 import { RealClock } from '../../node/real-clock.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { needsPostgres, oneValue, PATIENCE, until, useServers } from '../server/postgres.test-support.ts';
 import { WireClient } from '../server/wire-client.ts';

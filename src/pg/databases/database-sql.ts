@@ -1,8 +1,8 @@
 /** The databases of one primary, as moves read and change them. */
 import { setTimeout as pause } from 'node:timers/promises';
 import { blockersAmong } from '../../base/obstacles.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import type { Ask } from '../group/ask-server.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { findObstacles } from '../planned/obstacle-list.ts';

@@ -1,8 +1,8 @@
 /** One question to a server of a group, in a session of its own, for what operators ask now and then. */
 import type { Duplex } from 'node:stream';
 import type { Clock } from '../../base/clock.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import type { Row } from '../server/local-server.ts';
 import { WireClient } from '../server/wire-client.ts';
 import type { GroupRecord } from './group-record.ts';

@@ -5,8 +5,8 @@
 
 import { listed } from '../../base/listed.ts';
 import type { Obstacle } from '../../base/obstacles.ts';
-import { LEAVING } from '../../base/postgres-names.ts';
-import { changesRoles } from '../../base/postgres-role-changes.ts';
+import { LEAVING } from '../../postgres-rules/names.ts';
+import { changesRoles } from '../../postgres-rules/role-changes.ts';
 import type { Ask } from '../group/ask-server.ts';
 import { transactionsOlderThan } from './old-transactions.ts';
 

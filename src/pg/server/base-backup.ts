@@ -7,7 +7,7 @@ import { mkdir, symlink } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import { volumeSpace } from '../../storage/volume-space.ts';
 import { FileWriter } from './file-writer.ts';
 import { syncTree } from './folders.ts';

@@ -5,7 +5,7 @@
  * The start ends only when the server has replayed, or received by itself, all that it was fed. From then on it gets log through its
  * receiver alone, which cuts and the limits for readers rely on.
  */
-import { parseLsn } from '../../base/postgres-lsn.ts';
+import { parseLsn } from '../../postgres-rules/lsn.ts';
 import { LogMissing, type Position } from './local-server.ts';
 import type { LogStream } from './log-stream.ts';
 import { untilSome } from './operations.ts';

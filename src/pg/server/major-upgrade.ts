@@ -8,7 +8,7 @@ import { readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
-import { SUBSCRIPTION_GUARD } from '../../base/postgres-names.ts';
+import { SUBSCRIPTION_GUARD } from '../../postgres-rules/names.ts';
 import type { Binaries } from './binaries.ts';
 import { replaceFile } from './configuration.ts';
 import { makePrivate, type ServerFolders, syncTree } from './folders.ts';

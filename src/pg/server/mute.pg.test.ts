@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
-import { parseLsn } from '../../base/postgres-lsn.ts';
+import { parseLsn } from '../../postgres-rules/lsn.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
 import type { PostgresServer } from './postgres-server.ts';
 import { WireClient } from './wire-client.ts';

@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import type { Binaries } from './binaries.ts';
 import { environment } from './postmaster.ts';
 import { asUser, type SystemUser } from './system-user.ts';

@@ -2,7 +2,7 @@ import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { formatLsn } from '../../base/postgres-lsn.ts';
+import { formatLsn } from '../../postgres-rules/lsn.ts';
 import { LogMissing } from './local-server.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
 import type { PostgresServer } from './postgres-server.ts';

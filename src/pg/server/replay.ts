@@ -1,7 +1,7 @@
 /** What can be learned of a running server about how far it is, and what is waited for. Tables and functions are PostgreSQL's own. */
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { NO_LSN, parseLsn } from '../../base/postgres-lsn.ts';
+import { NO_LSN, parseLsn } from '../../postgres-rules/lsn.ts';
 import type { Position, Replica, Row } from './local-server.ts';
 import { untilSome } from './operations.ts';
 import type { Sessions } from './sessions.ts';

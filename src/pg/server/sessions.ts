@@ -11,7 +11,7 @@
  */
 import { connect, type Socket } from 'node:net';
 import { FolkmootError } from '../../base/errors.ts';
-import { ownParameters } from '../../base/postgres-own-session.ts';
+import { ownParameters } from '../../postgres-rules/own-session.ts';
 import type { Row } from './local-server.ts';
 import { type StartupParameters, WireClient } from './wire-client.ts';
 

@@ -6,7 +6,7 @@
  * - standby: in force only while it is a standby, since a primary's subscriptions use them too. Users may not set them.
  * - default: another value than PostgreSQL's own; users may set another one.
  */
-import { MANAGED_SETTINGS } from '../../base/postgres-settings.ts';
+import { MANAGED_SETTINGS } from '../../postgres-rules/settings.ts';
 import { trustsSyncfs } from './syncfs.ts';
 
 export interface SettingContext {

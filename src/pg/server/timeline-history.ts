@@ -2,7 +2,7 @@
  * Timeline history files (pg_wal/0000000A.history): one line for each timeline before, oldest first, of its number, the place where it
  * was left, and why. PostgreSQL writes one at each promotion and copies them to standbys.
  */
-import { parseLsn } from '../../base/postgres-lsn.ts';
+import { parseLsn } from '../../postgres-rules/lsn.ts';
 import type { Ancestor } from './local-server.ts';
 
 export function historyFileName(timeline: number): string {

@@ -2,7 +2,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { CODE_SETTINGS, COMMAND_SETTINGS, FILE_SETTINGS, MANAGED_SETTINGS } from '../../base/postgres-settings.ts';
+import { CODE_SETTINGS, COMMAND_SETTINGS, FILE_SETTINGS, MANAGED_SETTINGS } from '../../postgres-rules/settings.ts';
 import { findLibraries } from './binaries.ts';
 import { Configuration } from './configuration.ts';
 import { prepareFolders } from './folders.ts';

@@ -1,7 +1,7 @@
 /** What users may set of PostgreSQL: everything that neither is the cluster's own nor leads to code that is not PostgreSQL's. */
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
-import { LIBRARY_LISTS } from '../../base/postgres-settings.ts';
+import { LIBRARY_LISTS } from '../../postgres-rules/settings.ts';
 import { isManaged } from './settings.ts';
 
 const NAME = /^[A-Za-z_][\w$]*(\.[A-Za-z_][\w$]*)?$/;

@@ -1,6 +1,7 @@
 /** Which group's servers a database is served by: the gateway's parts for each group and database, as the directory says. */
-import { GROUP_DATABASE } from '../../../base/postgres-names.ts';
+
 import type { Router } from '../../../cluster/view.ts';
+import { GROUP_DATABASE } from '../../../postgres-rules/names.ts';
 import type { Pool } from '../pool/pool.ts';
 import { FIRST_GROUP, type GroupId, type PostgresServers } from '../servers.ts';
 import { DatabaseGateway } from './database-gateway.ts';

@@ -1,5 +1,5 @@
 /** Statements that are sent only when others have been asked: those that make a tablespace or a subscription, or name a database of any group. */
-import { GROUP_DATABASE, LEAVING } from '../../../base/postgres-names.ts';
+import { GROUP_DATABASE, LEAVING } from '../../../postgres-rules/names.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { checkTablespace } from '../pool/tablespace-check.ts';
 import type { GroupId, PostgresDirectory } from '../servers.ts';

@@ -1,4 +1,4 @@
-import { ownParameters } from '../../../base/postgres-own-session.ts';
+import { ownParameters } from '../../../postgres-rules/own-session.ts';
 import type { Routes } from './routes.ts';
 
 /** Start-up parameters of the gateway's own connections. */

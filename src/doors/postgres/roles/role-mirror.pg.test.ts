@@ -1,6 +1,6 @@
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { ownParameters } from '../../../base/postgres-own-session.ts';
+import { ownParameters } from '../../../postgres-rules/own-session.ts';
 import type { Probe } from '../pool/probe.ts';
 import type { Remark } from '../pool/quorum-wait.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';

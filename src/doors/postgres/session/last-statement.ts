@@ -1,6 +1,6 @@
 /** The last statement of the request that runs. Only its place is noted, since few requests turn out to be slow. */
 
-import { statementsOf, type Token } from '../../../base/postgres-tokens.ts';
+import { statementsOf, type Token } from '../../../postgres-rules/tokens.ts';
 import { auditTextOf, isDefinition, mayEndElsewhere } from '../sql/audit-text.ts';
 
 const TEXT_BYTES_MAX = 500;

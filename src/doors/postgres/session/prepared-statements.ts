@@ -10,7 +10,7 @@
  * theirs has seen: PostgreSQL itself does not look again when a name leads to a new table that comes before the old one in the search path.
  */
 
-import { statementsOf } from '../../../base/postgres-tokens.ts';
+import { statementsOf } from '../../../postgres-rules/tokens.ts';
 import type { Effects } from '../sql/statement-effects.ts';
 import type { SessionSettings } from './settings.ts';
 

@@ -2,7 +2,7 @@
  * Statements that fail where they stand, in PostgreSQL itself, in place of what must not be done: so the error has its place among the answers,
  * and ends what it must end.
  */
-import { SHARED_SETTINGS } from '../../../base/postgres-settings.ts';
+import { SHARED_SETTINGS } from '../../../postgres-rules/settings.ts';
 import { OWN_DATABASE, OWN_ROLE } from '../sql/statement-effects.ts';
 
 export const ROLES_ELSEWHERE = 'roles';

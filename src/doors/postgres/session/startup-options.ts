@@ -1,5 +1,5 @@
 /** What a client says of itself in its first message (PostgreSQL documentation, "Start-up"). */
-import { truncatedName } from '../../../base/postgres-names.ts';
+import { truncatedName } from '../../../postgres-rules/names.ts';
 import type { Failure } from '../errors.ts';
 import { readCommandLine } from './command-line.ts';
 

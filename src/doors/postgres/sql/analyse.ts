@@ -1,7 +1,7 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
-import { codeOf } from '../../../base/postgres-code.ts';
-import { truncatedName } from '../../../base/postgres-names.ts';
-import { statementsOf, type Token, wordAt } from '../../../base/postgres-tokens.ts';
+import { codeOf } from '../../../postgres-rules/code.ts';
+import { truncatedName } from '../../../postgres-rules/names.ts';
+import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';

@@ -1,5 +1,5 @@
 /** What the audit log says of statements on schemas, roles and rights. */
-import { type Token, wordAt } from '../../../base/postgres-tokens.ts';
+import { type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 
 const DEFINES = new Set(['create', 'alter', 'drop', 'grant', 'revoke']);
 const TEMPORARY = new Set(['temp', 'temporary']);

@@ -1,6 +1,6 @@
 /** The databases that a statement changes in passing: ON DATABASE of GRANT, REVOKE and COMMENT, and ALTER ROLE's IN DATABASE. */
-import { truncatedName } from '../../../base/postgres-names.ts';
-import { statementsOf, type Token, wordAt } from '../../../base/postgres-tokens.ts';
+import { truncatedName } from '../../../postgres-rules/names.ts';
+import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 
 const VERB = /^(?:grant|revoke|alter|comment|security)$/;
 /** After a table that is called `database`. */

@@ -1,8 +1,8 @@
 /** Statements that make, change and drop roles: the cluster has to know of them before their client is told that they are done. */
 
-import { codeOf } from '../../../base/postgres-code.ts';
-import { changesRoles, ROLE_CHANGE } from '../../../base/postgres-role-changes.ts';
-import { statementsOf, type Token } from '../../../base/postgres-tokens.ts';
+import { codeOf } from '../../../postgres-rules/code.ts';
+import { changesRoles, ROLE_CHANGE } from '../../../postgres-rules/role-changes.ts';
+import { statementsOf, type Token } from '../../../postgres-rules/tokens.ts';
 import { type MutableEffects, OWN_ROLE } from './statement-effects.ts';
 import { IS_USERS_FUNCTION } from './subscriptions.ts';
 import { asLiteral, QUERY_RUNNERS } from './weak-commits.ts';

@@ -1,5 +1,5 @@
 /** What statements mean for the snapshots of a transaction. It only saves waits on the read port: what is not recognised waits. */
-import { statementsOf, type Token, wordAt } from '../../../base/postgres-tokens.ts';
+import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 
 export type SnapshotUse =
   /** It takes a snapshot, unless its transaction has one for good. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { changesRoles } from './postgres-role-changes.ts';
+import { changesRoles } from './role-changes.ts';
 
 test.each([
   ['BEGIN REVOKE admins FROM anna; END', true],

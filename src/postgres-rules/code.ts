@@ -1,5 +1,5 @@
 /** The statements that code is seen to run. What is refused is looked for in these, so that comments and data never count. */
-import { statementsOf, type Token, wordAt } from './postgres-tokens.ts';
+import { statementsOf, type Token, wordAt } from './tokens.ts';
 
 /** Of strings within strings. */
 const DEPTH_MAX = 4;

@@ -2,8 +2,8 @@
  * Finds changes of roles and memberships in code. They belong in the first group of servers, where PostgreSQL sees
  * conflicts between them. So the others get no function that is seen to make one.
  */
-import { codeOf } from './postgres-code.ts';
-import { statementsOf } from './postgres-tokens.ts';
+import { codeOf } from './code.ts';
+import { statementsOf } from './tokens.ts';
 
 /** Privileges say on what, and a setting may be for one database. */
 export const ROLE_CHANGE =
