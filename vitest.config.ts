@@ -1,4 +1,7 @@
 import { defineConfig } from 'vitest/config';
+import { END_TO_END_AREAS } from './scripts/test-areas.js';
+
+const END_TO_END = END_TO_END_AREAS.map((area) => `test/${area}/*.test.ts`);
 
 /** They put something in the place of a module or of the timers, which have to be theirs alone then. */
 const ALONE = [
@@ -14,11 +17,11 @@ const ALONE = [
 /** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them, or are skipped. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
 const GATEWAY = [
-  'test/postgres-{failover,functions,pooling,session-state,sharing,statements,subscription-guard,users}.test.ts',
+  'test/postgres-gateway/{failover,functions,pooling,session-state,sharing,statements,subscription-guard,users}.test.ts',
 ];
 
 /** These run once more on the system's PostgreSQL, whose extensions are others (test/support/furnished-database.ts). */
-const WITH_EXTENSIONS = ['test/postgres-{as-plain,functions,session-state}.test.ts'];
+const WITH_EXTENSIONS = ['test/postgres-gateway/{as-plain,functions,session-state}.test.ts'];
 const FURNISHED = { TEST_POSTGRES_FURNISHED: '1' };
 
 /** A slow machine needs longer than vitest's second to reach a state. */
@@ -32,7 +35,7 @@ const endToEnd = {
 };
 
 /** Runs after all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
-const NINE_NODES = 'test/growth.test.ts';
+const NINE_NODES = 'test/cluster/growth.test.ts';
 
 export default defineConfig({
   test: {
@@ -44,7 +47,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts', 'console/**/*.test.ts', 'scripts/**/*.test.ts', 'test/*/*.test.ts'],
-          exclude: ALONE,
+          exclude: [...ALONE, ...END_TO_END],
           environment: 'node',
           expect,
           setupFiles: ['test/support/seeded-properties.ts'],
@@ -64,7 +67,7 @@ export default defineConfig({
           testTimeout: 300_000,
         },
       },
-      { test: { ...endToEnd, name: 'end-to-end', include: ['test/*.test.ts'], exclude: [NINE_NODES] } },
+      { test: { ...endToEnd, name: 'end-to-end', include: END_TO_END, exclude: [NINE_NODES] } },
       { test: { ...endToEnd, name: 'extensions', include: WITH_EXTENSIONS, env: FURNISHED } },
       { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES], sequence: { groupOrder: 1 } } },
       {

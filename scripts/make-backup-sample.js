@@ -1,4 +1,4 @@
-// Writes test/backup-samples/NAME with this build, for test/backup-samples.test.ts. Run `npm run build` first.
+// Writes test/backup-samples/NAME with this build, for test/backup/samples.test.ts. Run `npm run build` first.
 // Add a sample when a format changes. Never write one again: it stands for the backups that users have.
 //
 //   node scripts/make-backup-sample.js format-1

@@ -4,19 +4,25 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
+import { END_TO_END_AREAS } from './test-areas.js';
 import { summarize } from './test-summary.js';
 
-const END_TO_END = /^test\/[^/]+$/;
+const END_TO_END = new RegExp(`^test/(${END_TO_END_AREAS.join('|')})/`);
 const RELEASE = /\.release\.test\.ts$/;
 const NOT_FAST = /\.(pg|redis|slow)\.test\.ts$/;
 /** The end-to-end tests of `npm test`. They need nothing but Node.js, and take each door through a failover. */
-const DOOR_TIER = ['failover', 'cql-failover', 'pg-embedded', 'clocks', 'testing-example', 'released-surface'].map(
-  (name) => `test/${name}.test.ts`,
-);
+const DOOR_TIER = [
+  'cluster/failover',
+  'cql/failover',
+  'postgres-servers/embedded',
+  'cluster/clocks',
+  'package/testing-example',
+  'upgrades/released-surface',
+].map((name) => `test/${name}.test.ts`);
 const DOORS = {
-  redis: /^src\/(doors|clients|transfer)\/redis\/|^test\/(redis-|collections)/,
-  cql: /^src\/((doors|clients)\/cql|transfer\/cassandra)\/|^test\/cql-/,
-  postgres: /^src\/((doors|clients)\/postgres|pg)\/|^test\/(pg|postgres)-|\.pg\.test\.ts$/,
+  redis: /^src\/(doors|clients|transfer)\/redis\/|^test\/redis\//,
+  cql: /^src\/((doors|clients)\/cql|transfer\/cassandra)\/|^test\/cql\//,
+  postgres: /^src\/((doors|clients)\/postgres|pg)\/|^test\/postgres-|\.pg\.test\.ts$/,
 };
 const SELECTIONS = {
   // Every file is in one of these five tiers.

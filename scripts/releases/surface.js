@@ -1,5 +1,5 @@
 // Prints what a built package offers, one fact a line: types, options, commands, HTTP paths, error codes and metrics.
-// A later version may add lines, and drops none (test/released-surface.test.ts). To record a release:
+// A later version may add lines, and drops none (test/upgrades/released-surface.test.ts). To record a release:
 //
 //   node scripts/releases/surface.js COMMIT > test/released-surface/VERSION.txt
 import { existsSync } from 'node:fs';

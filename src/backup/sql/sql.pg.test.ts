@@ -1,4 +1,4 @@
-/** Capture and recovery with real servers. The group is left out: test/backup-histories.test.ts has it. */
+/** Capture and recovery with real servers. The group is left out: test/backup/histories.test.ts has it. */
 import { rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';

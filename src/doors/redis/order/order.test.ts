@@ -1,4 +1,4 @@
-/** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis-order.test.ts. */
+/** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis/order.test.ts. */
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';

@@ -1,0 +1,1 @@
+export const END_TO_END_AREAS: readonly string[];

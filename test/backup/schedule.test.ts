@@ -1,0 +1,42 @@
+/** `start --backup-to`: the cluster backs itself up. */
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import { openRepository } from '../../src/backup/repository/repository.ts';
+import { folkmoot } from '../support/command.ts';
+
+const POLL = { timeout: 120_000, interval: 200 };
+
+test('the backup clears away a failed attempt, and goes on when the node that runs it is killed', async () => {
+  const target = await mkdtemp(join(tmpdir(), 'folkmoot-schedule-'));
+  onTestFinished(() => rm(target, { recursive: true }));
+  const refusal = await folkmoot('start', `--data=${target}/node`, '--backup-to=s3://backups');
+  expect([refusal.stderr, existsSync(`${target}/node`)]).toEqual([expect.stringContaining('--s3-endpoint'), false]);
+  const repository = await openRepository({ target, passphrase: 'hush' }, { create: true });
+  const leftover = join(target, 'data/20260101T000000000Z-abcd/tablets-1');
+  await mkdir(dirname(leftover), { recursive: true });
+  await writeFile(leftover, 'of a failed attempt');
+  const options = {
+    'backup-to': target,
+    passphrase: 'hush',
+    'seal-every-ms': 200,
+    'max-pause-ms': 1_000,
+    'admin-trust': 'none',
+  };
+  const cluster = await createCluster({ nodes: 3, tablets: 2, tls: true, options, startTimeout_ms: POLL.timeout });
+  onTestFinished(() => cluster.close());
+  const seals = async (): Promise<number> => (await repository.seals()).length;
+  await expect.poll(seals, POLL).toBeGreaterThan(1);
+  expect(existsSync(leftover)).toBe(false);
+  const runner = cluster.nodes.find((node) => node.logTail(200).includes('full backup')) as ClusterNode;
+  await cluster.kill(runner);
+  await expect.poll(seals, POLL).toBeGreaterThan((await seals()) + 5);
+  const { host, ports } = cluster.nodes.find((node) => node !== runner) as ClusterNode;
+  const asked = await folkmoot('backup', '--now', `--host=${host}:${ports.admin}`, `--ca=${cluster.ca}`);
+  expect(asked).toMatchObject({ code: 0, stdout: expect.stringContaining('begins a full backup') });
+  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(2);
+  expect((await folkmoot('backup', 'verify', target, '--passphrase=hush')).code).toBe(0);
+});

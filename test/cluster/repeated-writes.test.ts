@@ -1,0 +1,108 @@
+/**
+ * Counts the increments that unmodified clients repeat while the cluster is disturbed, and compares with docs/retries.md.
+ * `REPEAT_ROUNDS=6` disturbs it that often in each way, and prints the counts.
+ */
+import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { CLIENTS, cqlClient, python } from '../support/incrementing-clients.ts';
+import { untilReplicated } from '../support/load.ts';
+import { needs } from '../support/programs.ts';
+
+const ROUNDS = Number(process.env['REPEAT_ROUNDS'] ?? 1);
+const PATIENCE_MS = 90_000;
+const PATIENTLY = { timeout: PATIENCE_MS, interval: 100 };
+let cluster: Cluster;
+
+beforeAll(async () => {
+  cluster = await createCluster({ nodes: 3, startTimeout_ms: PATIENCE_MS, options: { postgres: 'off' } });
+  const cql = cqlClient(cluster);
+  await vi.waitFor(async () => {
+    await cql.execute(
+      "CREATE KEYSPACE IF NOT EXISTS repeats WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+    );
+    await cql.execute('CREATE TABLE IF NOT EXISTS repeats.counters (name text PRIMARY KEY, n counter)');
+  }, PATIENTLY);
+  await cql.shutdown();
+}, 2 * PATIENCE_MS);
+afterAll(() => cluster.close());
+
+async function moveLeaders(to: ClusterNode): Promise<void> {
+  // A transfer may meet the leader on its way back to the preferred node.
+  for (const key of ['a', 'b', 'c', 'd']) await vi.waitFor(() => cluster.transfer(key, to), PATIENTLY);
+}
+
+async function killAndCutOff(victim: ClusterNode): Promise<void> {
+  await cluster.kill(victim);
+  await untilLedWithout(victim);
+  await cluster.start(victim);
+  const [next, ...others] = [...cluster.nodes.filter((node) => node !== victim), victim];
+  await cluster.partition([next], others);
+  await untilLedWithout(next);
+  await cluster.heal();
+}
+
+async function untilLedWithout(gone: ClusterNode): Promise<void> {
+  await vi.waitFor(async () => {
+    const { tablets } = await cluster.status(cluster.nodes.find((node) => node !== gone));
+    expect(tablets.filter(({ leader }) => leader === 0 || leader === gone.id)).toEqual([]);
+  }, PATIENTLY);
+}
+
+/** The counters of both doors, also those whose calls have failed. */
+async function readCounters(): Promise<Map<string, number>> {
+  const { host, ports } = cluster.nodes[0] as ClusterNode;
+  const [redis, cql] = [new Redis({ host, port: ports.redisSingle }), cqlClient(cluster)];
+  const counters = new Map<string, number>();
+  try {
+    for await (const keys of redis.scanStream({ count: 2_000 }) as AsyncIterable<string[]>) {
+      const values = keys.length === 0 ? [] : await redis.mget(keys);
+      for (const [index, key] of keys.entries()) counters.set(key, Number(values[index]));
+    }
+    for await (const row of await cql.execute('SELECT name, n FROM repeats.counters'))
+      counters.set(row['name'], Number(row['n']));
+    return counters;
+  } finally {
+    redis.disconnect();
+    await cql.shutdown();
+  }
+}
+
+test.skipIf(python === undefined).each([
+  { what: 'handovers', disturb: moveLeaders, losesConnections: false },
+  { what: 'failures', disturb: killAndCutOff, losesConnections: true },
+])(
+  `during $what clients repeat no write but those that the manual names${needs(python !== undefined, 'python3-redis and python3-cassandra')}`,
+  { timeout: 300_000 * ROUNDS },
+  async ({ what, disturb, losesConnections }) => {
+    const tallies = CLIENTS.map((client) => ({ client, prefix: `${what}/${client.name}/`, done: new Set<string>() }));
+    for (let round = 0; round < ROUNDS; round += 1) {
+      await untilReplicated(cluster, PATIENCE_MS);
+      const running = await Promise.all(
+        tallies.map(async (tally) => ({ ...tally, load: await tally.client.start(cluster, tally.prefix + round) })),
+      );
+      try {
+        await vi.waitUntil(() => running.every(({ load }) => load.done().length >= 20), PATIENTLY);
+        // redis-py 4.3 does not get over the death of the first node that it was given.
+        await disturb(cluster.nodes[1 + (round % 2)] as ClusterNode);
+      } finally {
+        await Promise.all(running.map(({ load }) => load.stop()));
+      }
+      for (const { load, prefix, done } of running)
+        for (const number of load.done()) done.add(`${prefix}${round}:${number}`);
+    }
+    const counters = await vi.waitFor(readCounters, PATIENTLY);
+    for (const { client, prefix, done } of tallies) {
+      const repeated = [...counters].filter(([name, value]) => name.startsWith(prefix) && value > 1);
+      if (ROUNDS > 1)
+        process.stdout.write(`${what}, ${client.name}: ${repeated.length} repeated, ${done.size} acknowledged\n`);
+      expect
+        .soft(
+          [...done].filter((name) => !counters.has(name)),
+          'lost',
+        )
+        .toEqual([]);
+      if (!losesConnections || !client.repeatsAfterLostConnection) expect.soft(repeated).toEqual([]);
+    }
+  },
+);

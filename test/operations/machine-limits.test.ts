@@ -1,0 +1,101 @@
+import { connect } from 'node:net';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { expect, onTestFinished, test } from 'vitest';
+import type { RespConnection } from '../../src/clients/redis/resp-connection.ts';
+import { freeAddresses } from '../../src/node/launch/addresses.ts';
+import { until } from '../support/command.ts';
+import { connectRedis } from '../support/connect-redis.ts';
+import { hasPrlimit } from '../support/probes.ts';
+
+const MIB = 1_024 * 1_024;
+const PATIENCE_MS = 60_000;
+
+async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; client: RespConnection }> {
+  const cluster = await createCluster({
+    nodes: 1,
+    addresses: (await freeAddresses(1)).map((address) => ({ ...address, launcher })),
+    options: { postgres: 'off', auth: 'off', 'wal-segment-bytes': MIB, 'request-timeout-ms': PATIENCE_MS },
+  });
+  onTestFinished(() => cluster.close());
+  const [node] = cluster.nodes as [ClusterNode];
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
+  onTestFinished(() => client.close());
+  await client.send('PING');
+  return { node, client };
+}
+
+test.runIf(hasPrlimit())(
+  'with few files and 512 GiB of addresses, clients are refused before the log lacks a file',
+  async () => {
+    const { node, client } = await nodeUnder('prlimit', '--nofile=256', `--as=${2 ** 39}`);
+    let heard = '';
+    const open = (port: number) =>
+      connect(port, node.host)
+        .on('error', () => undefined)
+        .on('data', (bytes) => {
+          heard += bytes.toString('latin1');
+        });
+    const crowd = Array.from({ length: 300 }, () => open(node.ports.redis));
+    await until('a refusal', () => heard.includes('max number of clients'), PATIENCE_MS);
+    crowd.push(open(node.ports.cql));
+    await until('a refusal at another door', () => heard.includes('limit of connections'), PATIENCE_MS);
+    // Each of these needs another file of the log.
+    for (let n = 0; n < 6; n++) expect(await client.send('SET', `key:${n}`, 'v'.repeat(MIB))).toBe('OK');
+    expect(node.logTail(50)).toContain('limit of open files');
+
+    for (const socket of crowd) socket.destroy();
+    await until(
+      'a new client is served',
+      () => {
+        open(node.ports.redis).end('PING\r\n');
+        return heard.includes('+PONG');
+      },
+      PATIENCE_MS,
+    );
+    expect(node.crashes).toEqual([]);
+  },
+);
+
+test('with a small heap, more keys are written than fit into it', { timeout: 3 * PATIENCE_MS }, async () => {
+  const { node, client } = await nodeUnder(
+    'env',
+    'NODE_OPTIONS=--max-old-space-size=96',
+    `FOLKMOOT_PROTO_MAX_BULK_LEN=${512 * MIB}`,
+  );
+  // A limit that was set is not lowered, even if it equals the default.
+  expect(String(await client.send('CONFIG', 'GET', 'proto-max-bulk-len'))).toContain(String(512 * MIB));
+  const [rounds, keys] = [200, 1_000];
+  for (let round = 0; round < rounds; round++) {
+    const pairs = Array.from({ length: keys }, (_, n) => [`{${round}}${n}`.padEnd(300, '.'), 'v']);
+    expect(await client.send('MSET', ...pairs.flat())).toBe('OK');
+  }
+  expect(await client.send('DBSIZE')).toBe(rounds * keys);
+  expect(node.crashes).toEqual([]);
+});
+
+test('clients that buffer the most are closed, whatever their door, and others are served', async () => {
+  const { node, client } = await nodeUnder('env', `FOLKMOOT_MAX_CLIENT_BUFFER_BYTES=${8 * MIB}`);
+  const send = (port: number, ...pieces: (string | Buffer)[]) => {
+    const socket = connect(port, node.host).on('error', () => undefined);
+    onTestFinished(() => void socket.destroy());
+    for (const piece of pieces) socket.write(piece);
+    return socket;
+  };
+  const evictions = () => node.logTail(100).split('memory for client buffers is used up').length - 1;
+  const options = { timeout: PATIENCE_MS };
+
+  // Each stays below the limit by itself: a Redis command and a CQL query that are never completed.
+  const redis = send(node.ports.redis, `*2\r\n$4\r\nECHO\r\n$${16 * MIB}\r\n`, Buffer.alloc(6 * MIB)).resume();
+  const [startup, query] = ['0400000001000000020000', '040000010701000000'];
+  const cql = send(node.ports.cql, Buffer.from(startup + query, 'hex'), Buffer.alloc(3 * MIB)).resume();
+  await expect.poll(() => [redis.destroyed, cql.destroyed, evictions()], options).toEqual([true, false, 1]);
+  cql.write(Buffer.alloc(6 * MIB));
+  await expect.poll(() => [cql.destroyed, evictions()], options).toEqual([true, 2]);
+
+  await client.send('SET', 'large', 'v'.repeat(MIB));
+  // It does not read its reply.
+  send(node.ports.redis, `MGET${' large'.repeat(64)}\r\n`);
+  await expect.poll(evictions, options).toBe(3);
+  expect(await client.send('STRLEN', 'large')).toBe(MIB);
+  expect(node.crashes).toEqual([]);
+});

@@ -1,0 +1,199 @@
+/**
+ * An operator follows the pages on running a cluster, security, monitoring and backup from top to bottom. The shell listings are run as they stand
+ * there; this file adds what the pages say in prose, and looks at the results.
+ */
+import { chmod, cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Client as CqlClient } from 'cassandra-driver';
+import { Cluster as RedisCluster } from 'ioredis';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { NodePorts } from '../../src/base/ports.ts';
+import { killCommands, RunningCommand } from '../support/command.ts';
+import { ManualShell, Page } from '../support/manual-shell.ts';
+import { addressWithOwnPorts } from '../support/ports.ts';
+import { CQLSH, hasPostgres, works } from '../support/probes.ts';
+import { needs } from '../support/programs.ts';
+
+const WAIT = { timeout: 180_000, interval: 500 };
+const APP_PASSWORD = 'of-the-app';
+const canRun =
+  hasPostgres && CQLSH !== undefined && ['bash', 'curl', 'redis-cli'].every((name) => works(name, '--version'));
+
+const cluster = new Page('docs/operations/cluster.md');
+const security = new Page('docs/operations/security.md');
+const backup = new Page('docs/operations/backup.md');
+const monitoring = new Page('docs/operations/monitoring.md');
+const nodes = new Map<number, RunningCommand>();
+let folder: string;
+let ports: NodePorts;
+let shell: ManualShell;
+let config: object;
+let unit: string;
+
+const hostOf = (machine: number): string => shell.localized(`10.0.0.${machine}`);
+const cql = (text: string, machine = 1) =>
+  shell.run(`SSL_CERTFILE=$FOLKMOOT_CA cqlsh --ssl -u admin 10.0.0.${machine} -e "${text}"`);
+const sql = (database: string, text: string, machine = 1) =>
+  shell.run(`psql -At -U admin -h 10.0.0.${machine} -d ${database} -c "${text}"`);
+const redis = (words: string, machine = 1) =>
+  shell.run(`redis-cli -h 10.0.0.${machine} --tls --cacert $FOLKMOOT_CA --user admin --askpass ${words}`);
+
+/** Copies its certificates, writes its node.json, and runs what the unit runs. */
+async function startMachine(machine: number, changes: object = {}): Promise<RunningCommand> {
+  const etc = shell.localized('/etc/folkmoot', machine);
+  await cp(join(folder, 'certs', hostOf(machine)), join(etc, 'tls'), { recursive: true });
+  const own = { ...config, name: `db-${machine}`, listen: `10.0.0.${machine}`, tablets: 2, ...changes };
+  await writeFile(join(etc, 'node.json'), shell.localized(JSON.stringify(own), machine));
+  const words = shell.localized(/^ExecStart=\S+ folkmoot (.*)/m.exec(unit)?.[1] ?? '', machine).split(' ');
+  const node = new RunningCommand(words, shell.portVariables());
+  nodes.set(machine, node);
+  return node;
+}
+
+async function stopMachines(...machines: number[]): Promise<void> {
+  for (const machine of machines) nodes.get(machine)?.signal('SIGTERM');
+  await Promise.all(machines.map((machine) => nodes.get(machine)?.ended));
+}
+
+const allReady = (started: readonly RunningCommand[]) => Promise.all(started.map((node) => node.ready(WAIT.timeout)));
+const untilSays = (command: string, text: RegExp) =>
+  vi.waitFor(async () => expect(await shell.run(command)).toMatch(text), WAIT);
+const untilWhole = async (): Promise<void> => {
+  await untilSays('folkmoot status', /all replicas in place/);
+  await untilSays('folkmoot pg status', /standby.*standby/s);
+};
+
+describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cli, curl and bash')}`, () => {
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'folkmoot-manual-'));
+    await chmod(folder, 0o755);
+    const address = await addressWithOwnPorts();
+    ports = address.ports;
+    shell = new ManualShell(folder, address.host.replace(/\d+$/, ''), ports);
+  });
+
+  afterAll(async () => {
+    await killCommands();
+    await rm(folder, { recursive: true, force: true });
+  });
+
+  test('sets up three machines with TLS', async () => {
+    const section = 'Set up three machines';
+    await shell.run(cluster.next(section));
+    config = JSON.parse(cluster.next(section));
+    unit = await readFile(new URL('../../deploy/systemd/folkmoot.service', import.meta.url), 'utf8');
+    const started = await Promise.all([1, 2, 3].map((machine) => startMachine(machine)));
+    await Promise.all(started.map((node) => node.printed(/waiting/)));
+    expect(await shell.run(cluster.next(section))).toContain('db-1');
+    await allReady(started);
+    await untilWhole();
+  });
+
+  test('makes an application user that works at all doors', async () => {
+    await cql(
+      "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}; CREATE TABLE shop.orders (id int PRIMARY KEY)",
+    );
+    await sql('postgres', 'CREATE DATABASE shop');
+    await sql('shop', 'CREATE TABLE orders AS SELECT 7 AS id');
+    await shell.run(security.next('Users'), { typed: APP_PASSWORD });
+
+    const tls = { ca: await readFile(join(folder, 'certs', 'ca.crt')) };
+    const [host, username, password] = [hostOf(2), 'app', APP_PASSWORD];
+    const keys = new RedisCluster([{ host, port: ports.redis }], { redisOptions: { username, password, tls } });
+    const rows = new CqlClient({
+      contactPoints: [host],
+      protocolOptions: { port: ports.cql },
+      localDataCenter: 'datacenter1',
+      credentials: { username, password },
+      sslOptions: tls,
+      socketOptions: { connectTimeout: WAIT.timeout, readTimeout: WAIT.timeout },
+    });
+    const tables = new pg.Client({
+      host,
+      port: ports.postgres,
+      user: username,
+      password,
+      database: 'shop',
+      ssl: { ...tls, host },
+    });
+    onTestFinished(async () => void (await Promise.all([keys.disconnect(), rows.shutdown(), tables.end()])));
+    expect(await keys.set('app:city', 'Oulu')).toBe('OK');
+    await expect(keys.set('other', 'x')).rejects.toThrow('NOPERM');
+    await rows.execute('INSERT INTO shop.orders (id) VALUES (7)');
+    expect((await rows.execute('SELECT id FROM shop.orders')).first()['id']).toBe(7);
+    await tables.connect();
+    expect((await tables.query('SELECT id FROM orders')).rows).toEqual([{ id: 7 }]);
+  });
+
+  test('reaches the admin port with the token', async () => {
+    expect(await shell.run(security.next('The admin port'))).toContain('"app"');
+  });
+
+  test('finds no error in the cluster', async () => {
+    // Exit code 3 is for warnings, which a test machine earns.
+    const listing = `${monitoring.next('What is wrong now').trim()} || [ $? = 3 ]`;
+    await vi.waitFor(async () => expect(await shell.run(listing)).not.toContain('ERROR'), WAIT);
+  });
+
+  test('backs up', async () => {
+    await redis('SET cart:1 full');
+    const following = shell.start(backup.next('Back up'));
+    await following.printed(/seal 2 of/, WAIT.timeout);
+    following.signalGroup('SIGTERM');
+    await following.ended;
+    // It names somebody's server. src/backup/repository/repository.test.ts has one of its own.
+    backup.next('To S3');
+  });
+
+  test('restores everything into a new cluster', async () => {
+    await shell.run('folkmoot cert --dir=certs --hosts=10.0.0.9');
+    const node = await startMachine(9, { join: ['10.0.0.9'] });
+    await node.printed(/waiting/);
+    await shell.run('folkmoot init --host=10.0.0.9 --superuser=admin');
+    await allReady([node]);
+    await shell.run(`FOLKMOOT_HOST=10.0.0.9\n${backup.next('Restore everything')}`);
+    expect(await redis('GET app:city', 9)).toContain('Oulu');
+    expect(await cql('SELECT id FROM shop.orders', 9)).toContain('7');
+    expect(await sql('shop', 'SELECT id FROM orders', 9)).toBe('7\n');
+    await stopMachines(9);
+  });
+
+  test('restores a part', async () => {
+    await redis('DEL cart:1');
+    await shell.run(backup.next('Restore a part'));
+    expect(await redis('GET cart:1')).toContain('full');
+    expect(await cql('SELECT id FROM shop_before.orders')).toContain('7');
+    expect(await sql('shop_before', 'SELECT id FROM orders')).toBe('7\n');
+  });
+
+  test('changes settings, adds a machine and removes one', async () => {
+    expect(await shell.run(cluster.next('Change settings'))).toContain('work_mem');
+    await shell.run(cluster.next('Add a machine'));
+    await allReady([await startMachine(4)]);
+    await shell.run(cluster.next('Remove a machine'));
+    await nodes.get(3)?.ended;
+    await untilWhole();
+    expect(await shell.run('folkmoot status')).not.toContain('db-3');
+  });
+
+  test('recovers with the survivors, and clones them', async () => {
+    const survivors = [1, 4];
+    nodes.get(2)?.killGroup();
+    for (const section of ['Recover from a lost majority', 'Copies of data folders']) {
+      await stopMachines(...survivors);
+      const listing = cluster.next(section);
+      for (const machine of survivors) await shell.run(listing, { machine, typed: 'yes' });
+      await allReady(
+        await Promise.all(survivors.map((machine) => startMachine(machine, { join: survivors.map(hostOf) }))),
+      );
+      await vi.waitFor(async () => expect(await redis('GET app:city')).toContain('Oulu'), WAIT);
+      await vi.waitFor(async () => expect(await sql('shop', 'SELECT id FROM orders')).toBe('7\n'), WAIT);
+    }
+  });
+
+  test('has no other shell listings', () => {
+    expect([cluster, security, backup, monitoring].flatMap((page) => page.rest)).toEqual([]);
+  });
+});

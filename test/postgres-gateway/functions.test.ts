@@ -1,0 +1,273 @@
+/** What a function leaves in its session stays with its client, and reaches no other: as in PostgreSQL alone. */
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
+import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
+import { ServerConnection } from '../../src/doors/postgres/pool/server-connection.ts';
+import { ask, bind, execute, parse, RawClient, sync } from '../../src/doors/postgres/raw-client.test-support.ts';
+import {
+  hasPostgres,
+  needsPostgres,
+  RealServer,
+  TestServers,
+} from '../../src/doors/postgres/real-servers.test-support.ts';
+import { hasDebianExtensions } from '../support/probes.ts';
+
+const WAIT = { timeout: 15_000 };
+
+describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPostgres}`, () => {
+  let primary: RealServer;
+  let door: PostgresDoor;
+  let servers: TestServers;
+  let databases = 0;
+
+  beforeAll(async () => {
+    primary = await RealServer.primary(1);
+  });
+  afterEach(() => door?.stop());
+  afterAll(() => primary?.stop());
+
+  /** Two clients in a new database, of which the first has run `definitions`. */
+  async function begin(definitions: string, pool_max = 20): Promise<[RawClient, RawClient]> {
+    const database = `d${++databases}`;
+    primary.sql(`CREATE DATABASE ${database}`);
+    servers = new TestServers([primary]);
+    door = await startGateway(servers, { authentication: false, limits: { pool_max } });
+    const one = await RawClient.open(door.port, { database });
+    const other = await RawClient.open(door.port, { database });
+    await other.value('SELECT 1');
+    await one.ask(ask(definitions));
+    await settled();
+    return [one, other];
+  }
+
+  const body = (statements: string, parameters = '') =>
+    `CREATE FUNCTION f(${parameters}) RETURNS void LANGUAGE plpgsql AS $$BEGIN ${statements}; END$$`;
+  const trigger = (statements: string) => `CREATE TABLE t (n int);
+    CREATE FUNCTION g() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN ${statements}; RETURN NULL; END$$;
+    CREATE TRIGGER g AFTER INSERT ON t EXECUTE FUNCTION g()`;
+  const pinned = () => door.poolRows().reduce((sum, { clientsPinned }) => sum + clientsPinned, 0);
+  const settled = () => expect.poll(() => door.poolRows()[0]?.clientsActive === pinned(), WAIT).toBe(true);
+
+  /** The other client asks first, on the connection of the first if that is free. */
+  async function answers([one, other]: [RawClient, RawClient], sql: string): Promise<unknown[]> {
+    await door.quiesce(WAIT.timeout);
+    await settled();
+    const second = await other.value(sql);
+    return [await one.value(sql), second];
+  }
+
+  test('an advisory lock is held until its client releases it', async () => {
+    const [one, other] = await begin('CREATE FUNCTION f() RETURNS bool RETURN pg_try_advisory_lock(1)');
+    // The definition names the lock, which keeps the connection for a moment.
+    await expect.poll(pinned, WAIT).toBe(0);
+    expect(await one.value('SELECT f()')).toBe('t');
+    expect(await answers([one, other], 'SELECT f()')).toEqual(['t', 'f']);
+    expect(await one.value('SELECT pg_advisory_unlock(1) AND pg_advisory_unlock(1)')).toBe('t');
+    await expect.poll(pinned, WAIT).toBe(0);
+  });
+
+  test.each([
+    ['in place of its own', "SET app.tenant = 'a'", "PERFORM set_config('app.tenant', 'b', false)", 'app.tenant', ''],
+    ['that it has never named', 'SELECT 1', "SET app.tenant = 'b'", 'app.tenant', ''],
+    ["of PostgreSQL's", 'SELECT 1', 'SET search_path TO b', 'search_path', '"$user", public'],
+  ])('a setting %s goes with the session', async (_what, before, statement, name, usual) => {
+    const clients = await begin(body(statement));
+    await clients[0].ask(ask(before));
+    await clients[0].ask(ask('SELECT f()'));
+    const sql = `SELECT coalesce(current_setting('${name}', true), '')`;
+    for (let turn = 0; turn < 2; turn++) expect(await answers(clients, sql)).toEqual(['b', usual]);
+    expect(pinned()).toBe(0);
+  });
+
+  test('a setting whose name is an argument stays', async () => {
+    const clients = await begin(body("PERFORM set_config('app.' || name, 'b', false)", 'name text'));
+    await clients[0].ask(ask("SELECT f('tenant')"));
+    expect(await answers(clients, "SELECT coalesce(current_setting('app.tenant', true), '')")).toEqual(['b', '']);
+  });
+
+  test.each([
+    ['a function', 'SELECT f()'],
+    ['a trigger', 'INSERT INTO t DEFAULT VALUES'],
+  ])('the role that %s has set stays', async (_what, call) => {
+    const clients = await begin(`${body('SET ROLE pg_monitor')}; ${trigger('PERFORM f()')}`);
+    await clients[0].ask(ask(call));
+    expect(await answers(clients, 'SELECT current_user')).toEqual(['pg_monitor', 'postgres']);
+  });
+
+  test('what a block has made and set stays', async () => {
+    const clients = await begin("DO 'BEGIN CREATE TEMP TABLE mine (); SET app.tenant = b; END'");
+    const sql = "SELECT concat(to_regclass('mine'), current_setting('app.tenant', true))";
+    expect(await answers(clients, sql)).toEqual(['mineb', '']);
+  });
+
+  test.each([
+    ['with a name', "SELECT dblink_connect('far', 'PLACE')", "dblink('far', 'SELECT 7')"],
+    ['without a name, by a function', 'SELECT f()', "dblink('SELECT 7')"],
+  ])('a dblink connection %s is for its client alone, also when that has gone', async (_what, call, link) => {
+    const place = `host=${primary.folder} user=postgres`;
+    const wrapper = call === 'SELECT f()' ? body(`PERFORM dblink_connect('${place}')`) : '';
+    const [one, other] = await begin(`CREATE EXTENSION dblink; ${wrapper};
+      CREATE FUNCTION far() RETURNS int LANGUAGE plpgsql AS
+        $$BEGIN RETURN (SELECT n FROM ${link} t(n int)); EXCEPTION WHEN connection_exception THEN RETURN 0; END$$`);
+    await one.ask(ask(call.replace('PLACE', place)));
+    expect(await answers([one, other], 'SELECT far()')).toEqual(['7', '0']);
+    one.close();
+    await expect.poll(() => door.clients, WAIT).toBe(1);
+    const links = "SELECT count(*) FROM pg_stat_activity WHERE datname = 'postgres' AND query = 'SELECT 7'";
+    await expect.poll(() => primary.sql(links), WAIT).toBe('0');
+  });
+
+  test("a setting that only the function's owner may set stays, too", async () => {
+    await begin(`CREATE ROLE anna LOGIN; ${body('SET track_counts = off')} SECURITY DEFINER`);
+    const login = { user: 'anna', database: `d${databases}` };
+    const [one, other] = [await RawClient.open(door.port, login), await RawClient.open(door.port, login)];
+    await one.ask(ask('SELECT f()'));
+    await expect.poll(pinned, WAIT).toBe(1);
+    expect([await other.value('SHOW track_counts'), await one.value('SHOW track_counts')]).toEqual(['on', 'off']);
+  });
+
+  test('a switchover waits until what a function has set is known', async () => {
+    const [one] = await begin(body("SET app.tenant = 'b'"));
+    await one.ask(ask('BEGIN; SELECT f()'));
+    const active = door.quiesce(WAIT.timeout).then(() => door.poolRows()[0]?.clientsActive);
+    await one.ask(ask('COMMIT'));
+    expect(await active).toBe(0);
+  });
+
+  test('a role that may not read the catalog of functions still shares connections', async () => {
+    await begin('CREATE ROLE berta LOGIN; REVOKE SELECT ON pg_proc FROM PUBLIC');
+    const client = await RawClient.open(door.port, { user: 'berta', database: `d${databases}` });
+    for (let turn = 0; turn < 2; turn++) expect(await client.value('SELECT 1')).toBe('1');
+    expect(pinned()).toBe(0);
+  });
+
+  const LOCKING_VIEW = 'CREATE VIEW job AS SELECT pg_try_advisory_lock(1)';
+  const TENANT = "SELECT coalesce(current_setting('app.tenant', true), '')";
+  const failOver = () => servers.set('serving', { epoch: servers.view().epoch + 1 });
+  /** Until definitions pin nobody, and cause no more surveys. */
+  async function surveyed(client: RawClient): Promise<void> {
+    const isOutdated = () => [...door.first.pools.values()].some(({ functions }) => functions.isOutdated);
+    await expect.poll(() => client.value('SELECT 1').then(() => isOutdated() || pinned() > 0), WAIT).toBe(false);
+    await door.quiesce(WAIT.timeout);
+  }
+
+  test.each([20, 2])("a view's lock has one holder in a pool of %i, and ends with it", async (size) => {
+    const [one, other] = await begin(LOCKING_VIEW, size);
+    const third = await RawClient.open(door.port, { database: `d${databases}` });
+    await surveyed(one);
+    expect(await one.value('TABLE job')).toBe('t');
+    for (const client of [other, third, other]) expect(await client.value('TABLE job')).toBe('f');
+    expect(await one.value('TABLE job')).toBe('t');
+    one.close();
+    await expect.poll(() => other.value('TABLE job'), WAIT).toBe('t');
+  });
+
+  test('it outlasts a renewal of the pool, and a switchover ends its holder alone', async () => {
+    const [one, other] = await begin(LOCKING_VIEW);
+    await surveyed(one);
+    await one.value('TABLE job');
+    door.renewConnections();
+    expect(await other.value('TABLE job')).toBe('f');
+    await door.quiesce(WAIT.timeout);
+    failOver();
+    await expect(one.value('SELECT 1')).rejects.toThrow('57P01');
+    expect(await other.value('SELECT 1')).toBe('1');
+  });
+
+  const LEAVES = 'SET search_path = b; CREATE TEMP TABLE mine ()';
+  test.for([
+    ['a function that nobody calls', body(LEAVES), 'SELECT 1'],
+    ['a trigger', trigger(LEAVES), 'SELECT count(*) FROM t'],
+    [
+      'PostGIS',
+      'CREATE EXTENSION IF NOT EXISTS postgis; CREATE TABLE t (g geometry)',
+      'INSERT INTO t VALUES (ST_Point(1, 2)) RETURNING 1',
+    ],
+    [
+      'PostGIS and a trigger',
+      `CREATE EXTENSION IF NOT EXISTS postgis; ${trigger(LEAVES)}`,
+      'SELECT ST_AsText(ST_Buffer(ST_Point(1, 2), 1))',
+    ],
+  ] as const)('%s: no question, and no session lost at a failover', async ([what, definitions, sql], { skip }) => {
+    skip(what.startsWith('PostGIS') && !hasDebianExtensions(), 'needs PostGIS');
+    const clients = await begin(definitions);
+    await surveyed(clients[0]);
+    const work = vi.spyOn(ServerConnection.prototype, 'work');
+    onTestFinished(() => work.mockRestore());
+    for (const client of [...clients, ...clients]) await client.value(sql);
+    expect(work.mock.calls.filter(([sql]) => /catalog.pg_(locks|settings)/.test(sql))).toEqual([]);
+    failOver();
+    for (const client of clients) expect(await client.value('SELECT 1')).toBe('1');
+  });
+
+  test.each([
+    ['another function', "CREATE FUNCTION g() RETURNS void LANGUAGE sql AS 'SELECT F()'", 'SELECT g()'],
+    ['a view', 'CREATE VIEW v AS SELECT f()::text', 'TABLE v'],
+    [
+      'dynamic SQL',
+      "CREATE FUNCTION g(n int) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT ' || chr(n) || '()'; END$$",
+      'SELECT g(102)',
+    ],
+    [
+      'a quoted name',
+      "CREATE FUNCTION g(n int) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE format('SELECT %I()', chr(n)); END$$",
+      'SELECT g(102)',
+    ],
+    [
+      'a trigger behind a view',
+      `${trigger('PERFORM f()')}; CREATE FUNCTION h() RETURNS int LANGUAGE sql AS 'INSERT INTO t VALUES (1) RETURNING n';
+        CREATE VIEW v AS SELECT h()`,
+      'TABLE v',
+    ],
+  ])('a setting of a function that %s calls outlasts a hand-over', async (_what, definition, call) => {
+    const [one, other] = await begin(body("SET app.tenant = 'b'"), 1);
+    await surveyed(one);
+    await other.ask(ask(definition));
+    await one.ask(parse('call', call), sync);
+    await one.ask(bind('call'), execute, sync);
+    expect([await other.value(TENANT), await one.value(TENANT)]).toEqual(['', 'b']);
+  });
+
+  test.each([
+    ['a view', `${body("SET app.tenant = 'b'")}; CREATE VIEW v AS SELECT f()::text`, 'TABLE v', 'b'],
+    ['a trigger that sets', trigger("SET app.tenant = 'b'"), 'INSERT INTO t VALUES (1)', 'b'],
+    ['a trigger that only seems to', trigger('UPDATE t -- all rows\n SET n = 2'), 'INSERT INTO t VALUES (1)', ''],
+  ])('sessions outlive a failover right after %s', async (_what, definitions, call, tenant) => {
+    const [one, other] = await begin(definitions);
+    await surveyed(one);
+    await other.value('SELECT 1');
+    await one.ask(ask(call));
+    await settled();
+    failOver();
+    expect([await other.value(TENANT), await one.value(TENANT)]).toEqual(['', tenant]);
+  });
+
+  test.each([
+    'BEGIN; SET plpgsql.print_strict_params = on; ROLLBACK',
+    'BEGIN; SET plpgsql.misspelled = on; ROLLBACK',
+    "DO 'BEGIN END'; SET plpgsql.variable_conflict = use_column",
+  ])("an extension's setting is not carried after %s", async (sql) => {
+    await begin(`CREATE ROLE r${databases + 1} LOGIN`, 1);
+    const login = { user: `r${databases}`, database: `d${databases}` };
+    const [one, other] = [await RawClient.open(door.port, login), await RawClient.open(door.port, login)];
+    await one.ask(ask(sql));
+    await other.ask(ask("DO 'BEGIN END'"));
+    expect(await one.value('SHOW plpgsql.print_strict_params')).toBe('off');
+  });
+
+  test('an empty custom setting is carried, also over a default', async () => {
+    const [one] = await begin(`ALTER DATABASE d${databases + 1} SET app.a = 'usual'`);
+    await one.ask(ask("SET app.a = ''; SET app.b = ''"));
+    await door.quiesce(WAIT.timeout);
+    failOver();
+    expect(await one.value("SELECT current_setting('app.a') || '.' || current_setting('app.b')")).toBe('.');
+  });
+
+  test('functions that leave nothing keep no connection', async () => {
+    const clients = await begin(`CREATE TABLE t (role text);
+      ${body("UPDATE t SET role = 'x'; PERFORM set_config('app.tenant', 'b', true), pg_advisory_xact_lock(1)")}`);
+    await clients[0].ask(ask('SELECT f()'));
+    expect(await answers(clients, "SELECT coalesce(current_setting('app.tenant', true), '')")).toEqual(['', '']);
+    expect(pinned()).toBe(0);
+  });
+});

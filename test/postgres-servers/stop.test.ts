@@ -1,0 +1,73 @@
+/** What clients of the PostgreSQL door are told when nodes stop in order. */
+import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import pg from 'pg';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { askServer, connectPostgres, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
+
+const SETTLE_MS = 240_000;
+const SLEEPERS = "SELECT count(*)::int FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
+
+describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETTLE_MS }, () => {
+  let cluster: Cluster;
+
+  beforeAll(async () => {
+    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+  }, SETTLE_MS);
+
+  afterAll(() => cluster?.close(), SETTLE_MS);
+
+  async function startAll(): Promise<ClusterNode> {
+    await Promise.all(cluster.nodes.filter(({ running }) => !running).map((node) => cluster.start(node)));
+    return untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+  }
+
+  /** Begins a write that outlasts the stop of an idle node. */
+  async function slowWrite(primary: ClusterNode): Promise<{ readonly outcome: Promise<string> }> {
+    const client = await connectPostgres(primary);
+    const outcome = client.query("SELECT pg_logical_emit_message(true, 'test', ''), pg_sleep(3)").then(
+      () => 'committed',
+      (error: unknown) => String(error instanceof pg.DatabaseError ? error.code : error),
+    );
+    await expect.poll(() => askServer(primary, SLEEPERS)).toBe(1);
+    return { outcome: outcome.finally(() => client.end()) };
+  }
+
+  test.each([0, 6])('of all nodes at once lets running commits finish, beside %i writers', async (count) => {
+    const primary = await startAll();
+    const writers = await PostgresWriters.start(cluster, count);
+    await writers.more(10 * count);
+    const { outcome } = await slowWrite(primary);
+    await Promise.all(cluster.nodes.map((node) => cluster.stop(node)));
+    await writers.stop();
+    expect(await outcome).toBe('committed');
+    expect([...writers.errors.keys()]).not.toContain('08007');
+    expect(await writers.lost(await startAll())).toEqual([]);
+  });
+
+  test('of all nodes at once tells clients that never pause that their last statement did not run', async () => {
+    const primary = await startAll();
+    const clients = await Promise.all(cluster.nodes.map(connectPostgres));
+    const endings = clients.map(async (client) => {
+      const told = new Promise((resolve) => client.connection.once('errorMessage', ({ code }) => resolve(code)));
+      while (await client.query('SELECT txid_current(), pg_sleep(0.2)').catch(() => null));
+      return Promise.race([told, 'nothing']);
+    });
+    await expect.poll(() => askServer(primary, SLEEPERS)).toBe(3);
+    await Promise.all(cluster.nodes.map((node) => cluster.stop(node)));
+    for (const code of await Promise.all(endings)) expect(code).toMatch(/^57P0[13]$/);
+  });
+
+  test('of the last standby lets running commits finish, and holds new ones until one is back', async () => {
+    const primary = await startAll();
+    const [first, last] = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
+    await cluster.stop(first);
+    const client = await connectPostgres(primary);
+    const { outcome } = await slowWrite(primary);
+    await cluster.stop(last);
+    const later = client.query('CREATE TABLE later ()').catch((error: pg.DatabaseError) => error.code);
+    expect(await outcome).toBe('committed');
+    await startAll();
+    expect(await later.finally(() => client.end())).not.toBe('08007');
+  });
+});

@@ -1,0 +1,45 @@
+/** Unmodified libraries at work on one cluster, while the leader of all their keys is killed. */
+import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import { afterAll, beforeAll, test, vi } from 'vitest';
+import { homeSlot, slotOfDatabase } from '../../src/doors/redis/keys/databases.ts';
+import { bullMq, celery, lettuce, rq, sidekiq } from '../support/libraries/job-queues.ts';
+import { PATIENCE, type Scenario, Site } from '../support/libraries/scenario.ts';
+import { rateLimiter, redlock, sessions, socketIo } from '../support/libraries/web-servers.ts';
+import { tagIn, untilBalanced } from '../support/load.ts';
+import { needs } from '../support/programs.ts';
+
+/** BullMQ is last, so that the kill meets it at full speed. */
+const SCENARIOS = [celery, rq, sidekiq, lettuce, ...socketIo, sessions, redlock, rateLimiter, bullMq];
+
+let cluster: Cluster;
+let site: Site | undefined;
+const begun = new Map<Scenario, ReturnType<Scenario['begin']>>();
+
+beforeAll(async () => {
+  cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': PATIENCE.timeout } });
+  await untilBalanced(cluster);
+  const home = homeSlot(slotOfDatabase(1));
+  const { tablets } = await cluster.status();
+  const tag = `{${tagIn(tablets.find(({ slots }) => slots[0] <= home && home <= slots[1]) as (typeof tablets)[number])}}`;
+  const victim = await cluster.leaderOf(tag);
+  site = new Site(tag, cluster.nodes.filter((node) => node !== victim) as [ClusterNode, ClusterNode]);
+  for (const scenario of SCENARIOS.filter(({ isMissing }) => !isMissing)) {
+    begun.set(scenario, scenario.begin(site));
+    // Its own test reports a failure.
+    await begun.get(scenario)?.catch(() => undefined);
+  }
+  await cluster.kill(victim);
+  for (const redis of [site.connect(0), site.connect(1)]) await vi.waitFor(() => redis.set('led', 'again'), PATIENCE);
+}, 400_000);
+
+afterAll(async () => {
+  await site?.close();
+  await cluster.close();
+});
+
+for (const scenario of SCENARIOS.toReversed()) {
+  const { name, isMissing = false } = scenario;
+  test.skipIf(isMissing)(name + needs(!isMissing, 'what .ci/run installs'), async () =>
+    (await begun.get(scenario))?.(),
+  );
+}

@@ -1,0 +1,263 @@
+/** From release 0.3 to this build with the cluster version held, back to 0.3, and on to version 4; with TLS, users, two SQL groups and a running backup. */
+import { readFileSync } from 'node:fs';
+import { chmod } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { AdminClient } from '../../src/admin/admin-client.ts';
+import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
+import { openRepository } from '../../src/backup/repository/repository.ts';
+import { OPTIONS } from '../../src/base/options.ts';
+import { NEWEST_VERSION } from '../../src/cluster/cluster-version.ts';
+import { readIdentity, saveIdentity } from '../../src/cluster/membership/identity.ts';
+import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { RealDisk } from '../../src/node/real-disk.ts';
+import { makeCertificates } from '../../src/node/tls/make-certificates.ts';
+import { RunningCommand } from '../support/command.ts';
+import { hasPostgres } from '../support/probes.ts';
+import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
+import { StartedNodes } from '../support/started-nodes.ts';
+import { withDoors } from '../support/with-doors.ts';
+
+const WAIT_MS = 120_000;
+const POLL = { timeout: WAIT_MS, interval: 200 };
+const HOLD = '--hold-cluster-version=3';
+const THIS_BUILD = undefined;
+const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
+
+let nodes: StartedNodes;
+let members: NodeAddress[];
+let spare: NodeAddress;
+let release: string;
+let steps = 0;
+
+const member = (node: number) => members[node] as NodeAddress;
+const folder = (name: string) => join(dirname(nodes.dataOf(0)), name);
+const caFile = () => folder('certificates/ca.crt');
+const doorsOf = (at: NodeAddress, database = 'postgres') => ({ ...at, ca: readFileSync(caFile()), database });
+const statusOf = ({ host, ports }: NodeAddress) =>
+  new AdminClient({ host, port: ports.admin, ca: readFileSync(caFile()) }, WAIT_MS).status();
+const command = (script: string | undefined, { host, ports }: NodeAddress, ...args: string[]) =>
+  new RunningCommand([...args, `--host=${host}:${ports.admin}`, `--ca=${caFile()}`], {}, undefined, script).ended;
+const finish = (at: NodeAddress) => command(THIS_BUILD, at, 'upgrade', 'finish');
+const restore = (script: string | undefined) => command(script, spare, 'restore', folder('backups'));
+const tlsOf = ({ host }: NodeAddress) => `--tls-dir=${folder(`certificates/${host}`)}`;
+const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
+
+/** In the database of the second group; resolves with the number of rows. */
+function inShop(at: NodeAddress, statement: string): Promise<number | null | undefined> {
+  return withDoors(doorsOf(at, 'shop'), 'admin', (_redis, _cql, sql) =>
+    vi.waitFor(async () => (await sql?.query(statement))?.rowCount, POLL),
+  );
+}
+
+/** A new user writes through every door. */
+async function write(at: NodeAddress): Promise<void> {
+  const step = ++steps;
+  const user = `user${step}`;
+  await withDoors(doorsOf(at), 'admin', (_redis, cql) =>
+    cql.execute(`CREATE ROLE ${user} WITH LOGIN = true AND SUPERUSER = true AND PASSWORD = '${user}-secret'`),
+  );
+  await withDoors(doorsOf(at), user, async (redis, cql, sql) => {
+    await Promise.all(
+      KEYS.flatMap((id) => [
+        redis.incr(`count:${id}`),
+        redis.hset(`hash:${id}`, user, 'x'.repeat(1_000)),
+        redis.eval("return redis.call('RPUSH', KEYS[1], 'x')", 1, `list:${id}`),
+        redis.xadd(`stream:${id}`, '*', 'by', user),
+        cql.execute(`INSERT INTO k.t (id, price, step, tags) VALUES (${id}, 1.50, ${step}, ['a']) USING TTL 9999`),
+      ]),
+    );
+    await vi.waitFor(async () => sql?.query(`INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`), POLL);
+  });
+  await inShop(at, `INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`);
+}
+
+async function check(at: NodeAddress): Promise<void> {
+  if (hasPostgres) expect(await inShop(at, 'SELECT * FROM t')).toBe(steps);
+  await withDoors(doorsOf(at), `user${steps}`, async (redis, cql, sql) => {
+    for (const id of KEYS) {
+      const sizes = [
+        redis.get(`count:${id}`),
+        redis.hlen(`hash:${id}`),
+        redis.llen(`list:${id}`),
+        redis.xlen(`stream:${id}`),
+      ];
+      expect((await Promise.all(sizes)).map(Number)).toEqual(sizes.map(() => steps));
+      const { rows } = await cql.execute(`SELECT price, tags FROM k.t WHERE id = ${id} AND price = 1.5`);
+      expect(rows.map((row) => row.values().join())).toEqual(Array(steps).fill('1.50,a'));
+    }
+    if (sql) await expect.poll(async () => (await sql.query('SELECT * FROM t')).rowCount, POLL).toBe(steps);
+  });
+}
+
+function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
+  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', '--max-pause-ms=2000'];
+  nodes.script = script;
+  return nodes.start(node, member(node), members, tlsOf(member(node)), ...backup, ...flags);
+}
+
+function startAlone(node: number, script: string | undefined, ...flags: string[]): Promise<void> {
+  nodes.script = script;
+  return nodes.start(node, spare, [spare], tlsOf(spare), ...flags).ready(WAIT_MS);
+}
+
+async function roll(some: readonly number[], script: string | undefined, ...flags: string[]): Promise<void> {
+  for (const node of some) {
+    await nodes.stop(node);
+    await start(node, script, ...flags).ready(WAIT_MS);
+    await write(member(node));
+    await check(member((node + 1) % 3));
+  }
+}
+
+/** Until the running backup has all that was written so far. */
+async function untilBackedUp(): Promise<void> {
+  const now_ms = Date.now();
+  const isSealed = async (): Promise<boolean> => {
+    const repository = await openRepository({ target: folder('backups') }, { create: false });
+    return (await repository.seals()).some(({ time_ms }) => time_ms > now_ms);
+  };
+  await expect.poll(isSealed, POLL).toBe(true);
+}
+
+/** The problems by code. */
+async function versionFindings(at: NodeAddress): Promise<Record<string, string>> {
+  const { findings } = JSON.parse((await command(THIS_BUILD, at, 'doctor', '--json')).stdout) as DoctorReport;
+  return Object.fromEntries(findings.filter(({ code }) => code.includes('version')).map((f) => [f.code, f.problem]));
+}
+
+test('by default no version is held', () => {
+  expect(OPTIONS['hold-cluster-version']).toMatchObject({ default: NEWEST_VERSION, max: NEWEST_VERSION });
+});
+
+describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
+  beforeAll(async () => {
+    release = await buildRelease('0.3');
+    const access = ['--auth=on', '--superuser=admin', '--superuser-password=admin-secret'];
+    nodes = await StartedNodes.make(`--postgres=${hasPostgres ? 'on' : 'off'}`, '--tablets=3', ...access);
+    // PostgreSQL may run under another account.
+    await chmod(folder(''), 0o755);
+    [spare, ...members] = (await freeAddresses(4)).slice(0, 4) as [NodeAddress, ...NodeAddress[]];
+    await makeCertificates({
+      folder: folder('certificates'),
+      hosts: [spare, ...members].map(({ host }) => host),
+      days: 90,
+    });
+    await Promise.all(members.map((_, node) => start(node, release).ready(WAIT_MS)));
+    await withDoors(doorsOf(member(0)), 'admin', async (_redis, cql, sql) => {
+      await cql.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}");
+      await cql.execute(
+        'CREATE TABLE k.t (id int, price decimal, step int, tags list<text>, PRIMARY KEY (id, price, step))',
+      );
+      await vi.waitFor(async () => sql?.query('CREATE TABLE IF NOT EXISTS t (step int PRIMARY KEY)'), POLL);
+      await sql?.query('CREATE DATABASE shop');
+    });
+    await inShop(member(0), 'CREATE TABLE IF NOT EXISTS t (step int PRIMARY KEY)');
+    if (hasPostgres) expect(await command(release, member(0), 'pg', 'move', 'shop')).toMatchObject({ code: 0 });
+    await write(member(0));
+  }, 3 * WAIT_MS);
+
+  afterAll(() => nodes.close());
+
+  test('tells a hold from an old node, whichever node is asked, and does not finish beside one', async () => {
+    await roll([0], THIS_BUILD, HOLD);
+    await roll([1], THIS_BUILD);
+    for (const at of [member(0), member(1)]) {
+      expect(await versionFindings(at)).toEqual({
+        'mixed-versions': 'an older release runs on node-3',
+        'version-held': 'the cluster version is held at 3 by node-1',
+      });
+    }
+    expect(await finish(member(1))).toMatchObject(refusal(/cannot be finished: node-3 runs Folkmoot 0\.3/));
+    expect(await finish(member(2))).toMatchObject(refusal(/cannot be finished: .* runs an older release/));
+  });
+
+  test('runs this build at version 3', async () => {
+    await roll([2], THIS_BUILD, HOLD);
+    const held = { clusterVersion: 3, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
+    for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject(held);
+    expect((await command(THIS_BUILD, member(1), 'status')).stdout).toContain('cluster version 3 is held by node-1');
+    expect(Object.keys(await versionFindings(member(1)))).toEqual(['version-held']);
+  });
+
+  test('its backup is restored by 0.3, and refused by 0.2', async () => {
+    await untilBackedUp();
+    await startAlone(3, release);
+    expect(await restore(await buildRelease('0.2'))).toMatchObject(refusal(/newer version/));
+    expect(await restore(release)).toMatchObject({ code: 0 });
+    await check(spare);
+    await nodes.stop(3);
+  });
+
+  test('returns to 0.3 with all data, and its backup goes on', async () => {
+    await roll([0, 1, 2], release);
+    await untilBackedUp();
+  });
+
+  test('a new cluster can be held, too, and takes a backup of 0.3', async () => {
+    await startAlone(4, THIS_BUILD, HOLD);
+    expect(await statusOf(spare)).toMatchObject({ clusterVersion: 3 });
+    expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
+    await check(spare);
+  });
+
+  test('finishes by one command and without a restart, once all nodes answer', async () => {
+    await roll([0, 1], THIS_BUILD, HOLD);
+    await nodes.stop(2);
+    expect(await finish(member(0))).toMatchObject(refusal(/cannot be finished: node-3 does not answer/));
+    await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
+    const preferNone = () => command(THIS_BUILD, member(2), 'prefer-zone', 'none');
+    expect(await preferNone()).toMatchObject(refusal(/held at 3: "folkmoot upgrade finish"/));
+    const setDocument = () => withDoors(doorsOf(member(0)), 'admin', (redis) => redis.call('JSON.SET', 'j', '$', '1'));
+    await expect(setDocument()).rejects.toThrow(/JSON documents.*held at 3/);
+
+    expect(await finish(member(1))).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/is finished.*no way back/s),
+    });
+    for (const [node, at] of members.entries()) {
+      expect(await readIdentity(new RealDisk(), nodes.dataOf(node))).toMatchObject({ clusterVersion: 4 });
+      expect(await statusOf(at)).not.toHaveProperty('clusterVersionHeld');
+    }
+    expect(await preferNone()).toMatchObject({ code: 0 });
+    expect(await setDocument()).toBe('OK');
+    expect(await versionFindings(member(0))).toEqual({});
+    expect(await finish(member(0))).toMatchObject({ code: 0, stdout: expect.stringContaining('was finished already') });
+    await write(member(0));
+    for (const at of members) await check(at);
+  });
+
+  test('its backup goes on, and its data stays away from version 3', async () => {
+    await untilBackedUp();
+    expect(await command(release, member(0), 'backup', folder('refused'), '--max-pause-ms=2000')).toMatchObject(
+      refusal(/command is older than the cluster/),
+    );
+    expect(await restore(release)).toMatchObject(refusal(/newer version/));
+    expect(await restore(THIS_BUILD)).toMatchObject(refusal(/data of cluster version 4/));
+    await nodes.stop(4);
+    await startAlone(5, THIS_BUILD);
+    expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
+    await check(spare);
+    await nodes.stop(5);
+  });
+
+  test('then 0.3 stays out, and a node that still has the option just works', async () => {
+    await nodes.stop(0);
+    expect(await start(0, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
+    expect(await finish(member(1))).toMatchObject({
+      code: 3,
+      stdout: expect.stringContaining('NOT CONFIRMED by node-1'),
+    });
+    // As if it had been stopped, to be rolled back, just before it stored the new version.
+    const [disk, data] = [new RealDisk(), nodes.dataOf(0)];
+    await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 3 });
+    await start(0, release).printed(/this cluster needs Folkmoot 0\.4/);
+    await nodes.stop(0);
+    const late = start(0, THIS_BUILD, HOLD);
+    await late.ready(WAIT_MS);
+    await late.printed(/--hold-cluster-version can be left out/);
+    expect(late.stderr).not.toMatch(/warn.*version/i);
+    await write(member(0));
+    await check(member(0));
+  });
+});
