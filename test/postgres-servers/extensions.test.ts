@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
+import type { ClusterStatus } from '../../src/index.ts';
 import { Page } from '../support/manual-shell.ts';
 import { commandAt, connectTo, SETTLE_MS, untilAllWhole, valueIn } from '../support/postgres-groups.ts';
 import { groupOf, isWhole, untilGroup } from '../support/postgres-load.ts';
@@ -36,6 +37,9 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     await cluster.stop(node);
     await cluster.start(node, { launcher: ['sh', '-c', 'exec "$@" "$0"', `--postgres-bin=${folder}`] });
     await untilAllWhole(cluster);
+    // The commands go to that node, which chooses a successor among the standbys that it has heard of.
+    const isWholeThere = ({ postgres }: ClusterStatus) => postgres !== undefined && isWhole(postgres);
+    await expect.poll(async () => isWholeThere(await cluster.status(late)), WAIT).toBe(true);
   }
 
   async function succeeds(...words: string[]): Promise<string> {
