@@ -127,7 +127,7 @@ export class SizeSurvey {
     return cutByBytes(record, store).catch(() => null);
   }
 
-  /** Nothing, unless this node has counted its requests for a whole window. */
+  /** Nothing, unless this node has counted its requests for two whole windows, which `SlotLoad.of` compares. */
   #loadOf(tablet: Tablet) {
     const { clock, metadata, load } = this.#options;
     const { id, raft } = tablet;
@@ -136,7 +136,7 @@ export class SizeSurvey {
     const since = known?.term === raft.term ? known : { term: raft.term, at_ms: now_ms };
     this.#ledSince.set(tablet, since);
     const record = metadata().tablets.get(id);
-    return record === undefined || now_ms - since.at_ms < 2 * LOAD_WINDOW_MS ? [] : [{ id, ...load.of(record) }];
+    return record === undefined || now_ms - since.at_ms < 3 * LOAD_WINDOW_MS ? [] : [{ id, ...load.of(record) }];
   }
 
   /** The oldest estimates first. */
