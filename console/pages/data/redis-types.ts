@@ -69,7 +69,8 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     loader: scanning('HSCAN', pairs),
     edit: (key, field) => ({
       read: ['HGET', key, field],
-      write: (value) => ['HSETEX', key, 'KEEPTTL', 'FIELDS', '1', field, value],
+      // WATCH does not notice a field that expires, and without FXX it would come back for ever.
+      write: (value) => ['HSETEX', key, 'FXX', 'KEEPTTL', 'FIELDS', '1', field, value],
     }),
   },
   set: {
