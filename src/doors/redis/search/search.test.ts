@@ -79,7 +79,8 @@ describe.for([0, 1])('in database %i', (database) => {
     expect(await infoOf('num_docs')).toBe(5_000);
     const step = vi.spyOn(LongWork.prototype, 'step');
     expect(await keysOf('@digit:{3} @n:[100 120]')).toEqual(['{p}103', '{p}113']);
-    expect(step.mock.calls.length).toBeLessThan(100);
+    // Most of them to choose the plan. The tag has 500 entries, and as many documents.
+    expect(step.mock.calls.length).toBeLessThan(300);
     expect(await search('*', 'SORTBY n DESC LIMIT 3000 2 RETURN 1 digit')).toEqual([
       5_000,
       '{p}2000',
