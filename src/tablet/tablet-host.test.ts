@@ -425,6 +425,23 @@ describe('membership', () => {
     await rig.until(() => rig.appliedAt(4, 'k') === 'v');
   });
 
+  it('a majority of the new members elects after all have crashed right behind the change', async () => {
+    const rig = await withFourth();
+    await addFourth(rig);
+    await rig.until(() => rig.station(4).tablet.confState.learners.includes(fourth));
+    const { tablet } = rig.leader();
+    const changes = [
+      { type: ConfChangeType.addVoter, replica: fourth },
+      { type: ConfChangeType.remove, replica: replicaId(3, 1) },
+    ];
+    tablet.proposeConfChange({ transition: 'auto', changes });
+    await rig.until(() => tablet.confState.voters.includes(fourth) && tablet.confState.votersOutgoing.length === 0);
+    await turns(10);
+    for (const node of [1, 2, 3, 4]) rig.crash(node);
+    for (const node of [1, 4]) await rig.start(rig.station(node));
+    expect((await rig.run(await rig.elect(1), put('k', 'v'))).outcome).toBe(Outcome.done);
+  });
+
   it('leadership is handed over without a lost or failed write', async () => {
     const rig = await threeNodes();
     const old = rig.leader();

@@ -245,7 +245,10 @@ export class TurnDriver implements TabletHostLink {
         messages: ready.messagesAfterAppend,
       });
     }
+    const { confState } = tablet;
     tablet.take(ready);
+    // A restart that forgot this commit would need a majority of the former members too.
+    if (tablet.confState !== confState) this.#syncNeeded = true;
   }
 
   #walDurable(batch: number): void {
