@@ -41,6 +41,8 @@ const command = (script: string | undefined, { host, ports }: NodeAddress, ...ar
 const finish = (at: NodeAddress) => command(THIS_BUILD, at, 'upgrade', 'finish');
 const restore = (script: string | undefined) => command(script, spare, 'restore', folder('backups'));
 const tlsOf = ({ host }: NodeAddress) => `--tls-dir=${folder(`certificates/${host}`)}`;
+/** 0.3 tries a failed seal again after 250 ms, and with a longer hold it collides with its own last attempt for ever. */
+const pauseOf = (script: string | undefined) => `--max-pause-ms=${script === THIS_BUILD ? 2_000 : 200}`;
 const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
 
 /** In the database of the second group; resolves with the number of rows. */
@@ -91,7 +93,7 @@ async function check(at: NodeAddress): Promise<void> {
 }
 
 function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
-  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', '--max-pause-ms=2000'];
+  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', pauseOf(script)];
   nodes.script = script;
   return nodes.start(node, member(node), members, tlsOf(member(node)), ...backup, ...flags);
 }
@@ -229,7 +231,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
 
   test('its backup goes on, and its data stays away from version 3', async () => {
     await untilBackedUp();
-    expect(await command(release, member(0), 'backup', folder('refused'), '--max-pause-ms=2000')).toMatchObject(
+    expect(await command(release, member(0), 'backup', folder('refused'), pauseOf(release))).toMatchObject(
       refusal(/command is older than the cluster/),
     );
     expect(await restore(release)).toMatchObject(refusal(/newer version/));
