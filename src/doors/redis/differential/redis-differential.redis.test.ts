@@ -59,7 +59,7 @@ CONFIG SET appendfsync foo|CONFIG SET appendonly foo|CONFIG GET hz|CONFIG SET hz
 COMMAND FOO|COMMAND GETKEYS FOO a|COMMAND GETKEYS SET a b|COMMAND GETKEYS MSET a b c d|COMMAND GETKEYS MGET a b|COMMAND GETKEYSANDFLAGS MSET a b c d
 COMMAND GETKEYS PING x|COMMAND GETKEYS GET a b|COMMAND INFO foo|COMMAND LIST FILTERBY foo bar|COMMAND LIST FILTERBY MODULE x|LATENCY LATEST|LATENCY FOO
 LATENCY RESET|SLOWLOG FOO|SLOWLOG GET abc|SLOWLOG RESET|ACL WHOAMI|ACL USERS|ACL CAT foo|ACL FOO|ACL GETUSER foo
-MODULE LIST|MEMORY FOO|MEMORY PURGE|TIME x|LASTSAVE x|ROLE x|FLUSHALL FOO|FLUSHDB SYNC x|SWAPDB 0|MOVE a|INFO nosection|FLUSHALL|DBSIZE|RANDOMKEY|SCAN 0
+MEMORY FOO|MEMORY PURGE|TIME x|LASTSAVE x|ROLE x|FLUSHALL FOO|FLUSHDB SYNC x|SWAPDB 0|MOVE a|INFO nosection|FLUSHALL|DBSIZE|RANDOMKEY|SCAN 0
 SCRIPT FLUSH|SCRIPT FLUSH sync|SCRIPT FLUSH x|SCRIPT EXISTS a b|FUNCTION FLUSH|FUNCTION FLUSH ASYNC|FUNCTION FLUSH x|FUNCTION LIST
 SCAN 0 MATCH x* COUNT 100 TYPE string|SCAN 0 TYPE foo|FLUSHDB ASYNC|RESET
 `;
@@ -122,7 +122,7 @@ describe.skipIf(!hasRedis())('against redis-server 7 (skipped where it is not in
   test('ACL CAT names the same categories, and then those of Redis 8', async () => {
     const expected = (await theirs.call('ACL', 'CAT')) as string[];
     const actual = (await ours.call('ACL', 'CAT')) as string[];
-    expect(actual.slice(0, expected.length + 1)).toEqual([...expected, 'json']);
+    expect(actual).toEqual([...expected, 'search', 'json']);
   });
 
   test('COMMAND names the same arguments as keys', async () => {

@@ -179,6 +179,10 @@ test('a transaction or script in a database on one tablet finds its own writes',
   expect(await client.call('EVAL', script, 0)).toEqual([1, 'b']);
 });
 
+test('MODULE LIST names both modules', async () => {
+  expect(((await client.line('MODULE LIST')) as Decoded[][]).map(([, name]) => name)).toEqual(['ReJSON', 'search']);
+});
+
 test('the cluster port searches all tablets', async () => {
   await client.last('FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|HSET b n 2|HSET c n 3');
   expect(await (await doors.clustered(2)).line('FT.SEARCH i * NOCONTENT')).toEqual([3, 'a', 'b', 'c']);
