@@ -6,7 +6,6 @@
  *   npm run bench -- gaps --false-alarms=600
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { parseArgs } from 'node:util';
 import { makeNamespaces, runInRouter } from '#built/testing/torture/namespaces';
 import { startEtcd } from './gaps/etcd.ts';
 import { countFalseAlarms } from './gaps/false-alarms.ts';
@@ -14,6 +13,7 @@ import { startFolkmoot } from './gaps/folkmoot.ts';
 import { healNetwork, SICKNESSES, type Sickness } from './gaps/sicknesses.ts';
 import type { Subject } from './gaps/subject.ts';
 import { Writers } from './gaps/writers.ts';
+import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { spreadOf } from './statistics.ts';
 
@@ -39,20 +39,19 @@ interface Figure {
   readonly value: number;
 }
 
-const { values } = parseArgs({
-  options: {
-    rounds: { type: 'string', default: '3' },
-    only: { type: 'string', default: '' },
-    postgres: { type: 'string', default: 'on' },
-    etcd: { type: 'string' },
-    'false-alarms': { type: 'string' },
-    router: { type: 'string' },
-  },
+const flags = Flags.parse('Measures what a dead or degraded node costs the clients of another.', {
+  rounds: { default: '3', help: 'of each fault, each on new servers' },
+  only: { default: '', help: 'a regular expression for the faults to measure' },
+  postgres: { default: 'on', help: 'off leaves that door out' },
+  etcd: { default: '', help: 'its program, to measure it too' },
+  'false-alarms': { default: '', help: 'instead, count the elections in so many seconds of full load' },
+  router: { default: '', help: 'set by the benchmark itself, when it has entered its network namespace' },
 });
-const { router, etcd } = values;
-const hasPostgres = values.postgres === 'on';
-if (values['false-alarms'] !== undefined) {
-  console.log(await countFalseAlarms(Number(values['false-alarms']), hasPostgres));
+const router = flags.text('router') || undefined;
+const etcd = flags.text('etcd') || undefined;
+const hasPostgres = flags.text('postgres') === 'on';
+if (flags.text('false-alarms') !== '') {
+  console.log(await countFalseAlarms(flags.number('false-alarms'), hasPostgres));
   process.exit(0);
 }
 if (router === undefined) {
@@ -65,11 +64,11 @@ const addresses = router === undefined ? undefined : (await makeNamespaces(route
 const subjects = new Map<string, () => Promise<Subject>>([['Folkmoot', () => startFolkmoot(addresses, hasPostgres)]]);
 if (etcd !== undefined && addresses !== undefined) subjects.set('etcd', () => startEtcd(etcd, addresses));
 const rows = SICKNESSES.filter(
-  ({ name, needsRouter }) => new RegExp(values.only).test(name) && (router !== undefined || !needsRouter),
+  ({ name, needsRouter }) => new RegExp(flags.text('only')).test(name) && (router !== undefined || !needsRouter),
 );
 
 const figures: Figure[] = [];
-for (let round = 1; round <= Number(values.rounds); round++) {
+for (let round = 1; round <= flags.number('rounds'); round++) {
   for (const sickness of rows) {
     for (const [name, start] of subjects) {
       const found = await measure(name, await start(), sickness);

@@ -1,4 +1,6 @@
 /** `npm run bench -- NAME [options]` runs a benchmark; without a name it lists them. */
+import { fileURLToPath } from 'node:url';
+
 const BENCHMARKS: Readonly<Record<string, string>> = {
   speed: 'rates and CPU of the working tree beside an earlier commit and Redis Cluster',
   latency: 'the slowest second, percentiles, stalls, start and rest',
@@ -18,17 +20,20 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   'postgres-failover': 'how long nobody can write when a primary fails',
   'postgres-move': 'how long a move of a database holds its clients',
   backup: 'speed, size and cost of backups',
-  gaps: 'how long writes stop when a node is sick',
+  gaps: 'how long writes stop when a node is dead or degraded',
   pauses: 'stalls of the event loop under large values',
   console: 'what an open console costs the nodes',
   profile: 'the functions in which nodes spend their time',
   chart: 'draws the saved results',
 };
 
-// The benchmark sees only its own arguments.
-const [name = '--help'] = process.argv.splice(2, 1);
-if (Object.hasOwn(BENCHMARKS, name)) await import(name === 'vectors' ? '../vector-search.js' : `./${name}.js`);
-else {
+const [, , name = '--help'] = process.argv;
+if (Object.hasOwn(BENCHMARKS, name)) {
+  const program = new URL(name === 'vectors' ? '../vector-search.js' : `./${name}.js`, import.meta.url);
+  // As if it had been started itself: it parses its own arguments, and may start itself again in a network namespace.
+  process.argv.splice(1, 2, fileURLToPath(program));
+  await import(program.href);
+} else {
   if (name !== '--help') {
     console.error(`There is no benchmark "${name}".\n`);
     process.exitCode = 2;
