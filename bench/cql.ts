@@ -1,15 +1,16 @@
 /**
- * The Cassandra door against Apache Cassandra, side by side: `npm run bench -- cql --cassandra=FOLDER`. Each call adds its rounds to
- * those of the same build in the result file, so that a measurement may be made in pieces. The report says how to read it (docs/performance/cql.md).
+ * The Cassandra door against Apache Cassandra, side by side: `npm run bench -- cql --cassandra=FOLDER`. The method is in
+ * docs/performance/cql.md.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CQL_POINTS, CqlLoad, type CqlPoint, type CqlResult, type LoadSettings } from './cql/load.ts';
+import { CQL_POINTS, CqlLoad, type CqlResult, READS } from './cql/load.ts';
 import { cqlTables } from './cql/report.ts';
 import type { CqlResults, CqlSide } from './cql/results.ts';
 import type { Endpoint } from './load/client.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { measureWhenSteady } from './measure/steady.ts';
 import { Flags } from './options.ts';
 import { CassandraCluster } from './servers/cassandra.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
@@ -26,10 +27,9 @@ const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache
   nodes: { default: '3', help: 'nodes of each side, all with every row' },
   heap: { default: '2048', help: 'MiB of heap of each Cassandra node' },
   clients: { default: '64', help: 'statements under way at a time' },
-  rounds: { default: '3', help: 'rounds of every point' },
-  seconds: { default: '5', help: 'how long a point is measured' },
-  'warmup-seconds': { default: '1', help: 'how long a point runs before' },
-  'start-seconds': { default: '8', help: 'load of each kind after a start, for the compilers of both' },
+  rounds: { default: '6', help: 'of every point, without a pause, once its rate has stopped rising' },
+  seconds: { default: '11', help: 'of a round of writes; reads take half as long' },
+  'start-seconds': { default: '5', help: 'load of each kind after a start, for the compilers of both' },
   only: { default: '', help: `${CQL_POINTS.join(', ')}; all when left out` },
   side: { default: '', help: 'folkmoot or cassandra; both when left out' },
   out: { default: '', help: 'the folder of cql-NODES.json and cql-NODES.md; bench/results when left out' },
@@ -40,11 +40,7 @@ const root = flags.text('root');
 const nodeCount = flags.number('nodes');
 const points = CQL_POINTS.filter((point) => flags.list('only').length === 0 || flags.list('only').includes(point));
 const folder = makeWorkFolder(root, undefined);
-const settings: LoadSettings = {
-  clients: flags.number('clients'),
-  warmup_ms: flags.number('warmup-seconds') * 1_000,
-  window_ms: flags.number('seconds') * 1_000,
-};
+const clients = flags.number('clients');
 
 interface Servers {
   readonly pids: readonly number[];
@@ -55,15 +51,13 @@ async function main(): Promise<void> {
   endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
   const out = flags.text('out') || join(root, 'bench', 'results');
   const file = join(out, `cql-${nodeCount}.json`);
-  const before = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as CqlResults) : undefined;
-  const machine = describeMachine(root, folder);
-  const isSameBuild = before?.machine.commit === machine.commit && before.machine.node === machine.node;
-  const results: CqlResults = (isSameBuild ? before : undefined) ?? {
-    machine,
+  const results: CqlResults = {
+    machine: describeMachine(root, folder),
     nodes: nodeCount,
-    clients: settings.clients,
+    clients,
     seconds: flags.number('seconds'),
     rounds: { folkmoot: {}, cassandra: {} },
+    warmup_s: { folkmoot: {}, cassandra: {} },
   };
   const whyNot = CassandraCluster.whyNot(flags.text('cassandra'));
   if (whyNot !== undefined) console.log(`Apache Cassandra is not measured: ${whyNot}`);
@@ -92,31 +86,30 @@ async function measureSide(
   side: CqlSide,
   servers: Servers,
   nodes: readonly Endpoint[],
-  { rounds }: CqlResults,
+  { rounds, warmup_s }: CqlResults,
 ): Promise<void> {
   const load = await CqlLoad.open(nodes, root);
+  const start_s = flags.number('start-seconds');
+  for (const point of points)
+    await load.measure(point, servers.pids, { clients, warmup_ms: start_s * 1_000, window_ms: 1 });
   for (const point of points) {
-    await load.measure(point, servers.pids, {
-      ...settings,
-      warmup_ms: flags.number('start-seconds') * 1_000,
-      window_ms: 1,
+    const window_s = flags.number('seconds') / (READS.includes(point) ? 2 : 1);
+    const steady = await measureWhenSteady(flags.number('rounds'), async () => {
+      const result = await load.measure(point, servers.pids, { clients, warmup_ms: 0, window_ms: window_s * 1_000 });
+      console.log(`${side.padEnd(10)} ${point.padEnd(7)} ${windowText(result)}`);
+      return result;
     });
-  }
-  for (let round = 0; round < flags.number('rounds'); round++) {
-    for (const point of points) {
-      const result = await load.measure(point, servers.pids, settings);
-      const all: Partial<Record<CqlPoint, CqlResult[]>> = rounds[side];
-      all[point] = [...(all[point] ?? []), result];
-      const { opsPerSecond, p99_us, serverCpu_us, errors, errorSample } = result;
-      const wrong = errors === 0 ? '' : `  ${errors} errors: ${errorSample}`;
-      console.log(
-        `${side.padEnd(10)} ${point.padEnd(7)} ${opsPerSecond.toFixed(0).padStart(7)}/s  p99 ${(p99_us / 1_000).toFixed(1).padStart(6)} ms  ` +
-          `servers ${serverCpu_us.toFixed(0)} us/op${wrong}`,
-      );
-    }
+    rounds[side][point] = steady.rounds;
+    warmup_s[side][point] = start_s + steady.warmupWindows * window_s;
   }
   load.close();
   await servers.stop();
+}
+
+function windowText({ opsPerSecond, p99_us, serverCpu_us, errors, errorSample }: CqlResult): string {
+  const wrong = errors === 0 ? '' : `  ${errors} errors: ${errorSample}`;
+  const p99 = (p99_us / 1_000).toFixed(1).padStart(6);
+  return `${opsPerSecond.toFixed(0).padStart(7)}/s  p99 ${p99} ms  servers ${serverCpu_us.toFixed(0)} us/op${wrong}`;
 }
 
 await main();

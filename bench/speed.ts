@@ -22,7 +22,7 @@ ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}
     commit: { default: '3a7c31e0', help: 'the earlier commit, or none' },
     'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
     rounds: { default: '3', help: 'turns of each subject in a row' },
-    seconds: { default: '', help: 'how long a turn is measured; 3, and 70 for million-set-p16' },
+    seconds: { default: '', help: 'how long a turn is measured; 3, and 65 for writes beside Redis' },
     warmup: { default: '1', help: 'seconds of load before each turn; four times as many in the first round' },
     keys: { default: '', help: 'instead of 200,000 or a million' },
     save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/speed.md and speed.json' },

@@ -11,6 +11,8 @@ import { Ring } from './ring.ts';
 export const CQL_POINTS = ['insert', 'select', 'batch', 'lwt', 'view', 'indexed', 'lookup', 'scan'] as const;
 export type CqlPoint = (typeof CQL_POINTS)[number];
 
+export const READS: readonly CqlPoint[] = ['select', 'lookup', 'scan'];
+
 export const WHAT: Readonly<Record<CqlPoint, string>> = {
   insert: 'INSERT of one row',
   select: 'SELECT of one row',

@@ -3,7 +3,7 @@ import { type Spread, spreadOf } from '../statistics.ts';
 import { CQL_POINTS, type CqlResult, WHAT } from './load.ts';
 import type { CqlResults } from './results.ts';
 
-export function cqlTables({ machine, nodes, clients, seconds, rounds }: CqlResults): string {
+export function cqlTables({ machine, nodes, clients, seconds, rounds, warmup_s }: CqlResults): string {
   const measured = CQL_POINTS.filter((point) => (rounds.folkmoot[point] ?? rounds.cassandra[point]) !== undefined);
   const rows = measured.map((point) => {
     const ours = rounds.folkmoot[point] ?? [];
@@ -34,16 +34,17 @@ export function cqlTables({ machine, nodes, clients, seconds, rounds }: CqlResul
         theirs.map((result) => result.clientCpu_us),
         0,
       )}`,
+      `${warmup_s.folkmoot[point] ?? '-'} / ${warmup_s.cassandra[point] ?? '-'}`,
     ].join(' | ');
   });
   const errors = [...Object.values(rounds.folkmoot), ...Object.values(rounds.cassandra)]
     .flat()
     .reduce((n, r) => n + r.errors, 0);
   const count = Math.max(...measured.map((point) => rounds.folkmoot[point]?.length ?? 0), 0);
-  return `Measured on ${machine.date}, commit ${machine.commit}, Node.js ${machine.node}, ${nodes} nodes each, ${clients} statements under way, ${count} rounds of ${seconds} s, ${errors} errors.
+  return `Measured on ${machine.date}, commit ${machine.commit}, Node.js ${machine.node}, ${nodes} nodes each, ${clients} statements under way, ${count} rounds of ${seconds} s (half of that for reads), ${errors} errors.
 
-| operation | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | load CPU us/op, F / C |
-|---|---|---|---|---|---|---|
+| operation | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | load CPU us/op, F / C | warm-up in s, F / C |
+|---|---|---|---|---|---|---|---|
 ${rows.map((row) => `| ${row} |`).join('\n')}
 `;
 }

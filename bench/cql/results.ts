@@ -1,4 +1,4 @@
-/** What a measurement of the Cassandra door has found: every round of every point, in a file that later calls add to. */
+/** What a measurement of the Cassandra door has found: every round of every point. */
 import type { Machine } from '../measure/machine.ts';
 import type { CqlPoint, CqlResult } from './load.ts';
 
@@ -9,5 +9,7 @@ export interface CqlResults {
   readonly nodes: number;
   readonly clients: number;
   readonly seconds: number;
-  readonly rounds: Readonly<Record<CqlSide, Partial<Record<CqlPoint, CqlResult[]>>>>;
+  readonly rounds: Readonly<Record<CqlSide, Partial<Record<CqlPoint, readonly CqlResult[]>>>>;
+  /** How long each point ran before its rate was steady. */
+  readonly warmup_s: Readonly<Record<CqlSide, Partial<Record<CqlPoint, number>>>>;
 }

@@ -143,6 +143,10 @@ cdc_raw_directory: ${data}/cdc_raw
 commitlog_sync: batch
 commitlog_segment_size: 32MiB
 paxos_variant: v2
+request_timeout: 30s
+write_request_timeout: 30s
+read_request_timeout: 30s
+range_request_timeout: 30s
 seed_provider:
   - class_name: org.apache.cassandra.locator.SimpleSeedProvider
     parameters:

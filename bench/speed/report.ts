@@ -20,8 +20,9 @@ each, \`appendfsync always\`, no rewrites of the log, and \`WAIT 1\` after each 
 There are 50 clients, or 100 callers on the one ioredis connection. Redis values have 64 bytes, and collections begin with four members.
 An error or a miss fails a row.
 
-A turn begins when all clusters have flushed and are idle. Short turns end before the flush that they cause: only the long one is a sustained
-write rate. Figures are medians and ranges; ratios are taken round by round. CPU is that of all servers, for a request.
+A turn begins when all clusters have flushed and are idle. Beside Redis, a turn of writes lasts long enough to include its flushes.
+Redis puts off no work, and its turns last at most 10 s. Rows that compare Folkmoot with itself have short turns, which end before the flush.
+Figures are medians and ranges; ratios are taken round by round. CPU is that of all servers, for a request.
 `;
 
 function cellsOf({ name, turns, ratios }: Series): [string, string, string, string, string] {

@@ -19,6 +19,8 @@ export interface Row {
 }
 
 const PIPELINE = 16;
+/** A tablet that is written without a pause may put off its flush for a minute. */
+const WRITE_SECONDS = 65;
 /** Has random digits, so that each write changes something. */
 const VALUE = SCORE + valueText(VALUE_BYTES - SCORE.length);
 const members = Array.from({ length: MEMBERS }, (_, index) => `${MEMBER.slice(0, -1)}${index}`);
@@ -39,6 +41,7 @@ function besideRedis(command: Command, pipeline: number): Row {
     work: commandWork(command, pipeline),
     over: 'redis',
     runsOnRedis: true,
+    ...(command.isWrite && { seconds: WRITE_SECONDS }),
   };
 }
 
@@ -84,7 +87,7 @@ function cql(point: Parameters<typeof cqlWork>[0]): Row {
 
 export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
   strings: plainAndPipelined(GET, SET),
-  million: [...plainAndPipelined(GET), { ...besideRedis(SET, PIPELINE), seconds: 70 }].map(million),
+  million: [...plainAndPipelined(GET), besideRedis(SET, PIPELINE)].map(million),
   hashes: plainAndPipelined(
     { command: ['HGET', KEY, MEMBER], expects: '$', isWrite: false, fill: hashes },
     { command: ['HSET', KEY, MEMBER, VALUE], expects: ':', isWrite: true, fill: hashes },
@@ -106,7 +109,14 @@ export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
     shared('mget', 'INCR and MGET of two keys'),
   ],
   queues: [
-    { name: 'bullmq', title: 'BullMQ jobs (Redis without WAIT)', work: BULLMQ_WORK, over: 'commit', runsOnRedis: true },
+    {
+      name: 'bullmq',
+      title: 'BullMQ jobs (Redis without WAIT)',
+      work: BULLMQ_WORK,
+      over: 'redis',
+      runsOnRedis: true,
+      seconds: 10,
+    },
   ],
   cql: [cql('select'), cql('insert')],
 };

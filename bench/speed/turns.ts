@@ -7,6 +7,8 @@ import type { Work } from './work.ts';
 
 /** In the first round the code of the row is still to be compiled. */
 const FIRST_WARMUP_FACTOR = 4;
+/** Redis puts off no work, so a longer turn would show nothing new. */
+const REDIS_SECONDS_MAX = 10;
 
 export interface Settings {
   readonly rounds: number;
@@ -83,7 +85,7 @@ async function takeTurn(
   const clocks = { begin: read(), end: read() };
   const rate = await work.run(subject, keys, {
     warmup_ms: warmup * 1_000,
-    window_ms: seconds * 1_000,
+    window_ms: (subject.kind === 'redis' ? Math.min(seconds, REDIS_SECONDS_MAX) : seconds) * 1_000,
     onWindow(edge) {
       clocks[edge] = read();
       if (profile !== undefined) profiler?.toggle(busiest);
