@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { describeError, ERRORS, FolkmootError, folderError, listenError } from './errors.ts';
 
@@ -69,5 +70,11 @@ describe('errors of the system become cause and cure', () => {
     expect(folderError(bug, '/data')).toBe(bug);
     expect(describeError(bug)).toMatchObject({ code: 'INTERNAL', text: 'x is not a function' });
     expect(describeError('text')).toMatchObject({ text: 'text' });
+  });
+
+  test('a wait that was aborted is told by the reason for the abort', async () => {
+    const signal = AbortSignal.abort(new FolkmootError('OUTCOME_UNKNOWN', 'interrupted', 'Run it again.'));
+    const error = await sleep(1, undefined, { signal }).catch((thrown) => thrown);
+    expect(describeError(error)).toEqual({ code: 'OUTCOME_UNKNOWN', text: 'interrupted', cure: 'Run it again.' });
   });
 });

@@ -185,6 +185,9 @@ export class FolkmootError extends Error {
 /** The two sentences for any error; one that is not ours has no cure to offer. */
 export function describeError(error: unknown): { code: ErrorCode; text: string; cure: string } {
   if (error instanceof FolkmootError) return { code: error.code, text: error.message, cure: error.cure };
+  // Node's timers, events and streams wrap the reason of an aborted signal.
+  if (error instanceof Error && error.name === 'AbortError' && error.cause instanceof FolkmootError)
+    return describeError(error.cause);
   const text = error instanceof Error ? error.message : String(error);
   return { code: 'INTERNAL', text, cure: 'Run again with --log-level=debug and report what it prints.' };
 }
