@@ -12,9 +12,8 @@ import { AdminToken } from '../admin/admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
 import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
-import { isWildcard, parseAddress } from '../base/address.ts';
 import type { Timer } from '../base/clock.ts';
-import { describeError, FolkmootError, folderError, listenError } from '../base/errors.ts';
+import { FolkmootError, folderError, listenError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
 import type { Logger } from '../base/log.ts';
 import { AddressError } from '../base/network.ts';
@@ -29,7 +28,7 @@ import { Cluster } from '../cluster/cluster.ts';
 import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
-import type { Announced, NodeId, NodePorts, TabletId } from '../cluster/view.ts';
+import type { NodeId, NodePorts, TabletId } from '../cluster/view.ts';
 import { ConsoleService } from '../console-api/console-service.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
@@ -37,7 +36,6 @@ import type { Door } from '../doors/common/door.ts';
 import { divideOffline } from '../doors/cql/routing/sections/offline.ts';
 import type { PostgresDoor } from '../doors/postgres/door.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
-import { keysTogether } from '../doors/redis/execution/database-map.ts';
 import { serveSqlBackups } from '../pg/backup/serve.ts';
 import { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import { groupsRemovalGuard } from '../pg/databases/removal-guard.ts';
@@ -53,11 +51,12 @@ import { clusterStatus, movesOf } from './cluster-status-of.ts';
 import { delayedNetwork } from './delayed-network.ts';
 import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
-import { decideAccess } from './first-access.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
+import { form, formWhenAllAreThere, stepAfterForming } from './forming.ts';
 import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
 import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
+import { addressOf, announcedOf, nameOf, parseMember } from './node-address.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import {
   registerCertificateMetrics,
@@ -88,9 +87,8 @@ import { UnsentHeartbeats } from './unsent-heartbeats.ts';
 import { WatchedDisk } from './watched-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
-/** How often `start` looks whether everything serves, and a forming node whether its seeds are there. */
+/** How often `start` looks whether everything serves. */
 const POLL_MS = 10;
-const SEED_POLL_MS = 50;
 /** Between handing leadership over and closing connections. */
 const GRACE_MS = 150;
 /** The metadata leader and `folkmoot remove` wait for the doors of a removed node, but not for minutes. */
@@ -313,7 +311,8 @@ export class Node implements NodeApi, AdminSource {
   async start(): Promise<void> {
     await this.whenListening();
     if (this.#options.join.length === 0) await this.#formAlone();
-    else if (this.#options.autoInit) await this.#formWhenAllAreThere();
+    else if (this.#options.autoInit)
+      await formWhenAllAreThere(this.#cluster, this.#options, this.#clock, () => this.#stopped);
     await this.#cluster.whenEntered();
     while (!this.#cluster.readiness.serving || !this.#cluster.readiness.hasMetadataVoters || this.#isLearningUsers) {
       if (this.#failure !== null) throw this.#failure;
@@ -336,15 +335,11 @@ export class Node implements NodeApi, AdminSource {
 
   async init(access: FirstAccess = this.#options.access): Promise<void> {
     await this.whenListening();
-    await this.#form(access);
+    await form(this.#cluster, this.#options, access);
   }
 
   nextStep(): string {
-    const { join: members, ports } = this.#options;
-    const self = addressOf(this.#options);
-    const others = members.map((member) => parseMember(member, ports.peer).host).filter((host) => host !== self);
-    if (!this.#secretFile.hasMade || others.length === 0) return '';
-    return `the other nodes join when they know its secret: copy ${this.#secretFile.path} from ${self} into the data folder of ${others.join(' and ')}`;
+    return stepAfterForming(this.#options, this.#secretFile);
   }
 
   async drain(): Promise<void> {
@@ -679,34 +674,7 @@ export class Node implements NodeApi, AdminSource {
   }
 
   async #formAlone(): Promise<void> {
-    if (this.#cluster.identity.node === 0) await this.#form(this.#options.access);
-  }
-
-  async #form(access: FirstAccess): Promise<void> {
-    const { host, join: members, ports } = this.#options;
-    const hosts = [host, ...members.map((member) => parseMember(member, ports.peer).host)];
-    const isTogether = (access.redisKeys ?? this.#options.access.redisKeys) === 'together';
-    await this.#cluster.form({
-      ...(await decideAccess(access, hosts)),
-      ...(isTogether && { sections: keysTogether() }),
-    });
-  }
-
-  /** The first of the initial members forms the cluster once all of them answer; the others wait to be taken in. */
-  async #formWhenAllAreThere(): Promise<void> {
-    const { join: members, ports } = this.#options;
-    const host = addressOf(this.#options);
-    const first = parseMember(members[0] ?? host, ports.peer);
-    if (first.host !== host || first.port !== (this.#options.announce?.ports?.peer ?? ports.peer)) return;
-    while (this.#cluster.identity.node === 0 && !this.#stopped) {
-      if (await this.#cluster.seedsAreReadyToForm()) {
-        await this.#form(this.#options.access).catch((error: unknown) => {
-          // They have gone since they answered.
-          if (describeError(error).code !== 'UNAVAILABLE') throw error;
-        });
-      }
-      await this.#sleep(SEED_POLL_MS);
-    }
+    if (this.#cluster.identity.node === 0) await form(this.#cluster, this.#options, this.#options.access);
   }
 
   #noteRemoved(error: Error): void {
@@ -735,27 +703,6 @@ function secretOf({ peerSecret }: NodeOptions): ClusterSecret {
   const secret = new ClusterSecret();
   if (peerSecret !== undefined) secret.take(checkedSecret(peerSecret, 'FOLKMOOT_PEER_SECRET'));
   return secret;
-}
-
-function nameOf(options: NodeOptions): string {
-  return options.name ?? addressOf(options);
-}
-
-/** Where other nodes find this one. That it listens at all addresses does not say which one they can reach. */
-function addressOf({ host, announce }: NodeOptions): string {
-  const isMapped = isWildcard(host) || announce?.ports?.peer !== undefined;
-  return isMapped ? (announce?.host ?? host) : host;
-}
-
-/** A door that is closed here is closed there, too. */
-function announcedOf({ host, announce }: NodeOptions, open: NodePorts): Announced | undefined {
-  if (announce === undefined) return undefined;
-  const ports = Object.entries(announce.ports ?? {}).filter(([name]) => (open[name as keyof NodePorts] ?? 0) !== 0);
-  return { host: announce.host ?? host, ports: { ...open, ...Object.fromEntries(ports) } };
-}
-
-function parseMember(member: string, port: number): { host: string; port: number } {
-  return parseAddress(member, port, 'join');
 }
 
 /** The error in words for an operator, with its cure. */
