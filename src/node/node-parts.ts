@@ -1,0 +1,291 @@
+/**
+ * The composition root: makes the real clock, disk, network and random numbers, and puts cluster, PostgreSQL groups and
+ * doors on top of them. Nothing is started here.
+ */
+
+import { randomBytes } from 'node:crypto';
+import { join } from 'node:path';
+import { PrometheusMetrics } from '../admin/prometheus.ts';
+import { LinkDelays } from '../base/link-delays.ts';
+import type { Network } from '../base/network.ts';
+import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timing-options.ts';
+import { Prng } from '../base/prng.ts';
+import { serveUtilization } from '../cluster/backup/utilization.ts';
+import { Cluster } from '../cluster/cluster.ts';
+import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
+import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
+import { ClientMemory } from '../doors/common/client-memory.ts';
+import { ConnectionBudget } from '../doors/common/connection-budget.ts';
+import type { Door } from '../doors/common/door.ts';
+import { divideOffline } from '../doors/cql/routing/sections/offline.ts';
+import type { PostgresDoor } from '../doors/postgres/door.ts';
+import type { RedisDoor } from '../doors/redis/door.ts';
+import { serveSqlBackups } from '../pg/backup/serve.ts';
+import { PostgresGroups } from '../pg/databases/postgres-groups.ts';
+import { groupsRemovalGuard } from '../pg/databases/removal-guard.ts';
+import { serveInstalledFiles } from '../pg/extensions/installed-files.ts';
+import { GROUP_SECTION } from '../pg/group/group-record.ts';
+import { Wal } from '../storage/wal/wal.ts';
+import { AuditFile } from './audit-file.ts';
+import { serveVitals } from './checkups.ts';
+import { delayedNetwork } from './delayed-network.ts';
+import { DiskUsage } from './disk-usage.ts';
+import { makeDoors } from './doors.ts';
+import { LoopDelay } from './loop-delay.ts';
+import { LossyNetwork } from './lossy-network.ts';
+import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
+import { nameOf, parseMember } from './node-address.ts';
+import type { NodeOptions } from './node-api.ts';
+import {
+  registerCertificateMetrics,
+  registerDiskMetrics,
+  registerNodeMetrics,
+  registerPostgresMetrics,
+} from './node-metrics.ts';
+import { openStore, sparesIn, storeThreadCode } from './open-store.ts';
+import { LocalServers } from './postgres.ts';
+import { RealClock } from './real-clock.ts';
+import { RealDisk } from './real-disk.ts';
+import { recoverSections } from './recover-sections.ts';
+import { RelayThreads } from './relay-threads.ts';
+import { CertificateFiles } from './tls/certificate-files.ts';
+import { checkedSecret, SecretFile } from './tls/secret-file.ts';
+import { peerNetwork } from './tls/transition.ts';
+import { UnsentHeartbeats } from './unsent-heartbeats.ts';
+import { WatchedDisk } from './watched-disk.ts';
+import { WorkerLiveness } from './worker-liveness.ts';
+
+/** The metadata leader and `folkmoot remove` wait for the doors of a removed node, but not for minutes. */
+const REMOVAL_DRAIN_MS_MAX = 10_000;
+
+const worked_ms = (): number => performance.eventLoopUtilization().active;
+
+/** What the parts tell and ask whoever starts and stops them. */
+export interface LifeCallbacks {
+  readonly failed: (error: Error) => void;
+  readonly removed: (error: Error) => void;
+  readonly closeDoors: (timeout_ms: number) => Promise<void>;
+  readonly knowsUsers: () => boolean;
+}
+
+/** Where faults are injected. `network` and `delays` exist only with fault injection. */
+interface Faults {
+  readonly network: LossyNetwork | null;
+  readonly delays: LinkDelays | undefined;
+  diskDelay_ms: number;
+}
+
+/** What the cluster stands on. */
+interface Ground {
+  readonly options: NodeOptions;
+  readonly clock: RealClock;
+  readonly startedAt_ms: number;
+  readonly prng: Prng;
+  readonly certificates: CertificateFiles | null;
+  /** Undefined where certificates alone count between nodes. */
+  readonly secret: ClusterSecret | undefined;
+  readonly secretFile: SecretFile;
+  readonly liveness: WorkerLiveness;
+  readonly network: Network;
+  readonly faults: Faults;
+}
+
+export interface NodeParts extends Ground {
+  readonly loopDelay: LoopDelay;
+  readonly metrics: PrometheusMetrics;
+  readonly cluster: Cluster;
+  readonly diskUsage: DiskUsage;
+  readonly audit: AuditFile | null;
+  readonly servers: LocalServers;
+  readonly groups: PostgresGroups;
+  readonly doors: readonly Door[];
+  readonly redis: RedisDoor;
+  readonly gateway: PostgresDoor;
+  readonly stopSqlBackups: () => Promise<void>;
+}
+
+export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodeParts {
+  const { logger } = options;
+  const ground = makeGround(options);
+  const { clock, prng, certificates, liveness } = ground;
+  liveness.onFailed = life.failed;
+  const loopDelay = new LoopDelay(clock, worked_ms);
+  const metrics = new PrometheusMetrics({ node: nameOf(options) }, () => loopDelay.take());
+  const cluster = makeCluster(ground, life);
+  const diskUsage = new DiskUsage(options.dataFolder);
+  const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
+  liveness.onSendError = (address, code) => unsent.note(address, code);
+  serveVitals(cluster, diskUsage, certificates, unsent);
+  const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
+  cluster.access.audit = audit;
+  const servers = new LocalServers(options, logger);
+  serveInstalledFiles(cluster.rpc, (version) => servers.binariesOf(version));
+  const groups = makeGroups(ground, cluster);
+  const { doors, redis, gateway } = makeDoors({
+    options,
+    cluster,
+    groups,
+    clock: cluster.clock,
+    budget: new ConnectionBudget(clientFiles_max(), logger),
+    memory: new ClientMemory(clientBuffer_bytes_max(options), logger),
+    prng,
+    certificates,
+    knowsUsers: life.knowsUsers,
+    findPostgres: () => servers.find(),
+  });
+  serveUtilization(cluster.backup, worked_ms);
+  const stopSqlBackups = serveSqlBackups(cluster.backup, groups, gateway.pause, (group) => servers.serverOf(group));
+  groups.gateway = gateway;
+  cluster.administration.guardRemoval(GROUP_SECTION, groupsRemovalGuard);
+  registerNodeMetrics(metrics, cluster, doors, liveness);
+  registerDiskMetrics(metrics, diskUsage);
+  registerPostgresMetrics(metrics, groups);
+  if (certificates !== null) registerCertificateMetrics(metrics, certificates);
+  return {
+    ...ground,
+    loopDelay,
+    metrics,
+    cluster,
+    diskUsage,
+    audit,
+    servers,
+    groups,
+    doors,
+    redis,
+    gateway,
+    stopSqlBackups,
+  };
+}
+
+function makeGround(options: NodeOptions): Ground {
+  const { logger, peerTls = 'require' } = options;
+  const clock = new RealClock();
+  // The process may be older than this node; what an earlier life promised ran out counted from its end.
+  const startedAt_ms = clock.monotonic_ms();
+  const prng = new Prng(randomBytes(4).readUInt32LE(0));
+  const certificates =
+    options.tlsFolder === undefined
+      ? null
+      : new CertificateFiles(options.tlsFolder, logger, () => secretOf(options).sealKey);
+  const secret = certificates === null || peerTls !== 'require' ? secretOf(options) : undefined;
+  const delays = options.faultInjection ? new LinkDelays() : undefined;
+  const liveness = new WorkerLiveness(
+    clock,
+    {
+      heartbeat_interval_ms: options.heartbeatInterval_ms,
+      promise_ms: options.supportDuration_ms,
+      sealKey: secret === undefined ? (certificates?.seal.key ?? '') : '',
+    },
+    delays,
+  );
+  const secretFile = new SecretFile(options.dataFolder);
+  const network = peerNetwork(certificates, secret, peerTls);
+  const lossy = delays === undefined ? null : new LossyNetwork(delayedNetwork(network, delays), prng.fork());
+  const faults = { network: lossy, delays, diskDelay_ms: 0 };
+  return { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults };
+}
+
+function makeCluster(ground: Ground, life: LifeCallbacks): Cluster {
+  const { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults } = ground;
+  const { logger } = options;
+  return new Cluster({
+    disk: new RealDisk(),
+    network: faults.network ?? network,
+    secret,
+    otherSealKeys: certificates === null ? [] : [certificates.seal.key],
+    secretSource: secretFile,
+    hasCertificates: certificates !== null,
+    clock,
+    prng: prng.fork(),
+    logger,
+    liveness,
+    openStorage: (canRebuild) =>
+      openStorage(
+        options,
+        new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms),
+        prng.fork(),
+        canRebuild,
+      ),
+    recoverSections,
+    divideOffline,
+    spares: sparesIn(options.dataFolder, logger),
+    folder: options.dataFolder,
+    listenHost: options.host,
+    bornAt_ms: startedAt_ms,
+    join: options.join.map((member) => parseMember(member, options.ports.peer)),
+    replicationFactor: options.replicationFactor,
+    tablets: options.tablets,
+    supportDuration_ms: options.supportDuration_ms,
+    tick_ms: options.tick_ms,
+    electionTicks: options.electionTicks,
+    flushInterval_ms: options.flushInterval_ms,
+    busyFlushInterval_ms: options.flushInterval_ms === FLUSH_INTERVAL_MS ? BUSY_FLUSH_INTERVAL_MS : undefined,
+    requestTimeout_ms: options.requestTimeout_ms,
+    inFlightBytesMax: options.inflight_bytes_max,
+    overlayBytesMax: options.unflushed_bytes_max,
+    worked_ms,
+    snapshotBytesPerSecond: options.snapshot_bytes_per_second,
+    healAfter_ms: options.healAfter_ms,
+    splitBytes: options.split_bytes,
+    mergeAfter_ms: options.mergeAfter_ms,
+    heldVersion: options.holdClusterVersion,
+    closeDoors: () => life.closeDoors(Math.min(options.drainTimeout_ms, REMOVAL_DRAIN_MS_MAX)),
+    balanceAfter_ms: options.balanceAfter_ms,
+    readCacheBytes: options.readCache_bytes,
+    failed: life.failed,
+    removed: life.removed,
+  });
+}
+
+function makeGroups(
+  { options, clock, certificates, secret, liveness, faults }: Ground,
+  cluster: Cluster,
+): PostgresGroups {
+  const { logger, peerTls = 'require' } = options;
+  return new PostgresGroups({
+    cluster,
+    clock,
+    logger,
+    relay: new RelayThreads(
+      () => ({ certificates: certificates?.current, secret: secret?.copy, step: peerTls }),
+      logger,
+      faults.delays,
+    ),
+    supportFrom: (node) => liveness.supportFrom(node),
+    supportFor: (node) => liveness.supportFor(node),
+    isSupportEnding: (node) => liveness.isSupportEnding(node),
+    isSupportSteady: (node, for_ms) => liveness.isSupportSteady(node, for_ms),
+    mayVote: () => liveness.mayVote(),
+  });
+}
+
+async function openStorage(
+  options: NodeOptions,
+  disk: WatchedDisk,
+  prng: Prng,
+  canRebuild: boolean,
+): Promise<OpenedStorage> {
+  const { dataFolder, walSegment_bytes, logger } = options;
+  const { wal, recovery } = await Wal.open({
+    disk,
+    folder: join(dataFolder, 'wal'),
+    logger,
+    prng,
+    segmentBytes: walSegment_bytes,
+  });
+  try {
+    const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, {
+      threadCode: storeThreadCode(logger),
+    });
+    return { wal, recovery, ...store };
+  } catch (error) {
+    await wal.close();
+    throw error;
+  }
+}
+
+function secretOf({ peerSecret }: NodeOptions): ClusterSecret {
+  const secret = new ClusterSecret();
+  if (peerSecret !== undefined) secret.take(checkedSecret(peerSecret, 'FOLKMOOT_PEER_SECRET'));
+  return secret;
+}
