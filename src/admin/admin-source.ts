@@ -1,4 +1,4 @@
-/** The node as the admin port sees it; `node/` implements it. */
+/** The node as the admin port sees it; `node/node-admin.ts` implements it. */
 
 import type { ErrorCode } from '../base/errors.ts';
 import type { PlannedOptions } from '../base/obstacles.ts';

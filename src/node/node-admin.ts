@@ -1,0 +1,232 @@
+/** What the admin port and the console can ask of a node. */
+
+import type { AdminSource, FirstAccess, SqlGroupAdmin, StoreAdmin } from '../admin/admin-source.ts';
+import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
+import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
+import { FolkmootError } from '../base/errors.ts';
+import { LinkDelays } from '../base/link-delays.ts';
+import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
+import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
+import type { NodeId, TabletId } from '../cluster/view.ts';
+import { ConsoleService } from '../console-api/console-service.ts';
+import type { SessionFilter } from '../doors/postgres/session-list.ts';
+import { FIRST_GROUP } from '../pg/group/group-record.ts';
+import { PlannedOperations } from '../pg/planned/planned-operations.ts';
+import { pretendFull } from '../storage/free-space.ts';
+import { gatherCheckup } from './checkups.ts';
+import { clusterStatus, movesOf } from './cluster-status-of.ts';
+import { stepAfterForming } from './forming.ts';
+import type { NodeParts } from './node-parts.ts';
+import { NodePlans, refuseFactorBeforeUpgrade } from './plans.ts';
+import { checkGroup } from './postgres-checkups.ts';
+import { POSTGRES_PATIENCE_MS, successorsOf } from './postgres-groups.ts';
+import { postgresStatus } from './postgres-status.ts';
+import { storeAdmin } from './store-admin.ts';
+
+/** The answers that depend on how far the node is with starting or stopping. */
+export interface Life extends Pick<AdminSource, 'init' | 'ready' | 'whyNodeIsNotReady' | 'healthy'> {
+  readonly hasStarted: boolean;
+}
+
+export class NodeAdmin implements AdminSource {
+  readonly #parts: NodeParts;
+  readonly #life: Life;
+  readonly plans: AdminSource['plans'];
+  readonly store: StoreAdmin;
+  readonly console: ConsoleService;
+
+  constructor(parts: NodeParts, life: Life) {
+    this.#parts = parts;
+    this.#life = life;
+    const { options, cluster, groups, doors, redis, servers, certificates, diskUsage } = parts;
+    const { logger } = options;
+    this.plans = new NodePlans(cluster, groups, () => this.status());
+    this.store = storeAdmin(() => cluster.storage?.store, logger);
+    this.console = new ConsoleService({
+      cluster,
+      doors,
+      logger,
+      dataFolder: options.dataFolder,
+      hasTls: certificates !== null,
+      status: () => this.status(),
+      hasStarted: () => life.hasStarted,
+      postgresEpoch: () => groups.first.record?.epoch ?? 0,
+      checkup: () => this.checkup(),
+      moves: () => this.moves(),
+      disk: () => diskUsage.space,
+      setDrained: (isDrained) => this.setDrained(isDrained),
+      onlyReadsRedis: (words) => redis.onlyReads(words),
+      queryPostgres: (sql) => servers.inspect(sql),
+    });
+  }
+
+  init(access?: FirstAccess): Promise<void> {
+    return this.#life.init(access);
+  }
+
+  ready(): boolean {
+    return this.#life.ready();
+  }
+
+  whyNodeIsNotReady(): readonly string[] {
+    return this.#life.whyNodeIsNotReady();
+  }
+
+  healthy(): HealthReport {
+    return this.#life.healthy();
+  }
+
+  status(): ClusterStatus {
+    const { cluster, clock, startedAt_ms, groups } = this.#parts;
+    const status = clusterStatus(cluster, (clock.monotonic_ms() - startedAt_ms) / 1_000);
+    return { ...status, ...postgresStatus(groups) };
+  }
+
+  async checkup(): Promise<Checkup> {
+    const [checkup, { waits }] = await Promise.all([
+      gatherCheckup(this.#parts.cluster, this.status()),
+      this.plans.preview(),
+    ]);
+    return { ...checkup, waits };
+  }
+
+  postgresCheckups(): Promise<readonly PostgresCheckup[]> {
+    const { groups, cluster, clock } = this.#parts;
+    return Promise.all(groups.all.map((group) => checkGroup(group, cluster.rpc, clock)));
+  }
+
+  moves(): Promise<readonly MoveStatus[]> {
+    return movesOf(this.#parts.cluster);
+  }
+
+  metricsText(): Promise<string> {
+    return this.#parts.metrics.text();
+  }
+
+  async setDrained(isDrained: boolean): Promise<void> {
+    const { cluster, groups, options } = this.#parts;
+    if (!isDrained) {
+      cluster.leadAgain();
+      return;
+    }
+    const successors = successorsOf(groups, cluster);
+    await cluster.leadNothing(options.drainTimeout_ms);
+    try {
+      for (const [{ operations }, node] of successors) await operations.switchover(node, POSTGRES_PATIENCE_MS);
+    } catch (error) {
+      cluster.leadAgain();
+      throw error;
+    }
+  }
+
+  nextStep(): string {
+    return stepAfterForming(this.#parts.options, this.#parts.secretFile);
+  }
+
+  transfer(tablet: TabletId, node: NodeId): Promise<void> {
+    return this.#parts.cluster.administration.transfer(tablet, node);
+  }
+
+  get reshaper(): AdminSource['reshaper'] {
+    return this.#parts.cluster.reshaper;
+  }
+
+  addReplica(tablet: TabletId, node: NodeId): Promise<void> {
+    return this.#parts.cluster.administration.request({ type: 'addReplica', tablet, node });
+  }
+
+  removeReplica(tablet: TabletId, node: NodeId): Promise<void> {
+    return this.#parts.cluster.administration.request({ type: 'removeReplica', tablet, node });
+  }
+
+  removeNode(node: NodeId, isForced = false): Promise<void> {
+    return this.#parts.cluster.administration.request({ type: 'removeNode', node, isForced });
+  }
+
+  async setReplicationFactor(factor: number): Promise<void> {
+    refuseFactorBeforeUpgrade(this.#parts.cluster);
+    await this.#parts.cluster.administration.request({ type: 'setReplicationFactor', factor });
+  }
+
+  async setPreferredZone(zone: string | null): Promise<void> {
+    const obstacle = versionObstacle(this.#parts.cluster.view(), ClusterVersion.v0_4, 'a preferred zone');
+    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
+    await this.#parts.cluster.administration.request({ type: 'setPreferredZone', zone });
+  }
+
+  finishUpgrade(): ReturnType<AdminSource['finishUpgrade']> {
+    return this.#parts.cluster.finishUpgrade();
+  }
+
+  backupRequest(name: string, message: Buffer): Promise<Buffer> {
+    return this.#parts.cluster.backup.answerCommand(name, message);
+  }
+
+  users(): readonly UserRow[] {
+    return listUsers(this.#parts.cluster.access);
+  }
+
+  changeUser(change: UserChange): Promise<void> {
+    return changeUser(this.#parts.cluster.access, change);
+  }
+
+  postgresPools(): readonly object[] {
+    return this.#parts.gateway.poolRows();
+  }
+
+  postgresSessions(): Promise<readonly object[]> {
+    return this.#parts.gateway.sessionList.list();
+  }
+
+  postgresTerminate(filter: SessionFilter): Promise<readonly object[]> {
+    return this.#parts.gateway.sessionList.terminate(filter);
+  }
+
+  postgresGroup(group = FIRST_GROUP): SqlGroupAdmin {
+    const { groups, cluster, clock } = this.#parts;
+    const { operations } = groups.get(group);
+    const planned = new PlannedOperations(groups.get(group), cluster.rpc, clock);
+    return {
+      switchover: (target, options) => planned.switchover(target, POSTGRES_PATIENCE_MS, options),
+      upgrade: (version, options) => planned.upgrade(version, options),
+      reinit: (node) => operations.reinit(node),
+      set: (name, value) => operations.set(name, value),
+      setReaders: (count) => operations.setReaders(count),
+      override: (epoch) => operations.override(epoch),
+    };
+  }
+
+  get postgresGroups(): AdminSource['postgresGroups'] {
+    return this.#parts.groups.operations;
+  }
+
+  setDiskFull(isFull: boolean): void {
+    pretendFull(this.#parts.options.dataFolder, isFull);
+  }
+
+  slowDisk(delay_ms: number): void {
+    this.#parts.faults.diskDelay_ms = delay_ms;
+  }
+
+  dropPackets(share: number): void {
+    const { liveness, faults } = this.#parts;
+    liveness.dropDatagrams(share);
+    if (faults.network !== null) faults.network.share = share;
+  }
+
+  delayLink(node: NodeId, roundTrip_ms: number): void {
+    const { cluster, faults, liveness } = this.#parts;
+    const peer = cluster.metadata.nodes.get(node);
+    if (peer === undefined) throw new FolkmootError('NOT_FOUND', `there is no node ${node}`, 'See folkmoot status.');
+    faults.delays?.set(LinkDelays.keyOf(peer.host, peer.ports.peer), roundTrip_ms / 2);
+    liveness.delayDatagrams(node, roundTrip_ms / 2);
+  }
+
+  shiftClock(by_ms: number): void {
+    this.#parts.clock.shiftWall(by_ms);
+  }
+
+  block(nodes: readonly NodeId[], deafTo: readonly NodeId[]): void {
+    this.#parts.cluster.block(nodes, deafTo);
+  }
+}
