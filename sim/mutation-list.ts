@@ -381,7 +381,7 @@ export const MUTATIONS: readonly Mutation[] = [
       {
         file: 'src/raft/tracker.ts',
         find: 'Math.min(this.#majorityMatch(this.#incoming), this.#majorityMatch(this.#outgoing))',
-        replace: 'this.#majorityMatch(this.isJoint ? this.#outgoing : this.#incoming)',
+        replace: 'this.#majorityMatch(this.#outgoing.length > 0 ? this.#outgoing : this.#incoming)',
       },
     ],
   },

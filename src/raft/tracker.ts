@@ -30,10 +30,6 @@ export class Tracker {
     return this.#confState;
   }
 
-  get isJoint(): boolean {
-    return this.#outgoing.length > 0;
-  }
-
   /** Every member, this replica included, by id. */
   get all(): readonly Progress[] {
     return this.#all;

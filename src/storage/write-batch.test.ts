@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { noteRoom, ROOM_BYTES } from '../base/room-before.ts';
 import { DamagedError } from './errors.ts';
 import type { ByteKey, KeyRange } from './ordered-store.ts';
-import { decodeWriteBatch, encodeWriteBatch, validateWriteBatch } from './write-batch.ts';
+import { decodeWriteBatch, encodeWriteBatch } from './write-batch.ts';
 
 interface Decoded {
   ranges: KeyRange[];
@@ -124,11 +124,11 @@ describe('a write batch', () => {
         ['x', 'y'.repeat(200)],
       ],
     );
-    validateWriteBatch(data);
+    decode(data);
     for (let length = 0; length < data.length; length += 1) {
-      expect(() => validateWriteBatch(data.subarray(0, length))).toThrow(DamagedError);
+      expect(() => decode(data.subarray(0, length))).toThrow(DamagedError);
     }
-    expect(() => validateWriteBatch(Buffer.concat([data, Buffer.alloc(1)]))).toThrow('left over');
+    expect(() => decode(Buffer.concat([data, Buffer.alloc(1)]))).toThrow('left over');
   });
 
   it.each([
@@ -142,7 +142,7 @@ describe('a write batch', () => {
     ['a key is too long', '01000105610000'],
     ['cut off in a value', '010001016109ff'],
   ])('is refused: %s (%s)', (text, hex) => {
-    expect(() => validateWriteBatch(Buffer.from(hex, 'hex'))).toThrow(text);
+    expect(() => decode(Buffer.from(hex, 'hex'))).toThrow(text);
   });
 
   it('never does anything but decode or refuse, whatever the bytes are', () => {

@@ -92,7 +92,7 @@ function isLarge(value: Uint8Array | null | undefined): boolean {
 
 /**
  * Calls the visitor for every range, then for every entry. Throws `DamagedError` when the bytes are no write batch; the
- * visitor may then have seen a part of it, so callers for whom that matters validate first (`validateWriteBatch`).
+ * visitor may then have seen a part of it.
  */
 export function decodeWriteBatch(data: Uint8Array, visitor: WriteBatchVisitor): void {
   walkWriteBatch(data, {
@@ -152,13 +152,6 @@ function skipKey(bytes: Buffer, cursor: ByteCursor, end: number): number {
   const from = cursor.at;
   cursor.at = from + length;
   return from;
-}
-
-const blindVisitor: WriteBatchPlaces = { range: () => undefined, entry: () => undefined };
-
-/** Throws `DamagedError` unless `data` is a whole write batch. */
-export function validateWriteBatch(data: Uint8Array): void {
-  walkWriteBatch(data, blindVisitor);
 }
 
 function damaged(detail: string): never {

@@ -45,10 +45,6 @@ export class PendingBatch {
     return this.cells.length === 0 && this.ranges === null;
   }
 
-  get isOpen(): boolean {
-    return this.#state === State.open;
-  }
-
   get isSealed(): boolean {
     return this.#state === State.sealed;
   }

@@ -49,8 +49,7 @@ describe('a set of ranges', () => {
         const list = set.toArray();
         expect(list.every((range, i) => i === 0 || (list[i - 1]?.hi ?? '') < range.lo)).toBe(true);
 
-        const both = fill(first);
-        both.addAll(fill(second));
+        const both = fill([...first, ...second]);
         const together = flags([...first, ...second]);
         expect(letters.map((letter) => both.has(letter))).toEqual(together);
         const layers = [set, ...second.map((range) => fill([range]))];

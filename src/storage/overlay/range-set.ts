@@ -31,10 +31,6 @@ export class RangeSet {
     this.#hi.splice(first, end - first, newHi);
   }
 
-  addAll(other: RangeSet): void {
-    for (let i = 0; i < other.#lo.length; i += 1) this.add(other.#lo[i] as ByteKey, other.#hi[i] as ByteKey);
-  }
-
   has(key: ByteKey): boolean {
     // A range that ends at the key does not hold it, and the next one begins above it (the invariant).
     const at = this.#firstWithHiAtLeast(key);
