@@ -94,7 +94,7 @@ describe('calls between members', () => {
     for (const answer of late.reverse()) answer();
     clock.advance(10);
     expect(a.outcomes).toEqual(['re: two', 're: one']);
-    expect(a.calls.stats()).toEqual({ outstanding: 0, serving: 0, calls: 2, failed: 0 });
+    expect(a.calls.stats()).toEqual({ outstanding: 0, serving: 0 });
   });
 
   it('to a service that nobody serves did nothing', async () => {

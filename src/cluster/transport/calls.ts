@@ -47,8 +47,6 @@ class CallSession {
 export interface PeerCallsStats {
   readonly outstanding: number;
   readonly serving: number;
-  readonly calls: number;
-  readonly failed: number;
 }
 
 /** The owner of the transport passes frames of `Channel.calls` to `frame`, and `onPeerUp` and `onPeerDown` on. */
@@ -60,8 +58,6 @@ export class PeerCalls {
   readonly #sessions = new Map<NodeId, CallSession>();
   /** Of all sessions: a new one begins above it. */
   #lastId = 0;
-  #calls = 0;
-  #failed = 0;
 
   constructor(
     transport: Pick<Transport, 'begin' | 'end' | 'sendUrgent' | 'queued_bytes' | 'options'>,
@@ -85,17 +81,14 @@ export class PeerCalls {
    * it may have.
    */
   call(node: NodeId, service: number, request: Uint8Array, onReply: OnReply): void {
-    this.#calls++;
     const session = this.#sessions.get(node);
     const isTooLong = !this.#fits(node, REQUEST_HEADER_BYTES + request.length);
     if (session === undefined || session.pending.size >= this.#options.outstanding_max || isTooLong) {
-      this.#failed++;
       onReply(null, false);
       return;
     }
     const out = this.#transport.begin(node, Channel.calls);
     if (out === null) {
-      this.#failed++;
       onReply(null, false);
       return;
     }
@@ -129,7 +122,6 @@ export class PeerCalls {
       onReply(payload.subarray(REPLY_HEADER_BYTES), true);
       return true;
     }
-    this.#failed++;
     onReply(null, kind === CallKind.lost);
     return true;
   }
@@ -159,7 +151,6 @@ export class PeerCalls {
   #endPending(session: CallSession): void {
     // Whoever is told may ask the same peer again at once.
     const pending = session.pending.removeAll();
-    this.#failed += pending.length;
     for (const onReply of pending) onReply(null, true);
   }
 
@@ -170,7 +161,7 @@ export class PeerCalls {
       outstanding += session.pending.size;
       serving += session.serving;
     }
-    return { outstanding, serving, calls: this.#calls, failed: this.#failed };
+    return { outstanding, serving };
   }
 
   #request(from: NodeId, session: CallSession, id: number, payload: Buffer): void {

@@ -4,7 +4,7 @@
  * Frame: payload length u32 | channel u8 | payload. Integers are little-endian.
  *
  * `begin` leaves room for the header, the caller writes the payload, `end` fills the header in; `cancel` takes it back.
- * Either with the typed methods, or by hand: `at = reserve(n)`, write up to n bytes into `bytes` from `at`, and set `length`
+ * To write: `at = reserve(n)`, write up to n bytes into `bytes` from `at`, and set `length`
  * to where they end. `bytes` is another object after every call that can grow it.
  */
 import { assert } from '../../base/assert.ts';
@@ -92,33 +92,6 @@ export class FrameBuffer {
     const at = this.length;
     if (at + count > this.bytes.length) this.#grow(at + count);
     return at;
-  }
-
-  u8(value: number): void {
-    const at = this.reserve(1);
-    this.bytes[at] = value;
-    this.length = at + 1;
-  }
-
-  u16(value: number): void {
-    const at = this.reserve(2);
-    this.length = this.bytes.writeUInt16LE(value, at);
-  }
-
-  u32(value: number): void {
-    const at = this.reserve(4);
-    this.length = this.bytes.writeUInt32LE(value, at);
-  }
-
-  f64(value: number): void {
-    const at = this.reserve(8);
-    this.length = this.bytes.writeDoubleLE(value, at);
-  }
-
-  raw(value: Uint8Array): void {
-    const at = this.reserve(value.length);
-    this.bytes.set(value, at);
-    this.length = at + value.length;
   }
 
   /** Empties the buffer; a large one is given back, so that one burst does not hold its memory for ever. */

@@ -39,12 +39,9 @@ describe('FrameBuffer', () => {
   it('writes a frame in place as it writes one from bytes', () => {
     const out = new FrameBuffer(8);
     out.begin(7);
-    out.u8(1);
-    out.u16(0x0203);
-    out.u32(0x04050607);
-    out.f64(1.5);
-    out.raw(Buffer.from('tail'));
-    expect(out.end()).toBe(1 + 2 + 4 + 8 + 4);
+    const at = out.reserve(16);
+    out.length = at + out.bytes.write('more than it had', at);
+    expect(out.end()).toBe(16);
     const payload = out.bytes.subarray(5, out.length);
     expect(framesOf([{ channel: 7, payload }])).toEqual(Buffer.from(out.bytes.subarray(0, out.length)));
   });
@@ -54,7 +51,7 @@ describe('FrameBuffer', () => {
     out.frame(1, Buffer.from('kept'));
     const before = out.length;
     out.begin(2);
-    out.raw(Buffer.alloc(100));
+    out.length = out.reserve(100) + 100;
     out.cancel();
     expect(out.length).toBe(before);
     out.cancel();

@@ -15,7 +15,6 @@ export class LinkOutput {
   #spare = new FrameBuffer();
   #inFlight: FrameBuffer | null = null;
   writes = 0;
-  sent_bytes = 0;
 
   /** Hands what was filled to the network, unless it still has the buffer before. Returns whether it did. */
   flush(connection: Connection): boolean {
@@ -23,7 +22,6 @@ export class LinkOutput {
     // A half-written frame waits; its `end` asks for a flush again.
     if (this.#inFlight !== null || filling.length === 0 || filling.isOpen) return false;
     this.writes++;
-    this.sent_bytes += filling.size;
     let taken = true;
     for (const piece of filling.pieces()) taken = connection.write(piece);
     if (taken) {

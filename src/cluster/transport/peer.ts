@@ -68,13 +68,8 @@ export interface LinkOwner {
 
 export interface LinkStats {
   readonly node: NodeId;
-  readonly up: boolean;
-  readonly epoch: number;
-  readonly queued_bytes: number;
-  readonly sent_bytes: number;
   readonly received_bytes: number;
   readonly writes: number;
-  readonly ups: number;
   readonly rejected_full: number;
 }
 
@@ -109,7 +104,6 @@ export class PeerLink {
   #loneIntervals = 0;
 
   #received_bytes = 0;
-  #ups = 0;
   #rejected_full = 0;
 
   constructor(owner: LinkOwner, node: NodeId, host: string, port: number) {
@@ -158,13 +152,8 @@ export class PeerLink {
   stats(): LinkStats {
     return {
       node: this.node,
-      up: this.#up,
-      epoch: this.#epoch,
-      queued_bytes: this.queued_bytes,
-      sent_bytes: this.#output.sent_bytes,
       received_bytes: this.#received_bytes,
       writes: this.#output.writes,
-      ups: this.#ups,
       rejected_full: this.#rejected_full,
     };
   }
@@ -209,10 +198,6 @@ export class PeerLink {
     const length = this.#output.filling.end();
     assert(length <= this.#owner.options.frame_bytes_max, 'a frame is longer than the limit');
     this.#markDirty();
-  }
-
-  cancel(): void {
-    this.#output.filling.cancel();
   }
 
   flush(): void {
@@ -418,7 +403,6 @@ export class PeerLink {
   #upIfComplete(): void {
     if (this.#up || !this.#accepted || this.#incoming === null) return;
     this.#up = true;
-    this.#ups++;
     this.#flaps++;
     this.#silentIntervals = 0;
     const incoming = this.#incoming;

@@ -41,6 +41,14 @@ async function stop(one: Station): Promise<void> {
 
 const text = (value: string): Buffer => Buffer.from(value);
 
+/** Opens a frame to node 2 and writes its payload in place. */
+function beginWith(station: Station, channel: number, payload: string): void {
+  const out = station.transport.begin(2, channel);
+  if (out === null) throw new Error('node 2 is not connected');
+  const at = out.reserve(payload.length);
+  out.length = at + out.bytes.write(payload, at);
+}
+
 describe('a pair of nodes', () => {
   it('connects both ways and tells each side once', async () => {
     const [a, b] = await pair();
@@ -53,8 +61,7 @@ describe('a pair of nodes', () => {
   it('hands frames on in order, with their channel and sender', async () => {
     const [a, b] = await pair();
     expect(a.transport.send(2, 1, text('one'))).toBe(true);
-    const out = a.transport.begin(2, 2);
-    out?.raw(text('two'));
+    beginWith(a, 2, 'two');
     a.transport.end(2);
     expect(a.transport.send(2, 3, text(''))).toBe(true);
     clock.advance(10);
@@ -80,16 +87,16 @@ describe('a pair of nodes', () => {
     expect(b.frames.length).toBe(101);
   });
 
-  it('does not send a frame that is open or was cancelled', async () => {
+  it('does not send a frame while it is open', async () => {
     const [a, b] = await pair();
-    a.transport.begin(2, 1)?.raw(text('half'));
+    beginWith(a, 1, 'half');
     a.transport.flush();
     clock.advance(10);
     expect(b.frames).toEqual([]);
-    a.transport.cancel(2);
+    a.transport.end(2);
     a.transport.send(2, 1, text('whole'));
     clock.advance(10);
-    expect(b.frames.map((frame) => frame.text)).toEqual(['whole']);
+    expect(b.frames.map((frame) => frame.text)).toEqual(['half', 'whole']);
   });
 
   it('sends nothing to who is not connected or not known', async () => {

@@ -204,7 +204,7 @@ export class Transport {
 
   /**
    * Opens a frame in the peer's output buffer for the caller to write its payload into; null when `send` would be false. The
-   * caller closes it with `end` or takes it back with `cancel` before anything else is sent to that peer.
+   * caller closes it with `end` before anything else is sent to that peer.
    */
   begin(node: NodeId, channel: number): FrameBuffer | null {
     assert(channel > 0 && channel <= CHANNEL_MAX, 'the channel is reserved');
@@ -213,10 +213,6 @@ export class Transport {
 
   end(node: NodeId): void {
     this.#links.get(node)?.end();
-  }
-
-  cancel(node: NodeId): void {
-    this.#links.get(node)?.cancel();
   }
 
   /** Writes out what was sent so far. Called by itself at the end of the turn. */
