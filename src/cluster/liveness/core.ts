@@ -67,13 +67,9 @@ class PeerState {
   sequence = 0;
   answerSeen = 0;
   generationFrom = 0;
-  until_ms = 0;
   // For metrics.
   rtt_ms = 0;
-  rtt_ms_max = 0;
-  gap_ms_max = 0;
   gap_ms_worst = 0;
-  heartbeatsReceived = 0;
   answersReceived = 0;
   sequenceGaps = 0;
   refused = 0;
@@ -231,28 +227,19 @@ export class LivenessCore {
     return this.#peers.map((peer) => peer.sequenceGaps);
   }
 
-  /** Values of the last second or so are reset by reading them. */
   stats(): LivenessStats {
     const peers: LivenessPeerStats[] = [];
     for (const peer of this.#peers) {
       peers.push({
         node: peer.node,
-        epoch: peer.epoch,
-        generationFor: peer.supported ? peer.generation : 0,
         breaks: Math.max(0, peer.stretches - 1),
         generationFrom: peer.generationFrom,
         rtt_ms: peer.rtt_ms,
-        rtt_ms_max: peer.rtt_ms_max,
-        gap_ms_max: peer.gap_ms_max,
         gap_ms_worst: peer.gap_ms_worst,
-        heartbeatsSent: peer.sequence,
-        heartbeatsReceived: peer.heartbeatsReceived,
         answersReceived: peer.answersReceived,
         sequenceGaps: peer.sequenceGaps,
         refused: peer.refused,
       });
-      peer.rtt_ms_max = 0;
-      peer.gap_ms_max = 0;
     }
     return {
       peers,
@@ -347,11 +334,9 @@ export class LivenessCore {
     peer.answerSeen = datagram.sequence;
     peer.answersReceived++;
     peer.rtt_ms = now_ms - sentAt_ms;
-    peer.rtt_ms_max = Math.max(peer.rtt_ms_max, peer.rtt_ms);
     const length_ms = datagram.promise_ms * this.#options.promise_used;
     const until_ms = sentAt_ms + length_ms;
     peer.generationFrom = datagram.generation;
-    peer.until_ms = until_ms;
     this.#memory.receive(peer.slot, datagram.generation, until_ms, length_ms);
   }
 
@@ -376,10 +361,8 @@ export class LivenessCore {
   }
 
   #noteGap(peer: PeerState, now_ms: number): void {
-    peer.heartbeatsReceived++;
     const gap_ms = peer.heartbeatAt_ms === 0 ? 0 : now_ms - peer.heartbeatAt_ms;
     peer.heartbeatAt_ms = now_ms;
-    peer.gap_ms_max = Math.max(peer.gap_ms_max, gap_ms);
     peer.gap_ms_worst = Math.max(peer.gap_ms_worst, gap_ms);
   }
 

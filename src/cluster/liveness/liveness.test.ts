@@ -521,8 +521,6 @@ describe('peers and blocks', () => {
     base.advance(400);
     datagrams.lose = () => false;
     base.advance(200);
-    expect(a.liveness.stats().peers[0]?.gap_ms_max).toBeGreaterThanOrEqual(400);
-    expect(a.liveness.stats().peers[0]?.gap_ms_max).toBe(0);
     expect(a.liveness.stats().peers[0]?.gap_ms_worst).toBeGreaterThanOrEqual(400);
   });
 });

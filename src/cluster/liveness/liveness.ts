@@ -89,20 +89,14 @@ export interface LivenessChange {
 
 export interface LivenessPeerStats {
   readonly node: NodeId;
-  readonly epoch: number;
-  /** The generation of the support that this node gives, 0 for none; and how often it began anew. */
-  readonly generationFor: number;
+  /** How often the support that this node gives began anew. */
   readonly breaks: number;
   /** The generation of the last support received; it may have expired. */
   readonly generationFrom: number;
-  /** Last round trip, and the longest in the last second or so. 0 before the first. */
+  /** Last round trip. 0 before the first. */
   readonly rtt_ms: number;
-  readonly rtt_ms_max: number;
-  /** Longest time between two heartbeats from the node in the last second or so, and since the start. */
-  readonly gap_ms_max: number;
+  /** Longest time between two heartbeats from the node since the start. */
   readonly gap_ms_worst: number;
-  readonly heartbeatsSent: number;
-  readonly heartbeatsReceived: number;
   readonly answersReceived: number;
   /** How often the node's heartbeats or answers skipped a number. An outage of any length counts once for each. */
   readonly sequenceGaps: number;
