@@ -12,7 +12,7 @@ import { Scheduler } from '../base/scheduler.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import { FILLER_GROUP } from '../storage/wal/format.ts';
 import type { Wal } from '../storage/wal/wal.ts';
-import { Outcome, type TabletOperation, type TabletRead, type Transaction } from '../tablet/operation.ts';
+import { Outcome, type TabletOperation, type TabletRead } from '../tablet/operation.ts';
 import type { Tablet } from '../tablet/tablet.ts';
 import type { TabletHost } from '../tablet/tablet-host.ts';
 import { AccessControl } from './access/access-control.ts';
@@ -57,7 +57,6 @@ import {
   type RoutedOperation,
   type Router,
   type SectionDivider,
-  type Slot,
   type TabletId,
   type TabletWatcher,
 } from './view.ts';
@@ -470,10 +469,6 @@ export class Cluster implements Router, Tunnels {
 
   serveDivisions(divider: SectionDivider): void {
     this.#sources.dividers.push(divider);
-  }
-
-  readLocal(slot: Slot, read: (transaction: Transaction) => void): boolean {
-    return this.#routing.slots.place(slot)?.replica?.readLocal(read) ?? false;
   }
 
   // Entering.

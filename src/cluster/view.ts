@@ -5,7 +5,7 @@
 
 import type { NodePorts } from '../base/ports.ts';
 import type { Scheduler } from '../base/scheduler.ts';
-import type { TabletOperation, TabletRead, Transaction } from '../tablet/operation.ts';
+import type { TabletOperation, TabletRead } from '../tablet/operation.ts';
 
 /** Positive integer, given out once by the metadata group, never used again. */
 export type NodeId = number;
@@ -179,8 +179,6 @@ export interface Router {
   holdRemovals?(isNeeded: (node: NodeId) => boolean): void;
   /** Registers a door that keeps state by section. */
   serveDivisions?(divider: SectionDivider): void;
-  /** Runs `read` on what this node's replica of the slot's tablet has applied; false when it has none to read. */
-  readLocal(slot: Slot, read: (transaction: Transaction) => void): boolean;
 }
 
 /** Service numbers of `Router.call`. */

@@ -6,7 +6,7 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import { Scheduler } from '../../base/scheduler.ts';
 import { turns } from '../../tablet/host-rig.test-support.ts';
-import { Outcome, type TabletOperation, type TabletRead, type Transaction } from '../../tablet/operation.ts';
+import { Outcome, type TabletOperation, type TabletRead } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 import {
@@ -377,10 +377,6 @@ export class RigRouter implements Router {
 
   holdRemovals(isNeeded: (node: number) => boolean): void {
     this.isNeeded = isNeeded;
-  }
-
-  readLocal(slot: number, read: (transaction: Transaction) => void): boolean {
-    return this.#rig.storeOf(slot).replica.readLocal(read);
   }
 }
 

@@ -40,7 +40,6 @@ export class TestNodes {
       get scheduler() {
         return unused();
       },
-      readLocal: unused,
       call: (node, service, request, onReply) => {
         const handler = this.#handlers.get(`${node}/${service}`);
         if (handler === undefined) onReply(null, false);
