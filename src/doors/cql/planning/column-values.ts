@@ -70,12 +70,12 @@ export function stampOf(stamp: Evaluable | null, at: Evaluation): number | bigin
 }
 
 /** LIMIT and the like; null without. */
-export function limitOf(limit: Evaluable | null, at: Evaluation, what = 'LIMIT'): number | null {
+export function limitOf(limit: Evaluable | null, at: Evaluation): number | null {
   if (limit === null) return null;
   const cell = limit.evaluate(at);
   if (cell === UNSET) return null;
   if (cell === null || cell.length === 0) throw invalidRequest(`Invalid null value of limit`);
   const value = cell.readInt32BE(0);
-  if (value <= 0) throw invalidRequest(`${what} must be strictly positive`);
+  if (value <= 0) throw invalidRequest('LIMIT must be strictly positive');
   return value;
 }

@@ -10,10 +10,6 @@ export class ResultWriter {
   rowCount = 0;
   readonly #writer = new ByteWriter(FIRST_BYTES.value);
 
-  get byteCount(): number {
-    return this.#writer.length;
-  }
-
   row(values: readonly Cell[]): void {
     for (const value of values) this.#writer.bytes(value);
     this.rowCount += 1;

@@ -113,14 +113,6 @@ export class ByteWriter {
     this.raw(value);
   }
 
-  bytesMap(map: ReadonlyMap<string, Buffer>): void {
-    this.short(map.size);
-    for (const [key, value] of map) {
-      this.string(key);
-      this.bytes(value);
-    }
-  }
-
   /** [inet]: an address of 4 or 16 bytes, and a port. */
   inet(address: Buffer, port: number): void {
     this.byte(address.length);

@@ -67,10 +67,6 @@ export class CommandWriter {
     this.#size += this.#bytes.latin1Write(key, this.#size);
   }
 
-  text(text: string): void {
-    this.cell(Buffer.from(text, 'utf8'));
-  }
-
   cell(cell: Cell | undefined): void {
     if (cell === undefined) this.i32(UNSET);
     else if (cell === null) this.i32(NULL);
@@ -145,10 +141,6 @@ export class CommandReader {
     const length = this.u32();
     const at = this.#take(length);
     return this.#bytes.latin1Slice(at, at + length);
-  }
-
-  text(): string {
-    return this.buffer().toString('utf8');
   }
 
   buffer(): Buffer {

@@ -2,10 +2,10 @@
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 
-export function firstKey(transaction: Transaction, lo: ByteKey, hi: ByteKey, reverse = false): ByteKey | undefined {
+export function firstKey(transaction: Transaction, lo: ByteKey, hi: ByteKey): ByteKey | undefined {
   let first: ByteKey | undefined;
   if (lo >= hi) return undefined;
-  transaction.scan(lo, hi, reverse, (key) => {
+  transaction.scan(lo, hi, false, (key) => {
     first = key;
     return false;
   });

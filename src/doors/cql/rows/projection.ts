@@ -27,20 +27,15 @@ export interface Item {
   readonly kind: ItemKind;
   readonly what: Wanted['what'];
   readonly column: Column;
-  /** The id of a column that is not part of the key. */
-  readonly id: number;
   readonly position: number;
 }
 
 export class Projection {
   readonly wanted: readonly Wanted[];
   readonly items: readonly Item[];
-  readonly hasClustering: boolean;
   readonly hasStatics: boolean;
   /** Columns whose elements it needs. */
   readonly collections: readonly number[];
-  /** Every item is the value of a part of the key or of a simple cell. */
-  readonly isSimple: boolean;
   /** As `command-codec.ts` has it; made at its first use. */
   encoded: Buffer | undefined;
 
@@ -50,13 +45,10 @@ export class Projection {
       kind: kindOf(column),
       what,
       column,
-      id: column.id,
       position: column.position,
     }));
-    this.hasClustering = this.items.some(({ kind }) => kind === ItemKind.clustering);
     this.hasStatics = this.items.some(({ kind }) => kind === ItemKind.static || kind === ItemKind.staticCollection);
     this.collections = collectionsAmong(wanted.map(({ column }) => column));
-    this.isSimple = this.items.every(({ kind, what }) => what === 'value' && kind <= ItemKind.static);
   }
 
   static ofColumns(columns: readonly Column[]): Projection {

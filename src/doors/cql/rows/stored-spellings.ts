@@ -4,6 +4,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import type { DataType } from '../types/data-type.ts';
 import { hasDecimals, keyBetweenScales, SCALE_BYTES } from '../types/decimal-scales.ts';
 import { afterPrefix, encodeKeyPart } from '../types/key-format.ts';
+import { firstKey } from './first-key.ts';
 import { boundedPart, PART_BYTES_KEPT, PART_BYTES_MAX } from './layout.ts';
 
 /**
@@ -72,13 +73,4 @@ function withScales(transaction: Transaction, prefix: ByteKey, piece: string): B
     key = firstKey(transaction, afterPrefix(scaled), end);
   }
   return found;
-}
-
-function firstKey(transaction: Transaction, lo: ByteKey, hi: ByteKey): ByteKey | undefined {
-  let first: ByteKey | undefined;
-  transaction.scan(lo, hi, false, (key) => {
-    first = key;
-    return false;
-  });
-  return first;
 }
