@@ -32,7 +32,6 @@ const CPU_PARTS: Readonly<Record<string, (usage: NodeJS.CpuUsage) => number>> = 
 const NEVER_MS = 2 ** 31 - 1;
 
 export class PrometheusMetrics implements Metrics {
-  readonly contentType: string = 'text/plain; version=0.0.4; charset=utf-8';
   readonly #labels: Readonly<Record<string, string>>;
   readonly #takeDelays_ns: (() => Delays) | undefined;
   readonly #metrics = new Map<string, Metric>();

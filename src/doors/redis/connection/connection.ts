@@ -99,7 +99,6 @@ export class Connection implements DispatchContext, Waiter, Listener {
   lastCommand = 'NULL';
   lastActive_ms: number;
   commandCount = 0;
-  bytesIn = 0;
   bytesOut = 0;
   /** Set while it is in the door's list of connections to flush. */
   flushPending = false;
@@ -229,7 +228,6 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   #onData(chunk: Buffer): void {
     if (this.#closing) return;
-    this.bytesIn += chunk.length;
     this.lastActive_ms = this.door.clock.wall_ms();
     const statistics = this.door.statistics;
     statistics.bytesIn += chunk.length;

@@ -20,10 +20,6 @@ export class Subscriptions {
     return this.#names[kind].size;
   }
 
-  names(kind: Kind): ReadonlySet<string> {
-    return this.#names[kind];
-  }
-
   get isEmpty(): boolean {
     return KINDS.every((kind) => this.#names[kind].size === 0);
   }

@@ -89,7 +89,6 @@ export interface ClientConnection extends Requester {
   lastCommand: string;
   lastActive_ms: number;
   readonly commandCount: number;
-  readonly bytesIn: number;
   readonly bytesOut: number;
   /** Commands queued since MULTI; -1 outside of a transaction. */
   readonly queuedCount: number;

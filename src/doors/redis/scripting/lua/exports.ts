@@ -53,7 +53,6 @@ export interface LuaExports {
   lua_pcall(state: number, args: number, results: number, handler: number): number;
   lua_call(state: number, args: number, results: number): void;
   lua_error(state: number): number;
-  lua_gc(state: number, what: number, data: number): number;
 }
 
 /** A function that Lua calls: its arguments are on the stack of `state`, and it returns how many results it has put there. */
