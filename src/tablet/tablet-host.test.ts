@@ -425,17 +425,22 @@ describe('membership', () => {
     await rig.until(() => rig.appliedAt(4, 'k') === 'v');
   });
 
-  it('a majority of the new members elects after all have crashed right behind the change', async () => {
+  const joins = { type: ConfChangeType.addVoter, replica: fourth };
+  const leaves = { type: ConfChangeType.remove, replica: replicaId(3, 1) };
+
+  it.each([
+    { what: 'a joint change', steps: [[joins, leaves]] },
+    { what: 'the leaving of a fourth voter', steps: [[joins], [leaves]] },
+    { what: 'the joining of a third voter', steps: [[leaves], [joins]] },
+  ])('a majority of the new voters elects after all have crashed right behind $what', async ({ steps }) => {
     const rig = await withFourth();
     await addFourth(rig);
     await rig.until(() => rig.station(4).tablet.confState.learners.includes(fourth));
     const { tablet } = rig.leader();
-    const changes = [
-      { type: ConfChangeType.addVoter, replica: fourth },
-      { type: ConfChangeType.remove, replica: replicaId(3, 1) },
-    ];
-    tablet.proposeConfChange({ transition: 'auto', changes });
-    await rig.until(() => tablet.confState.voters.includes(fourth) && tablet.confState.votersOutgoing.length === 0);
+    for (const changes of steps) {
+      expect(tablet.proposeConfChange({ transition: 'auto', changes })).toBe(true);
+      await rig.until(() => !tablet.raft.hasPendingConfChange && tablet.confState.votersOutgoing.length === 0);
+    }
     await turns(10);
     for (const node of [1, 2, 3, 4]) rig.crash(node);
     for (const node of [1, 4]) await rig.start(rig.station(node));

@@ -247,8 +247,8 @@ export class TurnDriver implements TabletHostLink {
     }
     const { confState } = tablet;
     tablet.take(ready);
-    // A restart that forgot the end of a joint configuration would need a majority of the former voters too.
-    if (confState.votersOutgoing.length > 0 && tablet.confState !== confState) this.#syncNeeded = true;
+    // A restart that forgot a change of voters would need a majority of the former ones.
+    if (tablet.confState !== confState) this.#syncNeeded = true;
   }
 
   #walDurable(batch: number): void {
