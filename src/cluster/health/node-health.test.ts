@@ -68,3 +68,27 @@ test('a node is not isolated before it has reached its first peer', () => {
   });
   expect(verdicts).toEqual([false, false, true]);
 });
+
+test('a peer is no place to lead from while it reports loss that this node has not counted', () => {
+  let hear: (report: object, from: number) => void = () => undefined;
+  const serve = (_procedure: unknown, handler: typeof hear): void => {
+    hear = handler;
+  };
+  const health = new NodeHealth({
+    clock: new ManualClock(),
+    logger: silentLogger,
+    rpc: { serve } as unknown as Rpc,
+    liveness: {} as NodeHealthOptions['liveness'],
+    self: () => 1,
+    peers: () => [2, 3],
+    nameOf: String,
+    isConnected: () => true,
+    probe: () => Promise.resolve(true),
+    isDeaf: () => undefined,
+  });
+  const verdicts = [[], [1], [3]].map((lossy) => {
+    hear({ unreachable: [], lossy, sync_ms: 1, sickness: '' }, 2);
+    return health.isWell(2);
+  });
+  expect(verdicts).toEqual([true, false, true]);
+});

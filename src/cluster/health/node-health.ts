@@ -83,9 +83,10 @@ export class NodeHealth {
     return this.#reports.get(node)?.sickness ?? '';
   }
 
-  /** The word of a node that loses packets comes late, so what this node sees of it counts too. */
+  /** The word of a node that loses packets comes late, so loss on the link to it counts too, at whichever end it is seen. */
   isWell(node: NodeId): boolean {
-    return this.sicknessOf(node) === '' && this.#isHeardWell(node);
+    const reportsLoss = this.#reports.get(node)?.lossy.includes(this.#options.self()) === true;
+    return this.sicknessOf(node) === '' && this.#isHeardWell(node) && !reportsLoss;
   }
 
   /** A sick peer with which every exchange may take seconds. */
