@@ -92,3 +92,42 @@ test('a peer is no place to lead from while it reports loss that this node has n
   });
   expect(verdicts).toEqual([true, false, true]);
 });
+
+test('the time in which a link has only lost packets does not confirm that it is down', () => {
+  let now_ms = 0;
+  let sequenceGaps = 0;
+  let isUp = true;
+  let hear: (report: object, from: number) => void = () => undefined;
+  const serve = (_procedure: unknown, handler: typeof hear): void => {
+    hear = handler;
+  };
+  const liveness = {
+    stats: () => ({ peers: [{ node: 2, sequenceGaps }] }),
+    supportFor: () => 1,
+    supportFrom: () => 1,
+    recentSync_ms: () => 1,
+  };
+  const health = new NodeHealth({
+    clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
+    logger: silentLogger,
+    rpc: { serve, call: () => undefined } as unknown as Rpc,
+    liveness: liveness as unknown as NodeHealthOptions['liveness'],
+    self: () => 1,
+    peers: () => [2, 3],
+    nameOf: String,
+    isConnected: (node) => isUp || node === 3,
+    probe: () => Promise.resolve(true),
+    isDeaf: () => undefined,
+  });
+  const sicknessAfter = (duration_ms: number): string => {
+    for (const end_ms = now_ms + duration_ms; now_ms < end_ms; now_ms += 250) {
+      sequenceGaps += 1;
+      hear({ unreachable: [], lossy: [], sync_ms: 1, sickness: '' }, 3);
+      health.step();
+    }
+    return health.sicknessOf(1);
+  };
+  expect(sicknessAfter(5_000)).toBe('');
+  isUp = false;
+  expect([sicknessAfter(500), sicknessAfter(250)]).toEqual(['', 'no link to 2']);
+});

@@ -53,6 +53,8 @@ export class NodeHealth {
   #unanswering: readonly NodeId[] = [];
   #sickness = '';
   #symptomSince_ms: number | null = null;
+  /** The shortest time that any symptom since then has had to last. */
+  #confirmAfter_ms = Number.POSITIVE_INFINITY;
   #symptomAt_ms = Number.NEGATIVE_INFINITY;
   #probation_ms = 0;
   #isProbing = false;
@@ -142,12 +144,17 @@ export class NodeHealth {
   #judge(symptom: Symptom | null, now_ms: number): void {
     if (symptom === null) {
       this.#symptomSince_ms = null;
+      this.#confirmAfter_ms = Number.POSITIVE_INFINITY;
       const isDue = this.#sickness !== '' && now_ms - this.#symptomAt_ms >= this.#probation_ms;
       if (isDue && !this.#isProbing) void this.#prove();
       return;
     }
+    const { confirmAfter_ms } = symptom;
+    // A graver symptom waits its own time: when a lossy peer falls silent, the others have yet to report that too.
+    if (confirmAfter_ms > 0 && confirmAfter_ms < this.#confirmAfter_ms) this.#symptomSince_ms = now_ms;
+    this.#confirmAfter_ms = Math.min(this.#confirmAfter_ms, confirmAfter_ms);
     this.#symptomSince_ms ??= now_ms;
-    const confirmAt_ms = this.#symptomSince_ms + symptom.confirmAfter_ms;
+    const confirmAt_ms = this.#symptomSince_ms + confirmAfter_ms;
     if (!symptom.witnesses.some((node) => (this.#reports.get(node)?.at_ms ?? 0) >= confirmAt_ms)) return;
     if (this.#sickness === '') {
       const isRelapse = now_ms - this.#symptomAt_ms < RELAPSE_WITHIN_MS;
