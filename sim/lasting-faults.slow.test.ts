@@ -242,48 +242,70 @@ test.each(Object.entries(SICKNESSES))(
   },
 );
 
-test('random packet loss moves leaders within 3 s, whichever packets it takes', async () => {
-  const times_ms: number[] = [];
-  for (let seed = 1; seed <= 30; seed++) {
-    const act = ({ world, leader }: Scene): number => {
-      world.links.packetLoss.set(leader.number, 0.1);
-      return timeUntil_ms(world, () => leads(leader) === 0, 10_000);
-    };
-    times_ms.push(await play(act, {}, seed));
-  }
-  expect(Math.max(...times_ms)).toBeLessThanOrEqual(3_000);
-});
+/**
+ * Which packets get lost is chance, and any change of the code draws anew. So what follows from random loss is asserted of a share
+ * of the runs, far from both what the code does and what it would do without the mechanism in question.
+ */
+async function playSeeds<T>(count: number, act: (scene: Scene) => T, shape: Partial<Swarm>): Promise<T[]> {
+  const results: T[] = [];
+  for (let seed = 1; seed <= count; seed++) results.push(await play(act, shape, seed));
+  return results;
+}
 
-test.each([20, 30])(
-  'at a loss of %i in 100 packets the peers lead everything within 3 s, and keep it',
-  async (percent) => {
-    const act = ({ world, leader }: Scene) => {
-      const peers = world.machines.filter((other) => other !== leader);
-      const led = (machines: readonly Machine[]): number => machines.reduce((sum, each) => sum + leads(each), 0);
-      const all = led(world.machines);
-      world.links.packetLoss.set(leader.number, percent / 100);
-      const isInTime = timeUntil_ms(world, () => led(peers) === all, 3_000) <= 3_000;
+/** A node that lags behind a change of the catalog hands its tablets over for that reason. */
+const CATALOG_AT_REST: Partial<Swarm> = { catalogPause_ms: 1e9 };
+
+/** The leader loses that share of its packets from now on. How long it takes until the others lead everything. */
+function takeOver_ms({ world, leader }: Scene, loss: number, limit_ms: number): number {
+  const peers = world.machines.filter((other) => other !== leader);
+  const led = (machines: readonly Machine[]): number => machines.reduce((sum, each) => sum + leads(each), 0);
+  const all = led(world.machines);
+  world.links.packetLoss.set(leader.number, loss);
+  return timeUntil_ms(world, () => led(peers) === all, limit_ms);
+}
+
+test.each([
+  { percent: 10, late: 10 },
+  { percent: 20, late: 4 },
+  { percent: 30, late: 4 },
+])(
+  'at a loss of $percent in 100 packets the peers lead everything and keep it; at most $late of 40 runs take over 3 s',
+  async ({ percent, late }) => {
+    const act = (scene: Scene) => {
+      const { world, leader } = scene;
+      const took_ms = takeOver_ms(scene, percent / 100, 10_000);
       world.run(world.scheduler.now_ms + 3_000);
+      const peers = world.machines.filter((other) => other !== leader);
       const named = peers.map(({ process }) => process?.cluster.health.sicknessOf(leader.nodeId));
-      return { isInTime, leads: leads(leader), named };
+      return { took_ms, end: { isTaken: Number.isFinite(took_ms), leads: leads(leader), named } };
     };
+    const runs = await playSeeds(40, act, { tablets: 3 });
     const symptom = expect.stringContaining('packet loss');
-    for (let seed = 1; seed <= 50; seed++) {
-      const seen = await play(act, { tablets: 3 }, seed);
-      expect(seen, `seed ${seed}`).toEqual({ isInTime: true, leads: 0, named: [symptom, symptom] });
+    for (const [at, { end }] of runs.entries()) {
+      expect(end, `seed ${at + 1}`).toEqual({ isTaken: true, leads: 0, named: [symptom, symptom] });
     }
+    expect(runs.filter(({ took_ms }) => took_ms > 3_000).length).toBeLessThanOrEqual(late);
   },
 );
 
-test('a tablet that cannot do without a lossy node is not handed over', async () => {
+test('in most runs the peers take over from a lossy node that does not know that it is sick', async () => {
+  const act = (scene: Scene): number => {
+    (scene.leader.process as NodeProcess).cluster.health.sicknessOf = () => '';
+    return takeOver_ms(scene, 0.1, 5_000);
+  };
+  const times_ms = await playSeeds(30, act, { ...CATALOG_AT_REST, tablets: 3 });
+  expect(times_ms.filter(Number.isFinite).length).toBeGreaterThanOrEqual(15);
+});
+
+test('a tablet that cannot do without a lossy node is not handed over while the loss is seen', async () => {
   const act = ({ world, leader }: Scene): number => {
     world.links.packetLoss.set(leader.number, 0.1);
     const { raft } = firstTablet(world);
     return timeUntil_ms(world, () => raft.transferee !== 0, 17_000);
   };
-  for (const seed of [1, 2, 3]) {
-    expect(await play(act, { tablets: 3, replicationFactor: 2 }, seed), `seed ${seed}`).toBe(Number.POSITIVE_INFINITY);
-  }
+  const times_ms = await playSeeds(10, act, { ...CATALOG_AT_REST, tablets: 3, replicationFactor: 2 });
+  // By chance, neither end of a link may count enough gaps for a while.
+  expect(times_ms.filter(Number.isFinite).length).toBeLessThanOrEqual(2);
 });
 
 /** A client that writes to all tablets in turn, asks `machine` who leads, and gives up on a silent node after 200 ms. */

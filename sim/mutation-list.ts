@@ -710,7 +710,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'followers-stand-by-a-lossy-leader',
-    lasting: 'the peers lead everything',
+    lasting: 'does not know that it is sick',
     edits: [{ file: 'src/cluster/replicas/lossy-leaders.ts', find: 'streams.withholdSupport(node);', replace: '' }],
   },
   {
