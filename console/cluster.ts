@@ -44,7 +44,7 @@ export function stateOf(node: NodeStatus, { status }: Live): { readonly tone: To
   if (!node.alive) return { tone: 'bad', text: isCutOff(status) ? 'No answer' : 'Down' };
   if (node.diskFull) return { tone: 'bad', text: 'Disk full' };
   if (node.leaving) return { tone: 'warning', text: 'Leaving' };
-  if (node.sick) return { tone: 'warning', text: 'Sick' };
+  if (node.sick) return { tone: 'warning', text: 'Degraded' };
   if (node.catalogBehind) return { tone: 'warning', text: 'Behind' };
   return node.drained ? { tone: 'warning', text: 'Drained' } : { tone: 'good', text: 'Up' };
 }

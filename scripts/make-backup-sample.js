@@ -62,7 +62,7 @@ async function writeRows(cql) {
 /** Resumes the chain, if there is one. */
 async function addSeal(link, repository) {
   const stop = new AbortController();
-  const report = (line) => line.startsWith('sealed') && stop.abort();
+  const report = (line) => line.startsWith('saved') && stop.abort();
   const follow = { seal_ms: 60_000, full_ms: 3_600_000 };
   await backUp({ link, repository, follow, report, signal: stop.signal });
 }

@@ -20,7 +20,7 @@ export function adminPage(): string {
     'Admin API',
     'src/admin/routes.ts',
     paragraph(
-      `Every node serves HTTP on its admin port (${PORTS.admin.default}), or HTTPS if it has certificates. Bodies are JSON. A failed request is answered with an [error code](errors.md), the cause and the cure. [Security](../operations/security.md) explains how to log in.`,
+      `Every node serves HTTP on its admin port (${PORTS.admin.default}), or HTTPS if it has certificates. Bodies are JSON. A failed request is answered with an [error code](errors.md), the cause and the fix. [Security](../operations/security.md) explains how to log in.`,
     ),
     routes(false),
     '## Fault injection',

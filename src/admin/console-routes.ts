@@ -117,7 +117,8 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     summary: 'Runs one command at a door, with the rights of who is asking; read-only without `"write": true`.',
     answer: async (source, { parameters: { door }, body, caller }) => {
       if (!isDoor(door)) throw new FolkmootError('NOT_FOUND', 'there is no such door', 'Use redis, cql or postgres.');
-      if (!isQuery(body)) throw bad('the body is no query', 'Send {"words": ["GET", "city"]} or {"text": "SELECT 1"}.');
+      if (!isQuery(body))
+        throw bad('the body is not a query', 'Send {"words": ["GET", "city"]} or {"text": "SELECT 1"}.');
       return json(200, await source.console.query(door, body, caller.user, caller.address));
     },
   },

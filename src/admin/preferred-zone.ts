@@ -48,7 +48,7 @@ function hindranceOf({ alive, drained, diskFull, sick }: NodeStatus): string {
   if (!alive) return 'down';
   if (drained) return 'drained';
   if (diskFull) return 'full';
-  return sick ? 'sick' : '';
+  return sick ? 'degraded' : '';
 }
 
 function isOutside({ nodes, preferredZone }: ClusterStatus, leader: number): boolean {

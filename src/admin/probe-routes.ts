@@ -54,7 +54,7 @@ function clusterProblems(status: ClusterStatus): string[] {
   if (isCutOff(status)) return [cutOffProblem(status)];
   const problems = nodes.flatMap(({ name, alive, sick, diskFull, catalogBehind }) => [
     ...(alive ? [] : [`${name} is dead`]),
-    ...(sick === undefined ? [] : [`${name} is sick: ${sick}`]),
+    ...(sick === undefined ? [] : [`${name} is degraded: ${sick}`]),
     ...(diskFull ? [`the disk of ${name} is full`] : []),
     ...(catalogBehind ? [`${name} lacks a change of users or schemas`] : []),
   ]);

@@ -13,7 +13,7 @@ export const RESHAPE_ROUTES: readonly Route[] = [
     answer: async (source, request) => {
       const { slot } = request.body;
       if (slot !== undefined && typeof slot !== 'number') {
-        throw new FolkmootError('BAD_REQUEST', '"slot" is no number', 'Send {} or {"slot": 100}.');
+        throw new FolkmootError('BAD_REQUEST', '"slot" is not a number', 'Send {} or {"slot": 100}.');
       }
       return answerOf(await source.reshaper.split(tabletOf(request), slot));
     },

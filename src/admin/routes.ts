@@ -385,7 +385,7 @@ function nodeIn({ nodes }: ClusterStatus, { parameters }: RouteRequest): number 
 
 function firstAccess({ auth = 'auto', superuser, redisKeys }: RouteRequest['body']): FirstAccess {
   if (auth !== 'auto' && auth !== 'on' && auth !== 'off') {
-    throw new FolkmootError('BAD_REQUEST', '"auth" is none of auto, on and off', 'Send {"auth": "on"}.');
+    throw new FolkmootError('BAD_REQUEST', '"auth" must be auto, on or off', 'Send {"auth": "on"}.');
   }
   if (redisKeys !== undefined && redisKeys !== 'spread' && redisKeys !== 'together') {
     throw new FolkmootError('BAD_REQUEST', '"redisKeys" is neither spread nor together', 'Leave it out, or send one.');

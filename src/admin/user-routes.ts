@@ -41,7 +41,7 @@ async function changeIn({ body }: RouteRequest): Promise<UserChange> {
     case 'revoke':
       return { do: action, name, role: textIn(body, 'role') };
     default:
-      throw bad('"do" is none of add, passwd, remove, grant and revoke');
+      throw bad('"do" must be add, passwd, remove, grant or revoke');
   }
 }
 

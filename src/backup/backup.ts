@@ -192,6 +192,6 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
 }
 
 function sealLine({ chain, number, time_ms, pause_ms }: Seal): string {
-  const what = number === 1 ? `full backup ${chain}` : `seal ${number} of ${chain}`;
-  return `sealed ${new Date(time_ms).toISOString()}: ${what}, writes held for ${pause_ms.toFixed(1)} ms`;
+  const what = number === 1 ? `full backup ${chain}` : `restore point ${number} of ${chain}`;
+  return `saved ${new Date(time_ms).toISOString()}: ${what}, writes held for ${pause_ms.toFixed(1)} ms`;
 }

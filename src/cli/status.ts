@@ -88,7 +88,7 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
   if (status.preferredZone !== undefined) summary.push(zoneLine(status));
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
-  for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is SICK: ${sick}`);
+  for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is DEGRADED: ${sick}`);
   return [...summary, ...upgradeLines(status), ...recoveryLines(status)];
 }
 

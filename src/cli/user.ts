@@ -52,7 +52,11 @@ async function add(
   { print }: CommandContext,
 ): Promise<void> {
   if (kind !== undefined && kind !== 'superuser') {
-    throw new FolkmootError('OPTION_INVALID', `a user is no "${kind}"`, 'Write folkmoot user add NAME [superuser].');
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `"${kind}" is not a kind of user`,
+      'Write folkmoot user add NAME [superuser].',
+    );
   }
   const verifier = await newVerifier(name);
   await change(client, { do: 'add', name, verifier, superuser: kind === 'superuser' });

@@ -73,7 +73,7 @@ function registerMembers(metrics: Metrics, cluster: Cluster): void {
 function registerBackup(metrics: Metrics, { backup }: Cluster): void {
   metrics.gauge(
     'folkmoot_backup_last_seal_age_seconds',
-    'Age of the newest backup restore point (seal); infinite before the first one',
+    'Age of the newest backup restore point; infinite before the first one',
     () => Math.max(0, backup.node.clock.wall_ms() - (backup.lastSeal?.time_ms ?? Number.NEGATIVE_INFINITY)) / 1_000,
   );
   metrics.gauge(

@@ -27,9 +27,9 @@ export function watchSickPrimaries(cluster: Cluster, groups: PostgresGroups, clo
     if (symptom === '') due_ms.set(group, now_ms + SICK_FOR_MS);
     if (now_ms < (due_ms.get(group) ?? 0) || successorOf(cluster, group) !== self) return;
     due_ms.set(group, now_ms + RETRY_MS);
-    logger.warn({ primary, symptom }, 'the primary of PostgreSQL is on a sick node; switching over to this one');
+    logger.warn({ primary, symptom }, 'the primary of PostgreSQL is on a degraded node; switching over to this one');
     group.operations.switchover(self, SWITCHOVER_TIMEOUT_MS).catch((error: unknown) => {
-      logger.warn({ error }, 'the switchover from a sick node is not complete');
+      logger.warn({ error }, 'the switchover from a degraded node is not complete');
     });
   };
   return clock.every(LOOK_INTERVAL_MS, () => groups.all.forEach(look));

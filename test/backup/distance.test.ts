@@ -47,7 +47,7 @@ test('three backups at once get seals with default options, and one with a low c
     ]);
 
   const backups = [a, b, c].map((node) => follow(node, node.name));
-  await Promise.all(backups.map((backup) => backup.printed(/seal 4 of/, WAIT_MS)));
+  await Promise.all(backups.map((backup) => backup.printed(/restore point 4 of/, WAIT_MS)));
   await killCommands();
   expect(await folkmoot('backup', join(folder, 'single'), '--copy-percent=100', hostFlag(a))).toMatchObject({
     code: 0,

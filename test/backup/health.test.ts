@@ -137,8 +137,8 @@ test("another cluster's backups that are moved out of the way are no lost histor
   expect(refused.stderr).toContain('another cluster');
   renameSync(target, `${target}.old`);
   const command = follow(target);
-  await command.printed(/sealed|no longer there/, WAIT_MS);
-  expect(command.stdout).toContain('sealed');
+  await command.printed(/saved|no longer there/, WAIT_MS);
+  expect(command.stdout).toContain('saved');
   await isContent();
 });
 
@@ -166,10 +166,10 @@ test.skipIf(!hasS3())(
     const { run, follow, finds, isContent } = operatorOf(node);
     const keys = [`--s3-endpoint=${endpoint}`, '--s3-access-key=tester', '--s3-secret-key=hush'];
     const command = follow('s3://backups', ...keys);
-    await command.printed(/seal 2 of/, WAIT_MS);
+    await command.printed(/restore point 2 of/, WAIT_MS);
     await removeAll('data');
     await bucket.remove('folkmoot-backup.json');
-    await command.printed(/taking a new full backup.*seal 2 of/s, WAIT_MS);
+    await command.printed(/taking a new full backup.*restore point 2 of/s, WAIT_MS);
     expect(await run(...commandIn(await finds('backup-history-lost', /no longer whole/)))).toMatchObject({ code: 0 });
     await isContent();
 
@@ -190,7 +190,7 @@ test('a backup that no node runs is an error, and so is a stopped --follow besid
   };
   const [stopped, working, unused] = [newTarget(), newTarget(), newTarget()];
   const command = follow(stopped);
-  await Promise.all([command, follow(working)].map((each) => each.printed(/seal 2 of/)));
+  await Promise.all([command, follow(working)].map((each) => each.printed(/restore point 2 of/)));
   command.signal('SIGTERM');
   await command.ended;
   await later(180_000);
@@ -254,7 +254,7 @@ test('--follow outlasts a change of its password, whether the file changes befor
   const command = follow(newTarget(), '--user=keeper', `--password-file=${file}`);
   const sealsAgain = (): Promise<void> => {
     command.stdout = '';
-    return command.printed(/(sealed.*\n){3}/, WAIT_MS);
+    return command.printed(/(saved.*\n){3}/, WAIT_MS);
   };
   await sealsAgain();
   writeFileSync(file, 'two\n');
@@ -297,7 +297,7 @@ test.skipIf(!hasRelease)(
     nodes.script = release;
     await nodes.start(0, address, [address]).ready(WAIT_MS);
     const command = follow(other);
-    await command.printed(/seal 2 of/);
+    await command.printed(/restore point 2 of/);
     const status = await run('backup', 'status', '--json');
     expect([status.code, JSON.parse(status.stdout)]).toMatchObject([0, { state: 'ok', schedules: [] }]);
     renameSync(other, `${other}.away`);

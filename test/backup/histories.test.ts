@@ -64,7 +64,7 @@ function doorsOf({ host, ports }: ClusterNode) {
 
 function sealsOf({ stdout, stderr, process }: RunningCommand): number[] {
   expect(process.exitCode, stdout + stderr).toBeNull();
-  return [...stdout.matchAll(/^sealed (\S+Z)/gm)].map(([, time]) => Date.parse(time as string));
+  return [...stdout.matchAll(/^saved (\S+Z)/gm)].map(([, time]) => Date.parse(time as string));
 }
 
 /** Kills the primary's node, then writes through one door after the other. Resolves with how many rounds were sealed for sure. */
@@ -82,7 +82,7 @@ async function relayUntilLost(cluster: Cluster, backup: RunningCommand): Promise
   const [sealed, wanted] = [n, sealsOf(backup).length + 2];
   while (sealsOf(backup).length < wanted) await doors.write(++n);
   backup.killGroup();
-  expect(await succeed('backup', 'status', at(survivor))).toMatch(/^last seal .* s ago/);
+  expect(await succeed('backup', 'status', at(survivor))).toMatch(/^last restore point .* s ago/);
   const metrics = await (await fetch(`http://${survivor.host}:${survivor.ports.admin}/metrics`)).text();
   expect(metrics).toMatch(/^folkmoot_backup_last_seal_age_seconds\S* \d/m);
   await doors.close();
@@ -131,7 +131,7 @@ test.skipIf(!hasPostgres)(`nothing sealed is lost with all nodes${needsPostgres}
 
   const [{ name }] = JSON.parse(await succeed('backup', 'list', target, '--json')).backups;
   expect(await succeed('backup', 'verify', target, '--restore')).toMatch(
-    /intact.*reached the seal.*every key and row/s,
+    /intact.*reached the restore point.*every key and row/s,
   );
   const second = readdirSync(join(target, 'seals', name)).sort()[1] as string;
   rmSync(join(target, 'seals', name, second));

@@ -151,20 +151,20 @@ test('a continuous backup outlives the node that it talks to, and resumes its ch
   };
   await vi.waitFor(() => fill(first), WAIT);
   const backup = follow(first);
-  await backup.printed(/sealed \S+: full backup/);
-  firstSeal = /sealed (\S+): full/.exec(backup.stdout)?.[1] ?? '';
+  await backup.printed(/saved \S+: full backup/);
+  firstSeal = /saved (\S+): full/.exec(backup.stdout)?.[1] ?? '';
   // A time names the first seal only if no later one shares its millisecond.
-  await backup.printed(/seal 3 of/);
+  await backup.printed(/restore point 3 of/);
 
   await source.kill(first);
   await vi.waitFor(() => redis(second, 'SET cart:1 second KEEPTTL', 'ZREMRANGEBYSCORE cart:ranks 0 99'), WAIT);
-  await backup.printed(new RegExp(`seal ${backup.stdout.split('sealed ').length + 1} of`));
+  await backup.printed(new RegExp(`restore point ${backup.stdout.split('saved ').length + 1} of`));
   await stop(backup);
 
   await vi.waitFor(() => cql(second).change('DELETE FROM shop.t WHERE k = 1'), WAIT);
   stateAtEnd = await vi.waitFor(() => stateOf(second), WAIT);
   const resumed = follow(second);
-  await resumed.printed(/seal \d+ of/);
+  await resumed.printed(/restore point \d+ of/);
   await stop(resumed);
   expect(resumed.stdout).not.toContain('full backup');
   await source.close();

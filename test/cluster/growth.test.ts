@@ -61,7 +61,7 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
     '--seal-every-ms=1000',
     '--max-pause-ms=1000',
   ]);
-  const seals = (): number => (backup.stdout + backup.stderr).match(/^sealed/gm)?.length ?? 0;
+  const seals = (): number => (backup.stdout + backup.stderr).match(/^saved/gm)?.length ?? 0;
   const tablets = async () => (await cluster.status(first)).tablets;
   const wait = { timeout_ms: TIMEOUT_MS };
   const step = (name: string, work: () => Promise<unknown>) => runStep(cluster, name, work);

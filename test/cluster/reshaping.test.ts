@@ -19,7 +19,7 @@ let backup: RunningCommand;
 
 const at = ({ host, ports } = cluster.nodes[0] as ClusterNode): string => `--host=${host}:${ports.admin}`;
 const tablets = async () => (await cluster.status(cluster.nodes[0])).tablets;
-const seals = (): number => (backup.stdout + backup.stderr).match(/^sealed/gm)?.length ?? 0;
+const seals = (): number => (backup.stdout + backup.stderr).match(/^saved/gm)?.length ?? 0;
 
 async function startBackup(): Promise<void> {
   backup = new RunningCommand(['backup', backups, at(), '--follow', '--seal-every-ms=300', '--max-pause-ms=1000']);

@@ -22,8 +22,8 @@ test('with one link down, the node that reaches both ends leads, and all three s
   const leaders = async () => new Set((await cluster.status(third)).tablets.map(({ leader }) => leader));
   await expect.poll(leaders, POLL).toEqual(new Set([third.id]));
   const { stdout } = await folkmoot('status', `--host=${third.host}`, `--admin-port=${third.ports.admin}`);
-  expect(stdout).toContain('node-2 is SICK: no link to node-1');
-  expect(await probe(third, '/readyz/cluster')).toMatch(/^503 node-1 is sick: no link to node-2/);
+  expect(stdout).toContain('node-2 is DEGRADED: no link to node-1');
+  expect(await probe(third, '/readyz/cluster')).toMatch(/^503 node-1 is degraded: no link to node-2/);
 
   for (const { host, ports, name } of cluster.nodes) {
     const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);

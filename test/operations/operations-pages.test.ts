@@ -140,7 +140,7 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
   test('backs up', async () => {
     await redis('SET cart:1 full');
     const following = shell.start(backup.next('Back up'));
-    await following.printed(/seal 2 of/, WAIT.timeout);
+    await following.printed(/restore point 2 of/, WAIT.timeout);
     following.signalGroup('SIGTERM');
     await following.ended;
     // It names somebody's server. src/backup/repository/repository.test.ts has one of its own.

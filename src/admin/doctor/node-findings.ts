@@ -49,7 +49,7 @@ export function* memberFindings({ status }: Checkup): Iterable<Finding> {
         code: 'node-sick',
         severity: 'warning',
         node,
-        problem: `${name} is sick: ${sick}`,
+        problem: `${name} is degraded: ${sick}`,
         effect: 'It leads nothing, so the other nodes do its work.',
         cure: 'Repair its network or disk; it then takes its share again by itself.',
       };

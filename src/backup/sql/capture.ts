@@ -71,7 +71,7 @@ export class GroupCapture {
     const pieces = [...log.pieces];
     if (obstacle !== '') throw unavailable(obstacle);
     // Otherwise a deposed primary may have made the mark, or the mark may be lost.
-    if (reign !== mark.reign) throw unavailable('the PostgreSQL primary changed during the seal');
+    if (reign !== mark.reign) throw unavailable('the PostgreSQL primary changed while the restore point was created');
     const settings = (await askSql(this.#options.link, 'sql-group', {})).result?.settings ?? {};
     const contents = pieces.map(({ content }) => content);
     const hasBase = contents.some((content) => 'archive' in content);

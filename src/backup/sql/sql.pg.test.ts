@@ -110,7 +110,7 @@ describe.skipIf(binaries === null)(`backups of SQL${needsPostgres}`, PATIENCE, (
       await b.setSettings({ max_prepared_transactions: '1' });
       await backup.failOverTo(b);
     };
-    await expect(backup.seal(2, failOver)).rejects.toThrow('changed during the seal');
+    await expect(backup.seal(2, failOver)).rejects.toThrow('changed while the restore point was created');
     await b.query('INSERT INTO t VALUES (4)');
     await backup.seal(3, () => b.query('DROP TABLE t'));
     expect(backup.recopies()).toEqual([]);

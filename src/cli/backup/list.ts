@@ -13,7 +13,7 @@ export async function listBackups({ options, print }: CommandContext, repository
     stored_bytes: await repository.storedBytes(name),
     seals: seals.map(({ time_ms }) => new Date(time_ms).toISOString()),
   }));
-  const columns = [left('backup'), left('from'), left('to'), right('seals'), right('size')];
+  const columns = [left('backup'), left('from'), left('to'), right('restore points'), right('size')];
   const rows = backups.map(({ name, seals, stored_bytes }) => [
     name,
     seals[0] ?? '',

@@ -25,10 +25,10 @@ export async function showClusterStatus({ options, print }: CommandContext): Pro
     const seal = lastSeal === null ? { backup: null, time: null, age_s: null } : fieldsOf(lastSeal, now_ms);
     print(JSON.stringify({ ...seal, state, schedules }));
   } else {
-    print(lastSeal === null ? 'no seal yet' : sealLine(lastSeal, now_ms));
+    print(lastSeal === null ? 'no restore point yet' : sealLine(lastSeal, now_ms));
     for (const { target, runBy, every_ms, state } of schedules)
       print(
-        `${target}: ${state}; a seal is due every ${every_ms / 1_000} s, by ${runBy === 'nodes' ? '--backup-to' : '--follow'}`,
+        `${target}: ${state}; a restore point is due every ${every_ms / 1_000} s, by ${runBy === 'nodes' ? '--backup-to' : '--follow'}`,
       );
     for (const { severity, problem, cure } of healthFindings(health, now_ms))
       print(`${severity.toUpperCase()}: ${problem}\n  ${cure}`);
@@ -59,5 +59,5 @@ function fieldsOf({ chain, time_ms }: SealName, now_ms: number): { backup: strin
 
 function sealLine(seal: SealName, now_ms: number): string {
   const { backup, time, age_s } = fieldsOf(seal, now_ms);
-  return `last seal ${time}, ${count(age_s)} s ago, in backup ${backup}`;
+  return `last restore point ${time}, ${count(age_s)} s ago, in backup ${backup}`;
 }

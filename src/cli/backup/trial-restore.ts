@@ -88,6 +88,6 @@ class TrialOfSql extends PostgresRestore {
     await group.restore(lineage);
     let bytes = 0;
     for await (const { data } of basePieces(link, signal)) bytes += data.length;
-    report(`PostgreSQL reached the seal, and found the checksums of its pages right (${megabytes(bytes)})`);
+    report(`PostgreSQL reached the restore point, and found the checksums of its pages right (${megabytes(bytes)})`);
   }
 }

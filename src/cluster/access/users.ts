@@ -84,5 +84,5 @@ function without(role: Role, group: string): Role {
 function verifierOf(text: string): Role['passwords'][number] {
   const verifier = parseVerifier(text);
   if (verifier !== null) return verifier;
-  throw new FolkmootError('BAD_REQUEST', 'the password is no SCRAM-SHA-256 verifier', 'Use folkmoot user.');
+  throw new FolkmootError('BAD_REQUEST', 'the password is not a SCRAM-SHA-256 verifier', 'Use folkmoot user.');
 }

@@ -73,7 +73,7 @@ export class LogKeeper {
   #claim(claims: LogClaims): void {
     const until_ms = this.#node.clock.monotonic_ms() + CLAIM_MS;
     for (const [name, after] of Object.entries(claims)) {
-      if (!after.every(([, index]) => Number.isSafeInteger(index))) throw malformed('a log index is no integer');
+      if (!after.every(([, index]) => Number.isSafeInteger(index))) throw malformed('a log index is not an integer');
       if (after.length === 0) this.#claims.delete(name);
       else this.#claims.set(name, { after: new Map(after), until_ms });
     }

@@ -89,7 +89,7 @@ export async function seal(requests: Requests, guest: SealGuest | null, request:
     guest === null ? null : await step('marking the log of PostgreSQL', guest.mark(name, request)).catch(giveUp);
   const time_ms = Math.ceil(clock.wall_ms());
   const releases = held.map(({ node, cuts }) => requests.ask<number>('release', cuts, { node, data }));
-  const pauses = await step('confirming the seal', Promise.all(releases));
+  const pauses = await step('confirming the restore point', Promise.all(releases));
   const cuts = held.flatMap(({ cuts }) => cuts);
   refuseOlderCommand(request, versionOfCuts(cuts));
   return { time_ms, mark, cuts, pause_ms: Math.max(...pauses.map(({ result }) => result)) };

@@ -180,7 +180,7 @@ function replicaAt({ host }: BackupNode, id: TabletId, index: number): Tablet {
 }
 
 function hasApplied(log: ReadableLog | undefined, index: number): log is ReadableLog {
-  if (!Number.isSafeInteger(index)) throw malformed('a log index is no integer');
+  if (!Number.isSafeInteger(index)) throw malformed('a log index is not an integer');
   return log !== undefined && log.appliedIndex >= index;
 }
 

@@ -159,7 +159,7 @@ export class NodeHealth {
     if (this.#sickness === '') {
       const isRelapse = now_ms - this.#symptomAt_ms < RELAPSE_WITHIN_MS;
       this.#probation_ms = isRelapse ? Math.min(2 * this.#probation_ms, PROBATION_MS_MAX) : PROBATION_MS_MIN;
-      this.#options.logger.warn({ symptom: symptom.text }, 'this node is sick, and hands its tablets to others');
+      this.#options.logger.warn({ symptom: symptom.text }, 'this node is degraded, and hands its tablets to others');
     }
     this.#sickness = symptom.text;
     this.#symptomAt_ms = now_ms;

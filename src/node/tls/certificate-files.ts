@@ -202,7 +202,7 @@ export function readCertificates(folder: string, defaultPeersKey = (): string =>
     isPair = createPublicKey(createPrivateKey(key)).equals(own.publicKey);
   } catch (error) {
     throw unusable(
-      `${join(folder, 'node.key')} is no private key: ${messageOf(error)}`,
+      `${join(folder, 'node.key')} is not a private key: ${messageOf(error)}`,
       'Put back what `folkmoot cert` has made.',
     );
   }
@@ -256,7 +256,7 @@ function parseCertificates(folder: string, name: string, bytes: Buffer): X509Cer
     return pemBlocks(bytes).map((block) => new X509Certificate(block));
   } catch (error) {
     throw unusable(
-      `${join(folder, name)} is no certificate: ${messageOf(error)}`,
+      `${join(folder, name)} is not a certificate: ${messageOf(error)}`,
       'Put back what `folkmoot cert` has made.',
       error,
     );

@@ -103,7 +103,7 @@ describe('certificates', () => {
     expect(attempt(from('ca.crt'))).toThrow(/node\.crt is not of the authority in ca\.crt/);
     expect(attempt(from('node.key'))).toThrow(/node\.key does not belong to node\.crt/);
     expect(attempt(() => rmSync(join(broken, 'node.key')))).toThrow(/cannot read .*node\.key/);
-    expect(attempt(() => writeFileSync(join(broken, 'ca.crt'), 'nonsense'))).toThrow(/ca\.crt is no certificate/);
+    expect(attempt(() => writeFileSync(join(broken, 'ca.crt'), 'nonsense'))).toThrow(/ca\.crt is not a certificate/);
     expect(attempt(() => writeFileSync(join(broken, 'peers.key'), '12'))).toThrow(/64 hexadecimal digits/);
     expect(() => readCertificates(join(expired, '127.0.0.1'))).toThrow(/expired on/);
     for (const path of [broken, other, expired]) rmSync(path, { recursive: true });

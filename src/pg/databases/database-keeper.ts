@@ -249,7 +249,7 @@ export class DatabaseKeeper {
 
   /** A duty of an earlier epoch must not reach the server when that is primary again. */
   get #current(): DatabaseSql {
-    if (this.#isEnded) throw new Error('the server is no primary any more');
+    if (this.#isEnded) throw new Error('the server is no longer the primary');
     return this.#sql;
   }
 

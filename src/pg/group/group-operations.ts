@@ -200,7 +200,7 @@ export class GroupOperations {
   async reinit(node: NodeId): Promise<void> {
     const { record } = this.#link;
     if (record === null || !hasNode(membersOf(record), node)) {
-      throw new FolkmootError('NOT_FOUND', `node ${node} is no server of the group`, 'See folkmoot pg status.');
+      throw new FolkmootError('NOT_FOUND', `node ${node} is not a server of the group`, 'See folkmoot pg status.');
     }
     const answer = await this.#link.ask(node, { type: 'reinit' });
     if (answer?.yes === true) return;

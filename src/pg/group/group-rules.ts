@@ -272,7 +272,7 @@ function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {
   if (target === record.primary) return `node ${target} is the primary already`;
   if (record.voters.length < 2) return 'the group has no other server';
   if (target !== 0 && !hasNode(record.voters, target)) {
-    return `node ${target} is no server of the group`;
+    return `node ${target} is not a server of the group`;
   }
   return { ...record, phase: 'switching', target };
 }

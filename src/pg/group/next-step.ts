@@ -184,7 +184,7 @@ function hasRule(server: ServerView, { names, k }: RuleStep): boolean {
 
 /** Rule 10. What it remembers stays, so as a member it would again answer no election before it has a copy (rule 6). */
 function asOutsider({ self, record, state, server, isRecordCurrent }: MemberView): Step {
-  if (server.is === 'standby') return { do: 'fence', why: 'the node is no server of the group' };
+  if (server.is === 'standby') return { do: 'fence', why: 'the node is not a server of the group' };
   const isOwn = state.pledged > 0 && record.isForeign !== true && mayJoin(record, self, state);
   if (!isOwn || !isRecordCurrent || record.phase !== 'serving') return NO_MEMBER;
   const isReplaced = server.is === 'stopped' && record.voters.length === VOTERS_MAX && record.k > 0;

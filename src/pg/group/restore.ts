@@ -16,7 +16,7 @@ export interface RestoreRequest {
 /** A text when it is refused. */
 export function beginRestore(record: GroupRecord, { epoch, node, restorePoint }: RestoreRequest): GroupRecord | string {
   if (record.phase !== 'serving' || record.epoch !== epoch) return 'the group is changing; try again when it serves';
-  if (!hasNode(record.voters, node)) return `node ${node} is no server of the group`;
+  if (!hasNode(record.voters, node)) return `node ${node} is not a server of the group`;
   const target = node === record.primary ? 0 : node;
   return { ...record, phase: 'switching', target, restore: { epoch: epoch + 1, node, restorePoint } };
 }

@@ -87,7 +87,7 @@ async function receive(client: WireClient, log: LogStream, options: BackupOption
   const unpacker = new Unpacker(options, (start) => {
     // A standby's backup begins at an older checkpoint.
     if (start < log.spool.delivered)
-      throw new FolkmootError('CONFLICT', 'the source of the copy is no primary', 'It is copied again.');
+      throw new FolkmootError('CONFLICT', 'the source of the copy is not a primary', 'It is copied again.');
   });
   const copying = client.copyOut(
     `BASE_BACKUP (LABEL '${label}', PROGRESS true, CHECKPOINT 'fast', WAL false, MANIFEST 'no')`,

@@ -122,7 +122,7 @@ function entryOf(header: Buffer): TarEntry {
 function sizeOf(field: Buffer): number {
   if (((field[0] as number) & 0x80) !== 0) return Number(field.readBigUInt64BE(4));
   const size = Number.parseInt(field.toString('latin1'), 8);
-  if (!Number.isSafeInteger(size) || size < 0) throw new TarError('a size that is no number');
+  if (!Number.isSafeInteger(size) || size < 0) throw new TarError('a size that is not a number');
   return size;
 }
 

@@ -307,8 +307,8 @@ describe('the LMDB store', () => {
       return copy;
     };
     const bad: [string, Buffer][] = [
-      ['no LMDB file', Buffer.alloc(8_192, 0x5a)],
-      ['no LMDB file', Buffer.from('short')],
+      ['not an LMDB file', Buffer.alloc(8_192, 0x5a)],
+      ['not an LMDB file', Buffer.from('short')],
       ['meta page is damaged', flip(18)],
       ['meta page is damaged', flip(24)],
       ['meta page is damaged', flip(4_096 + 25)],

@@ -366,7 +366,7 @@ function checkFile(path: string): number {
     closeSync(file);
   }
   const pageBytes = head.readUInt32LE(META_PAGE_BYTES_AT);
-  if (pageBytes < 256 || pageBytes > META_PAGE_BYTES_MAX) throw new DamagedError('it is no LMDB file');
+  if (pageBytes < 256 || pageBytes > META_PAGE_BYTES_MAX) throw new DamagedError('it is not an LMDB file');
   let pages = Number.POSITIVE_INFINITY;
   for (const at of [0, pageBytes]) {
     const isMeta = (head.readUInt16LE(at + META_FLAGS_AT) & META_FLAG) !== 0;

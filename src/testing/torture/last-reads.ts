@@ -67,7 +67,7 @@ export async function untilWhole(cluster: Cluster): Promise<void> {
           view.tablets.every(({ leader, lag }) => leader !== 0 && (leader !== view.self || lag === 0)),
       );
     },
-    { timeout_ms: WHOLE_TIMEOUT_MS, what: 'a whole cluster after everything was mended' },
+    { timeout_ms: WHOLE_TIMEOUT_MS, what: 'a whole cluster after all faults were ended' },
   );
 }
 

@@ -220,8 +220,8 @@ class Run {
 
   /** Mends everything and reads everything; resolves with the sum of terms and how many reads of replicas were compared. */
   async #finish(load: Load, mover: Mover | undefined): Promise<{ terms: number; compared: number }> {
-    this.#say(load, 'everything is mended; then kill -9 of all nodes, and every key is read back');
-    const whole = await this.#attempt('mending', () => mend(this.#cluster, this.#wire));
+    this.#say(load, 'all faults are ended; then kill -9 of all nodes, and every key is read back');
+    const whole = await this.#attempt('ending the faults', () => mend(this.#cluster, this.#wire));
     if (!whole) return { terms: 0, compared: 0 };
     await this.#attempt('moves of the database', async () => mover?.settle());
     const terms = await this.#terms();

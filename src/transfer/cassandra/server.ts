@@ -41,7 +41,7 @@ export class CqlServer {
       this.parameters = url.searchParams;
       this.#open = () => new RawConnection(url.hostname.replace(/^\[|\]$/g, ''), port, options);
     } catch {
-      throw new FolkmootError('OPTION_INVALID', 'An address is no URL of a Cassandra port.', `Write ${FORM}.`);
+      throw new FolkmootError('OPTION_INVALID', 'An address is not the URL of a Cassandra port.', `Write ${FORM}.`);
     }
   }
 

@@ -31,7 +31,7 @@ export function makeAggregate(name: string, argument: DataType | undefined): Agg
   if (name === 'min' || name === 'max') return { type: argument, begin: () => new Extreme(argument, name === 'max') };
   if (argument.kind !== 'native' || !isNumeric(argument.name)) {
     throw invalidRequest(
-      `Invalid call to function ${name}, none of its type signatures match: ${typeText(argument)} is no number`,
+      `Invalid call to function ${name}, none of its type signatures match: ${typeText(argument)} is not a number`,
     );
   }
   const number = argument.name;

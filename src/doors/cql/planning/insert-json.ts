@@ -72,7 +72,7 @@ function parsed(text: Buffer): Map<string, JsonValue> {
     throw refuse(error.message);
   }
   if (value === null) throw invalidRequest('Got null for INSERT JSON values');
-  if (!(value instanceof Map)) throw refuse('it is no object');
+  if (!(value instanceof Map)) throw refuse('it is not an object');
   return jsonFields(value);
 }
 

@@ -17,9 +17,9 @@ export function requestStamp(
   const ahead_ms = Number(stamp) / 1_000 - now_ms;
   if (ahead_ms <= STAMP_AHEAD_MS_MAX || !planned.some(({ mutation }) => lacksStamp(mutation))) return stamp;
   throw invalidRequest(
-    `The time stamp of the request is ${Math.round(ahead_ms / 1_000)} s ahead of the cluster's clock, and would hide later writes; ` +
-      `at most ${STAMP_AHEAD_MS_MAX / 1_000} s are accepted. Set the client's clock right, and give stamps in microseconds; ` +
-      'a stamp that is meant to be ahead goes into USING TIMESTAMP',
+    `The timestamp of the request is ${Math.round(ahead_ms / 1_000)} s ahead of the cluster's clock, and would hide later writes; ` +
+      `at most ${STAMP_AHEAD_MS_MAX / 1_000} s are accepted. Set the client's clock right, and give timestamps in microseconds; ` +
+      'a timestamp that is meant to be ahead goes into USING TIMESTAMP',
   );
 }
 

@@ -44,7 +44,7 @@ export function stampAfter(stamp: Stamp): Stamp {
   if (typeof stamp === 'number' && stamp < Number.MAX_SAFE_INTEGER) return stamp + 1;
   if (stamp < STAMP_MAX) return stampOf(BigInt(stamp) + 1n);
   throw invalidRequest(
-    `The write cannot be later than what is stored, which has the greatest of all time stamps: delete that USING TIMESTAMP ${STAMP_MAX}, ` +
+    `The write cannot be later than what is stored, which has the greatest of all timestamps: delete that USING TIMESTAMP ${STAMP_MAX}, ` +
       'and write again when gc_grace_seconds have passed',
   );
 }

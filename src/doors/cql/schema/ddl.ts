@@ -153,6 +153,6 @@ function evaluate(statement: Statement, context: DdlContext): DdlReply {
       throw invalidRequest(`Trigger '${statement.trigger}' on '${table}' doesn't exist`);
     }
     default:
-      throw invalidRequest(`${statement.kind} is no statement on the schema`);
+      throw invalidRequest(`${statement.kind} is not a schema statement`);
   }
 }

@@ -17,7 +17,7 @@ export interface GivenPassword {
 const NO_SUCH_PASSWORD = 'The password you are trying to remove from the user does not exist';
 
 const UNKNOWN_VERIFIER =
-  'This is no SHA-256 hash: ACL LIST showed it for a salted password, which is not in this cluster or cannot be copied by you. Give the password itself (>...) or its SHA-256 hash';
+  'This is not a SHA-256 hash: ACL LIST showed it for a salted password, which is not in this cluster or cannot be copied by you. Give the password itself (>...) or its SHA-256 hash';
 /** Tells what stands for a verifier from the SHA-256 hash of a password. */
 const VERIFIER_MARK = '5a17ed005a17ed00';
 

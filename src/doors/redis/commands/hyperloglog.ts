@@ -82,7 +82,7 @@ export const pfcount = {
   flags: ['readonly'],
   categories: ['hyperloglog'],
   keys: [allKeys(1, 1, 'RO', 'access')],
-  note: 'Redis stores the estimate in the value; here a read is no write, but an estimate that came with a value is used.',
+  note: 'Redis stores the estimate in the value; here a read writes nothing, but an estimate that came with a value is used.',
   run(context: CommandContext): void {
     const { reply, request } = context;
     if (request.count === 2) {

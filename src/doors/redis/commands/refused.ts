@@ -101,5 +101,5 @@ export const sentinel = refused(
   '2.8.4',
   -2,
   ['admin'],
-  'ERR this port is no Sentinel: use that of --sentinel-port',
+  'ERR this port is not a Sentinel: use that of --sentinel-port',
 );

@@ -22,7 +22,7 @@ export function readFunctions(bytes: Buffer): Buffer[] {
   const reader = new RdbReader(bytes, bytes.length - TRAILER_BYTES);
   const codes: Buffer[] = [];
   while (!reader.done) {
-    if (reader.byte() !== FUNCTION_MARK) throw new RdbError('this is no library of functions');
+    if (reader.byte() !== FUNCTION_MARK) throw new RdbError('this is not a function library');
     codes.push(reader.blob());
   }
   return codes;

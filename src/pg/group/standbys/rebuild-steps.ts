@@ -97,13 +97,14 @@ export class RebuildSteps {
   /** A node that has just started may act on a record from before it became a member. */
   async free({ epoch, revision }: GroupRecord): Promise<void> {
     const { server, catchUp, record, logger } = this.#options;
-    if (!(await catchUp())) throw new Error('the catalog has not confirmed that this node is no server of the group');
+    if (!(await catchUp()))
+      throw new Error('the catalog has not confirmed that this node is not a server of the group');
     if (record()?.epoch !== epoch || record()?.revision !== revision) return;
     await server.remove();
     await this.#file.write({ ...this.#file.state, rebuild: null });
     this.#held = null;
     this.#problem = '';
-    logger.info({}, 'this node is no server of the PostgreSQL group any more; its copy is deleted');
+    logger.info({}, 'this node is no longer a server of the PostgreSQL group; its copy is deleted');
   }
 
   /** Where there is no room for a copy beside what it replaces, others may have to be waited for, which have to know what is there. */

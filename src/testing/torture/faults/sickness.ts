@@ -30,12 +30,15 @@ async function sicken(
       () => true,
       () => false,
     );
-  say(`${victim.name} ${(await attempt(true)) ? symptom : 'is away, and is not made sick'}`);
+  say(`${victim.name} ${(await attempt(true)) ? symptom : 'is away, and is not degraded'}`);
   const cure = async (): Promise<void> => {
-    await cluster.waitFor(() => attempt(false), { timeout_ms: RECOVERY_MS_MAX, what: `the cure of ${victim.name}` });
+    await cluster.waitFor(() => attempt(false), {
+      timeout_ms: RECOVERY_MS_MAX,
+      what: `the recovery of ${victim.name}`,
+    });
   };
   return async () => {
-    if (await attempt(false)) say(`${victim.name} is cured`);
+    if (await attempt(false)) say(`${victim.name} is healthy again`);
     else context.afterwards(cure);
   };
 }
