@@ -161,6 +161,8 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
 
 function noteSetting(name: string, effects: MutableEffects): void {
   if (name !== 'role' && ROLE_SETTINGS.has(name)) pin(effects, 'role');
+  // The server does not show it, so it cannot be taken to another connection.
+  if (name === 'seed') pin(effects, 'setting');
   effects.settings = true;
   if (name.includes('.')) effects.custom.push(name);
 }
@@ -181,6 +183,7 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     } else if (QUERY_RUNNERS.includes(value)) effects.mayLowerCommits = true;
     else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
+    else if (value === 'setseed') pin(effects, 'setting');
     else if (value === 'pg_temp') pin(effects, 'temporary');
     else if (value.startsWith('pg_logical_slot_')) effects.readsSlot = true;
     else if (value === 'nextval') effects.drawsNumber = true;

@@ -57,6 +57,8 @@ describe('what a statement does beside its transaction', () => {
       ['SET ROLE x', { pin: null, settings: true, switchesRole: true }],
       ["SET SESSION AUTHORIZATION 'x'", { pin: 'role' }],
       ["LOAD 'x'", { pin: 'load' }],
+      ['SELECT setseed(0.5)', { pin: 'setting' }],
+      ['SET seed = 0.5', { pin: 'setting', settings: true }],
       ['DEALLOCATE PREPARE "A"', { deallocate: ['A'] }],
       ['DEALLOCATE a', { deallocate: ['a'] }],
       ['DEALLOCATE ALL', { deallocate: [''] }],

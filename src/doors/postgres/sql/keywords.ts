@@ -12,6 +12,7 @@ export const Word = {
 
 const ANYWHERE = [
   'set_config',
+  'setseed',
   'pg_settings',
   ...QUERY_RUNNERS,
   'pg_advisory_lock',
