@@ -15,6 +15,8 @@ export interface Obstacle {
 export interface PlannedOptions {
   /** Go on in spite of what would be lost or broken. */
   readonly force?: boolean;
+  /** What a refusal names as the way to go on, if that is not the command's own `--force`. */
+  readonly forcedBy?: string;
   /** Is told of each obstacle that the operation passes. */
   readonly onWarning?: (warning: string) => void;
 }
@@ -38,7 +40,8 @@ export function passObstacles(obstacles: readonly Obstacle[], options: PlannedOp
   if (blockers.length > 0) {
     const cures = [...new Set(blockers.map(({ cure }) => cure))].join(' ');
     const problems = blockers.map(({ problem }) => problem).join('; ');
-    const offer = blockers.some(({ resistsForce }) => resistsForce) ? '' : ' To go on all the same, use --force.';
+    const isForcible = !blockers.some(({ resistsForce }) => resistsForce);
+    const offer = isForcible ? ` To go on all the same, use ${options.forcedBy ?? '--force'}.` : '';
     throw new FolkmootError('CONFLICT', problems, `Nothing was changed. ${cures}${offer}`);
   }
   for (const { problem } of obstacles) options.onWarning?.(problem);

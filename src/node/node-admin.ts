@@ -112,7 +112,10 @@ export class NodeAdmin implements AdminSource {
     const successors = successorsOf(groups, cluster);
     await cluster.leadNothing(options.drainTimeout_ms);
     try {
-      for (const [{ operations }, node] of successors) await operations.switchover(node, POSTGRES_PATIENCE_MS);
+      for (const [{ id }, node] of successors) {
+        const forcedBy = `folkmoot pg switchover --force${id === FIRST_GROUP ? '' : ` --group=${id}`}`;
+        await this.postgresGroup(id).switchover(node, { forcedBy });
+      }
     } catch (error) {
       cluster.leadAgain();
       throw error;

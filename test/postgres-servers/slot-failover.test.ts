@@ -80,6 +80,8 @@ async function expectRefusalUnlessForced(primary: ClusterNode): Promise<void> {
   const refused = await switchOver();
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*--force/s) });
   expect(refused.stderr).not.toContain('unmarked');
+  const notDrained = await folkmoot('drain', primary.name, host);
+  expect(notDrained).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*pg switchover --force/s) });
   expect(await switchOver('--force')).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/slot unmarked.*slot unread/s),
