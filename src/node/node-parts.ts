@@ -254,6 +254,7 @@ function makeGroups(
     supportFrom: (node) => liveness.supportFrom(node),
     supportFor: (node) => liveness.supportFor(node),
     isSupportEnding: (node) => liveness.isSupportEnding(node),
+    epochOf: (node) => liveness.epochOf(node),
     isSupportSteady: (node, for_ms) => liveness.isSupportSteady(node, for_ms),
     mayVote: () => liveness.mayVote(),
   });

@@ -58,6 +58,20 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
     for (const code of await Promise.all(endings)) expect(code).toMatch(/^57P0[13]$/);
   });
 
+  test('is safe to go on with once a restarted node is shown as a standby', async () => {
+    const primary = await startAll();
+    const standby = cluster.nodes.find((node) => node !== primary) as ClusterNode;
+    const roleShown = async () =>
+      (await cluster.status(primary)).postgres?.servers.find(({ name }) => name === standby.name)?.role;
+    await cluster.kill(standby);
+    await expect.poll(roleShown).toBe('down');
+    const started = cluster.start(standby);
+    await expect.poll(roleShown, { interval: 1, timeout: SETTLE_MS }).toBe('standby');
+    const answer = await askServer(standby, 'SELECT pg_is_in_recovery()').catch(String);
+    await started;
+    expect(answer).toBe(true);
+  });
+
   test('of the last standby lets running commits finish, and holds new ones until one is back', async () => {
     const primary = await startAll();
     const [first, last] = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];

@@ -51,6 +51,7 @@ async function groupsOn(
     supportFor: () => 1,
     isSupportEnding: () => false,
     isSupportSteady: () => true,
+    epochOf: () => 1,
     mayVote: () => true,
     relay: new RelayThreads(() => ({ certificates: undefined, secret: undefined, step: 'require' }), silentLogger),
   };

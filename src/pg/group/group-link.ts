@@ -44,6 +44,8 @@ export interface GroupOptions {
   readonly supportFor: (node: NodeId) => number;
   readonly isSupportEnding: (node: NodeId) => boolean;
   readonly isSupportSteady: (node: NodeId, for_ms: number) => boolean;
+  /** Rises when the node is started again. */
+  readonly epochOf: (node: NodeId) => number;
   /** False while promises of this node's life before may run on (`Liveness`). */
   readonly mayVote: () => boolean;
 }
@@ -74,6 +76,8 @@ export class GroupLink {
   readonly #options: LinkOptions;
   readonly #answer: Answer;
   readonly #asked = new Map<string, number>();
+  /** The epoch of each node at its last report. */
+  readonly #reportEpochs = new Map<NodeId, number>();
   /** Primaries that were dead for a moment, and have not reported since. */
   readonly #unheard = new Set<NodeId>();
 
@@ -136,7 +140,13 @@ export class GroupLink {
   noteReport(from: NodeId, report: MemberReport): void {
     if (JSON.stringify(report) !== JSON.stringify(this.reports.get(from))) this.activity.wake();
     this.reports.set(from, report);
+    this.#reportEpochs.set(from, this.#options.epochOf(from));
     this.#unheard.delete(from);
+  }
+
+  /** Null from a restart of the node until it reports again: it is alive before its server runs. */
+  reportSinceStartOf(node: NodeId): MemberReport | null {
+    return this.#reportEpochs.get(node) === this.#options.epochOf(node) ? (this.reports.get(node) ?? null) : null;
   }
 
   gatewayNodes(): NodeId[] {

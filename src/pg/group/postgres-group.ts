@@ -371,7 +371,8 @@ export class PostgresGroup {
       hasServer: (node) => this.#link.hasServer(node),
       nameOf: (node) => nodes.find(({ id }) => id === node)?.name ?? `node ${node}`,
       isNear: (node) => zoneOf(node) === zoneOf(this.#link.self),
-      report: (node) => (node === this.#link.self ? this.#member?.report() : this.#link.reports.get(node)) ?? null,
+      report: (node) =>
+        (node === this.#link.self ? this.#member?.report() : this.#link.reportSinceStartOf(node)) ?? null,
       mayServe: this.#mayServe(),
       isHeldForStop: this.#stopHold.look(),
     });
