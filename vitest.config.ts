@@ -8,7 +8,6 @@ const ALONE = [
   'src/doors/postgres/pool/causal-reads.test.ts',
   'src/node/metronome.test.ts',
   'src/node/open-store.test.ts',
-  'src/node/warm-up.test.ts',
   'src/pg/group/activity.test.ts',
   'src/pg/server/unknown-room.pg.test.ts',
   'src/storage/store/lmdb-store.test.ts',

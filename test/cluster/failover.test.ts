@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { busiest, Load, median, print, untilReplicated, verify } from '../support/load.ts';
 
 /** More of them for evidence; a few show that it works. */
-const ROUNDS = Number(process.env['FOLKMOOT_FAILOVER_ROUNDS'] ?? 3);
+const ROUNDS = Number(process.env['FAILOVER_ROUNDS'] ?? 3);
 
 let cluster: Cluster;
 
@@ -46,7 +46,7 @@ test(`no acknowledged write is lost in ${ROUNDS} rounds of killing the node that
         `${verdict.acknowledged} acknowledged, ${verdict.lost.length} lost, ${verdict.unknown} unknown, ` +
         `${verdict.refused} refused, longest gap while it returned ${returns_ms.at(-1)?.toFixed(0)} ms`,
     );
-    if (process.env['FOLKMOOT_TEST_REASONS'] !== undefined) print(`  ${load.reasons()}`);
+    if (process.env['PRINT_REASONS'] !== undefined) print(`  ${load.reasons()}`);
     expect(verdict.lost).toEqual([]);
     expect(verdict.undead).toEqual([]);
   }

@@ -2,7 +2,7 @@ import { type Cluster, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { busiest, Load, median, print, untilReplicated, verify } from '../support/load.ts';
 
-const ROUNDS = Number(process.env['FOLKMOOT_GRACEFUL_ROUNDS'] ?? 3);
+const ROUNDS = Number(process.env['GRACEFUL_ROUNDS'] ?? 3);
 
 let cluster: Cluster;
 
@@ -38,7 +38,7 @@ test(`SIGTERM under load: leaders hand over, nothing is lost, ${ROUNDS} times`, 
       `round ${round}: ${node.name} led ${tablets.length}, ended after ${(stopped_ms - begin_ms).toFixed(0)} ms, ` +
         `gap ${gap_ms.toFixed(0)} ms, ${acknowledged} acknowledged, ${lost.length} lost, ${unknown} unknown, ${refused} refused`,
     );
-    if (process.env['FOLKMOOT_TEST_REASONS'] !== undefined) print(`  ${load.reasons()}`);
+    if (process.env['PRINT_REASONS'] !== undefined) print(`  ${load.reasons()}`);
     expect(lost).toEqual([]);
     expect(undead).toEqual([]);
   }
