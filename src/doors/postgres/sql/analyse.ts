@@ -139,6 +139,7 @@ function lookAtBlock(body: string, effects: MutableEffects): void {
     if (/\b(?:create|alter)\b/i.test(body)) effects.functions = true;
   }
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
+  if (/\bsetseed\b/i.test(body)) pin(effects, 'setting');
   if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
   const { customSettings, listedSettings, computedSetting, unmovable } = possibleStateOf(body);
   effects.custom.push(...customSettings);
@@ -155,14 +156,14 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   if (name === MESSAGE_LEVEL && hidesWarnings(nameAt(tokens, end + 1))) effects.mayLowerCommits = true;
   if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
+  // It outlasts the transaction, and the server does not show it, so it cannot be taken to another connection.
+  if (name === 'seed') pin(effects, 'setting');
   if (isLocal || NOT_SETTINGS.has(name)) return;
   noteSetting(name, effects);
 }
 
 function noteSetting(name: string, effects: MutableEffects): void {
   if (name !== 'role' && ROLE_SETTINGS.has(name)) pin(effects, 'role');
-  // The server does not show it, so it cannot be taken to another connection.
-  if (name === 'seed') pin(effects, 'setting');
   effects.settings = true;
   if (name.includes('.')) effects.custom.push(name);
 }
@@ -212,6 +213,7 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   if (setting === null || tokens[index + 3]?.value !== ',') effects.mayLowerCommits = true;
   const mayHide = !isLiteral || hidesWarnings(nameAt(tokens, index + 4));
   if (setting === MESSAGE_LEVEL && mayHide) effects.mayLowerCommits = true;
+  if (setting === 'seed') pin(effects, 'setting');
   if (endsWithTrue(tokens, index + 1)) return;
   // Also with a computed name, which may be that of `synchronous_commit`.
   effects.settings = true;
