@@ -79,7 +79,7 @@ export class AdminClient {
     return (await this.call('POST', '/api/init', access)) as { clusterId: string; next?: string };
   }
 
-  async drain(undo = false): Promise<{ node: number; leads: number }> {
+  async drain(undo = false): Promise<{ node: number; leads: number; warnings?: string[] }> {
     return (await this.call('POST', '/api/drain', { undo })) as { node: number; leads: number };
   }
 

@@ -42,7 +42,7 @@ export interface StoreAdmin {
 /** What the cluster is going to do, or would do. Both reject as the real request would, and change nothing. */
 export interface Plans {
   preview(proposal?: Proposal): Promise<PlanReport>;
-  previewDrain(): DrainReport;
+  previewDrain(): Promise<DrainReport>;
 }
 
 export interface AdminSource {
@@ -69,7 +69,7 @@ export interface AdminSource {
    * True: other nodes lead what this one leads, until it is told otherwise or started again; clients are served all the same. Rejects with
    * nothing changed when nobody else can. False: it takes part as any other.
    */
-  setDrained(isDrained: boolean): Promise<void>;
+  setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void>;
   /** Raises the cluster version past every hold; rejects unless all members answer and run this release. */
   finishUpgrade(): Promise<FinishedUpgrade>;
   /** Makes `node` the leader of the tablet; resolves when it is, rejects when it cannot be. */

@@ -40,7 +40,7 @@ export const PLAN_ROUTES: readonly Route[] = [
     access: 'user',
     path: '/api/plan/drain',
     summary: 'The tablets and PostgreSQL primaries that a drain of this node would hand over, or the refusal.',
-    answer: (source) => json(200, source.plans.previewDrain()),
+    answer: async (source) => json(200, await source.plans.previewDrain()),
   },
 ];
 

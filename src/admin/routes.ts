@@ -111,12 +111,13 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/drain',
     summary:
-      'Hands the leadership of this node over; it leads nothing until `{"undo": true}`, or until it is started again. Refused when no other node can lead.',
-    answer: async (source, { body }) => {
-      await source.setDrained(!isUndo(body));
-      const { self, tablets } = source.status();
-      return json(200, { node: self, leads: tablets.filter((tablet) => tablet.leader === self).length });
-    },
+      'Hands the leadership of this node over; it leads nothing until `{"undo": true}`, or until it is started again. Refused when no other node can lead, or a switchover would be refused. The answer has the `warnings` of that switchover.',
+    answer: (source, { body }) =>
+      planned({}, async ({ onWarning }) => {
+        await source.setDrained(!isUndo(body), onWarning);
+        const { self, tablets } = source.status();
+        return { node: self, leads: tablets.filter((tablet) => tablet.leader === self).length };
+      }),
   },
   {
     method: 'POST',

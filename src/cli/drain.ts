@@ -24,7 +24,8 @@ export const drainCommand: Command = {
       for (const line of drainLines(status, node.name, await target.planDrain())) print(line);
       return ExitCode.ok;
     }
-    const { leads } = await target.drain(options.undo);
+    const { leads, warnings = [] } = await target.drain(options.undo);
+    for (const warning of warnings) print(`warning: ${warning}`);
     if (options.undo) {
       print(`${node.name} leads again what it is to lead, as soon as it has caught up`);
       return ExitCode.ok;

@@ -103,19 +103,16 @@ export class NodeAdmin implements AdminSource {
     return this.#parts.metrics.text();
   }
 
-  async setDrained(isDrained: boolean): Promise<void> {
+  async setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void> {
     const { cluster, groups, options } = this.#parts;
     if (!isDrained) {
       cluster.leadAgain();
       return;
     }
-    const successors = successorsOf(groups, cluster);
+    const successors = await successorsOf(groups, cluster, onWarning);
     await cluster.leadNothing(options.drainTimeout_ms);
     try {
-      for (const [{ id }, node] of successors) {
-        const forcedBy = `folkmoot pg switchover --force${id === FIRST_GROUP ? '' : ` --group=${id}`}`;
-        await this.postgresGroup(id).switchover(node, { forcedBy });
-      }
+      for (const [{ operations }, node] of successors) await operations.switchover(node, POSTGRES_PATIENCE_MS);
     } catch (error) {
       cluster.leadAgain();
       throw error;

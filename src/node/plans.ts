@@ -67,8 +67,8 @@ export class NodePlans implements Plans {
     };
   }
 
-  previewDrain(): DrainReport {
-    const postgres = successorsOf(this.#groups, this.#cluster).map(([{ id }, to]) => ({ group: id, to }));
+  async previewDrain(): Promise<DrainReport> {
+    const postgres = (await successorsOf(this.#groups, this.#cluster)).map(([{ id }, to]) => ({ group: id, to }));
     this.#cluster.refuseDrainWithoutHeirs();
     const status = this.#status();
     const tablets = status.tablets.filter(({ leader }) => leader === status.self).map(({ id }) => id);

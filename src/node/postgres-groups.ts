@@ -5,7 +5,10 @@ import type { Logger } from '../base/log.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
+import type { ServerPicture } from '../pg/group/group-picture.ts';
+import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 
 /** For a start, and for a switchover. */
 export const POSTGRES_PATIENCE_MS = 20_000;
@@ -30,20 +33,29 @@ export async function untilServing(
   }
 }
 
-/** For each group whose primary this node is, unless it has the only server: who is to take its place. */
-export function successorsOf(groups: PostgresGroups, cluster: Cluster): [PostgresGroup, NodeId][] {
+/**
+ * For each group whose primary this node is, unless it has the only server: who is to take its place. Rejects as a switchover of any
+ * of them would, before anything has changed.
+ */
+export function successorsOf(
+  groups: PostgresGroups,
+  cluster: Cluster,
+  onWarning: (warning: string) => void = () => undefined,
+): Promise<[PostgresGroup, NodeId][]> {
   const own = groups.all.filter(({ record }) => record?.primary === cluster.identity.node && record.voters.length > 1);
-  return own.map((group) => {
-    const standbys = group
-      .view()
-      .servers.filter(({ node, role, isAlive }) => role === 'standby' && isAlive && !cluster.isDrained(node))
-      .sort((a, b) => Number(b.replayedLsn - a.replayedLsn));
-    const successor = group.operations.successorAmong(standbys.map(({ node }) => node));
-    if (successor !== undefined) return [group, successor];
-    throw new FolkmootError(
-      'CONFLICT',
-      'no other node can become the primary of PostgreSQL: none follows this one that is not drained',
-      'Nothing was changed. See folkmoot pg status and folkmoot status.',
-    );
-  });
+  const mayTakeOver = ({ node, role, isAlive }: ServerPicture): boolean =>
+    role === 'standby' && isAlive && !cluster.isDrained(node);
+  const choose = async (group: PostgresGroup): Promise<[PostgresGroup, NodeId]> => {
+    if (!group.view().servers.some(mayTakeOver)) {
+      throw new FolkmootError(
+        'CONFLICT',
+        'no other node can become the primary of PostgreSQL: none follows this one that is not drained',
+        'Nothing was changed. See folkmoot pg status and folkmoot status.',
+      );
+    }
+    const forcedBy = `folkmoot pg switchover --force${group.id === FIRST_GROUP ? '' : ` --group=${group.id}`}`;
+    const planned = new PlannedOperations(group, cluster.rpc, cluster.clock);
+    return [group, await planned.checkSwitchover(POSTGRES_PATIENCE_MS, { forcedBy, onWarning })];
+  };
+  return Promise.all(own.map(choose));
 }

@@ -80,8 +80,12 @@ async function expectRefusalUnlessForced(primary: ClusterNode): Promise<void> {
   const refused = await switchOver();
   expect(refused).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*--force/s) });
   expect(refused.stderr).not.toContain('unmarked');
-  const notDrained = await folkmoot('drain', primary.name, host);
+  const [notDrained, dryRun] = await Promise.all([
+    folkmoot('drain', primary.name, host),
+    folkmoot('drain', primary.name, host, '--dry-run'),
+  ]);
   expect(notDrained).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*pg switchover --force/s) });
+  expect(dryRun).toMatchObject({ code: 1, stderr: expect.stringMatching(/slot unread.*pg switchover --force/s) });
   expect(await switchOver('--force')).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/slot unmarked.*slot unread/s),

@@ -3,6 +3,7 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { commandAt } from '../support/postgres-groups.ts';
 import { askServer, connectPostgres, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
@@ -70,6 +71,16 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
     const answer = await askServer(standby, 'SELECT pg_is_in_recovery()').catch(String);
     await started;
     expect(answer).toBe(true);
+  });
+
+  test('is prepared by a drain, which warns of what the change of primary empties', async () => {
+    const primary = await startAll();
+    await askServer(primary, 'CREATE UNLOGGED TABLE scratch AS SELECT 1');
+    expect(await commandAt(primary, 'drain', primary.name)).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/^warning: .*unlogged tables/),
+    });
+    await commandAt(primary, 'drain', primary.name, '--undo');
   });
 
   test('of the last standby lets running commits finish, and holds new ones until one is back', async () => {

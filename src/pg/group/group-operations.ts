@@ -87,6 +87,14 @@ export class GroupOperations {
     return primary;
   }
 
+  /** Whom `plannedSwitchover` would choose, after the same waits, refusals and warnings. Nothing is changed. */
+  async checkSwitchover(patience_ms: number, options: PlannedOptions, obstaclesOf: ObstaclesOf): Promise<NodeId> {
+    const end_ms = this.#link.clock.monotonic_ms() + patience_ms / 2;
+    const { successor, obstacles } = await this.#untilUnblocked(this.#record(), 0, end_ms, options, obstaclesOf);
+    passObstacles(obstacles, options);
+    return successor.node;
+  }
+
   async #untilUnblocked(
     record: GroupRecord,
     target: NodeId,

@@ -27,11 +27,12 @@ export class PlannedOperations {
   }
 
   async switchover(target: NodeId, timeout_ms: number, options: PlannedOptions = {}): Promise<NodeId> {
-    const epoch = this.#group.record?.epoch;
-    const { general, byNode } = await this.#find('switchover');
-    if (this.#group.record?.epoch !== epoch) throw primaryChanged();
-    const obstaclesOf = (node: NodeId): Obstacle[] => general.concat(byNode.get(node) ?? []);
-    return this.#group.operations.plannedSwitchover(target, timeout_ms, options, obstaclesOf);
+    return this.#group.operations.plannedSwitchover(target, timeout_ms, options, await this.#switchoverObstacles());
+  }
+
+  /** Resolves with the successor that a switchover would have, or rejects as it would. */
+  async checkSwitchover(timeout_ms: number, options: PlannedOptions): Promise<NodeId> {
+    return this.#group.operations.checkSwitchover(timeout_ms, options, await this.#switchoverObstacles());
   }
 
   upgrade(version: number, options: PlannedOptions = {}): Promise<number> {
@@ -39,6 +40,13 @@ export class PlannedOperations {
       const { general, byNode } = await this.#find('upgrade', { version });
       passObstacles([...general, ...byNode.values()], options);
     });
+  }
+
+  async #switchoverObstacles(): Promise<(node: NodeId) => Obstacle[]> {
+    const epoch = this.#group.record?.epoch;
+    const { general, byNode } = await this.#find('switchover');
+    if (this.#group.record?.epoch !== epoch) throw primaryChanged();
+    return (node) => general.concat(byNode.get(node) ?? []);
   }
 
   /** A primary that does not answer may be the very reason for the operation, so that is only a warning. */
