@@ -5,10 +5,10 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { CQL_POINTS, CqlLoad, type CqlResult, READS } from './cql/load.ts';
+import { CQL_POINTS, CqlLoad, type CqlPoint, type CqlResult, READS } from './cql/load.ts';
 import { cqlTables } from './cql/report.ts';
 import type { CqlResults, CqlSide } from './cql/results.ts';
-import type { Endpoint } from './load/client.ts';
+import { JvmCompilers } from './measure/jvm-compilers.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { measureWhenSteady } from './measure/steady.ts';
 import { Flags } from './options.ts';
@@ -18,6 +18,9 @@ import { FolkmootCluster } from './servers/folkmoot.ts';
 
 /** bench/dist/ is two folders below the package. */
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
+/** Of Cassandra's CPU in a pass over all points. It is warm once its compilers take no more. */
+const COMPILER_SHARE_MAX = 0.03;
+const PASSES_MAX = 60;
 
 const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache Cassandra.', {
   cassandra: {
@@ -29,7 +32,7 @@ const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache
   clients: { default: '64', help: 'statements under way at a time' },
   rounds: { default: '6', help: 'of every point, without a pause, once its rate has stopped rising' },
   seconds: { default: '11', help: 'of a round of writes; reads take half as long' },
-  'start-seconds': { default: '5', help: 'load of each kind after a start, for the compilers of both' },
+  'start-seconds': { default: '5', help: 'of each point in a pass of the warm-up' },
   only: { default: '', help: `${CQL_POINTS.join(', ')}; all when left out` },
   side: { default: '', help: 'folkmoot or cassandra; both when left out' },
   out: { default: '', help: 'the folder of cql-NODES.json and cql-NODES.md; bench/results when left out' },
@@ -41,10 +44,14 @@ const nodeCount = flags.number('nodes');
 const points = CQL_POINTS.filter((point) => flags.list('only').length === 0 || flags.list('only').includes(point));
 const folder = makeWorkFolder(root, undefined);
 const clients = flags.number('clients');
+const start_s = flags.number('start-seconds');
 
-interface Servers {
-  readonly pids: readonly number[];
-  stop(): Promise<void>;
+interface Side {
+  readonly name: CqlSide;
+  readonly servers: { readonly pids: readonly number[]; stop(): Promise<void> };
+  readonly load: CqlLoad;
+  /** Of each point, before the first is measured. */
+  readonly warmup_s: number;
 }
 
 async function main(): Promise<void> {
@@ -62,18 +69,14 @@ async function main(): Promise<void> {
   const whyNot = CassandraCluster.whyNot(flags.text('cassandra'));
   if (whyNot !== undefined) console.log(`Apache Cassandra is not measured: ${whyNot}`);
   const wants = (side: CqlSide): boolean => flags.text('side') === '' || flags.text('side') === side;
-  if (wants('folkmoot')) {
-    const cluster = await FolkmootCluster.create({ root, folder: join(folder, 'folkmoot'), nodeCount });
-    await measureSide('folkmoot', cluster, cluster.cqlNodes, results);
-  }
-  if (whyNot === undefined && wants('cassandra')) {
-    const cluster = await CassandraCluster.create({
-      home: flags.text('cassandra'),
-      folder: join(folder, 'cassandra'),
-      nodeCount,
-      heap_mib: flags.number('heap'),
-    });
-    await measureSide('cassandra', cluster, cluster.nodes, results);
+  const sides: Side[] = [];
+  if (whyNot === undefined && wants('cassandra')) sides.push(await startCassandra());
+  if (wants('folkmoot')) sides.unshift(await startFolkmoot());
+  // A point's two sides follow each other, since the speed of a shared machine drifts.
+  for (const point of points) for (const side of sides) await measurePoint(point, side, results);
+  for (const { load, servers } of sides) {
+    load.close();
+    await servers.stop();
   }
   mkdirSync(out, { recursive: true });
   writeFileSync(file, `${JSON.stringify(results, null, 1)}\n`);
@@ -82,28 +85,45 @@ async function main(): Promise<void> {
   console.log(`\n${tables}`);
 }
 
-async function measureSide(
-  side: CqlSide,
-  servers: Servers,
-  nodes: readonly Endpoint[],
-  { rounds, warmup_s }: CqlResults,
-): Promise<void> {
-  const load = await CqlLoad.open(nodes, root);
-  const start_s = flags.number('start-seconds');
-  for (const point of points)
-    await load.measure(point, servers.pids, { clients, warmup_ms: start_s * 1_000, window_ms: 1 });
-  for (const point of points) {
-    const window_s = flags.number('seconds') / (READS.includes(point) ? 2 : 1);
-    const steady = await measureWhenSteady(flags.number('rounds'), async () => {
-      const result = await load.measure(point, servers.pids, { clients, warmup_ms: 0, window_ms: window_s * 1_000 });
-      console.log(`${side.padEnd(10)} ${point.padEnd(7)} ${windowText(result)}`);
-      return result;
-    });
-    rounds[side][point] = steady.rounds;
-    warmup_s[side][point] = start_s + steady.warmupWindows * window_s;
+async function startFolkmoot(): Promise<Side> {
+  const servers = await FolkmootCluster.create({ root, folder: join(folder, 'folkmoot'), nodeCount });
+  const load = await CqlLoad.open(servers.cqlNodes, root);
+  await warmAllPoints(load, servers.pids);
+  return { name: 'folkmoot', servers, load, warmup_s: start_s };
+}
+
+/** Its rate can stand still for a minute while the JVMs are still compiling, so the compilers are watched instead. */
+async function startCassandra(): Promise<Side> {
+  const servers = await CassandraCluster.create({
+    home: flags.text('cassandra'),
+    folder: join(folder, 'cassandra'),
+    nodeCount,
+    heap_mib: flags.number('heap'),
+  });
+  const compilers = new JvmCompilers(servers.pids);
+  const load = await CqlLoad.open(servers.nodes, root);
+  for (let pass = 1; pass <= PASSES_MAX; pass++) {
+    const share = await compilers.shareDuring(() => warmAllPoints(load, servers.pids));
+    console.log(`cassandra  warm-up ${pass}: the compilers took ${(100 * share).toFixed(1)} % of its CPU`);
+    if (share <= COMPILER_SHARE_MAX) return { name: 'cassandra', servers, load, warmup_s: pass * start_s };
   }
-  load.close();
-  await servers.stop();
+  throw new Error(`Cassandra is still compiling after ${PASSES_MAX} passes`);
+}
+
+async function warmAllPoints(load: CqlLoad, pids: readonly number[]): Promise<void> {
+  for (const point of points) await load.measure(point, pids, { clients, warmup_ms: start_s * 1_000, window_ms: 1 });
+}
+
+async function measurePoint(point: CqlPoint, side: Side, { rounds, warmup_s }: CqlResults): Promise<void> {
+  const { name, servers, load } = side;
+  const window_s = flags.number('seconds') / (READS.includes(point) ? 2 : 1);
+  const steady = await measureWhenSteady(flags.number('rounds'), async () => {
+    const result = await load.measure(point, servers.pids, { clients, warmup_ms: 0, window_ms: window_s * 1_000 });
+    console.log(`${name.padEnd(10)} ${point.padEnd(7)} ${windowText(result)}`);
+    return result;
+  });
+  rounds[name][point] = steady.rounds;
+  warmup_s[name][point] = side.warmup_s + steady.warmupWindows * window_s;
 }
 
 function windowText({ opsPerSecond, p99_us, serverCpu_us, errors, errorSample }: CqlResult): string {

@@ -14,7 +14,11 @@ export function cpuOf_ms(pid: number): number {
 }
 
 export function mainThreadCpuOf_ms(pid: number): number {
-  return cpuFields_ms(`/proc/${pid}/task/${pid}/stat`);
+  return threadCpuOf_ms(pid, pid);
+}
+
+export function threadCpuOf_ms(pid: number, tid: number): number {
+  return cpuFields_ms(`/proc/${pid}/task/${tid}/stat`);
 }
 
 export function childrenOf(pid: number): number[] {

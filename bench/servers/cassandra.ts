@@ -102,6 +102,8 @@ export class CassandraCluster {
       `-Xmx${heap_mib}m`,
       '-XX:+UseG1GC',
       '-XX:+AlwaysPreTouch',
+      // They are watched from the start (measure/jvm-compilers.ts).
+      '-XX:-UseDynamicNumberOfCompilerThreads',
       '-Djava.security.manager=allow',
       ...EXPORTS.flatMap((name) => ['--add-exports', `${name}=ALL-UNNAMED`]),
       ...OPENS.flatMap((name) => ['--add-opens', `${name}=ALL-UNNAMED`]),
