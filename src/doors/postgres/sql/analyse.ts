@@ -139,7 +139,7 @@ function lookAtBlock(body: string, effects: MutableEffects): void {
     if (/\b(?:create|alter)\b/i.test(body)) effects.functions = true;
   }
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
-  if (/\bsetseed\b/i.test(body)) pin(effects, 'setting');
+  if (/\bsetseed\b|\bset\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'+seed'/i.test(body)) pin(effects, 'setting');
   if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
   const { customSettings, listedSettings, computedSetting, unmovable } = possibleStateOf(body);
   effects.custom.push(...customSettings);

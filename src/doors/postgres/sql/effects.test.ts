@@ -61,6 +61,8 @@ describe('what a statement does beside its transaction', () => {
       ['SET LOCAL seed = 0.5', { pin: 'setting' }],
       ["SELECT set_config('seed', '0.5', true)", { pin: 'setting' }],
       ['DO $$ BEGIN PERFORM setseed(0.5); END $$', { pin: 'setting' }],
+      ['DO $$ BEGIN SET LOCAL seed = 0.5; END $$', { pin: 'setting' }],
+      ["DO $$ BEGIN PERFORM set_config('seed', '0.5', true); END $$", { pin: 'setting' }],
       ['SET seed = 0.5', { pin: 'setting', settings: true }],
       ['DEALLOCATE PREPARE "A"', { deallocate: ['A'] }],
       ['DEALLOCATE a', { deallocate: ['a'] }],
