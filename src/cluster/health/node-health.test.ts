@@ -4,127 +4,78 @@ import type { Rpc } from '../transport/rpc.ts';
 import { ManualClock } from '../transport/world.test-support.ts';
 import { NodeHealth, type NodeHealthOptions } from './node-health.ts';
 
-test('a sick node is well once it is the only member', () => {
+/** Node 1 of three, all healthy but for what is given. */
+function rig(liveness: object = {}, options: Partial<NodeHealthOptions> = {}) {
   let now_ms = 0;
-  let peers = [2];
-  let hear: (report: object, from: number) => void = () => undefined;
-  const serve = (_procedure: unknown, handler: typeof hear): void => {
-    hear = handler;
+  let handler: (report: object, from: number) => void = () => undefined;
+  const serve = (_procedure: unknown, given: typeof handler): void => {
+    handler = given;
   };
-  const liveness = {
-    stats: () => ({ peers: [] }),
-    supportFor: () => 1,
-    supportFrom: () => 1,
-    recentSync_ms: () => 900,
-  };
+  const healthy = { stats: () => ({ peers: [] }), supportFor: () => 1, supportFrom: () => 1, recentSync_ms: () => 1 };
   const health = new NodeHealth({
     clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
     logger: silentLogger,
     rpc: { serve, call: () => undefined } as unknown as Rpc,
-    liveness: liveness as unknown as NodeHealthOptions['liveness'],
-    self: () => 1,
-    peers: () => peers,
-    nameOf: String,
-    isConnected: () => true,
-    probe: () => Promise.resolve(true),
-    isDeaf: () => undefined,
-  });
-  for (; now_ms < 20_000; now_ms += 250) {
-    hear({ unreachable: [], lossy: [], sync_ms: 1, sickness: '' }, 2);
-    health.step();
-  }
-  expect(health.sicknessOf(1)).toBe('slow disk');
-  peers = [];
-  now_ms += 5_000;
-  health.step();
-  expect(health.sicknessOf(1)).toBe('');
-});
-
-test('a node is not isolated before it has reached its first peer', () => {
-  let now_ms = 0;
-  let support = 0;
-  const liveness = {
-    stats: () => ({ peers: [] }),
-    supportFor: () => support,
-    supportFrom: () => support,
-    recentSync_ms: () => 1,
-  };
-  const health = new NodeHealth({
-    clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
-    logger: silentLogger,
-    rpc: { serve: () => undefined, call: () => undefined } as unknown as Rpc,
-    liveness: liveness as unknown as NodeHealthOptions['liveness'],
+    liveness: { ...healthy, ...liveness } as unknown as NodeHealthOptions['liveness'],
     self: () => 1,
     peers: () => [2, 3],
     nameOf: String,
     isConnected: () => true,
     probe: () => Promise.resolve(true),
     isDeaf: () => undefined,
+    ...options,
   });
+  const hear = (from: number, lossy: number[] = []) =>
+    handler({ unreachable: [], lossy, sync_ms: 1, sickness: '' }, from);
+  const run = (duration_ms: number, beforeStep: () => void = () => undefined): void => {
+    for (const end_ms = now_ms + duration_ms; now_ms < end_ms; now_ms += 250) {
+      beforeStep();
+      health.step();
+    }
+  };
+  return { health, hear, run };
+}
+
+test('a sick node is well once it is the only member', () => {
+  let peers = [2];
+  const { health, hear, run } = rig({ recentSync_ms: () => 900 }, { peers: () => peers });
+  run(20_000, () => hear(2));
+  expect(health.sicknessOf(1)).toBe('slow disk');
+  peers = [];
+  run(5_000);
+  expect(health.sicknessOf(1)).toBe('');
+});
+
+test('a node is not isolated before it has reached its first peer', () => {
+  let support = 0;
+  const { health, run } = rig({ supportFor: () => support, supportFrom: () => support });
   const verdicts = [0, 1, 0].map((generation) => {
     support = generation;
-    for (const end_ms = now_ms + 1_000; now_ms < end_ms; now_ms += 250) health.step();
+    run(1_000);
     return health.isIsolated;
   });
   expect(verdicts).toEqual([false, false, true]);
 });
 
 test('a peer is no place to lead from while it reports loss that this node has not counted', () => {
-  let hear: (report: object, from: number) => void = () => undefined;
-  const serve = (_procedure: unknown, handler: typeof hear): void => {
-    hear = handler;
-  };
-  const health = new NodeHealth({
-    clock: new ManualClock(),
-    logger: silentLogger,
-    rpc: { serve } as unknown as Rpc,
-    liveness: {} as NodeHealthOptions['liveness'],
-    self: () => 1,
-    peers: () => [2, 3],
-    nameOf: String,
-    isConnected: () => true,
-    probe: () => Promise.resolve(true),
-    isDeaf: () => undefined,
-  });
+  const { health, hear } = rig();
   const verdicts = [[], [1], [3]].map((lossy) => {
-    hear({ unreachable: [], lossy, sync_ms: 1, sickness: '' }, 2);
+    hear(2, lossy);
     return health.isWell(2);
   });
   expect(verdicts).toEqual([true, false, true]);
 });
 
 test('the time in which a link has only lost packets does not confirm that it is down', () => {
-  let now_ms = 0;
   let sequenceGaps = 0;
   let isUp = true;
-  let hear: (report: object, from: number) => void = () => undefined;
-  const serve = (_procedure: unknown, handler: typeof hear): void => {
-    hear = handler;
-  };
-  const liveness = {
-    stats: () => ({ peers: [{ node: 2, sequenceGaps }] }),
-    supportFor: () => 1,
-    supportFrom: () => 1,
-    recentSync_ms: () => 1,
-  };
-  const health = new NodeHealth({
-    clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
-    logger: silentLogger,
-    rpc: { serve, call: () => undefined } as unknown as Rpc,
-    liveness: liveness as unknown as NodeHealthOptions['liveness'],
-    self: () => 1,
-    peers: () => [2, 3],
-    nameOf: String,
-    isConnected: (node) => isUp || node === 3,
-    probe: () => Promise.resolve(true),
-    isDeaf: () => undefined,
-  });
+  const stats = () => ({ peers: [{ node: 2, sequenceGaps }] });
+  const { health, hear, run } = rig({ stats }, { isConnected: (node) => isUp || node === 3 });
   const sicknessAfter = (duration_ms: number): string => {
-    for (const end_ms = now_ms + duration_ms; now_ms < end_ms; now_ms += 250) {
+    run(duration_ms, () => {
       sequenceGaps += 1;
-      hear({ unreachable: [], lossy: [], sync_ms: 1, sickness: '' }, 3);
-      health.step();
-    }
+      hear(3);
+    });
     return health.sicknessOf(1);
   };
   expect(sicknessAfter(5_000)).toBe('');
