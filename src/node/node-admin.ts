@@ -19,7 +19,7 @@ import { stepAfterForming } from './forming.ts';
 import type { NodeParts } from './node-parts.ts';
 import { NodePlans, refuseFactorBeforeUpgrade } from './plans.ts';
 import { checkGroup } from './postgres-checkups.ts';
-import { POSTGRES_PATIENCE_MS, successorsOf } from './postgres-groups.ts';
+import { handOverTo, POSTGRES_PATIENCE_MS, successorsOf } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
 import { storeAdmin } from './store-admin.ts';
 
@@ -32,6 +32,8 @@ export class NodeAdmin implements AdminSource {
   readonly #parts: NodeParts;
   readonly #life: Life;
   readonly plans: AdminSource['plans'];
+  /** Of drains: one that is still checking must not outlive its undo. */
+  #undos = 0;
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
 
@@ -106,17 +108,24 @@ export class NodeAdmin implements AdminSource {
   async setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void> {
     const { cluster, groups, options } = this.#parts;
     if (!isDrained) {
+      this.#undos += 1;
       cluster.leadAgain();
       return;
     }
-    const successors = await successorsOf(groups, cluster, onWarning);
+    const undos = this.#undos;
+    const warnings = new Set<string>();
+    const warn = (warning: string): void => void warnings.add(warning);
+    const successors = await successorsOf(groups, cluster, warn);
+    if (this.#undos !== undos)
+      throw new FolkmootError('CONFLICT', 'the drain was undone meanwhile', 'Nothing was changed.');
     await cluster.leadNothing(options.drainTimeout_ms);
     try {
-      for (const [{ operations }, node] of successors) await operations.switchover(node, POSTGRES_PATIENCE_MS);
+      await handOverTo(successors, groups, cluster, warn);
     } catch (error) {
       cluster.leadAgain();
       throw error;
     }
+    for (const warning of warnings) onWarning?.(warning);
   }
 
   nextStep(): string {

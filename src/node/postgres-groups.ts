@@ -42,20 +42,41 @@ export function successorsOf(
   cluster: Cluster,
   onWarning: (warning: string) => void = () => undefined,
 ): Promise<[PostgresGroup, NodeId][]> {
-  const own = groups.all.filter(({ record }) => record?.primary === cluster.identity.node && record.voters.length > 1);
-  const mayTakeOver = ({ node, role, isAlive }: ServerPicture): boolean =>
-    role === 'standby' && isAlive && !cluster.isDrained(node);
+  const isStandby = ({ role, isAlive }: ServerPicture): boolean => role === 'standby' && isAlive;
   const choose = async (group: PostgresGroup): Promise<[PostgresGroup, NodeId]> => {
-    if (!group.view().servers.some(mayTakeOver)) {
-      throw new FolkmootError(
-        'CONFLICT',
-        'no other node can become the primary of PostgreSQL: none follows this one that is not drained',
-        'Nothing was changed. See folkmoot pg status and folkmoot status.',
-      );
+    if (group.view().servers.some((server) => isStandby(server) && !cluster.isDrained(server.node))) {
+      const planned = new PlannedOperations(group, cluster.rpc, cluster.clock);
+      const successor = await planned.checkSwitchover(POSTGRES_PATIENCE_MS, { forcedBy: forcedBy(group), onWarning });
+      if (!cluster.isDrained(successor)) return [group, successor];
     }
-    const forcedBy = `folkmoot pg switchover --force${group.id === FIRST_GROUP ? '' : ` --group=${group.id}`}`;
-    const planned = new PlannedOperations(group, cluster.rpc, cluster.clock);
-    return [group, await planned.checkSwitchover(POSTGRES_PATIENCE_MS, { forcedBy, onWarning })];
+    throw new FolkmootError(
+      'CONFLICT',
+      'no other node can become the primary of PostgreSQL: none follows this one that is not drained and has its libraries',
+      'Nothing was changed. See folkmoot pg status and folkmoot status.',
+    );
   };
-  return Promise.all(own.map(choose));
+  return Promise.all(groups.all.filter((group) => mustHandOver(group, cluster)).map(choose));
+}
+
+/** Primaries may have moved, and slots may have been made, since the successors were chosen. */
+export async function handOverTo(
+  successors: readonly [PostgresGroup, NodeId][],
+  groups: PostgresGroups,
+  cluster: Cluster,
+  onWarning: (warning: string) => void,
+): Promise<void> {
+  for (const [group, node] of successors) {
+    if (!mustHandOver(group, cluster)) continue;
+    await group.operations.plannedSwitchover(node, POSTGRES_PATIENCE_MS, { forcedBy: forcedBy(group), onWarning });
+  }
+  if (groups.all.some((group) => mustHandOver(group, cluster)))
+    throw new FolkmootError('CONFLICT', 'this node has become a primary of PostgreSQL meanwhile', 'Drain it again.');
+}
+
+function mustHandOver({ record }: PostgresGroup, cluster: Cluster): boolean {
+  return record?.primary === cluster.identity.node && record.voters.length > 1;
+}
+
+function forcedBy({ id }: PostgresGroup): string {
+  return `folkmoot pg switchover --force${id === FIRST_GROUP ? '' : ` --group=${id}`}`;
 }
