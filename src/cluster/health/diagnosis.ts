@@ -24,6 +24,7 @@ export interface Vitals {
 }
 
 export interface Symptom {
+  readonly kind: 'outage' | 'loss' | 'disk';
   readonly text: string;
   /** It has to last so long. */
   readonly confirmAfter_ms: number;
@@ -47,16 +48,17 @@ export function diagnose(
     const [unreachable, lossy] = [own.unreachable.filter(isOwn), own.lossy.filter(isOwn)];
     const witnesses = betterLinked;
     if (unreachable.length > 0) {
-      return { text: `no link to ${names(unreachable)}`, witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
+      return { kind: 'outage', text: `no link to ${names(unreachable)}`, witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
     }
     const isDead = (node: NodeId): boolean => [...all.values()].every((vitals) => vitals.unreachable.includes(node));
     const toLiving = [...badLinks(self, all)].filter((node) => !isDead(node));
     const confirmAfter_ms = toLiving.length > 1 ? 0 : CONFIRM_ONE_LOSSY_LINK_MS;
-    if (lossy.length > 0) return { text: `packet loss to ${names(lossy)}`, witnesses, confirmAfter_ms };
+    if (lossy.length > 0) return { kind: 'loss', text: `packet loss to ${names(lossy)}`, witnesses, confirmAfter_ms };
   }
   const faster = [...peers].filter(([, { sync_ms }]) => sync_ms > 0 && sync_ms * SLOW_SYNC_RATIO <= own.sync_ms);
   if (own.sync_ms < SLOW_SYNC_MS || faster.length === 0) return null;
-  return { text: 'slow disk', witnesses: faster.map(([peer]) => peer), confirmAfter_ms: CONFIRM_AFTER_MS };
+  const witnesses = faster.map(([peer]) => peer);
+  return { kind: 'disk', text: 'slow disk', witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
 }
 
 type Links = Pick<Vitals, 'unreachable' | 'lossy'>;

@@ -82,3 +82,20 @@ test('the time in which a link has only lost packets does not confirm that it is
   isUp = false;
   expect([sicknessAfter(500), sicknessAfter(250)]).toEqual(['', 'no link to 2']);
 });
+
+test('the second outage of a link is confirmed no sooner than the first', () => {
+  let sequenceGaps = 0;
+  let isUp = true;
+  const stats = () => ({ peers: [{ node: 2, sequenceGaps }] });
+  const { health, hear, run } = rig({ stats }, { isConnected: (node) => isUp || node === 3 });
+  const sicknessAfter = (duration_ms: number, linkIsUp: boolean): string => {
+    isUp = linkIsUp;
+    run(duration_ms, () => {
+      sequenceGaps += 1;
+      hear(3);
+    });
+    return health.sicknessOf(1);
+  };
+  expect([sicknessAfter(3_000, true), sicknessAfter(250, false), sicknessAfter(3_000, true)]).toEqual(['', '', '']);
+  expect([sicknessAfter(500, false), sicknessAfter(250, false)]).toEqual(['', 'no link to 2']);
+});

@@ -52,9 +52,8 @@ export class NodeHealth {
   readonly #reports = new Map<NodeId, Report & { readonly at_ms: number }>();
   #unanswering: readonly NodeId[] = [];
   #sickness = '';
-  #symptomSince_ms: number | null = null;
-  /** The shortest time that any symptom since then has had to last. */
-  #confirmAfter_ms = Number.POSITIVE_INFINITY;
+  /** Since when there has been any symptom without a break, and since when one of the present kind. */
+  #symptom: { readonly kind: Symptom['kind']; readonly since_ms: number; readonly kindSince_ms: number } | null = null;
   #symptomAt_ms = Number.NEGATIVE_INFINITY;
   #probation_ms = 0;
   #isProbing = false;
@@ -143,18 +142,17 @@ export class NodeHealth {
 
   #judge(symptom: Symptom | null, now_ms: number): void {
     if (symptom === null) {
-      this.#symptomSince_ms = null;
-      this.#confirmAfter_ms = Number.POSITIVE_INFINITY;
+      this.#symptom = null;
       const isDue = this.#sickness !== '' && now_ms - this.#symptomAt_ms >= this.#probation_ms;
       if (isDue && !this.#isProbing) void this.#prove();
       return;
     }
-    const { confirmAfter_ms } = symptom;
-    // A graver symptom waits its own time: when a lossy peer falls silent, the others have yet to report that too.
-    if (confirmAfter_ms > 0 && confirmAfter_ms < this.#confirmAfter_ms) this.#symptomSince_ms = now_ms;
-    this.#confirmAfter_ms = Math.min(this.#confirmAfter_ms, confirmAfter_ms);
-    this.#symptomSince_ms ??= now_ms;
-    const confirmAt_ms = this.#symptomSince_ms + confirmAfter_ms;
+    const { kind, confirmAfter_ms } = symptom;
+    if (this.#symptom?.kind !== kind)
+      this.#symptom = { kind, since_ms: this.#symptom?.since_ms ?? now_ms, kindSince_ms: now_ms };
+    // Heavy loss takes a link down now and then, so outages count as loss. The reverse does not hold: when a lossy peer falls
+    // silent, the others have yet to report that too.
+    const confirmAt_ms = (kind === 'loss' ? this.#symptom.since_ms : this.#symptom.kindSince_ms) + confirmAfter_ms;
     if (!symptom.witnesses.some((node) => (this.#reports.get(node)?.at_ms ?? 0) >= confirmAt_ms)) return;
     if (this.#sickness === '') {
       const isRelapse = now_ms - this.#symptomAt_ms < RELAPSE_WITHIN_MS;
@@ -172,7 +170,7 @@ export class NodeHealth {
     const reached = peers().filter((node) => !this.#links.unreachable.includes(node));
     const answers = await Promise.all(reached.map(probe));
     this.#isProbing = false;
-    if (this.#symptomSince_ms !== null) return;
+    if (this.#symptom !== null) return;
     if (answers.length > 0 && answers.every(Boolean)) {
       this.#sickness = '';
       logger.info({}, 'this node is well again');
