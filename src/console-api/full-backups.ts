@@ -1,4 +1,5 @@
 /** A full backup ahead of the schedule. It goes where `--backup-to` says: nobody chooses a node's files over the network. */
+import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import { flag, recordOf } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -12,6 +13,9 @@ const TAKE = {
   result: recordOf({ hasSchedule: flag, begins: flag }),
 };
 const TIMEOUT_MS = 5_000;
+/** The backup follows the leader of the metadata group, and has no node meanwhile. Less than the timeout of the command. */
+const HANDOVER_MS = 20_000;
+const RETRY_MS = 250;
 
 interface BackupSchedule {
   /** False where another node or command runs the backup. */
@@ -37,15 +41,19 @@ export class FullBackups {
 
   /** Resolves with the name of the node that takes it. */
   async begin(): Promise<string> {
-    const { answers } = await askAll(this.#cluster, TAKE, {}, TIMEOUT_MS);
-    const runner = answers.find(({ result }) => result.begins);
-    if (runner !== undefined) return runner.name;
-    if (answers.some(({ result }) => result.hasSchedule)) {
-      const cure =
-        'Try again in a moment. If it lasts, look for "backup" in the logs of the nodes: another command may hold the target.';
-      throw new FolkmootError('UNAVAILABLE', 'no node runs the backup at present', cure);
-    }
-    const cure = 'Start all nodes with --backup-to=TARGET, or run folkmoot backup TARGET.';
-    throw new FolkmootError('NOT_FOUND', 'this cluster does not back itself up', cure);
+    const deadline_ms = performance.now() + HANDOVER_MS;
+    do {
+      const { answers } = await askAll(this.#cluster, TAKE, {}, TIMEOUT_MS);
+      const runner = answers.find(({ result }) => result.begins);
+      if (runner !== undefined) return runner.name;
+      if (!answers.some(({ result }) => result.hasSchedule)) {
+        const cure = 'Start all nodes with --backup-to=TARGET, or run folkmoot backup TARGET.';
+        throw new FolkmootError('NOT_FOUND', 'this cluster does not back itself up', cure);
+      }
+      await pause(RETRY_MS, null, { ref: false });
+    } while (performance.now() < deadline_ms);
+    const cure =
+      'Try again in a minute. If it lasts, look for "backup" in the logs of the nodes: another command may hold the target.';
+    throw new FolkmootError('UNAVAILABLE', 'no node runs the backup at present', cure);
   }
 }

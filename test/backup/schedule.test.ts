@@ -39,4 +39,12 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
   expect(asked).toMatchObject({ code: 0, stdout: expect.stringContaining('begins a full backup') });
   await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(2);
   expect((await folkmoot('backup', 'verify', target, '--passphrase=hush')).code).toBe(0);
+
+  // Asked while the backup goes over to another node, the request waits for that node.
+  await cluster.restart(runner);
+  const second = cluster.nodes.find(({ name }) => asked.stdout.startsWith(`${name} `)) as ClusterNode;
+  await cluster.kill(second);
+  const admin = `--host=${runner.host}:${runner.ports.admin}`;
+  expect(await folkmoot('backup', '--now', admin, `--ca=${cluster.ca}`)).toMatchObject({ code: 0, stderr: '' });
+  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(3);
 });

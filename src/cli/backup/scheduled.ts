@@ -42,6 +42,7 @@ export class ScheduledBackup {
   readonly #schedule: Schedule;
   readonly #options: OptionValues;
   readonly #log: Logger;
+  #node: BackedUpNode | undefined;
   #timer: NodeJS.Timeout | undefined;
   #child: ChildProcess | null = null;
   /** The child holds the target's lease. */
@@ -63,6 +64,7 @@ export class ScheduledBackup {
   }
 
   start(node: BackedUpNode): void {
+    this.#node = node;
     const notes = new ScheduleNotes(askerOf(node), this.#schedule);
     let looks = 0;
     this.#timer = setInterval(() => {
@@ -75,6 +77,8 @@ export class ScheduledBackup {
 
   /** False where another node or command runs the backup. */
   takeFull(): boolean {
+    // The next look would end the child, and the request with it.
+    if (this.#node?.leadsMetadata !== true) return false;
     if (!this.#isWriter || this.#child?.connected !== true || this.#child.killed) return false;
     this.#child.send('full');
     return true;
