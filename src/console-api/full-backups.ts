@@ -13,8 +13,8 @@ const TAKE = {
   result: recordOf({ hasSchedule: flag, begins: flag }),
 };
 const TIMEOUT_MS = 5_000;
-/** The backup follows the leader of the metadata group, and has no node meanwhile. Less than the timeout of the command. */
-const HANDOVER_MS = 20_000;
+/** The backup follows the leader of the metadata group. After a crash it first waits out the lease on the target. */
+export const HANDOVER_MS = 60_000;
 const RETRY_MS = 250;
 
 interface BackupSchedule {
@@ -52,8 +52,7 @@ export class FullBackups {
       }
       await pause(RETRY_MS, null, { ref: false });
     } while (performance.now() < deadline_ms);
-    const cure =
-      'Try again in a minute. If it lasts, look for "backup" in the logs of the nodes: another command may hold the target.';
+    const cure = 'Look for "backup" in the logs of the nodes: another command may hold the target.';
     throw new FolkmootError('UNAVAILABLE', 'no node runs the backup at present', cure);
   }
 }

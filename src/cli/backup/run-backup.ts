@@ -7,6 +7,7 @@ import type { RetentionRule } from '../../backup/repository/types.ts';
 import { askHistory } from '../../backup/schedule-notes.ts';
 import { PostgresCapture } from '../../backup/sql/groups.ts';
 import type { OptionValues } from '../../base/options.ts';
+import { HANDOVER_MS } from '../../console-api/full-backups.ts';
 import { adminClient } from '../admin-host.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink, stopSignal } from './link.ts';
@@ -43,7 +44,8 @@ export function backupOptionsOf(
 }
 
 export async function askForBackup({ options, print }: CommandContext): Promise<ExitCode> {
-  const { node } = (await adminClient(options).call('POST', '/api/full-backup', {})) as { node: string };
+  const client = adminClient({ ...options, 'timeout-ms': options['timeout-ms'] + HANDOVER_MS });
+  const { node } = (await client.call('POST', '/api/full-backup', {})) as { node: string };
   print(`${node} begins a full backup; "folkmoot backup status" names it when it is complete`);
   return ExitCode.ok;
 }
