@@ -63,6 +63,19 @@ it('a node that stops is given nothing back, whoever asks for that meanwhile', a
   expect(news.draining).toBe(true);
 });
 
+it('a drain whose last heir goes meanwhile says so, and not that its time ran out', async () => {
+  const lives_ms = [1];
+  const tablet = { replica: replicaId(1, 1), raft: { isLeader: true }, confState: { voters: [replicaId(2, 1)] } };
+  const node = duties({
+    host: () => ({ all: () => [tablet] }) as unknown as TabletHost,
+    watch: { aliveFor_ms: () => lives_ms.pop() ?? 0 } as unknown as PeerWatch,
+  });
+  await expect(node.leadNothing(1_000)).rejects.toMatchObject({
+    code: 'CONFLICT',
+    cure: expect.stringMatching(/^The node had begun to hand over, and leads again/),
+  });
+});
+
 it.each([0, 1])('leadership returns only to a node that hears this one (its support: %i)', (support) => {
   let transfers = 0;
   const replicas = [replicaId(2, 1), replicaId(1, 1)];

@@ -157,8 +157,8 @@ export class TabletDuties {
   }
 
   /**
-   * Other nodes lead everything from now on, until `leadAgain`. Rejects when they cannot, or not within `timeout_ms`: then all is as it was
-   * before.
+   * Other nodes lead everything from now on, until `leadAgain`. Rejects when they cannot, or not within `timeout_ms`: then the node leads
+   * again.
    */
   async leadNothing(timeout_ms: number): Promise<void> {
     this.refuseWithoutHeirs();
@@ -166,6 +166,7 @@ export class TabletDuties {
     const left = this.#led().length;
     if (left === 0) return;
     this.leadAgain();
+    this.refuseWithoutHeirs('The node had begun to hand over, and leads again.');
     throw new FolkmootError(
       'TIMED_OUT',
       `${left} tablets could not be handed over within ${timeout_ms} ms; the node leads again`,
@@ -174,9 +175,9 @@ export class TabletDuties {
   }
 
   /** Throws when no other node could lead something that this one leads. */
-  refuseWithoutHeirs(): void {
+  refuseWithoutHeirs(state = 'Nothing was changed.'): void {
     const stuck = this.#led().filter((tablet) => !this.#hasHeir(tablet));
-    if (stuck.length > 0) throw this.#noHeir(stuck.length);
+    if (stuck.length > 0) throw this.#noHeir(stuck.length, state);
   }
 
   /** The node takes part as any other. What it is the preferred leader of comes back to it, unless it is about to stop. */
@@ -192,15 +193,15 @@ export class TabletDuties {
     return led;
   }
 
-  #noHeir(count: number): FolkmootError {
+  #noHeir(count: number, state: string): FolkmootError {
     const drained = [...this.#metadata().nodes.values()].filter(({ id }) => this.#watch.isDraining(id));
     const names = drained.map(({ name }) => name).join(', ');
     return new FolkmootError(
       'CONFLICT',
       `no other node can lead ${count} of the tablets that this one leads${names === '' ? '' : `, as these are drained: ${names}`}`,
       names === ''
-        ? 'Nothing was changed. Start the nodes that are down, or let others join.'
-        : `Nothing was changed. Let them lead again first: folkmoot drain ${drained[0]?.name} --undo.`,
+        ? `${state} Start the nodes that are down, or let others join.`
+        : `${state} Let them lead again first: folkmoot drain ${drained[0]?.name} --undo.`,
     );
   }
 
