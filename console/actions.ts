@@ -40,6 +40,10 @@ function posting(
   return { verb, run: (values) => post(path, body(values)).then(() => done) };
 }
 
+function withWarnings(text: string, warnings: readonly string[] = []): string {
+  return [text, ...warnings.map((warning) => `Warning: ${warning}.`)].join(' ');
+}
+
 function choicesOf(nodes: readonly NodeStatus[]): NonNullable<Field['choices']> {
   return nodes.map(({ id, name }) => [String(id), name]);
 }
@@ -62,12 +66,12 @@ export function drain({ id, name, drained = false }: NodeStatus): Action {
     button: {
       verb: 'Drain',
       run: async () => {
-        const { leads } = await post<{ leads: number }>(path, {});
-        if (leads === 0) return `${name} is drained.`;
+        const { leads, warnings } = await post<{ leads: number; warnings?: string[] }>(path, {});
+        if (leads === 0) return withWarnings(`${name} is drained.`, warnings);
         throw new ApiError(
           'CONFLICT',
           `${name} still leads ${counted(leads, 'tablet')}`,
-          'See the overview before you stop it.',
+          withWarnings('See the overview before you stop it.', warnings),
         );
       },
     },
@@ -204,8 +208,8 @@ export function switchOver(standbys: readonly NodeStatus[], group = 1): Action {
       verb: 'Switch over',
       run: async ({ node, force }) => {
         const body = { node: Number(node), group, force: force === 'yes' };
-        const { warnings = [] } = await post<{ warnings?: string[] }>('postgres/switchover', body);
-        return ['PostgreSQL has its new primary.', ...warnings.map((warning) => `Warning: ${warning}.`)].join(' ');
+        const { warnings } = await post<{ warnings?: string[] }>('postgres/switchover', body);
+        return withWarnings('PostgreSQL has its new primary.', warnings);
       },
     },
   };

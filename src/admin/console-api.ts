@@ -296,6 +296,6 @@ export interface ConsoleSource {
   statements(): Promise<Statements>;
   query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult>;
   /** As `AdminSource.setDrained`, for any node. Resolves with the number of tablets that it leads then. */
-  setDrained(node: NodeId, isDrained: boolean): Promise<number>;
+  setDrained(node: NodeId, isDrained: boolean, onWarning?: (warning: string) => void): Promise<number>;
   lab(request: LabRequest): Promise<Lab>;
 }

@@ -126,7 +126,10 @@ export const ROUTES: readonly Route[] = [
     summary: 'The same for any node.',
     answer: async (source, request) => {
       const node = nodeIn(source.status(), request);
-      return json(200, { node, leads: await source.console.setDrained(node, !isUndo(request.body)) });
+      return planned({}, async ({ onWarning }) => ({
+        node,
+        leads: await source.console.setDrained(node, !isUndo(request.body), onWarning),
+      }));
     },
   },
   {

@@ -21,7 +21,7 @@ export interface ConsoleNode {
   checkup(): Promise<Checkup>;
   moves(): Promise<readonly MoveStatus[]>;
   disk(): NodeVitals['disk'];
-  setDrained(isDrained: boolean): Promise<void>;
+  setDrained(isDrained: boolean, onWarning: (warning: string) => void): Promise<void>;
   onlyReadsRedis(words: readonly Uint8Array[]): boolean;
   /** Asks this node's own PostgreSQL servers; no rows where there is none. */
   queryPostgres(sql: string): Promise<readonly Row[]>;

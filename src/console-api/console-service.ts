@@ -12,7 +12,7 @@ import type {
   TabletReport,
 } from '../admin/console-api.ts';
 import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
-import { count, flag, orNull, recordOf, type Shape, text } from '../base/shape.ts';
+import { count, flag, listOf, optional, orNull, recordOf, type Shape, text } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { gatherCauses, serveCauses } from './causes.ts';
@@ -28,7 +28,11 @@ const DRAIN = {
   name: 'console.drain',
   since: ClusterVersion.v0_3,
   argument: flag,
-  result: recordOf({ leads: count, failure: orNull(recordOf({ code: text as Shape<ErrorCode>, text, cure: text })) }),
+  result: recordOf({
+    leads: count,
+    warnings: optional(listOf(text)),
+    failure: orNull(recordOf({ code: text as Shape<ErrorCode>, text, cure: text })),
+  }),
 };
 const DRAIN_TIMEOUT_MS = 60_000;
 const NEW_LEADERS_MS = 3_000;
@@ -61,12 +65,15 @@ export class ConsoleService implements ConsoleSource {
     this.#statements = new SharedAnswer(node.cluster.clock, () => gatherStatements(node));
     serveCauses(node);
     serveStatements(node);
-    node.cluster.rpc.serve(DRAIN, (isDrained) =>
-      node.setDrained(isDrained).then(
-        async () => ({ leads: await tabletsLedBy(node, isDrained ? NEW_LEADERS_MS : 0), failure: null }),
-        (error: unknown) => ({ leads: 0, failure: describeError(error) }),
-      ),
-    );
+    node.cluster.rpc.serve(DRAIN, (isDrained) => {
+      const warnings: string[] = [];
+      return node
+        .setDrained(isDrained, (warning) => warnings.push(warning))
+        .then(
+          async () => ({ leads: await tabletsLedBy(node, isDrained ? NEW_LEADERS_MS : 0), warnings, failure: null }),
+          (error: unknown) => ({ leads: 0, warnings, failure: describeError(error) }),
+        );
+    });
   }
 
   offerLab(link: LabLink): void {
@@ -109,13 +116,14 @@ export class ConsoleService implements ConsoleSource {
     return this.#queries.run(door, query, user, from);
   }
 
-  async setDrained(node: NodeId, isDrained: boolean): Promise<number> {
+  async setDrained(node: NodeId, isDrained: boolean, onWarning?: (warning: string) => void): Promise<number> {
     const answer = await this.#node.cluster.rpc.call(node, DRAIN, isDrained, DRAIN_TIMEOUT_MS);
     if (answer === null) {
       const cure = 'It may be dead, or run a release before 0.3; see folkmoot status.';
       throw new FolkmootError('NODE_UNREACHABLE', `node ${node} has not answered`, cure);
     }
     if (answer.failure !== null) throw new FolkmootError(answer.failure.code, answer.failure.text, answer.failure.cure);
+    for (const warning of answer.warnings ?? []) onWarning?.(warning);
     return answer.leads;
   }
 

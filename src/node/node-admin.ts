@@ -56,7 +56,7 @@ export class NodeAdmin implements AdminSource {
       checkup: () => this.checkup(),
       moves: () => this.moves(),
       disk: () => diskUsage.space,
-      setDrained: (isDrained) => this.setDrained(isDrained),
+      setDrained: (isDrained, onWarning) => this.setDrained(isDrained, onWarning),
       onlyReadsRedis: (words) => redis.onlyReads(words),
       queryPostgres: (sql) => servers.inspect(sql),
     });

@@ -2,6 +2,7 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { commandAt } from '../support/postgres-groups.ts';
 import { askServer, connectPostgres, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
@@ -81,6 +82,17 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
       stdout: expect.stringMatching(/^warning: .*unlogged tables/),
     });
     await commandAt(primary, 'drain', primary.name, '--undo');
+  });
+
+  test("is prepared by the console's drain on any node, with the same warnings", async () => {
+    const primary = await startAll();
+    await askServer(primary, 'CREATE UNLOGGED TABLE IF NOT EXISTS scratch AS SELECT 1');
+    const { host, ports } = cluster.nodes.find((node) => node !== primary) as ClusterNode;
+    const login = () => ({ user: 'postgres', password: 'postgres' });
+    const admin = new AdminClient({ host, port: ports.admin, login }, SETTLE_MS);
+    const answer = await admin.call('POST', `/api/nodes/${primary.id}/drain`, {});
+    await admin.call('POST', `/api/nodes/${primary.id}/drain`, { undo: true });
+    expect(answer).toMatchObject({ leads: 0, warnings: expect.arrayContaining([expect.stringContaining('unlogged')]) });
   });
 
   test('of the last standby lets running commits finish, and holds new ones until one is back', async () => {
