@@ -7,6 +7,7 @@ const END_TO_END = END_TO_END_AREAS.map((area) => `test/${area}/*.test.ts`);
 const ALONE = [
   'src/doors/postgres/pool/causal-reads.test.ts',
   'src/node/metronome.test.ts',
+  'src/node/node-drain.test.ts',
   'src/node/open-store.test.ts',
   'src/pg/group/activity.test.ts',
   'src/pg/server/unknown-room.pg.test.ts',

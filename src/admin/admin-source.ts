@@ -66,8 +66,8 @@ export interface AdminSource {
   /** What the operator has to do after `init`, for people; empty when nothing. */
   nextStep?(): string;
   /**
-   * True: other nodes lead what this one leads, until it is told otherwise or started again; clients are served all the same. Rejects with
-   * nothing changed when nobody else can. False: it takes part as any other.
+   * True: other nodes lead what this one leads, until it is told otherwise or started again; clients are served all the same. Rejects when
+   * nobody else can, and tells what it has changed by then. False: it takes part as any other.
    */
   setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void>;
   /** Raises the cluster version past every hold; rejects unless all members answer and run this release. */

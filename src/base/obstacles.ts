@@ -1,6 +1,9 @@
 /** What a planned operation would break, and whether it goes on all the same. */
 import { FolkmootError } from './errors.ts';
 
+/** How the cure of a refusal begins. */
+export const NOTHING_CHANGED = 'Nothing was changed.';
+
 export interface Obstacle {
   readonly problem: string;
   readonly cure: string;
@@ -42,7 +45,7 @@ export function passObstacles(obstacles: readonly Obstacle[], options: PlannedOp
     const problems = blockers.map(({ problem }) => problem).join('; ');
     const isForcible = !blockers.some(({ resistsForce }) => resistsForce);
     const offer = isForcible ? ` To go on all the same, use ${options.forcedBy ?? '--force'}.` : '';
-    throw new FolkmootError('CONFLICT', problems, `Nothing was changed. ${cures}${offer}`);
+    throw new FolkmootError('CONFLICT', problems, `${NOTHING_CHANGED} ${cures}${offer}`);
   }
   for (const { problem } of obstacles) options.onWarning?.(problem);
 }

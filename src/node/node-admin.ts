@@ -16,10 +16,11 @@ import { pretendFull } from '../storage/free-space.ts';
 import { gatherCheckup } from './checkups.ts';
 import { clusterStatus, movesOf } from './cluster-status-of.ts';
 import { stepAfterForming } from './forming.ts';
+import { NodeDrain } from './node-drain.ts';
 import type { NodeParts } from './node-parts.ts';
 import { NodePlans, refuseFactorBeforeUpgrade } from './plans.ts';
 import { checkGroup } from './postgres-checkups.ts';
-import { handOverTo, POSTGRES_PATIENCE_MS, successorsOf } from './postgres-groups.ts';
+import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
 import { storeAdmin } from './store-admin.ts';
 
@@ -31,9 +32,8 @@ export interface Life extends Pick<AdminSource, 'init' | 'ready' | 'whyNodeIsNot
 export class NodeAdmin implements AdminSource {
   readonly #parts: NodeParts;
   readonly #life: Life;
+  readonly #drain: NodeDrain;
   readonly plans: AdminSource['plans'];
-  /** Of drains: one that is still checking must not outlive its undo. */
-  #undos = 0;
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
 
@@ -42,7 +42,8 @@ export class NodeAdmin implements AdminSource {
     this.#life = life;
     const { options, cluster, groups, doors, redis, servers, certificates, diskUsage } = parts;
     const { logger } = options;
-    this.plans = new NodePlans(cluster, groups, () => this.status());
+    this.#drain = new NodeDrain(cluster, groups, options.drainTimeout_ms);
+    this.plans = new NodePlans(cluster, groups, this.#drain, () => this.status());
     this.store = storeAdmin(() => cluster.storage?.store, logger);
     this.console = new ConsoleService({
       cluster,
@@ -106,26 +107,8 @@ export class NodeAdmin implements AdminSource {
   }
 
   async setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void> {
-    const { cluster, groups, options } = this.#parts;
-    if (!isDrained) {
-      this.#undos += 1;
-      cluster.leadAgain();
-      return;
-    }
-    const undos = this.#undos;
-    const warnings = new Set<string>();
-    const warn = (warning: string): void => void warnings.add(warning);
-    const successors = await successorsOf(groups, cluster, warn);
-    if (this.#undos !== undos)
-      throw new FolkmootError('CONFLICT', 'the drain was undone meanwhile', 'Nothing was changed.');
-    await cluster.leadNothing(options.drainTimeout_ms);
-    try {
-      await handOverTo(successors, groups, cluster, warn);
-    } catch (error) {
-      cluster.leadAgain();
-      throw error;
-    }
-    for (const warning of warnings) onWarning?.(warning);
+    if (isDrained) for (const warning of await this.#drain.drain()) onWarning?.(warning);
+    else this.#drain.undo();
   }
 
   nextStep(): string {

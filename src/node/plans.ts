@@ -20,16 +20,18 @@ import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { GroupOutlook } from '../pg/databases/server-placement.ts';
 import { hasNode, readersOf } from '../pg/group/group-record.ts';
 import { nodeOf } from '../tablet/replica-id.ts';
-import { successorsOf } from './postgres-groups.ts';
+import type { NodeDrain } from './node-drain.ts';
 
 export class NodePlans implements Plans {
   readonly #cluster: Cluster;
   readonly #groups: PostgresGroups;
+  readonly #drain: NodeDrain;
   readonly #status: () => ClusterStatus;
 
-  constructor(cluster: Cluster, groups: PostgresGroups, status: () => ClusterStatus) {
+  constructor(cluster: Cluster, groups: PostgresGroups, drain: NodeDrain, status: () => ClusterStatus) {
     this.#cluster = cluster;
     this.#groups = groups;
+    this.#drain = drain;
     this.#status = status;
   }
 
@@ -68,7 +70,7 @@ export class NodePlans implements Plans {
   }
 
   async previewDrain(): Promise<DrainReport> {
-    const postgres = (await successorsOf(this.#groups, this.#cluster)).map(([{ id }, to]) => ({ group: id, to }));
+    const postgres = (await this.#drain.successors()).map(([{ id }, to]) => ({ group: id, to }));
     this.#cluster.refuseDrainWithoutHeirs();
     const status = this.#status();
     const tablets = status.tablets.filter(({ leader }) => leader === status.self).map(({ id }) => id);

@@ -31,7 +31,7 @@ const SLOT_LOOK_MS = 500;
 type SlotReader = (record: GroupRecord) => Promise<readonly SlotAtStake[] | null>;
 
 /** What stands in the way of that successor, beside slots. */
-type ObstaclesOf = (node: NodeId) => readonly Obstacle[];
+export type ObstaclesOf = (node: NodeId) => readonly Obstacle[];
 
 interface SwitchoverPlan {
   readonly record: GroupRecord;

@@ -4,7 +4,7 @@ import { notChecked, type Obstacle, type PlannedOptions, passObstacles } from '.
 import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { askServer } from '../group/ask-server.ts';
-import { primaryChanged } from '../group/group-operations.ts';
+import { type ObstaclesOf, primaryChanged } from '../group/group-operations.ts';
 import { hasNode, membersOf } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { fileObstacles } from './file-obstacles.ts';
@@ -26,13 +26,19 @@ export class PlannedOperations {
     this.#clock = clock;
   }
 
-  async switchover(target: NodeId, timeout_ms: number, options: PlannedOptions = {}): Promise<NodeId> {
-    return this.#group.operations.plannedSwitchover(target, timeout_ms, options, await this.#switchoverObstacles());
+  /** `more`: the caller's own obstacles, which are asked for anew at each look. */
+  async switchover(
+    target: NodeId,
+    timeout_ms: number,
+    options: PlannedOptions = {},
+    more?: ObstaclesOf,
+  ): Promise<NodeId> {
+    return this.#group.operations.plannedSwitchover(target, timeout_ms, options, await this.#switchoverObstacles(more));
   }
 
   /** Resolves with the successor that a switchover would have, or rejects as it would. */
-  async checkSwitchover(timeout_ms: number, options: PlannedOptions): Promise<NodeId> {
-    return this.#group.operations.checkSwitchover(timeout_ms, options, await this.#switchoverObstacles());
+  async checkSwitchover(timeout_ms: number, options: PlannedOptions, more?: ObstaclesOf): Promise<NodeId> {
+    return this.#group.operations.checkSwitchover(timeout_ms, options, await this.#switchoverObstacles(more));
   }
 
   upgrade(version: number, options: PlannedOptions = {}): Promise<number> {
@@ -42,11 +48,11 @@ export class PlannedOperations {
     });
   }
 
-  async #switchoverObstacles(): Promise<(node: NodeId) => Obstacle[]> {
+  async #switchoverObstacles(more: ObstaclesOf = () => []): Promise<ObstaclesOf> {
     const epoch = this.#group.record?.epoch;
     const { general, byNode } = await this.#find('switchover');
     if (this.#group.record?.epoch !== epoch) throw primaryChanged();
-    return (node) => general.concat(byNode.get(node) ?? []);
+    return (node) => general.concat(byNode.get(node) ?? [], more(node));
   }
 
   /** A primary that does not answer may be the very reason for the operation, so that is only a warning. */
