@@ -334,7 +334,7 @@ export class Cluster implements Router, Tunnels {
     return this.#replicas.duties.drain(timeout_ms);
   }
 
-  /** Other nodes lead everything from now on; rejects with nothing changed when they cannot. */
+  /** Other nodes lead everything from now on; rejects when they cannot. */
   leadNothing(timeout_ms: number): Promise<void> {
     return this.#replicas.duties.leadNothing(timeout_ms);
   }

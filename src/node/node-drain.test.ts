@@ -22,6 +22,7 @@ type Step = 'tablets' | `${'check' | 'checkpoint' | 'switch'} ${number}`;
 
 class World {
   readonly drained = new Set<number>();
+  readonly replayed = new Map<number, bigint>();
   readonly groups: ReturnType<typeof groupIn>[];
   readonly #drains: NodeDrain[];
   readonly #events = new Map<Step, () => unknown>();
@@ -111,7 +112,7 @@ function groupIn(world: World, id: number, first: number) {
       name,
       role: roleOf(node),
       isAlive: true,
-      replayedLsn: 0n,
+      replayedLsn: world.replayed.get(node) ?? 0n,
     }));
     return { servers, majorVersion: 18 } as unknown as GroupPicture;
   };
@@ -257,4 +258,17 @@ test('a late refusal tells what has changed, and what that has lost', async () =
   expect(outcome).not.toContain('Nothing was changed');
   expect(outcome).toMatch(/slot late.*leads again.*group 1 has moved to n2.*slot uncopied.*--force --group=2/);
   expect(world.state).toEqual({ primaries: [2, 1], drained: [] });
+});
+
+test('a late failure of the catalog tells what has changed, too', async () => {
+  const world = new World(1, 1);
+  world.at('switch 2', () => Promise.reject(new Error('no leader')));
+  expect(await outcomeOf(world.node(1).drain())).toMatch(/no leader.*leads again.*group 1 has moved to n2/);
+});
+
+test('the standby that was prepared takes over, although another has replayed more by then', async () => {
+  const world = new World(1);
+  world.at('checkpoint 1', () => world.replayed.set(3, 1n));
+  await world.node(1).drain();
+  expect(world.state.primaries).toEqual([2]);
 });

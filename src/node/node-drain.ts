@@ -2,7 +2,7 @@
  * An operator's drain of this node, and its undo. A drain checks the switchover of each primary that the node has, then hands over the
  * tablets, and then the primaries. The check only spares a change that would be refused: each switchover chooses and checks anew.
  */
-import { FolkmootError } from '../base/errors.ts';
+import { describeError, FolkmootError } from '../base/errors.ts';
 import { NOTHING_CHANGED, type Obstacle, type PlannedOptions } from '../base/obstacles.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { NodeId } from '../cluster/view.ts';
@@ -126,8 +126,8 @@ function optionsFor({ id }: PostgresGroup): PlannedOptions {
 }
 
 /** A switchover that refuses knows only that it has changed nothing itself. */
-function afterChanges(error: unknown, changes: readonly string[]): unknown {
-  if (!(error instanceof FolkmootError)) return error;
-  const cure = [...changes, error.cure.replace(NOTHING_CHANGED, '').trim()].join(' ');
-  return new FolkmootError(error.code, error.message, cure, { cause: error });
+function afterChanges(error: unknown, changes: readonly string[]): FolkmootError {
+  const { code, text, cure } = describeError(error);
+  const advice = [...changes, cure.replace(NOTHING_CHANGED, '').trim()].join(' ');
+  return new FolkmootError(code, text, advice, { cause: error });
 }

@@ -76,6 +76,34 @@ it('a drain whose last heir goes meanwhile says so, and not that its time ran ou
   });
 });
 
+/** It leads a tablet whose heir is alive, and never catches up. */
+function withLaggingHeir(news: LeadershipNews, clock = new ManualClock()): TabletDuties {
+  const tablet = { replica: replicaId(1, 1), raft: { isLeader: true }, confState: { voters: [replicaId(2, 1)] } };
+  return duties({
+    news,
+    clock,
+    host: () => ({ all: () => [tablet], markDirty: () => undefined }) as unknown as TabletHost,
+    watch: { aliveFor_ms: () => 1, hearsThisNode: () => true } as unknown as PeerWatch,
+    tabletMembers: { handOver: () => undefined } as unknown as TabletMembers,
+  });
+}
+
+it('an undo ends the handing over of tablets', async () => {
+  const clock = new ManualClock();
+  const node = withLaggingHeir(newsOfOneNode(), clock);
+  const drain = node.leadNothing(1_000);
+  node.leadAgain();
+  clock.advance(1_000);
+  await expect(drain).resolves.toBeUndefined();
+});
+
+it('a drain that times out does not undo an earlier one', async () => {
+  const news = newsOfOneNode();
+  news.draining = true;
+  await expect(withLaggingHeir(news).leadNothing(0)).rejects.toThrow('the node stays drained');
+  expect(news.draining).toBe(true);
+});
+
 it.each([0, 1])('leadership returns only to a node that hears this one (its support: %i)', (support) => {
   let transfers = 0;
   const replicas = [replicaId(2, 1), replicaId(1, 1)];

@@ -157,19 +157,21 @@ export class TabletDuties {
   }
 
   /**
-   * Other nodes lead everything from now on, until `leadAgain`. Rejects when they cannot, or not within `timeout_ms`: then the node leads
-   * again.
+   * Other nodes lead everything from now on, until `leadAgain`, which also ends the wait. Rejects when they cannot, or not within
+   * `timeout_ms`: then the node is drained only if it was before.
    */
   async leadNothing(timeout_ms: number): Promise<void> {
     this.refuseWithoutHeirs();
+    const wasDrained = this.#news.draining;
     await this.#handAllOver(timeout_ms);
     const left = this.#led().length;
-    if (left === 0) return;
-    this.leadAgain();
-    this.refuseWithoutHeirs('The node had begun to hand over, and leads again.');
+    if (left === 0 || !this.#news.draining) return;
+    if (!wasDrained) this.leadAgain();
+    const state = wasDrained ? 'stays drained' : 'leads again';
+    this.refuseWithoutHeirs(`The node had begun to hand over, and ${state}.`);
     throw new FolkmootError(
       'TIMED_OUT',
-      `${left} tablets could not be handed over within ${timeout_ms} ms; the node leads again`,
+      `${left} tablets could not be handed over within ${timeout_ms} ms; the node ${state}`,
       'See folkmoot tablets: another replica has to be alive and have caught up. Then try again.',
     );
   }
@@ -215,7 +217,7 @@ export class TabletDuties {
     this.#news.draining = true;
     this.#news.announce();
     const deadline_ms = this.#clock.monotonic_ms() + timeout_ms;
-    for (;;) {
+    while (this.#news.draining) {
       let leading = 0;
       for (const tablet of this.#host()?.all() ?? []) {
         // Nobody else can lead it: the only voter is here, or all others are gone or leaving too.

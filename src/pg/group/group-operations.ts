@@ -72,10 +72,10 @@ export class GroupOperations {
     const { clock } = this.#link;
     const record = this.#record();
     const end_ms = clock.monotonic_ms() + patience_ms / 2;
-    const unblocked = () => this.#untilUnblocked(record, target, end_ms, options, obstaclesOf);
-    await this.#prepare(await unblocked(), patience_ms);
+    const first = await this.#untilUnblocked(record, target, end_ms, options, obstaclesOf);
+    await this.#prepare(first, patience_ms);
     // Again, since a slot may have been made during the checkpoint.
-    const plan = await unblocked();
+    const plan = await this.#untilUnblocked(record, target, end_ms, options, obstaclesOf, first.successor.node);
     passObstacles(plan.obstacles, options);
     const primary = await this.#switch(plan, patience_ms);
     if (primary !== plan.successor.node && plan.slots.length > 0) {
@@ -101,13 +101,15 @@ export class GroupOperations {
     end_ms: number,
     options: PlannedOptions,
     obstaclesOf: ObstaclesOf,
+    prepared?: NodeId,
   ): Promise<SwitchoverPlan> {
     const { clock } = this.#link;
     for (;;) {
       const slots = await this.#slotsOf(record);
       if (this.#record().epoch !== record.epoch) throw primaryChanged();
       const isAble = (node: NodeId): boolean => blockersAmong(obstaclesOf(node), {}).length === 0;
-      const candidates = preferring(preferring(this.#standbys(target), isAble), (node) => !this.isDrained(node));
+      const standbys = this.#standbys(target).sort((a, b) => Number(b.node === prepared) - Number(a.node === prepared));
+      const candidates = preferring(preferring(standbys, isAble), (node) => !this.isDrained(node));
       const plan = this.#plan(candidates, slots ?? this.#reportedSlots());
       const lasting = obstaclesOf(plan.successor.node);
       const hadSlots = plan.slots.length > 0 || (plan.record.slots?.names.length ?? 0) > 0;
