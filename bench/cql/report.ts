@@ -41,7 +41,7 @@ export function cqlTables({ machine, nodes, clients, seconds, rounds, warmup_s }
     .flat()
     .reduce((n, r) => n + r.errors, 0);
   const count = Math.max(...measured.map((point) => rounds.folkmoot[point]?.length ?? 0), 0);
-  return `Measured on ${machine.date}, commit ${machine.commit}, Node.js ${machine.node}, ${nodes} nodes each, ${clients} statements under way, ${count} rounds of ${seconds} s (half of that for reads), ${errors} errors.
+  return `Measured on ${machine.date}, commit ${machine.commit}, Node.js ${machine.node}, ${nodes} ${nodes === 1 ? 'node' : 'nodes'} each, ${clients} statements under way, ${count} rounds of ${seconds} s (half of that for reads), ${errors} errors.
 
 | operation | ratio | Folkmoot ops/s | Cassandra ops/s | 99 % in ms, F / C | server CPU us/op, F / C | load CPU us/op, F / C | warm-up in s, F / C |
 |---|---|---|---|---|---|---|---|
