@@ -3,7 +3,7 @@
  * the target is an encrypted folder. Values are 512 random hexadecimal digits, so at best they compress to half.
  */
 import { spawn } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes, randomInt, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -57,10 +57,14 @@ function command({ nodes: [node] }: Cluster, ...words: string[]) {
   });
   const seals = () => [...output.matchAll(/(\S+), writes held for ([\d.]+) ms/g)];
   const sealed = async (count: number) => {
-    while (seals().length < count) await Promise.race([sleep(100), ended]);
+    while (seals().length < count) await Promise.race([sleep(100), ended.then(endedEarly)]);
     return seals().map(([, chain = '', ms]) => ({ chain, pause_ms: Number(ms) }));
   };
   return { child, ended, sealed };
+}
+
+function endedEarly(): never {
+  throw new Error('the backup has ended before it had made all restore points');
 }
 
 async function fill({ host, ports }: ClusterNode) {
@@ -131,13 +135,15 @@ async function measureCost(what: string, writes: Writes, withBackup: () => Promi
 }
 
 async function following<T>(cluster: Cluster, words: string[], work: (backup: Command) => Promise<T>): Promise<T> {
-  const backup = command(cluster, 'backup', busyTarget, '--follow', ...words);
+  // The cluster remembers each target, and would not go on in one that has been emptied.
+  const newTarget = join(folder, `follow-${randomUUID()}`);
+  const backup = command(cluster, 'backup', newTarget, '--follow', ...words);
   const [full] = await backup.sealed(2);
   const result = await work(backup);
   backup.child.kill();
   await backup.ended;
   await releaseLog(cluster, full?.chain ?? '');
-  rmSync(busyTarget, { recursive: true });
+  rmSync(newTarget, { recursive: true });
   return result;
 }
 
@@ -160,7 +166,10 @@ async function measureUnderLoad(cluster: Cluster, writes: Writes): Promise<void>
     const seals = sealed(2 + SEALS);
     await rates(writes, seals);
     const pauses = (await seals).slice(-SEALS).map(({ pause_ms }) => pause_ms);
-    row('Pause at a seal', `${range(pauses, 1)} ms; ${pauses.filter((ms) => ms < 20).length} of ${SEALS} below 20`);
+    row(
+      'Pause at a restore point',
+      `${range(pauses, 1)} ms; ${pauses.filter((ms) => ms < 20).length} of ${SEALS} below 20`,
+    );
   });
   const seconds: number[] = [];
   await measureCost('during a full backup', writes, () => {
