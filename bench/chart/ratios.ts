@@ -87,7 +87,7 @@ export function readGroups(folder: string): Group[] {
   return [
     ...speedGroups(join(folder, 'speed.json')),
     ...group('redis', 'Redis door / Redis with WAIT', redisRows),
-    ...group('sustained-1000000', 'Redis door / one Redis primary with two replicas', sustainedRows),
+    ...group('sustained-1000000', 'Redis door / one Redis primary', sustainedRows),
     ...group('etcd', 'Redis door / etcd', etcdRows),
     ...group('cql-1', 'Cassandra door / Cassandra, one node each', cqlRows),
     ...group('cql-3', 'Cassandra door / Cassandra, three nodes each', cqlRows),
