@@ -13,12 +13,10 @@ import { guestsOf } from './move-rules.ts';
 import { type GroupsOptions, type LocalServers, PostgresGroups } from './postgres-groups.ts';
 import { recoverGroups } from './recovered-groups.ts';
 
+type BeforeChange = (type: string) => Promise<unknown> | undefined;
+
 /** Those of node 2, which hears of no other. */
-async function groupsOn(
-  catalog: TestCatalog,
-  open: LocalServers['open'] = async () => null,
-  beforeChange: (type: string) => Promise<unknown> | undefined = () => undefined,
-) {
+function unstartedGroupsOn(catalog: TestCatalog, beforeChange: BeforeChange = () => undefined) {
   const fenced: boolean[] = [];
   const watchers = new Set<() => void>();
   const nodes = VOTERS.map(({ node, name }) => ({ id: node, name, ports: { postgres: 5432 } }));
@@ -57,8 +55,13 @@ async function groupsOn(
   };
   const groups = new PostgresGroups({ cluster, clock: new RealClock(), logger: silentLogger, ...liveness });
   onTestFinished(() => groups.stop());
-  await groups.start({ open, remove: async () => undefined });
   return { groups, fenced };
+}
+
+async function groupsOn(catalog: TestCatalog, open: LocalServers['open'] = async () => null, before?: BeforeChange) {
+  const made = unstartedGroupsOn(catalog, before);
+  await made.groups.start({ open, remove: async () => undefined });
+  return made;
 }
 
 function withTwoGroups(): TestCatalog {
@@ -66,6 +69,17 @@ function withTwoGroups(): TestCatalog {
   catalog.change({ type: 'add-group', voters: VOTERS, firstHas: [] });
   return catalog;
 }
+
+test('a node that is starting shows the current members, and does not say that it runs without PostgreSQL', async () => {
+  const catalog = new TestCatalog();
+  catalog.edit((records) => records.delete(GROUP_KEY));
+  const { groups } = unstartedGroupsOn(catalog);
+  expect(groups.first.view()).toMatchObject({ availability: 'starting', servers: [] });
+  catalog.change({ type: 'form', voters: VOTERS });
+  expect(groups.first.view().servers).toMatchObject(VOTERS.map(({ node }) => ({ node, role: 'down' })));
+  await groups.start({ open: async () => null, remove: async () => undefined });
+  expect(groups.first.view().availability).toBe('off');
+});
 
 test('a node that cannot open its server of a group still follows the group', async () => {
   const catalog = withTwoGroups();

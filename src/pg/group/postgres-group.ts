@@ -23,7 +23,7 @@ import { type DirectorOptions, GroupDirector } from './group-director.ts';
 import { GroupLink, type LinkOptions } from './group-link.ts';
 import { GroupOperations } from './group-operations.ts';
 import { type GroupPicture, pictureOf } from './group-picture.ts';
-import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, inGroup, membersOf } from './group-record.ts';
+import { GROUP_SECTION, type GroupId, type GroupRecord, inGroup, membersOf } from './group-record.ts';
 import { answerOf, LocalMember, type LocalOptions, type MemberParts } from './local-member.ts';
 import { readPrimarySlots } from './slots/primary-slots.ts';
 import { type SlotPicture, slotsOf } from './slots/slot-rules.ts';
@@ -65,14 +65,14 @@ export class PostgresGroup {
   #lastView: ClusterView | null = null;
   #local: LocalOptions | null = null;
   #member: LocalMember | null = null;
-  #isOff: boolean;
+  #isOff = false;
+  /** Null until the start is complete: before that, nothing would renew it. */
   #picture: GroupPicture | null = null;
   #unwatch: () => void = () => undefined;
 
   constructor(options: PostgresGroupOptions) {
     const { cluster, id } = options;
     this.id = id;
-    this.#isOff = id === FIRST_GROUP;
     this.#options = options;
     this.#link = new GroupLink(options, (from, call) => this.answer(from, call));
     this.operations = new GroupOperations(
@@ -174,7 +174,7 @@ export class PostgresGroup {
 
   /** Cheap: it is asked before every transaction. */
   view(): GroupPicture {
-    const picture = this.#picture ?? this.#repaint();
+    const picture = this.#picture ?? this.#paint();
     // A lease ends without a word.
     if (picture.primary === 0 || picture.primary !== this.#link.self || this.#mayServe()) return picture;
     return this.#repaint();
