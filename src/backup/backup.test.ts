@@ -7,6 +7,7 @@ import { NO_DATA, unavailable } from '../cluster/backup/messages.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { backUp } from './backup.ts';
 import type { ClusterLink } from './cluster-link.ts';
+import { FullBackupWish } from './full-backup-wish.ts';
 import { openRepository } from './repository/repository.ts';
 import type { SealRef } from './repository/types.ts';
 import { restore } from './restore.ts';
@@ -85,6 +86,32 @@ test('an interrupted full backup is resumed ahead of the schedule', async () => 
   const report = (line: string) => line.includes(`: full backup ${chain}`) && stop.abort();
   await backUp({ ...options, report, follow: { seal_ms: 60_000, full_ms: Date.now() + 60_000 } });
   expect((await repository.seals()).map((seal) => seal.chain)).toContain(chain);
+});
+
+test('a full backup that was asked for is finished by the next writer, if the first ends just after it has begun', async () => {
+  const { answers, stop, options } = await emptyCluster();
+  answers['seal'] = () => ({ ...MOMENT, time_ms: Date.now() });
+  await backUp(options);
+  const follow = { seal_ms: 60_000, full_ms: 3_600_000 };
+  const { base } = answers;
+  const first = new AbortController();
+  answers['base'] = (args) => {
+    first.abort();
+    return base?.(args);
+  };
+  answers['seal'] = () => Promise.reject(unavailable('the leader has changed'));
+  const wish = new FullBackupWish();
+  wish.make();
+  await backUp({ ...options, signal: first.signal, follow: { ...follow, wish } });
+
+  answers['seal'] = () => ({ ...MOMENT, time_ms: Date.now() });
+  const next = backUp({ ...options, follow });
+  onTestFinished(() => {
+    stop.abort();
+    return next;
+  });
+  const fullBackups = async () => (await options.repository.seals()).filter(({ number }) => number === 1);
+  await expect.poll(fullBackups, { timeout: 10_000 }).toHaveLength(2);
 });
 
 test('a continuous backup tells when it is the writer', async () => {
