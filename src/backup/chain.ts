@@ -173,8 +173,7 @@ export class Chain {
     await this.#follow();
     const total = capture.uncopied.length;
     const progress = new Progress(report, 'copying tablets', total, String);
-    // The first save tells a successor that this backup has begun, which may be ahead of the schedule.
-    let saved_ms = Number.NEGATIVE_INFINITY;
+    let saved_ms = performance.now();
     while (capture.uncopied.length > 0) {
       const began_ms = performance.now();
       await capture.copy();

@@ -273,7 +273,7 @@ export class PostgresGroup {
     if (epoch === ANY_EPOCH) this.#stopHold.begin();
     // This node has to know before its gateway can hold anybody back.
     await this.#link.until(patience_ms, (record) => record.epoch > epoch || record.phase === 'switching');
-    this.#repaint();
+    if (this.#picture !== null) this.#repaint();
     return this.#options.quiesce(patience_ms);
   }
 
