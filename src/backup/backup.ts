@@ -132,6 +132,8 @@ async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
   const chain = new Chain(run, start);
   try {
     try {
+      // It may be ahead of the schedule, so a successor would not know of it otherwise.
+      if (goesOn && start.saved === undefined) await chain.saveProgress();
       report(sealLine(await chain.seal()));
       if (!goesOn) await chain.end();
     } finally {

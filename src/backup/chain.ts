@@ -158,6 +158,13 @@ export class Chain {
     return work;
   }
 
+  /** Of a full backup: the next writer goes on from here. */
+  async saveProgress(): Promise<void> {
+    const part = await this.#part();
+    await this.#options.writer.saveProgress(this.#name, part);
+    this.#capture.stored = part.detail.positions;
+  }
+
   /** Nothing will be added to this chain. */
   end(): Promise<void> {
     return this.#capture.end();
@@ -168,7 +175,7 @@ export class Chain {
   }
 
   async #copyBases(): Promise<void> {
-    const { writer, report, pace } = this.#options;
+    const { report, pace } = this.#options;
     const capture = this.#capture;
     await this.#follow();
     const total = capture.uncopied.length;
@@ -181,9 +188,7 @@ export class Chain {
       if (performance.now() - this.#followed_ms > FOLLOW_MS) await this.#follow();
       progress.reach(Math.max(0, total - capture.uncopied.length));
       if (this.#parent !== null || performance.now() - saved_ms < SAVE_MS) continue;
-      const part = await this.#part();
-      await writer.saveProgress(this.#name, part);
-      capture.stored = part.detail.positions;
+      await this.saveProgress();
       saved_ms = performance.now();
     }
   }
