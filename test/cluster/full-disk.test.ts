@@ -168,7 +168,7 @@ test.runIf(canMount)(
     const send = (...command: string[]): Promise<string> =>
       client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
     const value = 'v'.repeat(20_000);
-    /** Returns how many were written before the disk was full for good: a store that is only behind catches up. */
+    /** Returns how many were written before the disk stayed full for a while: a store that is only behind catches up. */
     const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
       let count = 0;
       for (let refusals = 0; refusals < 15; ) {
@@ -182,16 +182,24 @@ test.runIf(canMount)(
     const fillWithKeys = () => fillWith((number) => send('SET', `k${number}`, value));
     const untilWritable = () => expect.poll(() => send('SET', 'x', 'y'), { timeout: 60_000 }).toBe('OK');
 
-    await send('HSET', 'hash', 'a', '1', 'b', '2', 'c', '3');
-    const count = await fillWithKeys();
-    expect(await send('DEL', 'k0')).toBe('1');
-    expect(await send('HDEL', 'hash', 'a')).toBe('1');
-    expect(await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3')).toBe('1');
     const moving = "redis.call('del', KEYS[1]); redis.pcall('set', KEYS[1], 'x')";
-    expect(await send('EVAL', moving, '1', 'k1')).toMatch(/^MISCONF/);
-    await send('MULTI');
-    await send('HDEL', 'hash', 'b');
-    expect(await send('EXEC')).toBe('1');
+    let count = 0;
+    let replies: string[] = [];
+    // Again if the store has caught up meanwhile: the replies count only if the disk is still full after them.
+    do {
+      await send('HSET', 'hash', 'a', '1', 'b', '2', 'c', '3');
+      count = await fillWithKeys();
+      replies = [
+        await send('DEL', 'k0'),
+        await send('HDEL', 'hash', 'a'),
+        await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3'),
+        await send('EVAL', moving, '1', 'k1'),
+        await send('MULTI'),
+        await send('HDEL', 'hash', 'b'),
+        await send('EXEC'),
+      ];
+    } while ((await send('SET', 'x', 'y')) === 'OK');
+    expect(replies).toEqual(['1', '1', '1', expect.stringMatching(/^MISCONF/), 'OK', 'QUEUED', '1']);
     await running.kill(node);
     await running.start(node);
     client = connect();
