@@ -75,6 +75,7 @@ test('a node that is starting shows the current members, and does not say that i
   catalog.edit((records) => records.delete(GROUP_KEY));
   const { groups } = unstartedGroupsOn(catalog);
   expect(groups.first.view()).toMatchObject({ availability: 'starting', servers: [] });
+  await groups.first.answer(1, { type: 'quiesce', epoch: 1, patience_ms: 0 });
   catalog.change({ type: 'form', voters: VOTERS });
   expect(groups.first.view().servers).toMatchObject(VOTERS.map(({ node }) => ({ node, role: 'down' })));
   await groups.start({ open: async () => null, remove: async () => undefined });
