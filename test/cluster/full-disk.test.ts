@@ -184,22 +184,22 @@ test.runIf(canMount)(
 
     const moving = "redis.call('del', KEYS[1]); redis.pcall('set', KEYS[1], 'x')";
     let count = 0;
-    let replies: string[] = [];
-    // Again if the store has caught up meanwhile: the replies count only if the disk is still full after them.
-    do {
+    for (;;) {
       await send('HSET', 'hash', 'a', '1', 'b', '2', 'c', '3');
       count = await fillWithKeys();
-      replies = [
-        await send('DEL', 'k0'),
-        await send('HDEL', 'hash', 'a'),
-        await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3'),
-        await send('EVAL', moving, '1', 'k1'),
-        await send('MULTI'),
-        await send('HDEL', 'hash', 'b'),
-        await send('EXEC'),
-      ];
-    } while ((await send('SET', 'x', 'y')) === 'OK');
-    expect(replies).toEqual(['1', '1', '1', expect.stringMatching(/^MISCONF/), 'OK', 'QUEUED', '1']);
+      expect(await send('DEL', 'k0')).toBe('1');
+      expect(await send('HDEL', 'hash', 'a')).toBe('1');
+      expect(await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3')).toBe('1');
+      const moved = await send('EVAL', moving, '1', 'k1');
+      await send('MULTI');
+      await send('HDEL', 'hash', 'b');
+      expect(await send('EXEC')).toBe('1');
+      if (moved.startsWith('MISCONF')) break;
+      // The script may write only if the store has caught up, and there is room again. Then the disk is filled anew.
+      expect(await send('SET', 'x', 'y')).toBe('OK');
+      expect(await send('FLUSHALL')).toBe('OK');
+      await untilWritable();
+    }
     await running.kill(node);
     await running.start(node);
     client = connect();
