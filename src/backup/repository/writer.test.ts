@@ -68,6 +68,17 @@ test('a seal that arrives after the next writer has removed its objects is taken
   expect(await old.files.seals()).toEqual([]);
 });
 
+test('the progress of the next writer is not overwritten', async () => {
+  const folder = newFolder();
+  const old = await takeOver(new FolderTarget(folder));
+  const { writer } = await takeOver(new FolderTarget(folder));
+  await writer.saveProgress(writer.newChain(20), 'half');
+  await expect(old.writer.saveProgress(old.writer.newChain(10), 'none')).rejects.toMatchObject({
+    code: 'BACKUP_IN_USE',
+  });
+  expect(await writer.loadProgress()).toMatchObject({ progress: 'half' });
+});
+
 test('no backup is pruned in favour of one that has lost an object', async () => {
   const target = new FolderTarget(newFolder());
   const { files, writer, storeFull } = await takeOver(target);

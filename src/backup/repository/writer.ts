@@ -101,8 +101,9 @@ export class Writer implements RepositoryWriter {
     });
   }
 
-  saveProgress(chain: string, progress: unknown): Promise<void> {
-    return this.#files.putJson(PROGRESS, { clusterId: this.#clusterId, chain, progress } satisfies Progress);
+  async saveProgress(chain: string, progress: unknown): Promise<void> {
+    await this.#lease.check();
+    await this.#files.putJson(PROGRESS, { clusterId: this.#clusterId, chain, progress } satisfies Progress);
   }
 
   async loadProgress(): Promise<Progress | null> {
