@@ -336,6 +336,34 @@ describe('recovery of the write-ahead log', () => {
     expect(recovery.groups.get(2)).toMatchObject({ damaged: false, hardState: { term: 4, vote: 2, commit: 0 } });
   });
 
+  it('finds a damaged last batch that only the header of a segment vouches for, whose first write was cut off', async () => {
+    const disk = await logOf(5, 10_000);
+    const { wal } = await openWal(disk, 2);
+    disk.holdWrites = true;
+    wal.appendEntry(1, entry(6, 1, 10_000));
+    wal.flush();
+    disk.crash((sector) => (sector === CHECKPOINT_AT / 512 ? 'old' : 'new'));
+    disk.holdWrites = false;
+    const whole = (await openWal(disk.clone())).recovery;
+    expect([whole.damage, indexes(whole, 1)]).toEqual([[], '1.1 2.1 3.1 4.1 5.1']);
+
+    disk.flipBit(FIRST, batchAt(1) + 4 * 10_240 + 100);
+    const damage = { path: FIRST, sequence: 5, reason: 'a durable batch is damaged' };
+    const opened = await openWal(disk, 3);
+    expect(opened.recovery).toMatchObject({ damage: [damage], tornTail: false });
+    expect(opened.recovery.groups.get(2)?.damaged).toBe(true);
+    // A crash before the host has done anything about it.
+    expect((await openWal(disk.clone())).recovery.groups.get(2)?.damaged).toBe(true);
+
+    opened.wal.removeGroup(1);
+    opened.wal.appendEntry(1, entry(1, 7));
+    await opened.durable();
+    const { recovery } = await openWal(disk.clone());
+    expect(recovery.damage[0]).toMatchObject(damage);
+    expect([recovery.groups.get(1)?.damaged, indexes(recovery, 1)]).toEqual([false, '1.7']);
+    expect(recovery.groups.get(2)?.damaged).toBe(true);
+  });
+
   it('finds a damaged checkpoint in the oldest segment only, where it is the only word', async () => {
     const disk = await logOf(30, 10_000);
     const opened = await openWal(disk);

@@ -7,7 +7,8 @@
  * and is damaged now: nothing is cut, and every group is reported, because no one knows whose vote was in it.
  *
  * More that proves that something is gone: a file shorter than its header says; a prepared segment without the one before it
- * (it is prepared when that one's first batch is durable). What the store knows of the log is the host's to compare
+ * (it is prepared when that one's first batch is durable); the header of a segment whose first write was cut off, which names the
+ * batch before it. What the store knows of the log is the host's to compare
  * (tablet/replicas/damage.ts).
  *
  * What cannot be told apart: damage to the very last batch of all looks like a torn write. `Wal.close`, and `Wal.settle` when
@@ -107,6 +108,8 @@ class LogReader {
       opened.push({ number, file, header: header?.number === number ? header : null, readable: head !== null });
     }
     const prepared: RecoveredLog['prepared'] = [];
+    /** The first sequence of the segment after the last, if its header was written. */
+    let begunAt = 0;
     // Files after the last one that was begun are prepared ones; one in the middle without a header is damage.
     for (let last = opened.pop(); last !== undefined; last = opened.pop()) {
       if (!last.readable || (last.header !== null && (await hasBatch(last.file, last.header)))) {
@@ -114,6 +117,7 @@ class LogReader {
         break;
       }
       prepared.unshift({ number: last.number, file: last.file, clean: last.header === null });
+      begunAt = last.header?.firstSequence ?? 0;
     }
     // One file may be prepared, the one after the last that was begun. Others were begun, and have lost their beginning.
     const next = (opened[opened.length - 1]?.number ?? 0) + 1;
@@ -130,6 +134,16 @@ class LogReader {
         this.#hole(before.number + 1, 0, 'a segment is missing');
       }
       await this.#readSegment(segment, opened[at + 1]?.header ?? null, at + 1 === opened.length, lastIndexes);
+    }
+    if (prepared[0] !== undefined && begunAt > Math.max(this.#expected, 1)) {
+      const { number, file } = prepared[0];
+      this.#hole(number - 1, this.#tailOffset, 'a durable batch is damaged');
+      // The file stays, as the evidence for the next start, and the log goes on after it.
+      prepared.pop();
+      segments.push({ number, file, header: null, lastIndexes: new Map() });
+      this.#tornTail = false;
+      this.#tailOffset = file.size;
+      this.#expected = begunAt + 1;
     }
     this.#finish(segments);
     return {
