@@ -69,6 +69,13 @@ export class AdminClient {
     }
   }
 
+  /** In the text format of Prometheus. */
+  async metrics(): Promise<string> {
+    const reply = await this.#askAsUser('GET', '/metrics', undefined);
+    if (reply.status >= 300) this.#parse(reply, 'GET /metrics');
+    return reply.bytes.toString('utf8');
+  }
+
   /** What `/readyz/cluster` tells everybody. */
   async clusterProblems(): Promise<readonly string[]> {
     const reply = await this.#exchange('GET', '/readyz/cluster', undefined);

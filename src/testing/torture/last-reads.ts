@@ -40,19 +40,18 @@ export async function cutPower(cluster: Cluster): Promise<void> {
 }
 
 /** Under load too: all nodes live, every tablet has a leader, and no replica is missing or being rebuilt. */
-export async function untilInPlace(cluster: Cluster): Promise<void> {
-  await cluster.waitFor(
-    async () => {
-      const views = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
-      return views.every(
-        (view) =>
-          view.underReplicated === 0 &&
-          view.nodes.every(({ alive }) => alive) &&
-          view.tablets.every((tablet) => tablet.leader !== 0 && (tablet.rebuilding ?? []).length === 0),
-      );
-    },
-    { timeout_ms: WHOLE_TIMEOUT_MS, what: 'all replicas in place' },
+export async function isInPlace(cluster: Cluster): Promise<boolean> {
+  const views = await Promise.all(cluster.nodes.map((node) => cluster.status(node)));
+  return views.every(
+    (view) =>
+      view.underReplicated === 0 &&
+      view.nodes.every(({ alive }) => alive) &&
+      view.tablets.every((tablet) => tablet.leader !== 0 && (tablet.rebuilding ?? []).length === 0),
   );
+}
+
+export async function untilInPlace(cluster: Cluster): Promise<void> {
+  await cluster.waitFor(() => isInPlace(cluster), { timeout_ms: WHOLE_TIMEOUT_MS, what: 'all replicas in place' });
 }
 
 /** Only without load: all nodes live, every tablet has a leader, and every replica has all that its leader has. */

@@ -1,5 +1,4 @@
 /** PostgreSQL's groups as the faults and the mover of a run see and command them. */
-import { AdminClient } from '../../admin/admin-client.ts';
 import {
   type ClusterStatus,
   type PostgresGroupStatus,
@@ -7,10 +6,10 @@ import {
   postgresGroupsOf,
 } from '../../admin/cluster-status.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { LOCAL_SUPERUSERS } from '../../cluster/access/first-users.ts';
 import { VOTERS_MAX } from '../../pg/group/group-record.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterNode } from '../cluster-node.ts';
+import { adminOf } from './admin-of.ts';
 
 /** Of the workloads in a run with groups: `postgres` cannot move. */
 export const MOVING_DATABASE = 'torture';
@@ -72,11 +71,8 @@ export async function askPostgres(
   body: Record<string, unknown>,
   timeout_ms = BOUND_MS,
 ): Promise<string> {
-  const [user] = LOCAL_SUPERUSERS;
-  const login = () => ({ user, password: user });
-  const admin = new AdminClient({ host: node.host, port: node.ports.admin, login }, timeout_ms);
   try {
-    await admin.call('POST', `/api/postgres/${action}`, body);
+    await adminOf(node, timeout_ms).call('POST', `/api/postgres/${action}`, body);
     return '';
   } catch (error) {
     if (!(error instanceof FolkmootError)) throw error;

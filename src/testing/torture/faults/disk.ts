@@ -9,6 +9,7 @@ import type { Fault, FaultContext } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
 import { RECOVERY_MS_MAX } from '../recovery.ts';
 import { untilGroupsAreWhole } from '../sql-groups.ts';
+import { startWithDamagedStore } from './damaged-store.ts';
 
 /** One disk, or all. Nodes may refuse writes, but not end; with space they must serve again. */
 export const diskFull: Fault = async (context) => {
@@ -39,7 +40,7 @@ const CHANGES = 3;
  * Changes what one node has on disk while it is down. Nothing else may be damaged until it has been rebuilt, so the disruption is
  * over only then: the others are the majority whose disks are whole.
  */
-export const corrupt: Fault = async ({ cluster, reach, disruption, node, say }) => {
+export const corrupt: Fault = async ({ cluster, reach, disruption, node, say, expectCrash }) => {
   const victim = node(0);
   if (!victim.running) return async () => undefined;
   await untilInPlace(cluster);
@@ -50,7 +51,13 @@ export const corrupt: Fault = async ({ cluster, reach, disruption, node, say }) 
   const path = files.length === 0 ? undefined : prng.pick(files);
   if (path !== undefined) say(`${victim.name} killed, ${await change(path, prng)}`);
   return async () => {
-    await cluster.start(victim, { ready: false });
+    if (path?.endsWith('.mdb')) {
+      const crash = await startWithDamagedStore(cluster, victim);
+      if (crash !== undefined) {
+        expectCrash(crash);
+        say(`${victim.name} found the damage in its store, exited and was started again`);
+      }
+    } else await cluster.start(victim, { ready: false });
     reach.setUp([victim], true);
     await untilInPlace(cluster);
     say(`${victim.name} is whole again`);
