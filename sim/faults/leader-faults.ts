@@ -120,9 +120,14 @@ function restartSupporter(injector: Injection, { process, tablet }: Target, faul
   injector.keepCalm(fault, 2 * lapse_ms);
   for (const { number } of others) injector.cut([[leader, number]], 2 * lapse_ms);
   injector.step(lapse_ms, () => {
-    injector.cut([[leader, supporter.number]], lapse_ms);
     supporter.crash(false);
     world.restartLater(supporter, fault.for_ms);
+    // Not before it has its replicas: a starting node waits for a silent member for longer than a promise lasts.
+    injector.watch(({ machine, cluster }) => {
+      if (machine !== supporter || cluster.host === null) return false;
+      injector.cut([[leader, supporter.number]], lapse_ms);
+      return true;
+    });
   });
 }
 
