@@ -1,5 +1,6 @@
 /** How lmdb-js is set up for a store. Threads of a process that open the same lock file share one LMDB environment. */
 
+import { statSync } from 'node:fs';
 import { open, type RootDatabase, type RootDatabaseOptions } from 'lmdb';
 import type { ByteKey } from '../ordered-store.ts';
 
@@ -38,6 +39,7 @@ export interface StoreStats extends TreeStats {
   readonly free: TreeStats;
   readonly pageSize: number;
   readonly lastPageNumber: number;
+  readonly lastTxnId: number;
   readonly treeDepth: number;
   readonly entryCount: number;
 }
@@ -57,7 +59,6 @@ export function freePageBytes(stats: StoreStats): number {
 interface UntypedOptions {
   readonly batchStartThreshold: number;
   readonly safeRestore: boolean;
-  readonly noReadAhead: boolean;
   readonly maxFreeSpaceToLoad: number;
   readonly maxFreeSpaceToRetain: number;
 }
@@ -73,8 +74,6 @@ const SETTINGS: RootDatabaseOptions & UntypedOptions = {
   maxFreeSpaceToRetain: 32_000,
   // Data of other keys in unused parts of a page is no secret from those who may read the file.
   noMemInit: true,
-  // Neighbours in the file are not neighbours in the tree. Beyond memory, reading them along evicts the pages in use.
-  noReadAhead: true,
   noSubdir: false,
   // Transactions are what `batch` says, never what one turn of the event loop happens to hold.
   eventTurnBatching: false,
@@ -85,13 +84,19 @@ const SETTINGS: RootDatabaseOptions & UntypedOptions = {
   cache: false,
 };
 
-/** With the largest map that the process gets. */
-export function openDatabase(path: string, mapBytes = MAP_BYTES): LmdbDatabase {
+/** With the largest map that the process gets. Where the store is open already, its map stays as it is. */
+export function openDatabase(path: string, readsAhead = false, mapBytes = MAP_BYTES): LmdbDatabase {
+  const settings = { ...SETTINGS, noReadAhead: !readsAhead };
   for (let mapSize = mapBytes; ; mapSize /= 2) {
     try {
-      return open<Buffer, ByteKey>(path, { ...SETTINGS, mapSize });
+      return open<Buffer, ByteKey>(path, { ...settings, mapSize });
     } catch (error) {
       if ((error as { code?: unknown }).code !== ENOMEM || mapSize <= MAP_BYTES_MIN) throw error;
     }
   }
+}
+
+/** Tells whether a path still leads to the files that were opened. */
+export function inodesAt(path: string): string {
+  return [FILE_NAME, LOCK_NAME].map((name) => statSync(`${path}/${name}`, { throwIfNoEntry: false })?.ino).join();
 }

@@ -398,10 +398,3 @@ it('removes many small ranges with one sync', async () => {
   );
   expect([commits() - before, store.count('k', 'l')]).toEqual([1, 0]);
 });
-
-it.runIf(process.platform === 'linux')('has the kernel read only the pages that it asks for', () => {
-  open();
-  const maps = readFileSync('/proc/self/smaps', 'latin1');
-  const ofStore = maps.slice(maps.indexOf(join('store', 'data.mdb'), maps.indexOf(folder)));
-  expect(/^VmFlags: (.*)$/m.exec(ofStore)?.[1]?.split(' ')).toContain('rr');
-});

@@ -31,6 +31,7 @@ import {
   CRC_BYTES,
   FILE_NAME,
   freePageBytes,
+  inodesAt,
   type LmdbDatabase,
   LOCK_NAME,
   LOWEST_KEY,
@@ -57,6 +58,8 @@ export interface LmdbStoreOptions {
   readonly now_ms?: () => number;
   /** A larger file is not checked when it is opened. Default: every one is. */
   readonly checkedBytesMax?: number;
+  /** The kernel reads ahead in a smaller file. Default: in none. */
+  readonly readAheadBytesMax?: number;
   /** Called whenever a read, a write or a check has met what may be damage. */
   readonly suspectDamage?: () => void;
   /** Without it, everything is written by the caller's thread. */
@@ -64,6 +67,8 @@ export interface LmdbStoreOptions {
 }
 
 const EIO = 5;
+/** ENOMEM, ENFILE and EMFILE, which lmdb-js gives as numbers. */
+const OUT_OF_RESOURCES: readonly unknown[] = [12, 23, 24];
 /** Where LMDB's meta pages (data format 2) keep what is checked before the file is opened. */
 const META_FLAGS_AT = 18;
 const META_FLAG = 0x08;
@@ -79,14 +84,21 @@ const META_PAGE_BYTES_MAX = 65_536;
  */
 const SHARED_VALUES = { decoder: { decode: (bytes: Buffer) => bytes }, decoderCopies: true } as const;
 
+function openWithSharedValues(path: string, readsAhead: boolean, mapBytes: number | undefined): LmdbDatabase {
+  return Object.assign(openDatabase(path, readsAhead, mapBytes), SHARED_VALUES);
+}
+
 export class LmdbStore implements OrderedStore {
   #path: string;
-  readonly #database: LmdbDatabase;
+  readonly #options: LmdbStoreOptions;
+  readonly #inodes: string;
+  #database: LmdbDatabase;
+  #readsAhead: boolean;
   readonly #nextTurn: () => Promise<void>;
   readonly damagedKeys: readonly ByteKey[];
   readonly isUnchecked: boolean;
   #room: StoreRoom;
-  readonly #thread: StoreThread | undefined;
+  #thread: StoreThread | undefined;
   readonly #suspectDamage: () => void;
   /** Readings of the file's pages that are under way. */
   readonly #readings = new Set<Promise<unknown>>();
@@ -96,18 +108,23 @@ export class LmdbStore implements OrderedStore {
   #closed = false;
 
   private constructor(
-    {
+    options: LmdbStoreOptions,
+    database: LmdbDatabase,
+    readsAhead: boolean,
+    check: Pick<StoreCheck, 'damagedKeys'> | null,
+  ) {
+    const {
       path,
       nextTurn = () => Promise.resolve(),
       now_ms = () => 0,
       suspectDamage = () => undefined,
       threadCode,
-    }: LmdbStoreOptions,
-    database: LmdbDatabase,
-    check: Pick<StoreCheck, 'damagedKeys'> | null,
-  ) {
+    } = options;
     this.#path = path;
+    this.#options = options;
+    this.#inodes = inodesAt(path);
     this.#database = database;
+    this.#readsAhead = readsAhead;
     this.#nextTurn = nextTurn;
     this.#now_ms = now_ms;
     this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
@@ -124,17 +141,17 @@ export class LmdbStore implements OrderedStore {
       const file = `${options.path}/${FILE_NAME}`;
       const bytes = checkFile(file);
       const isNew = bytes === 0;
-      const database = openDatabase(options.path, options.mapBytes);
+      const readsAhead = bytes < (options.readAheadBytesMax ?? 0);
+      const database = openWithSharedValues(options.path, readsAhead, options.mapBytes);
       // LMDB makes them readable for everybody.
       if (isNew) for (const name of [FILE_NAME, LOCK_NAME]) chmodSync(`${options.path}/${name}`, 0o600);
-      Object.assign(database, SHARED_VALUES);
-      if (isNew) return new LmdbStore(options, database, { damagedKeys: [] });
+      if (isNew) return new LmdbStore(options, database, readsAhead, { damagedKeys: [] });
       const { checkedBytesMax = Number.POSITIVE_INFINITY } = options;
-      if (bytes > checkedBytesMax) return new LmdbStore(options, database, null);
+      if (bytes > checkedBytesMax) return new LmdbStore(options, database, readsAhead, null);
       try {
         const check = checkStoreFile(file);
         if (check.damagedKeys.length >= DAMAGED_KEYS_MAX) throw new DamagedError('more than 1,000 values are damaged');
-        return new LmdbStore(options, database, check);
+        return new LmdbStore(options, database, readsAhead, check);
       } catch (error) {
         void database.close();
         throw error;
@@ -261,6 +278,50 @@ export class LmdbStore implements OrderedStore {
     } finally {
       this.#writing = false;
     }
+  }
+
+  get readsAhead(): boolean {
+    return this.#readsAhead;
+  }
+
+  get hasOutgrownReadAhead(): boolean {
+    if (!this.#readsAhead) return false;
+    const { lastPageNumber, pageSize } = statsOf(this.#database);
+    return (lastPageNumber + 1) * pageSize >= (this.#options.readAheadBytesMax ?? 0);
+  }
+
+  /**
+   * LMDB advises the kernel only when it maps the file, so this closes the file and opens it again, as a restart would. Reads go
+   * on meanwhile. The last write must have succeeded, and no write, scrub or estimate may be under way or begin.
+   * Without a file descriptor to spare it does nothing. After a rejection the store can only be closed.
+   */
+  async endReadAhead(): Promise<void> {
+    assert(
+      !this.#closed && !this.#writing && this.#readings.size === 0,
+      'nothing else uses a store that is opened again',
+    );
+    // Where the files have been taken away, opening would make new ones.
+    if (inodesAt(this.#path) !== this.#inodes) return;
+    const { mapBytes, threadCode } = this.#options;
+    const written = this.#database;
+    const { lastTxnId } = statsOf(written);
+    try {
+      // A handle that has written takes a while to close. A second one shares its map, and closes at once.
+      this.#database = openWithSharedValues(this.#path, false, mapBytes);
+    } catch (error) {
+      if (OUT_OF_RESOURCES.includes((error as { code?: unknown }).code)) return;
+      throw error;
+    }
+    this.#readsAhead = false;
+    await this.#thread?.close();
+    await written.close();
+    void this.#database.close();
+    this.#database = openWithSharedValues(this.#path, false, mapBytes);
+    if (inodesAt(this.#path) !== this.#inodes || statsOf(this.#database).lastTxnId !== lastTxnId) {
+      void this.#database.close();
+      throw new Error('the file was changed while the node opened it again');
+    }
+    this.#thread = threadCode && new StoreThread(threadCode, this.#path, this.#database);
   }
 
   async freeBytes(): Promise<number> {

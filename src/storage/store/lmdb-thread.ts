@@ -12,7 +12,7 @@ import { threshold } from '../../base/thresholds.ts';
 import type { KeyRange, MayRest, StoreChange } from '../ordered-store.ts';
 import type { KeyTable } from '../overlay/key-table.ts';
 import { TableChanges } from '../overlay/table-changes.ts';
-import { FILE_NAME, type LmdbDatabase, LOCK_NAME, LOWEST_KEY } from './lmdb-database.ts';
+import { inodesAt, type LmdbDatabase, LOWEST_KEY } from './lmdb-database.ts';
 
 /** A write of so many changes starts the thread. Once it runs, it gets those of a tenth, too. */
 const LARGE_CHANGES = threshold('storage.thread-changes', 1_000, 4);
@@ -145,10 +145,6 @@ export class StoreThread {
       else this.#stopWhenQuiet();
     }, UNUSED_MS).unref();
   }
-}
-
-function inodesAt(path: string): string {
-  return [FILE_NAME, LOCK_NAME].map((name) => statSync(`${path}/${name}`, { throwIfNoEntry: false })?.ino).join();
 }
 
 /** Null for entries that are not handed over. */

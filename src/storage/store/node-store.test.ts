@@ -2,9 +2,10 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { expect, it, onTestFinished } from 'vitest';
+import { open as openLmdb } from 'lmdb';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Prng } from '../../base/prng.ts';
-import { DamagedError } from '../errors.ts';
+import { DamagedError, StoreWriteError } from '../errors.ts';
 import { pretendFull } from '../free-space.ts';
 import { write } from '../write-changes.test-support.ts';
 import { checkStoreFile } from './lmdb-store-check.ts';
@@ -18,8 +19,8 @@ function folder(): string {
   return path;
 }
 
-function open(path: string): NodeStore {
-  const store = new NodeStore({ path, nextTurn });
+function open(path: string, more = {}): NodeStore {
+  const store = new NodeStore({ path, nextTurn, ...more });
   onTestFinished(() => store.close());
   return store;
 }
@@ -213,3 +214,99 @@ it('estimates the bytes of a range from a sample', async () => {
   expect((await estimate(5_000, 55_000)) / 5_000_000).toBeCloseTo(1, 0.7);
   expect((await estimate(60_000, 60_300)) / 6_000_000).toBeCloseTo(1, 1);
 }, 60_000);
+
+vi.mock(import('lmdb'), async (original) => {
+  const lmdb = await original();
+  return { ...lmdb, open: vi.fn(lmdb.open) as typeof lmdb.open };
+});
+
+function failToOpen(after: number, code: number): void {
+  const mock = vi.mocked(openLmdb);
+  for (let call = 0; call < after; call++) mock.mockImplementationOnce(mock.getMockImplementation() as typeof openLmdb);
+  mock.mockImplementationOnce(() => {
+    throw Object.assign(new Error(`error ${code}`), { code });
+  });
+}
+
+/** As the kernel has it, for each map of the store's file. */
+function readsAhead(path: string): boolean[] {
+  const maps = readFileSync('/proc/self/smaps', 'latin1')
+    .split(`${join(path, 'data.mdb')}\n`)
+    .slice(1);
+  return maps.map((map) => !/^VmFlags: (.*)$/m.exec(map)?.[1]?.split(' ').includes('rr'));
+}
+
+describe.runIf(process.platform === 'linux')('read-ahead', () => {
+  const readAheadBytesMax = 2_000_000;
+
+  it('lasts until the file outgrows its bound, and reads go on while it ends', async () => {
+    const path = folder();
+    const store = open(path, { readAheadBytesMax });
+    await fill(store, 0, 100, 1_000);
+    await store.compact();
+    expect(readsAhead(path)).toEqual([true]);
+    const handle = vi.mocked(openLmdb).mock.results.at(-1)?.value;
+    const close = handle.close.bind(handle);
+    let readWhileClosing: Buffer | undefined;
+    handle.close = async () => {
+      await close();
+      readWhileClosing = store.get(key(2_999));
+    };
+    let isWritten = false;
+    const written = fill(store, 100, 3_000, 1_000).finally(() => {
+      isWritten = true;
+    });
+    const scrubbed = (async () => {
+      while (!isWritten) expect((await scrubAll(store)).damagedKeys).toEqual([]);
+    })();
+    await Promise.all([written, scrubbed]);
+    expect(readWhileClosing).toEqual(Buffer.alloc(1_000, '<2999>'));
+    expect(readsAhead(path)).toEqual([false]);
+    await fill(store, 3_000, 3_100, 1_000);
+    await store.compact();
+    expect(readsAhead(path)).toEqual([false]);
+    await store.close();
+    expect(contents(open(path, { readAheadBytesMax })).size).toBe(3_100);
+    expect(readsAhead(path)).toEqual([false]);
+  });
+
+  it('ends between two reads of a value that is read from the map itself', async () => {
+    const store = open(folder(), { readAheadBytesMax: 30_000_000 });
+    await fill(store, 0, 1, 17_000_000);
+    const before = contents(store).get(key(0));
+    expect(String(store.get(key(0))) === before).toBe(true);
+    await fill(store, 1, 2, 17_000_000);
+    expect([String(store.get(key(0))) === before, contents(store).get(key(0)) === before]).toEqual([true, true]);
+  });
+
+  it('goes on until a file descriptor is free', async () => {
+    const path = folder();
+    const store = open(path, { readAheadBytesMax });
+    failToOpen(0, 24);
+    await fill(store, 0, 3_000, 1_000);
+    expect(readsAhead(path)).toEqual([true]);
+    await fill(store, 3_000, 3_001, 1_000);
+    expect(readsAhead(path)).toEqual([false]);
+    expect(contents(store).size).toBe(3_001);
+  });
+
+  it('takes no more writes, and has lost none, when the file cannot be opened again', async () => {
+    const path = folder();
+    const store = open(path, { readAheadBytesMax });
+    failToOpen(1, 5);
+    await expect(fill(store, 0, 3_000, 1_000)).rejects.toThrow(StoreWriteError);
+    await expect(fill(store, 3_000, 3_001, 1_000)).rejects.toThrow('error 5');
+    await store.close();
+    expect(contents(open(path)).size).toBe(3_000);
+  });
+
+  it('opens nothing again where the lock file has been taken away', async () => {
+    const path = folder();
+    const store = open(path, { readAheadBytesMax: 100_000 });
+    await fill(store, 0, 10, 1_000);
+    rmSync(join(path, 'lock.mdb'));
+    await fill(store, 10, 200, 1_000);
+    expect(existsSync(join(path, 'lock.mdb'))).toBe(false);
+    expect(contents(store).size).toBe(200);
+  });
+});

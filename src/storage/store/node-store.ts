@@ -7,7 +7,9 @@ import { rmSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { bytesText } from '../../base/count.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { isNoRoom } from '../errors.ts';
+import { PROCESS_MEMORY_BYTES } from '../../base/process-memory.ts';
+import { threshold } from '../../base/thresholds.ts';
+import { isNoRoom, StoreWriteError } from '../errors.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -26,6 +28,15 @@ import { UncheckedStarts } from './unchecked-starts.ts';
 
 /** A copy is given up before it takes the disk's last room from the log and the store. */
 const SPARED_BYTES = 64 * 1024 * 1024;
+/**
+ * While the file fits into memory, read-ahead brings back missing pages in few reads. Beyond that it evicts the pages in use,
+ * since neighbours in the file are not neighbours in the tree. The 4 GiB bound the pause in which the old map is removed.
+ */
+const READ_AHEAD_BYTES = threshold(
+  'storage.read-ahead-bytes',
+  Math.min(Math.floor(PROCESS_MEMORY_BYTES / 4), 4 * 1024 ** 3),
+  64 * 1024,
+);
 const MAKE_ROOM = 'The store is as it was. Free some space on that volume, or enlarge it.';
 
 export class NodeStore implements OrderedStore {
@@ -40,14 +51,18 @@ export class NodeStore implements OrderedStore {
   #writes: Promise<unknown> = Promise.resolve();
   #readings: Promise<unknown> = Promise.resolve();
   #isEnding = false;
-  /** Set when the file's name may not be durable: a later write could be lost with it. */
+  /** Set when a later write could be lost: the file's name may not be durable, or the file could not be opened again. */
   #failure: unknown = null;
 
   /** Throws `StoreOpenError`, as `LmdbStore.open`. */
   constructor(options: LmdbStoreOptions) {
     const starts = new UncheckedStarts(options.path);
     this.#starts = starts;
-    this.#options = { ...options, suspectDamage: () => starts.suspectDamage() };
+    this.#options = {
+      readAheadBytesMax: READ_AHEAD_BYTES.value,
+      ...options,
+      suspectDamage: () => starts.suspectDamage(),
+    };
     rmSync(this.#copyFolder, { recursive: true, force: true });
     this.#current = LmdbStore.open({ checkedBytesMax: starts.checkedBytesMax, ...this.#options });
     this.damagedKeys = this.#current.damagedKeys;
@@ -88,7 +103,11 @@ export class NodeStore implements OrderedStore {
       if (this.#failure !== null) throw this.#failure;
       const copy = this.#copy;
       const rests: MayRest = (written) => mayRest?.(written) === true && this.#compaction === null;
-      if (copy === null) return await this.#current.write(ranges, entries, trailer, inSteps, rests);
+      if (copy === null) {
+        await this.#current.write(ranges, entries, trailer, inSteps, rests);
+        if (this.#current.hasOutgrownReadAhead) await this.#asReader(() => this.#endReadAhead());
+        return;
+      }
       const changes = await collectChanges(entries, this.#options.nextTurn);
       try {
         await this.#current.write(ranges, changes, trailer, inSteps);
@@ -105,6 +124,15 @@ export class NodeStore implements OrderedStore {
         trailer.map(([key, value]) => storeChange(key, value)),
       );
     });
+  }
+
+  async #endReadAhead(): Promise<void> {
+    try {
+      await this.#current.endReadAhead();
+    } catch (error) {
+      this.#failure = new StoreWriteError(this.#options.path, error);
+      throw this.#failure;
+    }
   }
 
   async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
@@ -128,7 +156,12 @@ export class NodeStore implements OrderedStore {
   async #compact(): Promise<void> {
     await this.#needRoom(this.#current.usedBytes);
     const { nextTurn = () => Promise.resolve() } = this.#options;
-    const copy = new StoreCopy(this.#current, LmdbStore.open({ ...this.#options, path: this.#copyFolder }), nextTurn);
+    const options = {
+      ...this.#options,
+      path: this.#copyFolder,
+      ...(!this.#current.readsAhead && { readAheadBytesMax: 0 }),
+    };
+    const copy = new StoreCopy(this.#current, LmdbStore.open(options), nextTurn);
     try {
       await this.#asWriter(async () => {
         this.#copy = copy;
