@@ -1,10 +1,9 @@
 /** The store thread: what it writes, and what becomes of a store and a node when it cannot start or dies. */
 
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import type { Worker } from 'node:worker_threads';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import type { MayRest } from '../../src/storage/ordered-store.ts';
@@ -62,6 +61,22 @@ function countOf(store: NodeStore, value: string) {
   });
   return count;
 }
+
+test('the thread goes on writing once the store has been opened again without read-ahead', async () => {
+  const path = join(folder, 'store');
+  const store = new NodeStore({ path, threadCode: new StoreThreadCode(WORKER), readAheadBytesMax: 65_536 });
+  stores.push(store);
+  for (const value of ['first', 'second']) {
+    expect(await flush(store, value)).toBeGreaterThan(0);
+    expect(countOf(store, value)).toBe(KEYS);
+  }
+  if (process.platform === 'linux') {
+    const maps = readFileSync('/proc/self/smaps', 'latin1').split(`${path}/data.mdb`).slice(1);
+    expect(maps.map((map) => /^VmFlags:.*$/m.exec(map)?.[0])).toEqual([expect.stringContaining(' rr ')]);
+  }
+  await store.close();
+  expect(countOf(open(), 'second')).toBe(KEYS);
+});
 
 test('what the thread writes is read at once, also after a compaction and a restart', async () => {
   const store = open();
@@ -135,17 +150,18 @@ test('many small tables are copied in steps', async () => {
 });
 
 test.each([0, 2, 5, 10])('a thread that is ended %i ms into a transaction leaves whole ones', async (delay_ms) => {
-  const store = open();
-  const started = new Promise<Worker>((resolve) => process.once('worker', resolve));
+  // It ends itself: `Worker.terminate` during a call into lmdb-js aborts the whole process, here that of the tests.
+  const ending = `import { parentPort } from 'node:worker_threads';
+    let jobs = 0;
+    parentPort.on('message', (message) => {
+      if (typeof message === 'object') jobs += 1;
+      else if (jobs > 1) setTimeout(() => process.exit(1), ${delay_ms});
+    })`;
+  const store = open(workerWith(ending));
   await flush(store, '0');
-  const worker = await started;
   let round = 1;
-  const end = (written: number) => {
-    if (written > 0) setTimeout(() => void worker.terminate(), delay_ms);
-    return false;
-  };
   await expect(async () => {
-    for (; ; round++) await flush(store, String(round), undefined, end);
+    for (; ; round++) await flush(store, String(round), undefined, () => false);
   }).rejects.toThrow('the store thread has ended');
   await expect(store.write([], [], [['a', null]])).rejects.toThrow('the store thread has ended');
   await store.close();
