@@ -47,6 +47,8 @@ test.each([
 test('a list that is shortened after the check stays so, and the rest of the batch is done', async () => {
   const other = await door.connect();
   const { start } = BatchDriver.prototype;
+  // The sweep of the batch log would carry on the batch that is held back here.
+  vi.spyOn(BatchDriver.prototype, 'resume').mockReturnValue();
   vi.spyOn(BatchDriver.prototype, 'start').mockImplementationOnce(function (this: BatchDriver, ...logged) {
     void other.query('UPDATE l.t SET l = [7] WHERE k = 6 AND c = 1').then(() => start.apply(this, logged));
   });
