@@ -1,5 +1,6 @@
 import { expect, test, vi } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
+import { StoreFullError, StoreWriteError } from '../../storage/errors.ts';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../storage/overlay/overlay.ts';
 import { SnapshotReader } from '../../storage/snapshot.ts';
@@ -8,7 +9,7 @@ import { StoreQueue } from '../flush/store-queue.ts';
 import { RoomWaits } from '../room/room-waits.ts';
 import { SnapshotInstaller } from './installer.ts';
 
-function installer(store: MemoryStore, queue: StoreQueue): SnapshotInstaller {
+function installer(store: MemoryStore, queue: StoreQueue, failed = vi.fn()): SnapshotInstaller {
   return new SnapshotInstaller({
     store,
     queue,
@@ -17,6 +18,7 @@ function installer(store: MemoryStore, queue: StoreQueue): SnapshotInstaller {
     metaKey: 'meta',
     metaWhenInstalled: () => Buffer.from('applied 16'),
     done: () => undefined,
+    failed,
     logger: silentLogger,
   });
 }
@@ -45,4 +47,16 @@ test('a chunk that waited for its turn is not written into the state of the next
   await queue.idle();
   expect(store.get('arrived')?.toString()).toBe('new');
   expect(store.get('abandoned')).toBeUndefined();
+});
+
+test('a store that cannot be written ends the node, and a full one only the snapshot', async () => {
+  const broken = new StoreWriteError('store', new Error('EIO'));
+  const failed = vi.fn();
+  for (const error of [new StoreFullError('store', 1, new Error('ENOSPC')), broken]) {
+    const store = new MemoryStore();
+    vi.spyOn(store, 'write').mockRejectedValue(error);
+    const sink = installer(store, new StoreQueue(new RoomWaits()), failed);
+    expect(await new Promise((resolve) => sink.chunk(chunkOf('a1', 'new'), resolve))).toBeInstanceOf(Error);
+  }
+  expect(failed.mock.calls).toEqual([[broken]]);
 });

@@ -9,7 +9,7 @@
  */
 
 import type { Logger } from '../../base/log.ts';
-import { isNoRoom } from '../../storage/errors.ts';
+import { isNoRoom, StoreWriteError } from '../../storage/errors.ts';
 import { type ByteKey, type OrderedStore, storeChange } from '../../storage/ordered-store.ts';
 import { SnapshotReceiver } from '../../storage/snapshot.ts';
 import type { StoreQueue } from '../flush/store-queue.ts';
@@ -32,6 +32,8 @@ export interface SnapshotInstallerOptions {
   readonly metaWhenInstalled: (consistentIndex: number) => Uint8Array;
   /** Called once. */
   readonly done: (ending: InstallEnding, consistentIndex: number) => void;
+  /** The store is of no more use, as after a flush that has failed. */
+  readonly failed: (error: Error) => void;
   readonly logger: Logger;
 }
 
@@ -111,6 +113,7 @@ export class SnapshotInstaller implements SnapshotSink {
   }
 
   #fail(error: unknown): void {
+    if (error instanceof StoreWriteError) this.#options.failed(error);
     if (this.#over) return;
     this.#options.logger.warn({ error: String(error) }, 'a snapshot could not be installed');
     this.#finish(isNoRoom(error) ? 'noRoom' : 'broken');

@@ -145,6 +145,7 @@ export class SnapshotTraffic {
           this.#log.info({ tablet: tablet.id, error: String(error) }, 'a part of a snapshot is left to the next one');
         });
       },
+      failed: (error) => this.#options.events.failed(error),
       logger: this.#log,
     });
     this.#receivers.set(tablet.id, { installer: receiver, sender: nodeOf(message.from) });
