@@ -316,6 +316,7 @@ export class LmdbStore implements OrderedStore {
     await this.#thread?.close();
     await written.close();
     void this.#database.close();
+    checkFile(`${this.#path}/${FILE_NAME}`);
     this.#database = openWithSharedValues(this.#path, false, mapBytes);
     if (inodesAt(this.#path) !== this.#inodes || statsOf(this.#database).lastTxnId !== lastTxnId) {
       void this.#database.close();

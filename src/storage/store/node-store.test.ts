@@ -271,11 +271,14 @@ describe.runIf(process.platform === 'linux')('read-ahead', () => {
   });
 
   it('ends between two reads of a value that is read from the map itself', async () => {
-    const store = open(folder(), { readAheadBytesMax: 30_000_000 });
+    const path = folder();
+    const store = open(path, { readAheadBytesMax: 30_000_000 });
     await fill(store, 0, 1, 17_000_000);
     const before = contents(store).get(key(0));
     expect(String(store.get(key(0))) === before).toBe(true);
+    expect(readsAhead(path)).toEqual([true]);
     await fill(store, 1, 2, 17_000_000);
+    expect(readsAhead(path)).toEqual([false]);
     expect([String(store.get(key(0))) === before, contents(store).get(key(0)) === before]).toEqual([true, true]);
   });
 
@@ -297,7 +300,28 @@ describe.runIf(process.platform === 'linux')('read-ahead', () => {
     await expect(fill(store, 0, 3_000, 1_000)).rejects.toThrow(StoreWriteError);
     await expect(fill(store, 3_000, 3_001, 1_000)).rejects.toThrow('error 5');
     await store.close();
+    expect(existsSync(join(path, 'unchecked-starts'))).toBe(true);
     expect(contents(open(path)).size).toBe(3_000);
+  });
+
+  it('serves no empty store when the file disappears while it is closed', async () => {
+    const path = folder();
+    const store = open(path, { readAheadBytesMax });
+    const mock = vi.mocked(openLmdb);
+    const really = mock.getMockImplementation() as typeof openLmdb;
+    mock.mockImplementationOnce(really).mockImplementationOnce(((...all: Parameters<typeof openLmdb>) => {
+      rmSync(join(path, 'data.mdb'));
+      return really(...all);
+    }) as typeof openLmdb);
+    await expect(fill(store, 0, 3_000, 1_000)).rejects.toThrow('the file was changed');
+    expect(() => store.get(key(0))).toThrow();
+  });
+
+  it('stays off in a copy that was asked for during the write that ended it', async () => {
+    const path = folder();
+    const store = open(path, { readAheadBytesMax });
+    await Promise.all([fill(store, 0, 3_000, 1_000), store.compact()]);
+    expect(readsAhead(path)).toEqual([false]);
   });
 
   it('opens nothing again where the lock file has been taken away', async () => {

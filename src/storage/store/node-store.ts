@@ -130,6 +130,7 @@ export class NodeStore implements OrderedStore {
     try {
       await this.#current.endReadAhead();
     } catch (error) {
+      this.#starts.suspectDamage();
       this.#failure = new StoreWriteError(this.#options.path, error);
       throw this.#failure;
     }
@@ -156,16 +157,13 @@ export class NodeStore implements OrderedStore {
   async #compact(): Promise<void> {
     await this.#needRoom(this.#current.usedBytes);
     const { nextTurn = () => Promise.resolve() } = this.#options;
-    const options = {
-      ...this.#options,
-      path: this.#copyFolder,
-      ...(!this.#current.readsAhead && { readAheadBytesMax: 0 }),
-    };
-    const copy = new StoreCopy(this.#current, LmdbStore.open(options), nextTurn);
+    const copy = await this.#asWriter(async () => {
+      const readAheadBytesMax = this.#current.readsAhead ? (this.#options.readAheadBytesMax ?? 0) : 0;
+      const target = LmdbStore.open({ ...this.#options, path: this.#copyFolder, readAheadBytesMax });
+      this.#copy = new StoreCopy(this.#current, target, nextTurn);
+      return this.#copy;
+    });
     try {
-      await this.#asWriter(async () => {
-        this.#copy = copy;
-      });
       while (this.#copy === copy) {
         await this.#needRoom(0);
         await this.#asWriter(() => this.#step(copy));
