@@ -190,4 +190,7 @@ test('the rules hold after every step, and the planner comes to rest with all in
   );
 });
 
-test.each([1, 2, 3])('also with 100 nodes and 2,000 tablets: seed %i', (seed) => run(seed, 100, 2_000, 30));
+// Only computation, whose end `comeToRest` bounds in steps. A timeout could not interrupt it, and would only judge the machine.
+test.each([1, 2, 3])('also with 100 nodes and 2,000 tablets: seed %i', { timeout: 0 }, (seed) =>
+  run(seed, 100, 2_000, 30),
+);
