@@ -41,7 +41,7 @@ import { propose } from './proposals.ts';
 import { isQuiet } from './quiet.ts';
 import { flushReadRound, readIndex, tickReads } from './reads.ts';
 import type { AppendTicket, Ready } from './ready.ts';
-import { noteOwnStable, reportSnapshot, reportUnreachable, tickHeartbeats } from './replication.ts';
+import { advanceSnapshot, noteOwnStable, reportSnapshot, reportUnreachable, tickHeartbeats } from './replication.ts';
 import { broadcastHeartbeats, flushAppends, lowestNeeded, lowestSentCommit } from './sending.ts';
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';
@@ -406,9 +406,16 @@ export class Raft {
     return isNews;
   }
 
-  /** A snapshot for `id` was delivered, or was not. Must be called for each one, or `id` gets no entries any more. */
-  reportSnapshot(id: ReplicaId, ok: boolean): void {
-    reportSnapshot(this.#core, id, ok);
+  /** The snapshot for `id`, which has not left yet, is to be of the applied `index` instead. False: it stays as it is. */
+  advanceSnapshot(id: ReplicaId, index: LogIndex): boolean {
+    const isAdvanced = advanceSnapshot(this.#core, id, index);
+    this.#core.invariants();
+    return isAdvanced;
+  }
+
+  /** A snapshot of `index` for `id` was delivered, or was not. Must be called for each one, or `id` gets no entries any more. */
+  reportSnapshot(id: ReplicaId, ok: boolean, index: LogIndex = 0): void {
+    reportSnapshot(this.#core, id, ok, index);
     this.#core.invariants();
   }
 

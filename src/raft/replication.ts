@@ -1,10 +1,11 @@
 /** The leader's side of replication: committing, and what followers answer (thesis 3.5, 3.6.2, 10.2.1). */
+import { assert } from '../base/assert.ts';
 import type { RaftCore } from './core.ts';
 import { type Progress, ProgressState } from './progress.ts';
 import { confirmReads, startWaitingReads } from './reads.ts';
 import { broadcastHeartbeats, sendAppends, sendHeartbeat } from './sending.ts';
 import { continueTransfer } from './transfer.ts';
-import type { Message, ReplicaId } from './types.ts';
+import type { LogIndex, Message, ReplicaId } from './types.ts';
 
 /** Commits what a quorum has, if it is of this term: older entries only with it (thesis 3.6.2, figure 3.7). */
 export function maybeCommit(core: RaftCore): boolean {
@@ -90,11 +91,22 @@ export function reportUnreachable(core: RaftCore, id: ReplicaId): boolean {
   return true;
 }
 
+/** Only for a follower that gets no entries anyway: one that is probed may catch up by the log, and keeps its place in it. */
+export function advanceSnapshot(core: RaftCore, id: ReplicaId, index: LogIndex): boolean {
+  const progress = core.tracker.get(id);
+  if (!core.isLeader || progress?.state !== ProgressState.snapshot || index < progress.pendingSnapshot) return false;
+  assert(index <= core.log.committed, 'raft: a snapshot holds only what is committed');
+  progress.becomeSnapshot(index);
+  return true;
+}
+
 /** What became of the snapshot for `id`. Either way the next answer of the follower starts replication again. */
-export function reportSnapshot(core: RaftCore, id: ReplicaId, ok: boolean): void {
+export function reportSnapshot(core: RaftCore, id: ReplicaId, ok: boolean, index: LogIndex): void {
   const progress = core.tracker.get(id);
   if (!core.isLeader || progress === undefined) return;
   if (ok) progress.isBeyondLog = false;
+  // The follower has asked for this one itself. A probe before it may find the entries gone, and bring on another.
+  if (ok && progress.state === ProgressState.probe) progress.next = Math.max(progress.next, index + 1);
   if (progress.state !== ProgressState.snapshot) return;
   if (!ok) progress.pendingSnapshot = 0;
   progress.becomeProbe();

@@ -357,3 +357,44 @@ it('a node that is short of memory does not spin on a replica that waits for a s
   await rig.pass(2_000);
   expect(jobs).toBeLessThan(JOBS_MAX);
 });
+
+it('a snapshot that has waited for its turn is enough, although the log was dropped meanwhile', async () => {
+  const rig = new Rig(7, { retainedLogBytes: 1, flushInterval_ms: 20 });
+  await rig.found([1, 2, 3, 4, 5, 6, 7]);
+  const leader = await rig.elect(1);
+  rig.partition([1, 2, 3, 4], [5, 6, 7]);
+  await writeMuch(rig);
+  rig.chunkDelay_ms = () => 5_000;
+  rig.heal();
+  const asked = () => leader.tablet.raft.followers.filter(({ pendingSnapshot }) => pendingSnapshot > 0);
+  await rig.until(() => asked().length === 3);
+  const behind = [5, 6, 7].map((node) => rig.station(node));
+  const waiting = behind.filter(({ tablet }) => !tablet.installing);
+  expect(waiting).toHaveLength(1);
+  const askedAt = leader.tablet.raft.appliedIndex;
+  await writeMuch(rig);
+  await rig.run(leader, put('last', '1'));
+  expect([rig.snapshotsOpened, leader.tablet.raft.firstIndex > askedAt + 1]).toEqual([2, true]);
+  rig.chunkDelay_ms = () => 1;
+  await rig.until(() => behind.every(({ tablet }) => tablet.raft.appliedIndex === leader.tablet.raft.lastIndex));
+  expect(waiting.map(({ node, host }) => [host.counters.snapshotsInstalled, rig.appliedAt(node, 'last')])).toEqual([
+    [1, '1'],
+  ]);
+});
+
+it('a replica that asks for a snapshot after one has broken off installs only that one', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 64 * 1024, flushInterval_ms: 20 });
+  await rig.found([1, 2, 3]);
+  const [leader, behind] = [await rig.elect(1), rig.station(3)];
+  rig.partition([1, 2], [3]);
+  await writeMuch(rig);
+  rig.breakSnapshotAfter = 1;
+  rig.chunkDelay_ms = () => 200;
+  rig.heal();
+  await rig.until(() => rig.snapshotsOpened === 1);
+  rig.breakSnapshotAfter = Number.POSITIVE_INFINITY;
+  await rig.until(() => rig.snapshotsOpened === 2);
+  await rig.run(leader, put('last', '1'));
+  await rig.until(() => behind.tablet.raft.appliedIndex === leader.tablet.raft.lastIndex);
+  expect([behind.host.counters.snapshotsInstalled, rig.appliedAt(3, 'last')]).toEqual([1, '1']);
+});

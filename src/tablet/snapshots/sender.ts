@@ -26,8 +26,8 @@ const SLOW_BYTES_PER_MS = 100;
 
 interface Transfer {
   readonly tablet: Tablet;
-  readonly message: Message;
-  readonly index: number;
+  message: Message;
+  index: number;
   stream: SnapshotStream | null;
   /** Until when the stream is waited for. */
   deadline_ms: number;
@@ -42,7 +42,7 @@ export interface SnapshotSenderOptions {
   readonly support: SupportSource;
   readonly logger: Logger;
   readonly counters: HostCounters;
-  readonly report: (tablet: Tablet, replica: number, complete: boolean) => void;
+  readonly report: (tablet: Tablet, replica: number, complete: boolean, index: number) => void;
   readonly damaged: (tablet: Tablet, error: DamagedError) => void;
 }
 
@@ -141,18 +141,28 @@ export class SnapshotSender {
     if (!this.#running.includes(transfer)) return;
     transfer.rest?.cancel();
     this.#running = this.#running.filter((other) => other !== transfer);
-    this.#options.report(transfer.tablet, transfer.message.to, complete);
+    this.#options.report(transfer.tablet, transfer.message.to, complete, transfer.index);
     this.#next();
   }
 
+  /** While it waited, the log after its index may have been dropped. The whole copy would then be of no use. */
+  #bringUpToDate(transfer: Transfer): void {
+    const { tablet, message } = transfer;
+    const index = tablet.overlay.appliedIndex;
+    if (message.term !== tablet.raft.term || !tablet.raft.advanceSnapshot(message.to, index)) return;
+    transfer.index = index;
+    transfer.message = { ...message, snapshot: { index, term: tablet.appliedTerm, confState: tablet.confState } };
+  }
+
   #run(transfer: Transfer): void {
+    this.#bringUpToDate(transfer);
     const { tablet, message } = transfer;
     const header = new RaftFrameWriter();
     header.add(tablet.id, message);
     const ranges = tablet.ranges(tablet.overlay);
     const stream = ranges === null ? null : this.#options.peers.openSnapshot(nodeOf(message.to), header.bytes());
     if (ranges === null || stream === null) {
-      this.#options.report(tablet, message.to, false);
+      this.#options.report(tablet, message.to, false, transfer.index);
       return;
     }
     this.#options.logger.info(
