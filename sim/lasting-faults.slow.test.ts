@@ -1,9 +1,13 @@
 /** Seeds ask for progress once everything has healed. Here a fault stays, and simulated time tells exactly what it costs. */
 import { expect, test } from 'vitest';
+import { assert } from '../src/base/assert.ts';
 import { Prng } from '../src/base/prng.ts';
 import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
-import { Service } from '../src/cluster/view.ts';
+import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
+import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
+import { Service, SLOT_COUNT } from '../src/cluster/view.ts';
 import { Outcome } from '../src/tablet/operation.ts';
+import { nodeOf } from '../src/tablet/replica-id.ts';
 import type { Tablet } from '../src/tablet/tablet.ts';
 import type { Machine, NodeProcess } from './cluster/machine.ts';
 import { SimWorld } from './cluster/sim-world.ts';
@@ -615,3 +619,35 @@ test.each([0, 1])(
     expect(seen.gap_ms).toBeLessThan(2_000);
   },
 );
+
+test('a node that was away while its tablet was moved and split keeps no key of it', async () => {
+  const shape = { nodes: 4, balanceAfter_ms: 0, healAfter_ms: 1_500, splitBytes: 0 };
+  const hasKeys = await play(({ world, leader }) => {
+    const { scheduler } = world;
+    const { id, confState } = firstTablet(world);
+    const away = world.machines.find(
+      (other) => other !== leader && confState.voters.some((voter) => nodeOf(voter) === other.nodeId),
+    ) as Machine;
+    const holdsKeys = (): boolean => {
+      const store = away.process?.cluster.storage?.store;
+      assert(store !== undefined, 'the node runs');
+      return slotRanges(0, SLOT_COUNT - 1, store).some(({ lo, hi }) => store.firstKey(lo, hi) !== undefined);
+    };
+    writeGap_ms(world);
+    world.run(scheduler.now_ms + 5_000);
+    const before = holdsKeys();
+    away.crash(false);
+    world.run(scheduler.now_ms + 10_000);
+    const { main, cluster } = leader.process as NodeProcess;
+    scheduler.enter(EventKind.fault, main, () => void cluster.reshaper.split(id));
+    world.run(scheduler.now_ms + 10_000);
+    expect([...cluster.metadata.tablets.values()].map((tablet) => nodesOf(tablet).includes(away.nodeId))).toEqual([
+      false,
+      false,
+    ]);
+    world.restartLater(away, 10);
+    world.run(scheduler.now_ms + 10_000);
+    return { before, after: holdsKeys() };
+  }, shape);
+  expect(hasKeys).toEqual({ before: true, after: false });
+});

@@ -76,7 +76,7 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'retired-replica-leaves-its-keys',
-    focus: 'reshapes',
+    lasting: 'keeps no key',
     edits: [
       {
         file: 'src/tablet/replicas/succession.ts',
