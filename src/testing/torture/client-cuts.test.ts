@@ -42,6 +42,14 @@ describe.each([
     expect(line.lost).toBe(true);
   });
 
+  test('knows that the rest of a pipeline has not left', async () => {
+    const cuts = new ClientCuts();
+    const line = cuts.connect('127.0.0.1', port, PATIENCE_MS, connectTo);
+    cuts.cut([`127.0.0.1:${port}`], silently);
+    await expect(line.send('PING')).rejects.toMatchObject({ name: 'ConnectionLost' });
+    await expect(line.send('PING')).rejects.toMatchObject({ name: 'ConnectionLost', sent: false });
+  });
+
   test('knows that nothing has left on a connection that does not come about, until it is healed', async () => {
     const cuts = new ClientCuts();
     cuts.cut([`127.0.0.1:${port}`], silently);

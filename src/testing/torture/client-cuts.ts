@@ -104,6 +104,8 @@ class CuttableLine<Request extends readonly unknown[], Reply> implements Line<Re
 
   close(): void {
     this.#closed();
+    // Nobody would end the wait of a later request. The closed connection refuses it.
+    this.#silent = false;
     this.#connection.close();
     for (const reject of this.#waiting.splice(0)) reject(new ConnectionLost(true, 'the answer got lost'));
   }
