@@ -103,7 +103,7 @@ export class Debts {
     if (isLate) this.#renewLapsed();
     if (isLate) for (const debt of this.#debts.values()) round = Math.max(round, debt.round);
     // Of two nodes each takes the other's death for a loss (`Witness`).
-    if (round <= this.#known || this.#router.view().nodes.length <= 2) sender.finish();
+    if (round <= this.#known || !hasWitnesses(this.#router)) sender.finish();
     else this.#held.push({ sender, round, until_ms: this.#clock.monotonic_ms() + WITNESS_TIMEOUT_MS });
   }
 
@@ -317,4 +317,9 @@ export class Witness {
     this.#unheard?.add(node);
     for (const creditor of creditors) this.#lost(creditor);
   }
+}
+
+/** Of two nodes, one alone acknowledges what it keeps. */
+export function hasWitnesses(router: Router): boolean {
+  return router.view().nodes.length > 2;
 }

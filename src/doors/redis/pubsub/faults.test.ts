@@ -90,6 +90,48 @@ test('and when a message that was kept for its node would come behind a later on
   await listener.closed;
 });
 
+test.each([
+  ['half a second', 500],
+  ['a minute', 60_000],
+])('also when the kept message is on its way for %s', async (_, transit_ms) => {
+  doors.cluster.unreachable.add(2);
+  await publisher.line('PUBLISH c earlier');
+  await (await doors.single(2)).line('PUBLISH c later');
+  expect(decode(await listener.next())).toContain('later');
+  const router = doors.cluster.routers[0] as RigRouter;
+  const call = router.call.bind(router);
+  router.call = (node, service, request, onReply) => {
+    if (Buffer.from(request).includes('earlier')) doors.clock.monotonicOffset_ms += transit_ms;
+    call(node, service, request, onReply);
+  };
+  doors.cluster.unreachable.clear();
+  await listener.closed;
+});
+
+test('also when a copy whose call has failed arrives just before the next', async () => {
+  doors.cluster.unreachable.add(2);
+  await publisher.line('PUBLISH c earlier');
+  await (await doors.single(2)).line('PUBLISH c later');
+  expect(decode(await listener.next())).toContain('later');
+  const router = doors.cluster.routers[0] as RigRouter;
+  const call = router.call.bind(router);
+  let stalled: Buffer | undefined;
+  router.call = (node, service, request, onReply) => {
+    if (!Buffer.from(request).includes('earlier')) call(node, service, request, onReply);
+    else if (stalled === undefined) {
+      stalled = Buffer.from(request);
+      doors.clock.monotonicOffset_ms += 4_000;
+      setImmediate(() => onReply(null, true));
+    } else {
+      doors.clock.monotonicOffset_ms += 500;
+      call(node, service, stalled, () => undefined);
+      call(node, service, request, onReply);
+    }
+  };
+  doors.cluster.unreachable.clear();
+  await listener.closed;
+});
+
 test('and when a message was under way for so long that a later one has passed it', async () => {
   const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);

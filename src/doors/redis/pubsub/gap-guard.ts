@@ -10,7 +10,7 @@ import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts'
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
-import { KEEPERS_LEASE_MS, type Keeper, type Witness } from './debts.ts';
+import { hasWitnesses, KEEPERS_LEASE_MS, type Keeper, type Witness } from './debts.ts';
 import type { Channel } from './kinds.ts';
 import type { Listener, Listeners } from './listeners.ts';
 import { Word } from './news.ts';
@@ -98,7 +98,8 @@ export class GapGuard {
     if (this.#listeners.isEmpty || !hasVersion(this.#router.view(), ClusterVersion.v0_3)) return true;
     const now_ms = this.#clock.monotonic_ms();
     if (!this.#knowsKeepersAt(now_ms)) return false;
-    if (this.#hasWitnesses() && now_ms - this.#renewed_ms > KEEPERS_LEASE_MS / 2) this.#askMajority(() => undefined);
+    if (hasWitnesses(this.#router) && now_ms - this.#renewed_ms > KEEPERS_LEASE_MS / 2)
+      this.#askMajority(() => undefined);
     return this.#keepers().every(({ node }) => node === from);
   }
 
@@ -114,13 +115,8 @@ export class GapGuard {
     else done();
   }
 
-  /** Of two nodes, one alone acknowledges what it keeps. */
-  #hasWitnesses(): boolean {
-    return this.#router.view().nodes.length > 2;
-  }
-
   #knowsKeepersAt(time_ms: number): boolean {
-    return !this.#hasWitnesses() || time_ms - this.#asked_ms < KEEPERS_LEASE_MS;
+    return !hasWitnesses(this.#router) || time_ms - this.#asked_ms < KEEPERS_LEASE_MS;
   }
 
   #keepers(): Keeper[] {

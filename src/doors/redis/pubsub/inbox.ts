@@ -4,30 +4,43 @@
  */
 
 import type { Clock } from '../../../base/clock.ts';
-import type { NodeId } from '../../../cluster/view.ts';
+import type { NodeId, Router } from '../../../cluster/view.ts';
 import type { Request } from '../protocol/request.ts';
-import type { Keeper } from './debts.ts';
+import { hasWitnesses, type Keeper } from './debts.ts';
 import type { HasGap } from './gap-guard.ts';
 import { FLUSHED, type MessageKind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
 import { NewestTerms } from './newest-terms.ts';
 import { Word } from './news.ts';
-import { BATCH_SPAN_MS, type Envelope, IN_DOUBT } from './outbox.ts';
+import { BATCH_SPAN_MS, CONFIRM_TIMEOUT_MS, type Envelope, IN_DOUBT } from './outbox.ts';
 import { PreparedInbox } from './prepared.ts';
 
 const HEAD_PARTS = 6;
 const ENVELOPE_PARTS = 6;
 
+interface TakenBatch {
+  readonly life: string;
+  readonly number: number;
+  readonly taken_ms: number;
+}
+
 export class Inbox {
   readonly prepared = new PreparedInbox();
+  readonly #router: Router;
   readonly #listeners: Listeners;
   readonly #clock: Clock;
   readonly #invalidate: (key: string | undefined, channel: string) => void;
   readonly #started_ms: number;
-  readonly #lastBatches = new Map<NodeId, { readonly life: string; readonly number: number }>();
+  readonly #lastBatches = new Map<NodeId, TakenBatch>();
   readonly #terms = new NewestTerms();
 
-  constructor(listeners: Listeners, clock: Clock, invalidate: (key: string | undefined, channel: string) => void) {
+  constructor(
+    router: Router,
+    listeners: Listeners,
+    clock: Clock,
+    invalidate: (key: string | undefined, channel: string) => void,
+  ) {
+    this.#router = router;
     this.#listeners = listeners;
     this.#clock = clock;
     this.#started_ms = clock.monotonic_ms();
@@ -40,12 +53,16 @@ export class Inbox {
       for (let at = 1; at + 2 < request.count; at += 3) this.deliver(from, envelopeAt(request, at, false));
       return request.string(0) === Word.messagesAndAsk;
     }
-    const batch = { life: request.string(1), number: Number(request.string(2)) };
+    const batch = { life: request.string(1), number: Number(request.string(2)), taken_ms: this.#clock.monotonic_ms() };
     const last = this.#lastBatches.get(from);
     if (last?.life !== batch.life || last.number < batch.number) {
       this.#lastBatches.set(from, batch);
-      this.#deliverBatch(from, request, hasGap);
-    } else this.#checkDelivered(from, request);
+      this.#deliverBatch(from, request, madeAt(request, batch.taken_ms), hasGap);
+    } else {
+      // Without a guard, the age counts from the first copy's arrival: a repeat may be slow too.
+      const { taken_ms } = hasWitnesses(this.#router) ? batch : last;
+      this.#checkDelivered(from, request, madeAt(request, taken_ms));
+    }
     return request.length(3) > 0;
   }
 
@@ -54,14 +71,8 @@ export class Inbox {
     return last?.life === life && last.number >= batch;
   }
 
-  /** When a late batch was begun. */
-  #made_ms(request: Request): number | undefined {
-    return request.length(5) > 0 ? this.#clock.monotonic_ms() - Number(request.string(5)) : undefined;
-  }
-
   /** A batch that comes again may say that it was late the first time. */
-  #checkDelivered(from: NodeId, request: Request): void {
-    const made_ms = this.#made_ms(request);
+  #checkDelivered(from: NodeId, request: Request, made_ms: number | undefined): void {
     if (made_ms === undefined) return;
     for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
       const { kind, channel } = envelopeAt(request, at, true);
@@ -71,11 +82,12 @@ export class Inbox {
 
   /** What another node has published since then may be the later message. */
   #closeOvertaken(from: NodeId, kind: Exclude<MessageKind, 'tracking'>, channel: string, made_ms: number): void {
-    this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= made_ms);
+    // An age leaves out the time on the way. A batch that has taken longer than this comes again.
+    const since_ms = hasWitnesses(this.#router) ? made_ms : made_ms - CONFIRM_TIMEOUT_MS;
+    this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= since_ms);
   }
 
-  #deliverBatch(from: NodeId, request: Request, hasGap: HasGap | undefined): void {
-    const made_ms = this.#made_ms(request);
+  #deliverBatch(from: NodeId, request: Request, made_ms: number | undefined, hasGap: HasGap | undefined): void {
     // It was kept for the listeners of this node's last run.
     if (made_ms !== undefined && made_ms + BATCH_SPAN_MS < this.#started_ms) return;
     if (request.length(4) > 0) this.#listeners.closeAll();
@@ -108,6 +120,11 @@ export class Inbox {
     const places = prepared === undefined ? undefined : this.prepared.add(prepared);
     return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms(), isOwn, places);
   }
+}
+
+/** When a late batch was begun, by the age that it tells. */
+function madeAt(request: Request, taken_ms: number): number | undefined {
+  return request.length(5) > 0 ? taken_ms - Number(request.string(5)) : undefined;
 }
 
 function envelopeAt(request: Request, at: number, isStamped: boolean): Envelope {

@@ -11,7 +11,7 @@ import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts'
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
-import type { Debts } from './debts.ts';
+import { type Debts, hasWitnesses } from './debts.ts';
 import type { Kept } from './gap-guard.ts';
 import { type Channel, FLUSHED, type Message, memoryOf } from './kinds.ts';
 import { Word } from './news.ts';
@@ -22,7 +22,7 @@ const BATCH_BYTES_MAX = threshold('redis.messageBatchBytes', 262_144, 256);
 /** A batch takes messages for so long, so its age says when each was published. */
 export const BATCH_SPAN_MS = 100;
 /** Senders wait no longer for a node that seems alive and does not answer. */
-const CONFIRM_TIMEOUT_MS = 1_000;
+export const CONFIRM_TIMEOUT_MS = 1_000;
 /** Beyond this the messages for a node are dropped, and it closes its subscribers. As Redis's limit for one subscriber. */
 export const BACKLOG_BYTES_MAX = 32 * 1_048_576;
 /** Nor more batches than this: when the node is back, new senders wait for a round trip for each. */
@@ -59,6 +59,8 @@ interface Batch {
   /** It takes no more messages. */
   isClosed: boolean;
   wasSent: boolean;
+  /** The node has it, and is told its age once more. */
+  isRepeated: boolean;
 }
 
 export class Outbox {
@@ -162,7 +164,7 @@ export class Outbox {
   /** Called now and then: the node may be back. */
   retry(): void {
     if (!this.#isBusy) this.#send();
-    else if (this.#batches[0]?.wasSent && this.#clock.monotonic_ms() - this.#called_ms > CONFIRM_TIMEOUT_MS) {
+    else if (this.#batches[0]?.wasSent && this.#isOverdue()) {
       this.#isFailing = true;
       this.#stopWaiting();
     }
@@ -178,6 +180,10 @@ export class Outbox {
 
   #takesMore({ isClosed, bytes, begun_ms }: Batch): boolean {
     return !isClosed && bytes < BATCH_BYTES_MAX.value && this.#clock.monotonic_ms() - begun_ms < BATCH_SPAN_MS;
+  }
+
+  #isOverdue(): boolean {
+    return this.#clock.monotonic_ms() - this.#called_ms > CONFIRM_TIMEOUT_MS;
   }
 
   #isPresent(): boolean {
@@ -197,6 +203,7 @@ export class Outbox {
       isLate: followsLoss,
       isClosed: false,
       wasSent: false,
+      isRepeated: false,
     };
     this.#batches.push(batch);
     return batch;
@@ -238,9 +245,12 @@ export class Outbox {
     this.#router.call(this.#node, Service.redisPubSub, request, (reply, sent) => {
       this.#isFailing = reply === null;
       if (reply !== null) {
-        // It became late on its way, which the node has yet to learn.
-        if (isNumbered && batch.isLate && !wasLate) this.#send();
-        else this.#confirmed(batch);
+        // The node has yet to learn that it became late on its way, or later than the inbox allows for.
+        const hasAged = batch.isLate && (!wasLate || (!hasWitnesses(this.#router) && this.#isOverdue()));
+        if (isNumbered && hasAged && !batch.isRepeated) {
+          batch.isRepeated = true;
+          this.#send();
+        } else this.#confirmed(batch);
         return;
       }
       this.#isBusy = false;

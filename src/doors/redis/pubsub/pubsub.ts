@@ -70,7 +70,7 @@ export class PubSub {
       if (node === router.view().self) this.listeners.closeAll();
       else this.#outboxOf(node).reportLoss();
     });
-    this.#inbox = new Inbox(this.listeners, clock, (key, channel) => this.onInvalidation(key, channel));
+    this.#inbox = new Inbox(router, this.listeners, clock, (key, channel) => this.onInvalidation(key, channel));
     this.#guard = new GapGuard(router, clock, this.listeners, this.#witness, (keeper, batch) =>
       this.#inbox.hasTaken(keeper, batch),
     );
