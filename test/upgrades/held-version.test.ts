@@ -29,6 +29,8 @@ let members: NodeAddress[];
 let spare: NodeAddress;
 let release: string;
 let steps = 0;
+/** By member: the command that it was last started with. */
+const scripts: (string | undefined)[] = [];
 
 const member = (node: number) => members[node] as NodeAddress;
 const folder = (name: string) => join(dirname(nodes.dataOf(0)), name);
@@ -52,6 +54,16 @@ function inShop(at: NodeAddress, statement: string): Promise<number | null | und
   );
 }
 
+/** 0.3 may refuse a pipelined write when a restarted node gets its leadership back. This build must not. */
+async function piped(send: () => Promise<unknown>): Promise<unknown> {
+  try {
+    return await send();
+  } catch (error) {
+    if (!scripts.includes(release) || !/TRYAGAIN the leader gave the command back/.test(String(error))) throw error;
+    return piped(send);
+  }
+}
+
 /** A new user writes through every door. */
 async function write(at: NodeAddress): Promise<void> {
   const step = ++steps;
@@ -62,10 +74,10 @@ async function write(at: NodeAddress): Promise<void> {
   await withDoors(doorsOf(at), user, async (redis, cql, sql) => {
     await Promise.all(
       KEYS.flatMap((id) => [
-        redis.incr(`count:${id}`),
-        redis.hset(`hash:${id}`, user, 'x'.repeat(1_000)),
-        redis.eval("return redis.call('RPUSH', KEYS[1], 'x')", 1, `list:${id}`),
-        redis.xadd(`stream:${id}`, '*', 'by', user),
+        piped(() => redis.incr(`count:${id}`)),
+        piped(() => redis.hset(`hash:${id}`, user, 'x'.repeat(1_000))),
+        piped(() => redis.eval("return redis.call('RPUSH', KEYS[1], 'x')", 1, `list:${id}`)),
+        piped(() => redis.xadd(`stream:${id}`, '*', 'by', user)),
         cql.execute(`INSERT INTO k.t (id, price, step, tags) VALUES (${id}, 1.50, ${step}, ['a']) USING TTL 9999`),
       ]),
     );
@@ -95,6 +107,7 @@ async function check(at: NodeAddress): Promise<void> {
 function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
   const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', pauseOf(script)];
   nodes.script = script;
+  scripts[node] = script;
   return nodes.start(node, member(node), members, tlsOf(member(node)), ...backup, ...flags);
 }
 
