@@ -5,7 +5,9 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
+import { explanationOf } from './known-differences.test-support.ts';
 import { RANDOM_SCHEMA, RandomStatements } from './random-statements.test-support.ts';
+import { withoutText } from './recorded-cases.test-support.ts';
 import { runStep } from './script.test-support.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import { WireClient } from './wire-client.test-support.ts';
@@ -59,11 +61,11 @@ it.runIf(CASSANDRA !== undefined)('Cassandra answers the same', { timeout: 3_600
     const expected = await runStep(theirs, command);
     const answer = await runStep(ours, command);
     history.push(command);
-    // What Cassandra cannot answer is nothing to compare with.
-    if (expected.some((line) => line.startsWith('error 1300'))) continue;
-    expect({ command, answer, history: history.slice(-20) }).toEqual({
+    const pair = { schema: RANDOM_SCHEMA.join('\n'), command, ours: answer.join('\n'), theirs: expected.join('\n') };
+    if (explanationOf(pair) !== undefined) continue;
+    expect({ command, answer: withoutText(pair.ours), history: history.slice(-20) }).toEqual({
       command,
-      answer: expected,
+      answer: withoutText(pair.theirs),
       history: history.slice(-20),
     });
   }

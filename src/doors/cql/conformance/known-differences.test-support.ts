@@ -8,6 +8,7 @@ export interface Difference {
 }
 
 const FAILURE = /^error (0000|000a|1300)/m;
+const STATIC_EXISTENCE = /^> (DELETE .+ FROM t WHERE k = \d+ IF|INSERT INTO t \(k(, ss?)+\) .+ IF NOT) EXISTS$/;
 
 const KNOWN: Readonly<Record<string, (difference: Difference) => boolean>> = {
   'Cassandra fails': ({ theirs }) => FAILURE.test(theirs),
@@ -17,6 +18,8 @@ const KNOWN: Readonly<Record<string, (difference: Difference) => boolean>> = {
       ours.includes('\n= false') && a.length === b.length && b.every((cell, at) => cell === 'null' || cell === a[at])
     );
   },
+  'a failed condition on static columns shows a row that Cassandra has not read': ({ command, ours, theirs }) =>
+    STATIC_EXISTENCE.test(command) && [ours, theirs].every((answer) => answer.includes('\n= false')),
 };
 
 export function explanationOf(difference: Difference): string | undefined {
