@@ -81,11 +81,16 @@ test('a subscriber is closed when a write that publishes has an unknown outcome'
   await listener.closed;
 });
 
-test('and when a message that was kept for its node would come behind a later one', async () => {
+/** Node 1 keeps `earlier` for the listener, who has got `later` from its own node. */
+async function overtakeKeptMessage(): Promise<void> {
   doors.cluster.unreachable.add(2);
   await publisher.line('PUBLISH c earlier');
   await (await doors.single(2)).line('PUBLISH c later');
   expect(decode(await listener.next())).toContain('later');
+}
+
+test('and when a message that was kept for its node would come behind a later one', async () => {
+  await overtakeKeptMessage();
   doors.cluster.unreachable.clear();
   await listener.closed;
 });
@@ -94,10 +99,7 @@ test.each([
   ['half a second', 500],
   ['a minute', 60_000],
 ])('also when the kept message is on its way for %s', async (_, transit_ms) => {
-  doors.cluster.unreachable.add(2);
-  await publisher.line('PUBLISH c earlier');
-  await (await doors.single(2)).line('PUBLISH c later');
-  expect(decode(await listener.next())).toContain('later');
+  await overtakeKeptMessage();
   const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   router.call = (node, service, request, onReply) => {
@@ -109,10 +111,7 @@ test.each([
 });
 
 test('also when a copy whose call has failed arrives just before the next', async () => {
-  doors.cluster.unreachable.add(2);
-  await publisher.line('PUBLISH c earlier');
-  await (await doors.single(2)).line('PUBLISH c later');
-  expect(decode(await listener.next())).toContain('later');
+  await overtakeKeptMessage();
   const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);
   let stalled: Buffer | undefined;
