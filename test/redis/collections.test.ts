@@ -70,7 +70,7 @@ test('survive the death of their leader and of all nodes, and what replaced one 
   await cluster.waitFor((status) => status.nodes.every((node) => node.alive));
 
   for (const node of cluster.nodes) await cluster.kill(node);
-  for (const node of cluster.nodes) void cluster.start(node);
+  await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
   await cluster.waitFor((status) => status.nodes.every((node) => node.alive));
   await expect.poll(() => other.scard('{c}gone').catch(() => 0), { timeout: 20_000 }).toBe(1);
   await check(other);
