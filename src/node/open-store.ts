@@ -48,7 +48,12 @@ export async function openStore(
   logger: Logger,
   more: Pick<LmdbStoreOptions, 'checkedBytesMax' | 'threadCode'> = {},
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
-  const options = { path: folder, nextTurn, now_ms: () => performance.now(), ...more };
+  const emptiedFreeLists = (lists: number): void =>
+    logger.warn(
+      { path: folder, lists },
+      'wrong lists of free pages in the store were emptied; `folkmoot compact` gives their space back',
+    );
+  const options = { path: folder, nextTurn, now_ms: () => performance.now(), emptiedFreeLists, ...more };
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
+import { freeListsOf, overwriteFreeLists } from '../../src/storage/store/free-lists.test-support.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { cut, flipBit, flipIn, readBytes, sizeOf, storeOf } from '../support/damage.ts';
 import { untilReplicated, type Write } from '../support/load.ts';
@@ -24,6 +25,14 @@ function nodes(): [ClusterNode, ClusterNode, ClusterNode] {
 const TABLETS = 6;
 const METADATA = 1;
 const SLOW = { timeout: 180_000 };
+
+test('a node whose store lists pages as free that do not exist keeps its replicas, and says so', SLOW, async () => {
+  const [, , third] = nodes();
+  const writes = await written(cluster);
+  await cluster.stop(third);
+  overwriteFreeLists(storeOf(third), freeListsOf(storeOf(third)), [1, 2 ** 60]);
+  expect(await rebuild(cluster, third, writes, /wrong lists of free pages in the store were emptied/)).toBe(0);
+});
 
 describe('a node is rebuilt, and nothing is lost, when', () => {
   test('one value in its store is damaged: only that tablet is rebuilt', SLOW, async () => {

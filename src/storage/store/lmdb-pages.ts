@@ -122,7 +122,11 @@ export class Pages {
   }
 
   checkBounds(page: number, count: number): void {
-    if (page < 2 || count < 1 || page + count - 1 > this.lastPage) damaged('a page is out of bounds');
+    if (!this.has(page, count)) damaged('a page is out of bounds');
+  }
+
+  has(page: number, count: number): boolean {
+    return page >= 2 && count >= 1 && page + count - 1 <= this.lastPage;
   }
 }
 
@@ -166,6 +170,11 @@ export class Page {
 
   valueBytes(index: number): number {
     return this.#bytes.readUInt32LE(this.#nodeAt(index));
+  }
+
+  /** Where in the file a value begins that is not a large one. */
+  positionOf(index: number): number {
+    return this.number * this.#bytes.length + this.#dataAt(index);
   }
 
   value(index: number): Buffer | LargeValue {

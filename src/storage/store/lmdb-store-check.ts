@@ -3,14 +3,13 @@
  * process. Every page says its own number and the right kind, its nodes lie inside it, keys ascend and stay between their parent's
  * separators, and every key with its value has the right checksum (lmdb-store.ts writes it).
  *
- * A check in one go also sees that no page is used twice, and that the numbers of pages and entries are those that the root's record
- * says. A check in parts cannot, since the tree changes between them.
- *
- * What neither sees: which pages the list of free pages names. A wrong one is found when the page has been overwritten.
+ * A check in one go also sees that no page is used twice, that the lists of free pages name only unused ones, and that the numbers of
+ * pages and entries are those that the root's record says. A check in parts cannot, since the tree changes between them.
  */
 import { statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import type { ByteKey, ScrubbedPart } from '../ordered-store.ts';
+import { type FreeList, isSound } from './lmdb-free-lists.ts';
 import { damaged, type LargeValue, type Page, Pages, type Reading, readNow, type Tree } from './lmdb-pages.ts';
 
 const CRC_BYTES = 4;
@@ -23,6 +22,9 @@ export interface StoreCheck {
   readonly pages: number;
   /** Keys whose checksum is wrong: either the key or its value is not what was written. */
   readonly damagedKeys: readonly ByteKey[];
+  readonly freeLists: readonly FreeList[];
+  /** Those that are malformed, or name a page that is in use, outside the file or in an earlier list, even a wrong one. */
+  readonly wrongFreeLists: readonly FreeList[];
 }
 
 /** Throws `DamagedError` when the structure is damaged: then nothing that LMDB says of this file can be believed. */
@@ -34,11 +36,25 @@ function* checkWhole(fileBytes: number): Reading<StoreCheck> {
   const pages = yield* Pages.read();
   if (pages.lastPage + 1 > Math.ceil(fileBytes / pages.pageBytes)) damaged('the file is too short');
   const used = new Uint8Array(Math.ceil((pages.lastPage + 1) / 8));
-  const free = new Walk(pages, { isData: false, used });
+  const freeLists: FreeList[] = [];
+  const free = new Walk(pages, { isData: false, used, freeLists });
   yield* free.whole(pages.free);
   const data = new Walk(pages, { isData: true, used });
   yield* data.whole(pages.data);
-  return { entries: data.entries, pages: free.pageCount + data.pageCount, damagedKeys: data.damagedKeys };
+  const take = (first: number, count: number): boolean => pages.has(first, count) && mark(used, first, count) === null;
+  const wrongFreeLists = freeLists.filter((list) => !isSound(list, take));
+  const { entries, damagedKeys } = data;
+  return { entries, pages: free.pageCount + data.pageCount, damagedKeys, freeLists, wrongFreeLists };
+}
+
+/** Sets the bits of these pages, up to the first one that is set already. Returns that page, or null. */
+function mark(used: Uint8Array, first: number, count: number): number | null {
+  for (let page = first; page < first + count; page++) {
+    const bit = 1 << (page & 7);
+    if (((used[page >> 3] as number) & bit) !== 0) return page;
+    used[page >> 3] = (used[page >> 3] as number) | bit;
+  }
+  return null;
 }
 
 /** About `bytes` of the file, from the leaf with key `from` on. The part that begins at '' includes the list of free pages. */
@@ -56,6 +72,8 @@ interface WalkOptions {
   readonly isData: boolean;
   /** A bit for each page that has been met. */
   readonly used?: Uint8Array;
+  /** Receives the values of the free tree. */
+  readonly freeLists?: FreeList[];
   readonly from?: Buffer;
   readonly pages_max?: number;
 }
@@ -123,10 +141,12 @@ class Walk {
       const key = page.key(i);
       if (!this.#ascends(before, key)) damaged(`keys of page ${page.number} are out of order`);
       if (!isData && key.length !== 8) damaged(`page ${page.number} has a key of the wrong length`);
+      if (!isData && page.valueBytes(i) < 8) damaged(`page ${page.number} has a list of free pages without a count`);
       before = key;
       const value = page.value(i);
       if (Buffer.isBuffer(value)) {
         if (isData && !hasChecksum(key, value)) this.#noteDamaged(key);
+        this.#options.freeLists?.push({ position: page.positionOf(i), bytes: value });
       } else if (hasReadLarge && this.#isSpent) {
         this.stoppedAt ??= key;
       } else if (from === undefined || from.compare(key) <= 0) {
@@ -141,6 +161,7 @@ class Walk {
     this.#use(value.page, value.pages);
     this.#overflows += value.pages;
     const position = yield* this.#pages.largeValue(value, length);
+    this.#options.freeLists?.push({ position, bytes: yield { position, length } });
     if (!this.#options.isData) return;
     if (length < CRC_BYTES) return this.#noteDamaged(key);
     const head = yield { position, length: Math.min(length, SLICE_BYTES) };
@@ -163,11 +184,8 @@ class Walk {
     const { used } = this.#options;
     if (used === undefined) return;
     this.#pages.checkBounds(first, count);
-    for (let page = first; page < first + count; page++) {
-      const bit = 1 << (page & 7);
-      if (((used[page >> 3] as number) & bit) !== 0) damaged(`page ${page} is used twice`);
-      used[page >> 3] = (used[page >> 3] as number) | bit;
-    }
+    const twice = mark(used, first, count);
+    if (twice !== null) damaged(`page ${twice} is used twice`);
   }
 
   /** Null is no bound. */

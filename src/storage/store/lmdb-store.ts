@@ -38,6 +38,7 @@ import {
   openDatabase,
   statsOf,
 } from './lmdb-database.ts';
+import { emptyFreeLists } from './lmdb-free-lists.ts';
 import { type Reading, readInBackground } from './lmdb-pages.ts';
 import { checkPart, checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
 import { RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
@@ -62,6 +63,8 @@ export interface LmdbStoreOptions {
   readonly readAheadBytesMax?: number;
   /** Called whenever a read, a write or a check has met what may be damage. */
   readonly suspectDamage?: () => void;
+  /** With it, the check at opening empties wrong lists of free pages. Only for a file that no other process can be writing. */
+  readonly emptiedFreeLists?: (count: number) => void;
   /** Without it, everything is written by the caller's thread. */
   readonly threadCode?: StoreThreadCode;
 }
@@ -151,6 +154,10 @@ export class LmdbStore implements OrderedStore {
       try {
         const check = checkStoreFile(file);
         if (check.damagedKeys.length >= DAMAGED_KEYS_MAX) throw new DamagedError('more than 1,000 values are damaged');
+        if (options.emptiedFreeLists !== undefined && check.wrongFreeLists.length > 0) {
+          emptyFreeLists(file, check.wrongFreeLists);
+          options.emptiedFreeLists(check.wrongFreeLists.length);
+        }
         return new LmdbStore(options, database, readsAhead, check);
       } catch (error) {
         void database.close();
