@@ -9,6 +9,7 @@ import type { FreeList } from './lmdb-free-lists.ts';
 import { Pages, readNow } from './lmdb-pages.ts';
 import { LmdbStore } from './lmdb-store.ts';
 import { checkStoreFile } from './lmdb-store-check.ts';
+import { NodeStore } from './node-store.ts';
 
 const key = (i: number) => `key-${String(i).padStart(6, '0')}`;
 const ENTRIES = Array.from({ length: 900 }, (_, i): [string, Buffer] => [key(i), Buffer.alloc(3_000, `v${i}`)]);
@@ -57,6 +58,22 @@ describe.each([
     await store.close();
     expect(checkStoreFile(file)).toMatchObject({ entries: ENTRIES.length, damagedKeys: [], wrongFreeLists: [] });
   });
+});
+
+it('a compaction gives back the pages of emptied lists', async () => {
+  let store = new NodeStore({ path });
+  await write(store, [], ENTRIES, []);
+  await write(store, [{ lo: key(0), hi: key(800) }], [], []);
+  await store.close();
+  overwriteFreeLists(file, freeListsOf(file), [1, 1]);
+  let emptied = 0;
+  store = new NodeStore({ path, emptiedFreeLists: (count) => (emptied = count) });
+  expect(emptied).toBeGreaterThan(0);
+  expect(readNow(file, Pages.read()).lastPage).toBeGreaterThan(900);
+  await store.compact();
+  await store.close();
+  expect(readNow(file, Pages.read()).lastPage).toBeLessThan(200);
+  expect(checkStoreFile(file)).toMatchObject({ entries: 100, damagedKeys: [], wrongFreeLists: [] });
 });
 
 it('finds nothing wrong with the lists that LMDB writes while values of all sizes come and go', async () => {
