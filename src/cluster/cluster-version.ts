@@ -9,11 +9,11 @@
 import type { ClusterView } from './view.ts';
 
 /** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
-export const ClusterVersion = { v0_1: 1, v0_2: 2, v0_3: 3, v0_4: 4 } as const;
+export const ClusterVersion = { v0_1: 1, v0_2: 2, v0_3: 3, v0_4: 4, v0_5: 5 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
 /** The version of this software. */
-export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_4;
+export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_5;
 
 export function clusterVersionOf({ upgrade }: ClusterView): number {
   return upgrade?.from ?? NEWEST_VERSION;

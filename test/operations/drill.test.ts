@@ -174,7 +174,7 @@ describe.skipIf(!canRun)(`the drill${needs(canRun, 'root, /dev/net/tun, Python, 
   test('upgrades again, and finishes without a restart', async () => {
     await roll(releases.current, HOLD);
     await shell.run(listing('upgrading', 'Finish'));
-    expect(await statusOn(3)).toMatchObject({ clusterVersion: 4 });
+    expect(await statusOn(3)).toMatchObject({ clusterVersion: 5 });
     await untilSealed();
     await doctorFinds(3);
   });

@@ -231,7 +231,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
       stdout: expect.stringMatching(/is finished.*no way back/s),
     });
     for (const [node, at] of members.entries()) {
-      expect(await readIdentity(new RealDisk(), nodes.dataOf(node))).toMatchObject({ clusterVersion: 4 });
+      expect(await readIdentity(new RealDisk(), nodes.dataOf(node))).toMatchObject({ clusterVersion: 5 });
       expect(await statusOf(at)).not.toHaveProperty('clusterVersionHeld');
     }
     expect(await preferNone()).toMatchObject({ code: 0 });
@@ -248,7 +248,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
       refusal(/command is older than the cluster/),
     );
     expect(await restore(release)).toMatchObject(refusal(/newer version/));
-    expect(await restore(THIS_BUILD)).toMatchObject(refusal(/data of cluster version 4/));
+    expect(await restore(THIS_BUILD)).toMatchObject(refusal(/data of cluster version 5/));
     await nodes.stop(4);
     await startAlone(5, THIS_BUILD);
     expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
@@ -266,7 +266,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
     // As if it had been stopped, to be rolled back, just before it stored the new version.
     const [disk, data] = [new RealDisk(), nodes.dataOf(0)];
     await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 3 });
-    await start(0, release).printed(/this cluster needs Folkmoot 0\.4/);
+    await start(0, release).printed(/this cluster needs Folkmoot 0\.5/);
     await nodes.stop(0);
     const late = start(0, THIS_BUILD, HOLD);
     await late.ready(WAIT_MS);

@@ -188,7 +188,7 @@ test.skipIf(!hasRelease)(
       const shares = now.nodes.map(({ id }) => now.tablets.filter(({ replicas }) => replicas.includes(id)).length);
       return { version: now.clusterVersion, shares, moving: moving(now), underReplicated: now.underReplicated };
     };
-    await expect.poll(outcome, POLL).toEqual({ version: 4, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
+    await expect.poll(outcome, POLL).toEqual({ version: 5, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
     expect(await missing(first, SLOW_BYTES)).toEqual([]);
   },
 );

@@ -55,7 +55,7 @@ test.skipIf(!hasRelease)(
     await expect.poll(() => redis('SELECT', '1'), POLL).toBe('OK');
     await expect.poll(() => redis('GET', 'city'), POLL).toBe('Oulu');
 
-    const refusal = /this cluster needs Folkmoot 0\.4/;
+    const refusal = /this cluster needs Folkmoot 0\.5/;
     await start(3, release).printed(refusal, WAIT_MS);
     // As if it had been rolled back just before it heard of the new version.
     await nodes.stop(2);

@@ -71,7 +71,7 @@ test.skipIf(!hasRelease)(
     }
 
     const admin = new AdminClient({ host: first.host, port: first.ports.admin }, WAIT_MS);
-    await expect.poll(() => admin.status(), POLL).toMatchObject({ clusterVersion: 4, replicationFactor: 3 });
+    await expect.poll(() => admin.status(), POLL).toMatchObject({ clusterVersion: 5, replicationFactor: 3 });
     await withDoors(first, 'admin', async (_redis, cql) => {
       const order = "SELECT value FROM system_views.settings WHERE name = 'write_order'";
       expect((await cql.execute(order)).first()['value']).toBe('arrival');

@@ -15,7 +15,7 @@ import { createCipheriv, createDecipheriv, createHash, randomBytes, scryptSync }
 import { promisify } from 'node:util';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import { FolkmootError } from '../../base/errors.ts';
-import { NEWEST_VERSION } from '../../cluster/cluster-version.ts';
+import { ClusterVersion, NEWEST_VERSION } from '../../cluster/cluster-version.ts';
 
 /** A file has the lowest format that can hold it, so that earlier releases read what they can. */
 export const FIRST_FORMAT = 1;
@@ -103,9 +103,9 @@ function computeChecksum(name: string, file: Buffer): string {
   return createHash('sha256').update(name).update(file.subarray(0, -SUM_BYTES)).digest('hex');
 }
 
-/** Backups began at cluster version 2, and each later version has a format of its own. */
+/** Backups began at cluster version 2, and versions 3 and 4 have formats of their own. From then on a restore reads the version. */
 export function sealFormat(clusterVersion: number): number {
-  return Math.max(FIRST_FORMAT, clusterVersion - 1);
+  return Math.max(FIRST_FORMAT, Math.min(clusterVersion, ClusterVersion.v0_4) - 1);
 }
 
 export function checkFormat(format: number, what: string): void {

@@ -121,12 +121,12 @@ export const CLUSTER_OPTIONS = {
   'hold-cluster-version': {
     group: 'Cluster',
     type: 'integer',
-    default: 4,
+    default: 5,
     min: 3,
-    max: 4,
+    max: 5,
     placeholder: 'N',
     description:
-      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; after that the option is ignored. While the version is 3, the nodes can return to release 0.3. Use the same value on all nodes.',
+      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; a value below the version of the cluster is ignored. While the version is 4, the nodes can return to release 0.4, and while it is 3, to 0.3. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -25,7 +25,7 @@ const RAISE_TIMEOUT_MS = 3_000;
 const CONFIRM_TIMEOUT_MS = 4_000;
 const RETRY_MS = 50;
 
-/** Answers with the cluster version afterwards. */
+/** Asks for the version that the caller speaks. Answers with the cluster version afterwards. */
 const RAISE: Procedure<boolean, number> = {
   name: 'version.raise',
   since: ClusterVersion.v0_4,
@@ -63,13 +63,11 @@ export class UpgradeFinish {
   constructor(options: UpgradeFinishOptions) {
     this.#options = options;
     const { rpc, version, identity } = options;
-    rpc.serve(RAISE, () =>
-      version
-        .raise((node) => version.spokenBy(node))
-        .then(
-          () => version.current,
-          () => null,
-        ),
+    rpc.serve(RAISE, (_, from) =>
+      version.raisePastHolds(version.spokenBy(from)).then(
+        () => version.current,
+        () => null,
+      ),
     );
     rpc.serve(CONFIRM, (wanted) => {
       if (version.current < wanted) return null;
@@ -97,7 +95,9 @@ export class UpgradeFinish {
 
   async #refuseUnlessAllAnswer(): Promise<void> {
     const { rpc, version } = this.#options;
-    const silent = await this.#silentMembers((node) => rpc.call(node, HELD_VERSION, true, ASK_TIMEOUT_MS));
+    const silent = await this.#silentMembers(async (node) =>
+      version.spokenBy(node) < NEWEST_VERSION ? null : rpc.call(node, HELD_VERSION, true, ASK_TIMEOUT_MS),
+    );
     if (silent.length === 0) return;
     const causes = silent.map(({ id, name }) => {
       const spoken = version.spokenBy(id);

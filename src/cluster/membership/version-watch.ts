@@ -1,6 +1,7 @@
 /**
  * Raises the cluster version, on the metadata leader, once every member is connected, speaks a newer one and does not hold
  * the version. What a member ran or held in an earlier life does not count: it may have been rolled back since.
+ * A hold below the cluster's version is left over from an earlier upgrade, and does not count either.
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
@@ -70,7 +71,7 @@ export class VersionWatch {
       from,
       waitsFor: namesOf((node) => this.spokenBy(node) <= from),
       older: namesOf((node) => this.spokenBy(node) > 0 && this.spokenBy(node) < NEWEST_VERSION),
-      heldBy: namesOf((node) => (this.#heldBy(node) ?? NEWEST_VERSION) <= from),
+      heldBy: namesOf((node) => this.#heldBy(node) === from),
     };
   }
 
@@ -99,7 +100,7 @@ export class VersionWatch {
     const allowedBy = (node: NodeId): number => this.#allowedBy(node, 0);
     if (!this.#isDue(allowedBy) || !metadata.leading || this.#isWriting) return;
     this.#isWriting = true;
-    this.raise(allowedBy)
+    this.#raise((metadata) => lowest(metadata, allowedBy))
       .catch((error: unknown) => {
         logger.debug({ error: String(error) }, 'the cluster version could not be raised; trying again');
       })
@@ -108,12 +109,16 @@ export class VersionWatch {
       });
   }
 
-  /** On the metadata leader: raises the version to the lowest that a member allows. */
-  async raise(allowedBy: (node: NodeId) => number): Promise<void> {
+  /** On the metadata leader: raises the version to `wanted` if all members speak it, and else changes nothing. */
+  raisePastHolds(wanted: number): Promise<void> {
+    return this.#raise((metadata) => (lowest(metadata, (node) => this.spokenBy(node)) >= wanted ? wanted : 0));
+  }
+
+  async #raise(versionFor: (metadata: Metadata) => number): Promise<void> {
     const { metadata, logger } = this.#options;
     const raised = await metadata.write((transaction, newest) => {
       // An old node's join may be in flight.
-      const version = lowest(newest, allowedBy);
+      const version = versionFor(newest);
       if (newest.cluster === null || version <= (newest.cluster.version ?? ClusterVersion.v0_1)) return null;
       putCluster(transaction, { ...newest.cluster, version });
       return version;
@@ -132,7 +137,13 @@ export class VersionWatch {
     return spoken < HELD_VERSION.since ? spoken : Math.min(spoken, this.#heldBy(node) ?? untold);
   }
 
+  /** Undefined until the member has told; `NEWEST_VERSION` when it holds nothing. */
   #heldBy(node: NodeId): number | undefined {
+    const told = this.#toldBy(node);
+    return told !== undefined && told < this.current ? NEWEST_VERSION : told;
+  }
+
+  #toldBy(node: NodeId): number | undefined {
     const { identity, epochOf } = this.#options;
     if (node === identity().node) return this.#heldVersion;
     const hold = this.#holds.get(node);
@@ -142,12 +153,13 @@ export class VersionWatch {
   async #askForHold({ id }: NodeRecord): Promise<void> {
     const { rpc, epochOf, changed } = this.#options;
     if (this.spokenBy(id) < HELD_VERSION.since || this.#heldBy(id) !== undefined || this.#asking.has(id)) return;
-    const epoch = epochOf(id);
+    const [epoch, spoken] = [epochOf(id), this.spokenBy(id)];
     this.#asking.add(id);
     const version = await rpc.call(id, HELD_VERSION, true, ASK_TIMEOUT_MS);
     this.#asking.delete(id);
     if (version === null) return;
-    this.#holds.set(id, { epoch, version });
+    // Without the option, a release names its own version.
+    this.#holds.set(id, { epoch, version: version < spoken ? version : NEWEST_VERSION });
     changed();
   }
 }

@@ -97,9 +97,9 @@ describe('the hello and its answer', () => {
 describe('judging a hello', () => {
   it('picks the highest common version', () => {
     expect(commonVersion(1, 1)).toBe(1);
-    expect(commonVersion(1, 9)).toBe(4);
+    expect(commonVersion(1, 9)).toBe(5);
     expect(commonVersion(0, 0)).toBe(0);
-    expect(commonVersion(5, 6)).toBe(0);
+    expect(commonVersion(6, 7)).toBe(0);
   });
 
   it.each([

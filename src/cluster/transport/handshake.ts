@@ -11,7 +11,7 @@
  * strangers can at least refuse each other politely. `process` is a random number drawn at each start: it tells apart two
  * processes that use one identity. `mark` is 1 where the caller can prove that it knows the cluster's secret (proving-network.ts), else 0.
  *
- * Version log: 1, first. 2 to 4, the same messages, from a node that knows that cluster version.
+ * Version log: 1, first. 2 to 5, the same messages, from a node that knows that cluster version.
  */
 import { NEWEST_VERSION } from '../cluster-version.ts';
 

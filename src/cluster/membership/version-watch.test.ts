@@ -1,0 +1,77 @@
+/** What the cluster version does, for each mix of releases and holds. The watch under test runs on the metadata leader, n1. */
+import { expect, test } from 'vitest';
+import { NEWEST_VERSION } from '../cluster-version.ts';
+import { VersionWatch, type VersionWatchOptions } from './version-watch.ts';
+
+/** `speaks` is 0 for a dead member. Without the option, a release holds its own version. */
+interface Member {
+  readonly speaks: number;
+  readonly holds?: number;
+}
+
+const NEW = { speaks: NEWEST_VERSION };
+const DEAD = { speaks: 0 };
+
+async function settle(version: number, ...members: [Member, ...Member[]]): Promise<VersionWatch> {
+  const memberOf = (node: number) => members[node - 1] as Member;
+  const state = {
+    cluster: { version },
+    nodes: new Map(members.map((_, at) => [at + 1, { id: at + 1, name: `n${at + 1}` }])),
+  };
+  const transaction = {
+    put: (_key: unknown, value: Buffer) => {
+      state.cluster = JSON.parse(value.toString());
+    },
+  };
+  const watch = new VersionWatch({
+    clock: { monotonic_ms: () => 0 },
+    logger: { info: () => undefined },
+    rpc: { serve: () => undefined, call: async (node: number) => memberOf(node).holds ?? memberOf(node).speaks },
+    metadata: {
+      state,
+      leading: true,
+      write: async (change: (...args: unknown[]) => unknown) => change(transaction, state),
+    },
+    identity: () => ({ node: 1 }),
+    heldVersion: members[0].holds,
+    versionOf: (node: number) => memberOf(node).speaks,
+    epochOf: () => 1,
+    changed: () => undefined,
+  } as unknown as VersionWatchOptions);
+  for (let round = 0; round < 4; round += 1) {
+    watch.step();
+    await new Promise(setImmediate);
+  }
+  return watch;
+}
+
+test('a hold below the version of the cluster is ignored', async () => {
+  const stale = { ...NEW, holds: 3 };
+  expect((await settle(4, stale, stale, NEW)).current).toBe(NEWEST_VERSION);
+  expect((await settle(4, stale, { speaks: 4, holds: 3 })).pending).toMatchObject({ from: 4, heldBy: [] });
+});
+
+test('a node of the release before is waited for, and is not said to hold the version', async () => {
+  const { pending } = await settle(4, NEW, { speaks: 4 });
+  expect(pending).toEqual({ from: 4, waitsFor: ['n2'], older: ['n2'], heldBy: [] });
+});
+
+test('the version rises as far as the lowest hold, and stays there', async () => {
+  expect((await settle(3, NEW, { ...NEW, holds: 4 })).pending).toMatchObject({ from: 4, heldBy: ['n2'] });
+  expect((await settle(3, { ...NEW, holds: 4 }, { speaks: 4, holds: 3 })).pending).toMatchObject({
+    from: 3,
+    heldBy: ['n2'],
+  });
+});
+
+test('a dead member keeps the version where it is', async () => {
+  expect((await settle(3, NEW, NEW, DEAD)).pending).toMatchObject({ from: 3, waitsFor: ['n3'] });
+});
+
+test('a hold is not overruled while a member is older than the version that is asked for', async () => {
+  const watch = await settle(3, { ...NEW, holds: 3 }, { speaks: 4, holds: 3 });
+  await watch.raisePastHolds(NEWEST_VERSION);
+  expect(watch.current).toBe(3);
+  await watch.raisePastHolds(4);
+  expect(watch.current).toBe(4);
+});
