@@ -1,5 +1,5 @@
 /** The commands against scripted answers, for turns of events that real nodes do not take on demand. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -11,6 +11,7 @@ import { FullBackupWish } from './full-backup-wish.ts';
 import { openRepository } from './repository/repository.ts';
 import type { SealRef } from './repository/types.ts';
 import { restore } from './restore.ts';
+import { withStage } from './stage.ts';
 
 const TABLET = { id: 2, slotFirst: 0, slotLast: 9 };
 const cutOf = (tablet: number) => ({ tablet, term: 1, index: 1 });
@@ -126,4 +127,19 @@ test('a continuous backup tells when it is the writer', async () => {
   answers['sealed'] = () => stop.abort();
   await backUp({ ...options, follow });
   expect(told).toEqual([true, false]);
+});
+
+test('two restores with one --scratch do not share a store', async () => {
+  const { options } = await emptyCluster();
+  await backUp(options);
+  const scratch = mkdtempSync(join(tmpdir(), 'folkmoot-scratch-'));
+  onTestFinished(() => rmSync(scratch, { recursive: true }));
+  const lineage = await options.repository.lineage(await options.repository.findSeal());
+  const stage = <T>(use: () => Promise<T>) => withStage({ ...options, scratch }, lineage, use);
+  const stores = async () => readdirSync(scratch, { recursive: true }).filter((name) => /data\.mdb$/.test(`${name}`));
+  await stage(async () => {
+    expect(await stage(stores)).toHaveLength(2);
+    expect(await stores()).toHaveLength(1);
+  });
+  expect(readdirSync(scratch)).toEqual([]);
 });

@@ -72,9 +72,7 @@ function isInUse(error: unknown): boolean {
 
 async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
   for (;;) {
-    const newest = await persist(run, async () =>
-      (await run.repository.seals()).findLast(({ number }) => number === 1),
-    );
+    const newest = await persist(run, () => run.writer.newestFull());
     const ending = new AbortController();
     const own = { ...run, signal: AbortSignal.any([run.signal, ending.signal]) };
     // The old chain gets seals until the new one has its first, however long that takes.
@@ -167,10 +165,7 @@ async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPar
 
 async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<void> {
   const { repository, link, report, signal } = run;
-  const last = (await repository.seals())
-    .filter(({ chain }) => chain === name)
-    .sort((a, b) => a.number - b.number)
-    .at(-1);
+  const last = (await repository.seals()).findLast(({ chain }) => chain === name);
   if (last === undefined) return;
   const lineage = await repository.lineage(last);
   // Seals on top of a chain with a hole would only look like a backup.

@@ -54,6 +54,12 @@ export interface ChainStart {
   readonly saved?: TabletsPart;
 }
 
+interface StoredMoment extends Moment {
+  readonly place: string;
+  readonly tablets: TabletsPart;
+  readonly sql: Record<string, SealPart> | undefined;
+}
+
 export class Chain {
   readonly #options: ChainOptions;
   readonly #name: string;
@@ -93,7 +99,7 @@ export class Chain {
   /** Copies what is missing, and makes the present restorable. */
   async seal(): Promise<Seal> {
     const { link, writer, notes } = this.#options;
-    const { time_ms, pause_ms, cuts, tablets, sql } = await this.#reachMoment();
+    const { time_ms, pause_ms, cuts, place, tablets, sql } = await this.#reachMoment();
     // Leaders of older releases do not say which version they have.
     if (link.clusterVersion < ClusterVersion.v0_3) await link.refresh();
     const clusterVersion = Math.max(versionOfCuts(cuts), link.clusterVersion);
@@ -101,6 +107,7 @@ export class Chain {
     this.#parent = await writer.commit({
       chain: this.#name,
       parent: this.#parent,
+      place,
       time_ms,
       pause_ms,
       clusterVersion,
@@ -110,21 +117,23 @@ export class Chain {
     this.#objects.splice(0, tablets.objects.length);
     this.#capture.stored = tablets.detail.positions;
     this.#copies.clear();
-    notes?.sealed(this.#parent);
-    await link.ask('sealed', { time_ms, chain: this.#name, schedule: notes?.schedule ?? null } satisfies LastSeal);
+    const name = { time_ms, chain: this.#name, place };
+    notes?.sealed(name);
+    await link.ask('sealed', { ...name, schedule: notes?.schedule ?? null } satisfies LastSeal);
     return this.#parent;
   }
 
   /** Stores everything up to a moment. */
-  async #reachMoment(): Promise<Moment & { tablets: TabletsPart; sql: Record<string, SealPart> | undefined }> {
+  async #reachMoment(): Promise<StoredMoment> {
     for (let failures = 0; ; ) {
       await this.#copyBases();
       await this.during(this.#sql?.prepare());
       const moment = await this.#findMoment();
       if (moment === null) continue;
+      const place = this.#options.writer.nextPlace();
       const tablets = await this.#part();
       const [sql] = await this.during(Promise.allSettled([this.#sql?.complete(moment.mark)]));
-      if (sql.status === 'fulfilled') return { ...moment, tablets, sql: sql.value };
+      if (sql.status === 'fulfilled') return { ...moment, place, tablets, sql: sql.value };
       // A failover of PostgreSQL costs this moment, and not what has been copied.
       failures += 1;
       if (!isRetriable(sql.reason) || failures > LOST_MOMENTS_MAX) throw sql.reason;

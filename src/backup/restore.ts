@@ -11,7 +11,7 @@ import type { ClusterLink } from './cluster-link.ts';
 import { checkCovered, gapBefore } from './covered-time.ts';
 import { megabytes, Progress } from './progress.ts';
 import type { Seal, SealRef } from './repository/types.ts';
-import { checkNamed, chooseMoves, reportCounts } from './restored-keys.ts';
+import { checkNamed, chooseMoves, reportCounts, reportMissingIndexes } from './restored-keys.ts';
 import { describeSelection, Selected, type Selection } from './selection.ts';
 import type { SqlRestore } from './sql-part.ts';
 import { type Stage, type StageOptions, withStage } from './stage.ts';
@@ -70,9 +70,12 @@ async function restoreSeal(options: RestoreOptions, seal: SealRef, open: Restore
 }
 
 /** A restore that resumes stays with its seal, although a running backup has added newer ones. */
-async function chooseSeal({ repository, time_ms }: RestoreOptions, begun: string | undefined): Promise<SealRef> {
+async function chooseSeal(
+  { repository, time_ms, report }: RestoreOptions,
+  begun: string | undefined,
+): Promise<SealRef> {
   const seals = begun === undefined || time_ms !== undefined ? [] : await repository.seals();
-  return seals.find(({ name }) => name === begun) ?? repository.findSeal(time_ms);
+  return seals.find(({ name }) => name === begun) ?? repository.findSeal(time_ms, (line) => report(`warning: ${line}`));
 }
 
 function checkVersion(link: ClusterLink, lineage: readonly Seal[]): void {
@@ -98,6 +101,7 @@ async function preview(options: RestoreOptions, stage: Stage): Promise<void> {
   if (selection.kind === 'keys') {
     const moves = await chooseMoves(link, stage, selection);
     await reportCounts(options, stage, selection, moves);
+    await reportMissingIndexes(options, stage, moves);
     checkNamed(selection, moves);
     return;
   }
@@ -141,6 +145,7 @@ async function carryOut(
   await step(link, 'restore-publish', { number, sections });
   await upload.load(after, progress);
   if (upload.kept > 0) report(`keys that exist were left as they are: ${upload.kept}; --replace overwrites them`);
+  if (selection.kind === 'keys') await reportMissingIndexes(options, stage, moves ?? []);
   if (plan.isWhole && options.compares) {
     const count = await upload.differences([...before, ...after], new Progress(report, 'comparing', bytes));
     if (count > 0) {

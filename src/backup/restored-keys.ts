@@ -4,6 +4,8 @@ import type { SectionContent } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/execution/database-map.ts';
 import { type DatabaseMove, keyNameItems } from '../doors/redis/restore/key-items.ts';
+import type { IndexDefinition } from '../doors/redis/search/schema.ts';
+import { INDEXES_SECTION } from '../doors/redis/server/search-indexes.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import type { Report } from './progress.ts';
 import type { KeySelection, Source } from './selection.ts';
@@ -67,9 +69,39 @@ export async function reportCounts(
   }
 }
 
+/** A restore of keys changes no definitions, since an index may have been dropped on purpose. But FLUSHALL drops them too. */
+export async function reportMissingIndexes(
+  { link, report }: { readonly link: ClusterLink; readonly report: Report },
+  stage: Stage,
+  moves: readonly NumberedMove[],
+): Promise<void> {
+  const definitionsIn = (section: SectionContent) => section.map(([, definition]) => definition as IndexDefinition);
+  const atSeal = definitionsIn(stage.section(INDEXES_SECTION));
+  if (atSeal.length === 0) return;
+  const now = definitionsIn(await liveSection(link, INDEXES_SECTION));
+  for (const { from, to, toNumber } of moves) {
+    const present = new Set(now.filter(({ database }) => database === to).map(({ args }) => args[0]));
+    for (const { database, args } of atSeal) {
+      if (database !== from || present.has(args[0])) continue;
+      const command = ['FT.CREATE', ...args.map(forRedisCli)].join(' ');
+      report(
+        `warning: a search index of the backup is not restored. To make it in database ${toNumber}, run: ${command}`,
+      );
+    }
+  }
+}
+
+/** A word has one character for each byte. */
+function forRedisCli(word: string): string {
+  if (/^[\w:.$@-]+$/.test(word)) return word;
+  const escaped = word.replace(/[^ -~]|["\\]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, '0')}`);
+  return `"${escaped}"`;
+}
+
+async function liveSection(link: ClusterLink, name: string): Promise<SectionContent> {
+  return (await link.ask<SectionContent>('restore-section', name, { leaderOf: METADATA_TABLET })).result;
+}
+
 async function liveDatabases(link: ClusterLink): Promise<readonly number[]> {
-  const { result } = await link.ask<SectionContent>('restore-section', DATABASES_SECTION, {
-    leaderOf: METADATA_TABLET,
-  });
-  return physicalDatabasesIn(result);
+  return physicalDatabasesIn(await liveSection(link, DATABASES_SECTION));
 }

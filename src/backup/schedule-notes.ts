@@ -36,8 +36,8 @@ export class ScheduleNotes {
     this.#underWay.delete(kind);
   }
 
-  sealed({ time_ms, chain }: SealName): void {
-    this.#ownHistory = { isOpened: true, seal: { time_ms, chain } };
+  sealed(seal: SealName): void {
+    this.#ownHistory = { isOpened: true, seal };
   }
 
   history(): Promise<History> {

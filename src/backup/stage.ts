@@ -2,10 +2,6 @@
  * The state of all tablets at a seal, rebuilt in a local store. So every object has been read and checked before a restore
  * touches the cluster, and keys can be read in the order that the new tablets need.
  */
-import { createHash } from 'node:crypto';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { FolkmootError } from '../base/errors.ts';
 import type { SectionContent } from '../cluster/backup/restore-steps.ts';
 import { type TabletSpan, writeBatchesOf } from '../cluster/backup/stream.ts';
@@ -18,6 +14,7 @@ import { LeaderTransaction } from '../tablet/tablet-transaction.ts';
 import { keyFilter } from './key-filter.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, Seal } from './repository/types.ts';
+import { takeScratch } from './scratch.ts';
 import { tabletsPartOf } from './tablets-part.ts';
 
 /** How many pieces the store has. Above the keys of all tablets. */
@@ -42,17 +39,18 @@ export async function withStage<T>(
   use: (stage: Stage) => Promise<T>,
 ): Promise<T> {
   const pieces = lineage.flatMap((seal) => tabletsPartOf(seal).objects);
-  const path = await makeFolder(options, pieces).catch(refuseScratch);
-  let isNeeded = options.scratch !== undefined;
+  const content = JSON.stringify(pieces) + (options.selection?.pattern ?? '');
+  const scratch = await takeScratch(options.scratch, content).catch(refuseScratch);
+  let isDone = false;
   let store: LmdbStore | undefined;
   try {
-    store = await openStore(path).catch(refuseScratch);
+    store = await openStore(scratch.path).catch(refuseScratch);
     const result = await use(new Stage(await replay(options, store, pieces), lineage.at(-1) as Seal));
-    isNeeded = false;
+    isDone = true;
     return result;
   } finally {
     await store?.close();
-    if (!isNeeded) await rm(path, { recursive: true, force: true });
+    await scratch.release(isDone);
   }
 }
 
@@ -79,16 +77,6 @@ export class Stage implements SealedState {
   section(name: string): SectionContent {
     return new TransactionRecords(this.begin(), name).entries();
   }
-}
-
-async function makeFolder({ scratch, selection }: StageOptions, pieces: readonly ObjectRef[]): Promise<string> {
-  if (scratch === undefined) return mkdtemp(join(tmpdir(), 'folkmoot-restore-'));
-  const content = createHash('sha256')
-    .update(JSON.stringify(pieces) + (selection?.pattern ?? ''))
-    .digest('hex');
-  const path = join(scratch, `folkmoot-restore-${content.slice(0, 16)}`);
-  await mkdir(path, { recursive: true, mode: 0o700 });
-  return path;
 }
 
 async function openStore(path: string): Promise<LmdbStore> {

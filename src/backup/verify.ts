@@ -2,6 +2,7 @@
 import { FolkmootError } from '../base/errors.ts';
 import { Progress, type Report } from './progress.ts';
 import { damaged } from './repository/envelope.ts';
+import { wrongTimes } from './repository/order.ts';
 import { noBackup, objectsOf } from './repository/repository.ts';
 import { inBatches } from './repository/target.ts';
 import type { Repository, SealRef } from './repository/types.ts';
@@ -16,10 +17,12 @@ export interface ChainVerdict {
   readonly bytes: number;
 }
 
-/** Oldest first, chains and seals alike. Throws NOT_FOUND when there is none. */
-export async function chainsOf(repository: Repository): Promise<Map<string, SealRef[]>> {
+/** Oldest first, chains and seals alike. Throws NOT_FOUND when there is none. `warn`: as for `findSeal`. */
+export async function chainsOf(repository: Repository, warn?: (text: string) => void): Promise<Map<string, SealRef[]>> {
+  const seals = await repository.seals();
+  if (warn !== undefined) for (const line of wrongTimes(seals, Date.now())) warn(line);
   const chains = new Map<string, SealRef[]>();
-  for (const seal of await repository.seals()) {
+  for (const seal of seals) {
     if (!chains.has(seal.chain)) chains.set(seal.chain, []);
     chains.get(seal.chain)?.push(seal);
   }

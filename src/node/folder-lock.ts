@@ -56,6 +56,11 @@ export async function lockFolder(folder: string, lock = lockFile): Promise<Folde
   throw new FolkmootError('FOLDER_IN_USE', `another process is just taking ${folder}`, 'Start one process per folder.');
 }
 
+/** Whether a name in a folder is that of its lock, or of the lock's socket. */
+export function isLockFile(name: string): boolean {
+  return name.startsWith('process.');
+}
+
 interface OpenedFile {
   readonly file: FileHandle;
   /** Nobody else can have made it. */

@@ -24,15 +24,22 @@ async function backUp(node: BackupNode, target: string, ...flags: string[]): Pro
   return new Date((await (await openRepository({ target })).findSeal()).time_ms).toISOString();
 }
 
-test('a full backup after an accident keeps the moments before it', async () => {
+test('a full backup after an accident keeps the moments before it, and a restore names the indexes that are gone', async () => {
   const node = await startBackupNode();
   const target = join(folder, 'accident');
-  await node.redis.set('key', 'before');
+  await node.redis.hset('key', 'state', 'before');
+  await node.redis.call('FT.CREATE', 'by state', 'SCHEMA', 'state', 'TAG');
   const before = await backUp(node, target, '--keep=daily=7,weekly=4');
-  await node.redis.del('key');
+  await node.redis.flushall();
   await backUp(node, target, '--keep=daily=7,weekly=4');
-  expect(await folkmoot('restore', target, node.hostFlag, '--keys=key', `--time=${before}`)).toMatchObject({ code: 0 });
-  expect(await node.redis.get('key')).toBe('before');
+  const restore = () => folkmoot('restore', target, node.hostFlag, '--keys=*', `--time=${before}`);
+  expect(await restore()).toMatchObject({
+    code: 0,
+    stdout: expect.stringContaining('in database 0, run: FT.CREATE "by state" SCHEMA state TAG\n'),
+  });
+  expect(await node.redis.hget('key', 'state')).toBe('before');
+  await node.redis.call('FT.CREATE', 'by state', 'SCHEMA', 'state', 'TAG');
+  expect(await restore()).toMatchObject({ code: 0, stdout: expect.not.stringContaining('FT.CREATE') });
 });
 
 test('a restore of keys touches only the database and the time that were named', async () => {

@@ -1,6 +1,11 @@
 /** Findings about backups and restores. */
 import { count } from '../../base/count.ts';
-import { type BackupHealth, backupHealth, type ScheduleHealth } from '../../cluster/backup/backup-health.ts';
+import {
+  type BackupHealth,
+  backupHealth,
+  isInFuture,
+  type ScheduleHealth,
+} from '../../cluster/backup/backup-health.ts';
 import { forgetCommand } from '../../cluster/backup/schedules.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
@@ -39,7 +44,7 @@ export function healthFindings({ state, lastSeal, schedules }: BackupHealth, now
     {
       code: 'backup-stale',
       severity: 'warning',
-      problem: `the newest restore point is ${spanOf(now_ms - lastSeal.time_ms)} old`,
+      problem: `the newest restore point is ${isInFuture(lastSeal.time_ms, now_ms) ? inFuture(lastSeal.time_ms) : `${spanOf(now_ms - lastSeal.time_ms)} old`}`,
       effect: 'A restore would lose everything since.',
       cure: 'Read the log of the backup, or take one now: "folkmoot backup TARGET".',
     },
@@ -66,7 +71,7 @@ function* scheduleFindings(schedule: ScheduleHealth, now_ms: number): Iterable<F
       cure: 'Its log says why. See that the target has room for one more full backup; a higher --copy-percent copies faster under load.',
     };
   }
-  const lack = `the backup to ${target} has made no restore point ${lastSeal_ms === null ? 'yet' : `for ${spanOf(now_ms - lastSeal_ms)}`}`;
+  const lack = `the backup to ${target} has made no restore point ${sinceWhen(lastSeal_ms, now_ms)}`;
   const effect = lastSeal_ms === null ? 'Nothing of it can be restored.' : 'A restore would lose everything since.';
   const wait = 'Wait for it; "folkmoot backup status" shows when it is there.';
   if (state === 'starting') {
@@ -95,6 +100,15 @@ function* scheduleFindings(schedule: ScheduleHealth, now_ms: number): Iterable<F
       cure: cureOf(schedule, now_ms),
     };
   }
+}
+
+function sinceWhen(seal_ms: number | null, now_ms: number): string {
+  if (seal_ms === null) return 'yet';
+  return isInFuture(seal_ms, now_ms) ? `since one that is ${inFuture(seal_ms)}` : `for ${spanOf(now_ms - seal_ms)}`;
+}
+
+function inFuture(seal_ms: number): string {
+  return `dated in the future (${new Date(seal_ms).toISOString()}) by a wrong clock`;
 }
 
 function cureOf(schedule: ScheduleHealth, now_ms: number): string {

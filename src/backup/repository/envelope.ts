@@ -30,9 +30,9 @@ const NONCE_BYTES = 12;
 const TAG_BYTES = 16;
 const SUM_BYTES = 32;
 const SCRYPT = { N: 2 ** 16, r: 8, p: 1, maxmem: 2 ** 27 };
-const CHUNKS = { chunkSize: 1024 * 1024 };
+const CHUNK_BYTES = { min: 16 * 1024, max: 1024 * 1024 };
 /** Higher qualities cost several times the processor, which the command may share with a node. */
-const COMPRESSION = { ...CHUNKS, params: { [constants.BROTLI_PARAM_QUALITY]: 1 } };
+const COMPRESSION = { params: { [constants.BROTLI_PARAM_QUALITY]: 1 } };
 
 export class Envelope {
   readonly #passphrase: string | undefined;
@@ -49,7 +49,7 @@ export class Envelope {
   }
 
   async wrap(name: string, content: Uint8Array, format = FIRST_FORMAT): Promise<Buffer> {
-    const compressed = await promisify(brotliCompress)(content, COMPRESSION);
+    const compressed = await promisify(brotliCompress)(content, { ...COMPRESSION, ...chunksFor(content) });
     const body = this.isEncrypted ? this.#encrypt(name, compressed) : [compressed];
     const file = Buffer.concat([MAGIC, Buffer.of(format, Number(this.isEncrypted)), ...body, Buffer.alloc(SUM_BYTES)]);
     file.write(computeChecksum(name, file), file.length - SUM_BYTES, 'hex');
@@ -62,7 +62,7 @@ export class Envelope {
     // Anybody who can write to the target can make a file without encryption.
     if (file[CIPHER_AT] !== Number(this.isEncrypted)) throw damaged(name, 'is not encrypted like the others');
     const body = file.subarray(BODY_AT, -SUM_BYTES);
-    return promisify(brotliDecompress)(this.isEncrypted ? this.#decrypt(name, body) : body, CHUNKS);
+    return promisify(brotliDecompress)(this.isEncrypted ? this.#decrypt(name, body) : body, chunksFor(body));
   }
 
   #encrypt(name: string, plain: Buffer): Buffer[] {
@@ -92,6 +92,11 @@ export class Envelope {
     this.#keys.set(salt.toString('hex'), key);
     return key;
   }
+}
+
+/** Each chunk is a trip to another thread, and each call allocates one. Most files are seals of a few kilobytes. */
+function chunksFor({ length }: Uint8Array): { chunkSize: number } {
+  return { chunkSize: Math.min(Math.max(8 * length, CHUNK_BYTES.min), CHUNK_BYTES.max) };
 }
 
 /** The checksum that a file claims. */

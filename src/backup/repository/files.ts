@@ -1,6 +1,7 @@
 /** The files of a repository: their names, and their contents in and out of the envelope. */
 import { randomBytes } from 'node:crypto';
 import { checksumOf, damaged, type Envelope } from './envelope.ts';
+import { inOrder } from './order.ts';
 import type { Target } from './target.ts';
 import type { ObjectRef, SealRef } from './types.ts';
 
@@ -49,16 +50,15 @@ export class Files {
 
   /** Oldest first. */
   async seals(folder = 'seals'): Promise<SealRef[]> {
-    const seals: SealRef[] = [];
+    const seals: Omit<SealRef, 'place'>[] = [];
     for (const name of (await this.target.list(folder)).keys()) {
       const [, chain, number, time] = SEAL_NAME.exec(name) ?? [];
       if (chain !== undefined) seals.push({ name, chain, number: Number(number), time_ms: Number(time) });
     }
-    return seals.sort((a, b) => a.time_ms - b.time_ms || (a.name < b.name ? -1 : 1));
+    return inOrder(seals);
   }
 }
 
-/** Names of chains sort by time. */
 export function chainName(time_ms: number): string {
   return unique(new Date(time_ms).toISOString().replace(/[-:.]/g, ''), 2);
 }
@@ -67,8 +67,9 @@ export function objectName(chain: string, label: string): string {
   return unique(`data/${chain}/${label}`, 8);
 }
 
-export function sealName(chain: string, number: number, time_ms: number): string {
-  return unique(`seals/${chain}/${String(number).padStart(8, '0')}-${time_ms}`, 4);
+/** To releases before 0.5 the place is a part of the random digits. */
+export function sealName({ chain, number, time_ms, place }: Omit<SealRef, 'name'>): string {
+  return `seals/${chain}/${String(number).padStart(8, '0')}-${time_ms}-${place}${randomBytes(4).toString('hex')}`;
 }
 
 function unique(name: string, bytes: number): string {

@@ -5,11 +5,14 @@ import { DESCRIPTION, type Files } from './files.ts';
 import type { Target } from './target.ts';
 import type { SealRef } from './types.ts';
 
-/** The expected seal may have been deleted by `--keep`, but only in favour of a later chain. Names of chains sort by time. */
+/** The expected seal may have been deleted by `--keep`, but only in favour of a later one. */
 export async function checkHistory(files: Files, { isOpened, seal }: History): Promise<void> {
   if (!isOpened) return;
-  const isThere = ({ chain, time_ms }: SealRef): boolean =>
-    seal === null || chain >= seal.chain || time_ms >= seal.time_ms;
+  // A record that has gone through a release before 0.5 has only times; names of chains begin with one.
+  const isThere = ({ chain, time_ms, place }: SealRef): boolean =>
+    seal === null ||
+    chain === seal.chain ||
+    (seal.place === undefined ? chain > seal.chain || time_ms >= seal.time_ms : place >= seal.place);
   if ((await files.seals()).some(isThere)) return;
   if (seal !== null) throw historyLost(files.target.location);
   await checkDescribed(files.target);

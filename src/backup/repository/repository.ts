@@ -6,6 +6,7 @@ import { checkFormat, damaged, Envelope, FIRST_FORMAT } from './envelope.ts';
 import { DESCRIPTION, Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { checkDescribed, checkHistory } from './history.ts';
+import { sealAt, wrongTimes } from './order.ts';
 import { whileClaimed } from './reader-claims.ts';
 import { inBatches, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
@@ -27,13 +28,17 @@ interface OpenOptions {
   readonly onSilence?: (error: FolkmootError) => void;
 }
 
-export async function openRepository(
-  options: RepositoryOptions,
-  { create = false, history, onSilence }: OpenOptions = {},
+export async function openRepository(options: RepositoryOptions, how: OpenOptions = {}): Promise<Repository> {
+  return repositoryOn(await openTarget(options, how.create ? DESCRIPTION : undefined), options.passphrase, how);
+}
+
+export async function repositoryOn(
+  plain: Target,
+  passphrase: string | undefined,
+  { create = false, history, onSilence }: OpenOptions,
 ): Promise<Repository> {
-  const plain = await openTarget(options, create ? DESCRIPTION : undefined);
   const target = onSilence === undefined ? plain : watchedTarget(plain, onSilence);
-  const envelope = new Envelope(options.passphrase);
+  const envelope = new Envelope(passphrase);
   const files = new Files(target, envelope);
   const checkExpected = async (): Promise<void> => checkHistory(files, (await history?.()) ?? NO_HISTORY);
   await checkExpected();
@@ -53,7 +58,7 @@ export async function openRepository(
     get: (object) => files.get(object),
     seals: () => files.seals(),
     readSeal: ({ name }) => readSeal(files, name),
-    findSeal: (time_ms) => findSeal(files, time_ms),
+    findSeal: (time_ms, warn) => findSeal(files, time_ms, warn),
     lineage: (seal) => lineageOf(files, seal),
     checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
@@ -117,12 +122,14 @@ async function checkDescription(
   await envelope.unwrap(DESCRIPTION, Buffer.from(keyCheck, 'base64'));
 }
 
-async function findSeal(files: Files, time_ms = Number.POSITIVE_INFINITY): Promise<SealRef> {
+async function findSeal(files: Files, time_ms?: number, warn?: (text: string) => void): Promise<SealRef> {
   const seals = await files.seals();
-  const found = seals.findLast((seal) => seal.time_ms <= time_ms);
+  if (seals.length === 0) throw noBackup(files.target.location);
+  if (warn !== undefined) for (const line of wrongTimes(seals, Date.now())) warn(line);
+  const found = time_ms === undefined ? seals.at(-1) : sealAt(seals, time_ms);
   if (found !== undefined) return found;
-  if (seals[0] === undefined) throw noBackup(files.target.location);
-  const text = `the oldest moment in ${files.target.location} is ${new Date(seals[0].time_ms).toISOString()}`;
+  const oldest_ms = seals.reduce((oldest, seal) => Math.min(oldest, seal.time_ms), Number.POSITIVE_INFINITY);
+  const text = `the oldest moment in ${files.target.location} is ${new Date(oldest_ms).toISOString()}`;
   throw new FolkmootError('NOT_FOUND', text, 'Name that time or a later one.');
 }
 

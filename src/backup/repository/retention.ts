@@ -1,5 +1,6 @@
 /** Which chains a rule such as `within=2d,last=2,daily=7,monthly=12` keeps. */
 import { FolkmootError } from '../../base/errors.ts';
+import { CLOCK_TOLERANCE_MS, latestTime } from './order.ts';
 import type { RetentionRule, SealRef } from './types.ts';
 
 const HOUR_MS = 3_600_000;
@@ -7,10 +8,9 @@ const DAY_MS = 24 * HOUR_MS;
 /** 1 January 1970 was a Thursday. */
 const DAYS_SINCE_MONDAY = 3;
 
-type Period = Exclude<keyof RetentionRule, 'within_ms'>;
+type Period = Exclude<keyof RetentionRule, 'within_ms' | 'last'>;
 
 const PERIODS: Record<Period, (seal: SealRef) => number | string> = {
-  last: ({ chain }) => chain,
   daily: ({ time_ms }) => Math.floor(time_ms / DAY_MS),
   weekly: ({ time_ms }) => Math.floor((time_ms / DAY_MS + DAYS_SINCE_MONDAY) / 7),
   monthly: ({ time_ms }) => new Date(time_ms).toISOString().slice(0, 'YYYY-MM'.length),
@@ -30,21 +30,26 @@ export function parseRetention(text: string): RetentionRule {
       const cure = 'Write "all", or some of within=48h,last=2,daily=7,weekly=4,monthly=12.';
       throw new FolkmootError('OPTION_INVALID', `"${part}" is not a rule for keeping backups`, cure);
     }
-    rule[period as Period] = Number(count);
+    rule[period as Period | 'last'] = Number(count);
   }
   return rule;
 }
 
 /** `seals`: oldest first. For the periods, a chain counts for the time of its full backup. */
-export function keptChains(seals: readonly SealRef[], rule: RetentionRule): Set<string> {
+export function keptChains(seals: readonly SealRef[], rule: RetentionRule, now_ms: number): Set<string> {
   const fulls = new Map<string, SealRef>();
-  for (const seal of seals) if (!fulls.has(seal.chain)) fulls.set(seal.chain, seal);
+  for (const seal of seals) if (seal.number === 1) fulls.set(seal.chain, seal);
   const newestFirst = [...fulls.values()].reverse();
-  // The chain before the newest may have had one more seal while that was being stored.
-  const kept = new Set([...newestFirst.slice(0, 1), ...sealsWithin(seals, rule.within_ms)].map(({ chain }) => chain));
+  const ahead = chainsAhead(seals, now_ms);
+  const kept = new Set([
+    ...ahead,
+    ...newestFirst.slice(0, Math.max(1, rule.last)).map(({ chain }) => chain),
+    // The chain before the newest may have had one more seal while that was being stored.
+    ...sealsWithin(seals, rule.within_ms, latestTime(seals, now_ms)).map(({ chain }) => chain),
+  ]);
   for (const [name, periodOf] of Object.entries(PERIODS)) {
     const seen = new Set<number | string>();
-    for (const full of newestFirst) {
+    for (const full of inTime(newestFirst, ahead)) {
       if (seen.size >= rule[name as Period]) break;
       if (!seen.has(periodOf(full))) kept.add(full.chain);
       seen.add(periodOf(full));
@@ -53,13 +58,23 @@ export function keptChains(seals: readonly SealRef[], rule: RetentionRule): Set<
   return kept;
 }
 
+/**
+ * Those with a time after the newest seal's, or after now. Nobody can tell which of the clocks was wrong, so they are all kept:
+ * after a clock has fallen back, these are the good backups.
+ */
+export function chainsAhead(seals: readonly SealRef[], now_ms: number): Set<string> {
+  const limit_ms = latestTime(seals, now_ms) + CLOCK_TOLERANCE_MS;
+  return new Set(seals.filter(({ time_ms }) => time_ms > limit_ms).map(({ chain }) => chain));
+}
+
+/** Latest time first, so that a full backup that is dated too early does not take the turn of a recent day. */
+function inTime(newestFirst: readonly SealRef[], ahead: ReadonlySet<string>): SealRef[] {
+  return newestFirst.filter(({ chain }) => !ahead.has(chain)).sort((a, b) => b.time_ms - a.time_ms);
+}
+
 /** Those that a restore to any moment of the window takes, and so also the last one before it. */
-function sealsWithin(seals: readonly SealRef[], window_ms: number): readonly SealRef[] {
-  const start_ms = (seals.at(-1)?.time_ms ?? 0) - window_ms;
-  return seals.slice(
-    Math.max(
-      0,
-      seals.findLastIndex(({ time_ms }) => time_ms <= start_ms),
-    ),
-  );
+function sealsWithin(seals: readonly SealRef[], window_ms: number, end_ms: number): readonly SealRef[] {
+  const credible = seals.filter(({ time_ms }) => time_ms <= end_ms + CLOCK_TOLERANCE_MS);
+  const first = credible.findIndex(({ time_ms }) => time_ms > end_ms - window_ms);
+  return credible.slice(Math.max(0, (first < 0 ? credible.length : first) - 1));
 }

@@ -4,6 +4,8 @@
  * 1. A chain is a full backup and what was added to it. It needs nothing of other chains, and is deleted as a whole.
  * 2. Objects and seals are written once, under names that nobody else picks. Two writers cannot damage each other's work.
  * 3. A seal is written after the objects that it lists, and names its parent. What no seal lists does not count.
+ * 4. Seals are in the order of their moments, whatever any clock says (order.ts).
+ * 5. A chain is deleted only in favour of a newer one that is whole, and that no writer can still be deleting (writer-epoch.ts).
  */
 
 /** Nothing is taken from the environment below this point. */
@@ -49,11 +51,14 @@ export interface SealRef {
   readonly chain: string;
   /** 1 for the full backup. */
   readonly number: number;
+  /** By the cluster's clock, which may have been wrong. */
   readonly time_ms: number;
+  /** Sorts as the moments do. */
+  readonly place: string;
 }
 
 /** A moment that can be restored. */
-export interface Seal extends SealRef {
+export interface Seal extends Omit<SealRef, 'place'> {
   readonly parent: string | null;
   readonly clusterId: string;
   /** The version of Folkmoot that wrote it. */
@@ -66,7 +71,9 @@ export interface Seal extends SealRef {
 }
 
 export interface NewSeal extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | 'clusterVersion' | 'parts'> {
-  readonly parent: SealRef | null;
+  readonly parent: Omit<SealRef, 'place'> | null;
+  /** What `nextPlace` gave at its moment. Left out: that moment is now. */
+  readonly place?: string;
 }
 
 /** Which chains are kept: those that any of the fields asks for. The newest always is. */
@@ -91,9 +98,12 @@ export interface Repository {
   get(object: ObjectRef): Promise<Buffer>;
   /** Of all chains, oldest first. */
   seals(): Promise<SealRef[]>;
-  readSeal(seal: SealRef): Promise<Seal>;
-  /** The newest seal, or the newest that is not later than that time. Throws NOT_FOUND, saying what there is. */
-  findSeal(time_ms?: number): Promise<SealRef>;
+  readSeal(seal: Pick<SealRef, 'name'>): Promise<Seal>;
+  /**
+   * The newest seal, or the one with the last time that is not later. Throws NOT_FOUND, saying what there is.
+   * `warn` is told of times in the target that cannot be true.
+   */
+  findSeal(time_ms?: number, warn?: (text: string) => void): Promise<SealRef>;
   /** The seals from the full backup to this one: together they list all that a restore needs. */
   lineage(seal: SealRef): Promise<Seal[]>;
   /** Throws unless every object of these seals is there with its size. Reads none: for the start of a restore. */
@@ -113,6 +123,10 @@ export interface Repository {
 export interface RepositoryWriter {
   /** A name for a new chain. */
   newChain(time_ms: number): string;
+  /** To be called at each moment that may become a seal. */
+  nextPlace(): string;
+  /** The full backup that new seals go on from; undefined when a new one is needed. */
+  newestFull(): Promise<SealRef | undefined>;
   /** Makes the moment restorable. Throws BACKUP_IN_USE when another writer has taken over. */
   commit(seal: NewSeal): Promise<Seal>;
   /** Keeps JSON about a chain that has no seal yet, so that a full backup can go on after a break. Its first seal ends that. */
@@ -120,7 +134,7 @@ export interface RepositoryWriter {
   loadProgress(): Promise<{ readonly chain: string; readonly progress: unknown } | null>;
   /** Deletes what attempts at a full backup have stored, except the objects with which one is to go on. */
   removeUnsealed(kept: readonly ObjectRef[]): Promise<void>;
-  /** Deletes the chains that the rule does not keep, and abandoned ones. Gives their names. Throws BACKUP_DAMAGED instead if the newest full backup is not whole. Only warns if the claims of readers cannot be listed. */
+  /** Deletes the chains that the rule does not keep. Gives their names. Throws BACKUP_DAMAGED instead if the newest full backup is not whole. Only warns if the claims of readers cannot be listed. */
   prune(rule: RetentionRule, warn?: (text: string) => void): Promise<string[]>;
   close(): Promise<void>;
 }

@@ -1,6 +1,7 @@
 /**
  * Keeps a second writer out of a repository. Not every S3 server has conditional writes, so two that start at the same instant
- * may both get in; the one whose claim was overwritten notices at its next seal. No backup's integrity rests on this (types.ts).
+ * may both get in; the one whose claim was overwritten notices at its next seal. No backup's integrity rests on this
+ * (writer-epoch.ts).
  */
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
@@ -17,6 +18,12 @@ interface Claim {
   readonly pid: number;
   readonly time_ms: number;
 }
+
+/** What this process has last read in a repository, and when it saw that change. By the monotonic clock. */
+const sightings = new WeakMap<
+  Files,
+  { readonly claim: string; readonly read_ms: number; readonly changed_ms: number }
+>();
 
 export class WriterLease {
   readonly #files: Files;
@@ -43,12 +50,22 @@ export class WriterLease {
 
   async check(): Promise<void> {
     const claim = await this.#read();
-    if (claim === null || claim.id === this.#id || !isAlive(claim)) return;
+    const isRenewed = this.#isSeenToChange(claim);
+    if (claim === null || claim.id === this.#id || !isAlive(claim, isRenewed)) return;
     throw new FolkmootError(
       'BACKUP_IN_USE',
       `another backup is writing to ${this.#files.target.location}: process ${claim.pid} on ${claim.host}`,
       `Stop it, or use another target. If it has died, its claim ends within ${LEASE_MS / 1000} seconds.`,
     );
+  }
+
+  /** Else two commands whose clocks differ would keep taking the target from each other, and neither would finish a copy. */
+  #isSeenToChange(found: Claim | null): boolean {
+    const [last, claim, read_ms] = [sightings.get(this.#files), JSON.stringify(found), performance.now()];
+    const hasChanged = last !== undefined && last.claim !== claim && read_ms - last.read_ms < LEASE_MS;
+    const changed_ms = hasChanged ? read_ms : (last?.changed_ms ?? Number.NEGATIVE_INFINITY);
+    sightings.set(this.#files, { claim, read_ms, changed_ms });
+    return read_ms - changed_ms <= LEASE_MS;
   }
 
   async release(): Promise<void> {
@@ -74,8 +91,8 @@ export function nullIfDamaged(error: unknown): null {
   throw error;
 }
 
-function isAlive({ host, pid, time_ms }: Claim): boolean {
-  if (Math.abs(Date.now() - time_ms) > LEASE_MS) return false;
+function isAlive({ host, pid, time_ms }: Claim, isRenewed: boolean): boolean {
+  if (!isRenewed && Math.abs(Date.now() - time_ms) > LEASE_MS) return false;
   try {
     return host !== hostname() || process.kill(pid, 0);
   } catch (error) {

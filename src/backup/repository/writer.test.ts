@@ -50,7 +50,7 @@ test.each([
     await finished;
     return found;
   };
-  await remove(old.writer).catch((error) => expect(error).toMatchObject({ code: 'BACKUP_IN_USE' }));
+  await expect(remove(old.writer)).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
   await (finished ?? finish());
   expect((await target.list('data')).size).toBe(1);
 });
@@ -87,4 +87,54 @@ test('no backup is pruned in favour of one that has lost an object', async () =>
   rmSync(join(target.location, 'data', chain), { recursive: true });
   await expect(writer.prune(parseRetention('within=0'))).rejects.toMatchObject({ code: 'BACKUP_DAMAGED' });
   expect(await files.seals()).toHaveLength(2);
+});
+
+test('one that stalls while it prunes spares the backup that its successor resumes and seals', async () => {
+  const folder = newFolder();
+  const [slow, target] = [new FolderTarget(folder), new FolderTarget(folder)];
+  const old = await takeOver(slow);
+  await old.writer.commit(await old.storeFull(10));
+  const full = await old.storeFull(20);
+  const { writer } = await takeOver(target);
+  await writer.saveProgress(full.chain, 'half');
+  await writer.close();
+  const pruner = await takeOver(slow);
+  slow.list = async (name) => {
+    const found = await target.list(name);
+    if (name === 'seals') await (await takeOver(target)).writer.commit(full);
+    return found;
+  };
+  await pruner.writer.prune(parseRetention('all')).catch(() => undefined);
+  expect((await target.list('data')).size).toBe(2);
+});
+
+test('nothing rests on a late seal whose objects a stalled writer is about to delete', async () => {
+  const folder = newFolder();
+  const [late, cleaning, target] = [new FolderTarget(folder), new FolderTarget(folder), new FolderTarget(folder)];
+  const first = await takeOver(late);
+  const good = await first.writer.commit(await first.storeFull(10));
+  const full = await first.storeFull(20);
+  late.write = async (name, bytes) => {
+    const cleaner = await takeOver(cleaning);
+    cleaning.remove = async (doomed) => {
+      if (doomed.startsWith('data/')) {
+        await target.write(name, bytes);
+        const { writer } = await takeOver(target);
+        expect(await writer.prune(parseRetention('within=0'))).toEqual([]);
+        expect(await writer.newestFull()).toBeUndefined();
+      }
+      await target.remove(doomed);
+    };
+    await cleaner.writer.removeUnsealed([]);
+  };
+  await expect(first.writer.commit(full)).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+  expect(await first.files.seals()).toMatchObject([{ name: good.name }]);
+});
+
+test('a claim that is being renewed holds, although its clock is far from ours', async () => {
+  const target = new FolderTarget(newFolder());
+  const { files, writer } = await takeOver(target);
+  await writer.saveProgress('chain', 'half');
+  await files.putJson('writer', { id: 'other', host: 'elsewhere', pid: 1, time_ms: 1 });
+  await expect(Writer.open(files, 'one')).rejects.toThrow('process 1 on elsewhere');
 });

@@ -3,10 +3,12 @@ import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
 import { damaged, sealFormat } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
+import { CLOCK_TOLERANCE_MS, wrongTimes } from './order.ts';
 import { claimedChains, prepareClaims } from './reader-claims.ts';
-import { keptChains } from './retention.ts';
+import { chainsAhead, keptChains } from './retention.ts';
 import { inBatches } from './target.ts';
 import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
+import { removeAll, takenOver, WriterEpoch } from './writer-epoch.ts';
 import { nullIfDamaged, WriterLease } from './writer-lease.ts';
 
 const PROGRESS = 'progress';
@@ -21,8 +23,7 @@ export class Writer implements RepositoryWriter {
   readonly #files: Files;
   readonly #clusterId: string;
   readonly #lease: WriterLease;
-  /** The chain that it began last is never deleted, whatever the clocks say. */
-  #newChain = '';
+  readonly #epoch: WriterEpoch;
 
   static async open(files: Files, clusterId: string): Promise<Writer> {
     const seal = await newestReadableSeal(files);
@@ -34,33 +35,52 @@ export class Writer implements RepositoryWriter {
       );
     }
     await prepareClaims(files.target);
-    const writer = new Writer(files, clusterId);
-    await writer.#lease.take();
-    return writer;
+    const lease = new WriterLease(files);
+    await lease.take();
+    try {
+      return new Writer(files, clusterId, lease, await WriterEpoch.begin(files));
+    } catch (error) {
+      await lease.release().catch(() => undefined);
+      throw error;
+    }
   }
 
-  private constructor(files: Files, clusterId: string) {
+  private constructor(files: Files, clusterId: string, lease: WriterLease, epoch: WriterEpoch) {
     this.#files = files;
     this.#clusterId = clusterId;
-    this.#lease = new WriterLease(files);
+    this.#lease = lease;
+    this.#epoch = epoch;
   }
 
   newChain(time_ms: number): string {
-    this.#newChain = chainName(time_ms);
-    return this.#newChain;
+    return chainName(time_ms);
   }
 
-  async commit({ parent, ...content }: NewSeal): Promise<Seal> {
+  nextPlace(): string {
+    return this.#epoch.nextPlace();
+  }
+
+  async newestFull(): Promise<SealRef | undefined> {
+    return this.#newestFullOf(await this.#files.seals());
+  }
+
+  /** If no mark is there now, whoever sets one later finds the seal, and deletes nothing. */
+  async #newestFullOf(seals: readonly SealRef[]): Promise<SealRef | undefined> {
+    const full = seals.findLast(({ number }) => number === 1);
+    return full === undefined || (await this.#epoch.isBeingDeleted(full.chain)) ? undefined : full;
+  }
+
+  async commit({ parent, place = this.nextPlace(), ...content }: NewSeal): Promise<Seal> {
     const { target } = this.#files;
     await this.#lease.check();
     // The target may have been emptied or unmounted under a backup that runs for months.
     if (parent === null) await this.#checkFull(content);
     else if ((await target.read(parent.name)) === null) throw damaged(parent.name, 'is missing');
     const number = (parent?.number ?? 0) + 1;
-    const time_ms = Math.max(Math.floor(content.time_ms), parent?.time_ms ?? 0);
+    const time_ms = labelOf(Math.floor(content.time_ms), parent?.time_ms ?? 0);
     const seal: Seal = {
       ...content,
-      name: sealName(content.chain, number, time_ms),
+      name: sealName({ chain: content.chain, number, time_ms, place }),
       number,
       time_ms,
       parent: parent?.name ?? null,
@@ -68,19 +88,20 @@ export class Writer implements RepositoryWriter {
       writtenBy: VERSION,
     };
     await this.#files.putJson(seal.name, seal, sealFormat(seal.clusterVersion ?? 0));
-    if (parent === null) await this.#confirmFull(seal);
+    await (parent === null ? this.#confirmFull(seal) : this.#epoch.confirm());
     return seal;
   }
 
   /** Storing the seal may have taken longer than the lease, and the next writer begins by removing what has no seal. */
   async #confirmFull(seal: Seal): Promise<void> {
     const { target } = this.#files;
-    const [lease] = await Promise.allSettled([this.#lease.check()]);
+    const [mark] = await Promise.allSettled([this.#epoch.isBeingDeleted(seal.chain)]);
     await this.#checkObjects(seal).catch(async (error: FolkmootError) => {
       if (error.code === 'BACKUP_DAMAGED') await target.remove(seal.name);
-      if (lease.status === 'fulfilled') throw error;
+      if (mark.status === 'fulfilled') throw error;
     });
-    if (lease.status === 'rejected') throw lease.reason;
+    if (mark.status === 'rejected') throw mark.reason;
+    if (mark.value) throw takenOver(target);
     // `loadProgress` ignores one that is left.
     await target.remove(PROGRESS).catch(() => undefined);
   }
@@ -109,24 +130,49 @@ export class Writer implements RepositoryWriter {
   async loadProgress(): Promise<Progress | null> {
     const saved = await this.#files.getJson<Progress>(PROGRESS).catch(nullIfDamaged);
     if (saved?.clusterId !== this.#clusterId) return null;
-    return (await this.#files.seals(`seals/${saved.chain}`)).length === 0 ? saved : null;
+    if ((await this.#files.seals(`seals/${saved.chain}`)).length > 0) return null;
+    return (await this.#epoch.isBeingDeleted(saved.chain)) ? null : saved;
   }
 
   async removeUnsealed(kept: readonly ObjectRef[]): Promise<void> {
     const { target } = this.#files;
-    const objects = await this.#listObjects();
-    const sealed = new Set((await this.#files.seals()).map(({ chain }) => chain));
+    const marks = await this.#epoch.confirm();
+    const objects = [...(await target.list('data')).keys()];
+    // Whoever stored these objects has sealed them by now, or has been replaced.
+    await this.#epoch.confirm();
     const needed = new Set(kept.map(({ name }) => name));
-    const doomed = objects.filter((name) => isOfOtherChain(name, sealed) && !needed.has(name));
-    await inBatches(doomed, (name) => target.remove(name));
+    const doomed = await this.#unsealed(objects.filter((name) => !needed.has(name)));
+    if (doomed.length > 0) {
+      await this.#epoch.whileDeleting([...new Set(doomed.map(chainOf))], async () => {
+        await inBatches(await this.#unsealed(doomed), (name) => target.remove(name));
+      });
+    }
+    const stored = new Set(objects.map(chainOf));
+    await removeAll(
+      target,
+      [...marks].filter(([, chain]) => !stored.has(chain)).map(([name]) => name),
+    );
+  }
+
+  async #unsealed(objects: readonly string[]): Promise<string[]> {
+    const sealed = new Set((await this.#files.seals()).map(({ chain }) => chain));
+    return objects.filter((name) => chainOf(name) !== '' && !sealed.has(chainOf(name)));
   }
 
   async prune(rule: RetentionRule, warn?: (text: string) => void): Promise<string[]> {
     const { target } = this.#files;
-    const objects = await this.#listObjects();
+    await this.#lease.check();
     const seals = await this.#files.seals();
-    const kept = keptChains(seals, rule).add(this.#newChain);
-    kept.add((await this.loadProgress())?.chain ?? '');
+    const newest = await this.#newestFullOf(seals);
+    if (newest === undefined) return [];
+    const now_ms = Date.now();
+    for (const line of wrongTimes(seals, now_ms)) warn?.(`warning: ${line}`);
+    const ahead = [...chainsAhead(seals, now_ms)];
+    if (ahead.length > 0) {
+      const cure = 'When the clocks are right, delete their folders below seals and data if you do not need them.';
+      warn?.(`warning: --keep cannot tell the age of these backups, and leaves them: ${ahead.join(', ')}. ${cure}`);
+    }
+    const kept = keptChains(seals, rule, now_ms);
     try {
       for (const chain of await claimedChains(target)) kept.add(chain);
     } catch (error) {
@@ -135,19 +181,13 @@ export class Writer implements RepositoryWriter {
       return [];
     }
     // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
-    const lists = [seals.map(({ name }) => name).reverse(), objects];
-    const doomed = lists.map((names) => names.filter((name) => isOfOtherChain(name, kept)));
-    const newest = seals.findLast(({ number }) => number === 1);
-    if (newest !== undefined && doomed[0]?.length) await this.#checkSealed(newest);
-    for (const names of doomed) await inBatches(names, (name) => target.remove(name));
-    return [...new Set(doomed.flat().map(chainOf))].sort();
-  }
-
-  /** To be called before the seals are listed: whoever stored these objects has then sealed them, or lost the lease. */
-  async #listObjects(): Promise<string[]> {
-    const objects = await this.#files.target.list('data');
-    await this.#lease.check();
-    return [...objects.keys()];
+    const doomed = seals.filter(({ name, chain }) => chainOf(name) !== '' && !kept.has(chain)).reverse();
+    const chains = [...new Set(doomed.map(({ chain }) => chain))].sort();
+    if (chains.length > 0) await this.#checkSealed(newest);
+    await inBatches(doomed, ({ name }) => target.remove(name));
+    for (const chain of chains)
+      await inBatches([...(await target.list(`data/${chain}`)).keys()], (name) => target.remove(name));
+    return chains;
   }
 
   async #checkSealed({ name }: SealRef): Promise<void> {
@@ -170,8 +210,9 @@ async function newestReadableSeal(files: Files): Promise<Seal | null> {
   return null;
 }
 
-function isOfOtherChain(name: string, chains: ReadonlySet<string>): boolean {
-  return chainOf(name) !== '' && !chains.has(chainOf(name));
+/** Times in a chain ascend although the nodes' clocks differ a little. But one that was far ahead is not carried on. */
+function labelOf(time_ms: number, parent_ms: number): number {
+  return parent_ms - time_ms <= CLOCK_TOLERANCE_MS ? Math.max(time_ms, parent_ms) : time_ms;
 }
 
 /** Empty for a file that is not ours: the folder may have had a `data` before. */

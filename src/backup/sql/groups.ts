@@ -111,8 +111,8 @@ export class PostgresRestore implements SqlRestore {
 
   /** One database, into the first group of a cluster that goes on serving. */
   async restoreDatabase(name: string, as: string, time_ms?: number, isDryRun = false): Promise<void> {
-    const { repository, link } = this.options;
-    const seal = await repository.findSeal(time_ms);
+    const { repository, link, report } = this.options;
+    const seal = await repository.findSeal(time_ms, (line) => report(`warning: ${line}`));
     checkCovered(time_ms, seal);
     const lineage = await repository.lineage(seal);
     const last = lineage.at(-1);

@@ -7,8 +7,8 @@ import { count } from '../../base/count.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { left, right, table } from '../table.ts';
 
-export async function listBackups({ options, print }: CommandContext, repository: Repository): Promise<ExitCode> {
-  const backups = await inBatches([...(await chainsOf(repository))], async ([name, seals]) => ({
+export async function listBackups({ options, print, warn }: CommandContext, repository: Repository): Promise<ExitCode> {
+  const backups = await inBatches([...(await chainsOf(repository, warn))], async ([name, seals]) => ({
     name,
     stored_bytes: await repository.storedBytes(name),
     seals: seals.map(({ time_ms }) => new Date(time_ms).toISOString()),

@@ -10,8 +10,11 @@ import type { SealName } from '../../cluster/backup/schedules.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { openLink } from './link.ts';
 
-export async function showTargetStatus({ options, print }: CommandContext, repository: Repository): Promise<ExitCode> {
-  const seal = await repository.findSeal();
+export async function showTargetStatus(
+  { options, print, warn }: CommandContext,
+  repository: Repository,
+): Promise<ExitCode> {
+  const seal = await repository.findSeal(undefined, warn);
   print(options.json ? JSON.stringify(fieldsOf(seal, Date.now())) : sealLine(seal, Date.now()));
   return ExitCode.ok;
 }

@@ -7,10 +7,10 @@ import { type CommandContext, ExitCode } from '../command.ts';
 import { parseTime } from './run-restore.ts';
 
 export async function verifyBackups(context: CommandContext, repository: Repository): Promise<ExitCode> {
-  const { options, print } = context;
+  const { options, print, warn } = context;
   const time_ms = options.time === undefined ? undefined : parseTime(options.time);
   let damaged = 0;
-  for (const [name, seals] of await chainsOf(repository)) {
+  for (const [name, seals] of await chainsOf(repository, warn)) {
     const { intact, problems, bytes } = await verifyChain(repository, seals, print);
     // A running backup may have deleted it by its rule meanwhile.
     if (problems.length > 0 && !(await chainsOf(repository)).has(name)) continue;

@@ -131,3 +131,15 @@ test('seals on an old chain do not hide that full backups fail', async () => {
   }
   expect(states).toEqual(['ok', 'ok', 'ok', 'stale', 'ok']);
 });
+
+test('a restore point that is dated in the future does not pass for a recent one', async () => {
+  const { catalog, seal, state } = cluster();
+  catalog.now_ms += 86_400_000;
+  await seal();
+  const lastSeal = { time_ms: catalog.now_ms, chain: 'a' };
+  catalog.now_ms -= 86_400_000;
+  expect(state()).toBe('failing');
+  expect(backupHealth({ lastSeal, schedules: [] }, catalog.now_ms).state).toBe('stale');
+  await seal();
+  expect(state()).toBe('ok');
+});

@@ -55,7 +55,13 @@ function stateOf(
     return 'failing';
   if (schedules.some(({ state, oldFull_ms }) => state === 'copying' || oldFull_ms !== null)) return 'stale';
   if (lastSeal === null) return 'none';
-  return schedules.length === 0 && now_ms - lastSeal.time_ms > UNSCHEDULED_AGE_MS_MAX ? 'stale' : 'ok';
+  const isOld = now_ms - lastSeal.time_ms > UNSCHEDULED_AGE_MS_MAX || isInFuture(lastSeal.time_ms, now_ms);
+  return schedules.length === 0 && isOld ? 'stale' : 'ok';
+}
+
+/** A clock was wrong, so nobody knows how old that restore point is. */
+export function isInFuture(seal_ms: number | null, now_ms: number): boolean {
+  return seal_ms !== null && seal_ms > now_ms + GRACE_MS;
 }
 
 function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: number): ScheduleHealth {
@@ -69,7 +75,7 @@ function scheduleHealth(record: ScheduleRecord, records: BackupRecords, now_ms: 
     const isCopying = copying_ms !== null && now_ms - copying_ms <= GRACE_MS;
     if (isCopying && now_ms > due_ms + GRACE_MS && now_ms - (failure?.time_ms ?? 0) > QUIET_MS) return 'copying';
     if (failure !== null && isHistoryLost(failure)) return 'history-lost';
-    if (failure?.isLasting || now_ms > due_ms + GRACE_MS) return 'failing';
+    if (failure?.isLasting || now_ms > due_ms + GRACE_MS || isInFuture(lastSeal_ms, now_ms)) return 'failing';
     return lastSeal_ms === null ? 'starting' : 'ok';
   };
   const state = stateOfSchedule();

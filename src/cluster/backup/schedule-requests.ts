@@ -38,14 +38,14 @@ export function serveSchedules(requests: Requests, catalog: ClusterCatalog): voi
   serveOnLeader('schedule-history', isTargetName, (records, name) => readSchedule(records, name) ?? NO_HISTORY);
   serveOnLeader('schedule-forget', isTargetName, (records, name) => records.delete(scheduleKey(name)));
   catalog.serve(BACKUP_SECTION, (request, records) => {
-    const { time_ms, chain, schedule } = request as LastSeal;
+    const { time_ms, chain, place, schedule } = request as LastSeal;
     records.put(SEAL_KEY, request);
-    if (schedule) noteSeal(records, schedule, { time_ms, chain });
+    if (schedule) noteSeal(records, schedule, { time_ms, chain, ...(place && { place }) });
   });
-  requests.serve('sealed', async ({ time_ms, chain, schedule }: LastSeal) => {
+  requests.serve('sealed', async ({ time_ms, chain, place, schedule }: LastSeal) => {
     if (schedule !== undefined && schedule !== null && !isSchedule(schedule))
       throw malformed('the schedule cannot be read');
-    const last = { time_ms: Number(time_ms), chain: String(chain), schedule };
+    const last = { time_ms: Number(time_ms), chain: String(chain), ...(place && { place: String(place) }), schedule };
     const noted = catalog.change(BACKUP_SECTION, last, UNFENCED);
     return { result: await noted.catch((error: Error) => Promise.reject(unavailable(error.message))) };
   });

@@ -33,6 +33,8 @@ export interface Schedule extends TargetName {
 export interface SealName {
   readonly time_ms: number;
   readonly chain: string;
+  /** In the order of its target. Nodes and commands before 0.5 leave it out. */
+  readonly place?: string | undefined;
 }
 
 export interface Failure {

@@ -1,0 +1,110 @@
+/**
+ * Makes a writer harmless that has stalled and been replaced, without a clock or a conditional write. Each side first writes its own
+ * file and then looks for the other's, so at least one of them sees the other.
+ *
+ *   writers/EPOCH.ID            Each writer begins an epoch above all that it finds. A seal counts as saved only if no other writer
+ *                               has begun once it is stored. So every later writer lists it, and gives its own seals later places.
+ *   writers/deletes.CHAIN.ID    That writer is deleting objects of a chain in which it has found no seal. A seal or progress that
+ *                               arrives late may need them, so nothing rests on the chain while the mark is there.
+ */
+import { randomBytes } from 'node:crypto';
+import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import type { Files } from './files.ts';
+import { epochOf, placeOf } from './order.ts';
+import { inBatches, type Target } from './target.ts';
+
+const FOLDER = 'writers';
+const EPOCH_NAME = /^writers\/(\d+)\.[0-9a-f]+$/;
+const MARK_NAME = /^writers\/deletes\.([\w-]+)\.[0-9a-f]+$/;
+/** Takes no block of a disk that is full. */
+const EMPTY = Buffer.alloc(0);
+
+/** By the name of each mark, its chain. */
+export type DeletionMarks = ReadonlyMap<string, string>;
+
+export class WriterEpoch {
+  readonly #target: Target;
+  readonly #epoch: number;
+  readonly #id = randomBytes(8).toString('hex');
+  #count = 0;
+
+  static async begin(files: Files): Promise<WriterEpoch> {
+    const { target } = files;
+    await target.makeFolder(FOLDER);
+    const earlier = epochsIn(await namesIn(target));
+    // A copy of the target may lack the folder, and releases before 0.5 write none.
+    const newest = (await files.seals()).at(-1);
+    const epoch = new WriterEpoch(target, Math.max(newest ? epochOf(newest.place) : 0, ...earlier.values()) + 1);
+    await target.write(epoch.#name, EMPTY);
+    await epoch.confirm();
+    await removeAll(target, [...earlier.keys()]);
+    return epoch;
+  }
+
+  private constructor(target: Target, epoch: number) {
+    this.#target = target;
+    this.#epoch = epoch;
+  }
+
+  get #name(): string {
+    return `${FOLDER}/${this.#epoch}.${this.#id}`;
+  }
+
+  nextPlace(): string {
+    this.#count += 1;
+    return placeOf(this.#epoch, this.#count);
+  }
+
+  /** Throws BACKUP_IN_USE once another writer has begun. */
+  async confirm(): Promise<DeletionMarks> {
+    const names = await namesIn(this.#target);
+    const latest = [...epochsIn(names)].filter(([, epoch]) => epoch >= this.#epoch).map(([name]) => name);
+    if (latest.length !== 1 || latest[0] !== this.#name) throw takenOver(this.#target);
+    return new Map(
+      names.flatMap(
+        (name) =>
+          MARK_NAME.exec(name)
+            ?.slice(1, 2)
+            .map((chain) => [name, chain]) ?? [],
+      ),
+    );
+  }
+
+  /** Throws as `confirm` does. */
+  async isBeingDeleted(chain: string): Promise<boolean> {
+    return [...(await this.confirm()).values()].includes(chain);
+  }
+
+  /** If `work` fails the marks stay, since one of its deletions may still be on its way. */
+  async whileDeleting(chains: readonly string[], work: () => Promise<void>): Promise<void> {
+    const marks = chains.map((chain) => `${FOLDER}/deletes.${chain}.${this.#id}`);
+    await inBatches(marks, (name) =>
+      this.#target.write(name, EMPTY).catch((error: unknown) => {
+        // Only deleting makes room, and no seal fits where this does not.
+        if (errnoOf(error) !== 'BACKUP_TARGET_FULL') throw error;
+      }),
+    );
+    await work();
+    await removeAll(this.#target, marks);
+  }
+}
+
+export function takenOver({ location }: Target): FolkmootError {
+  const cure = 'Run one backup at a time for each target.';
+  return new FolkmootError('BACKUP_IN_USE', `another backup has written to ${location} meanwhile`, cure);
+}
+
+/** Keys that may not delete are good for backups without `--keep`. */
+export async function removeAll(target: Target, names: readonly string[]): Promise<void> {
+  await inBatches(names, (name) => target.remove(name).catch(() => undefined));
+}
+
+async function namesIn(target: Target): Promise<string[]> {
+  return [...(await target.list(FOLDER)).keys()];
+}
+
+function epochsIn(names: readonly string[]): Map<string, number> {
+  return new Map(
+    names.filter((name) => EPOCH_NAME.test(name)).map((name) => [name, Number(EPOCH_NAME.exec(name)?.[1])]),
+  );
+}
