@@ -89,7 +89,7 @@ test('a backup from the future does not stand in for later ones that are gone', 
   const { target, repository, write } = await newTarget();
   await write(3_650);
   await write(-1);
-  const seal = await repository.findSeal();
+  const seal = await repository.findSeal(day(-1));
   rmSync(join(target, 'seals', seal.chain), { recursive: true });
   const opened = openRepository({ target }, { history: async () => ({ isOpened: true, seal }) });
   await expect(opened).rejects.toMatchObject({ code: 'BACKUP_HISTORY_LOST' });
