@@ -221,7 +221,7 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
     await client.query('SELECT set_config($1, $2, false)', ['synchronous_commit', 'off']);
     expect(await ask('SHOW synchronous_commit')).toEqual([['SHOW', [{ synchronous_commit: 'on' }]]]);
     await client.query("CREATE FUNCTION quick() RETURNS void LANGUAGE sql AS 'SET LOCAL synchronous_commit = off'");
-    expect(heard).toEqual(['notice the function sets synchronous_commit']);
+    expect(heard).toEqual([]);
   });
 
   test('the workers of pg_dump read one standby', async () => {

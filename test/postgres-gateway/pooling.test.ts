@@ -313,38 +313,45 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
     expect(await session.ask(sync)).toBe('Z');
   });
 
-  test('synchronous_commit is refused in every form, in its place', async () => {
-    const session = await open();
+  test('a lower synchronous_commit is accepted in every form, and the setting stays on', async () => {
+    const session = await open({ options: '-c synchronous_commit=off' });
     for (const sql of [
       'SET synchronous_commit = off',
       'set  session /* now */ SYNCHRONOUS_COMMIT to local',
-      'SET LOCAL synchronous_commit TO off',
-      'SET "synchronous_commit" = off',
+      'SET "synchronous_commit" = remote_write',
       "SELECT set_config('synchronous_commit', 'off', false)",
       "UPDATE pg_settings SET setting = 'off' WHERE name = 'synchronous_commit'",
       'ALTER ROLE postgres SET synchronous_commit = off',
       'ALTER DATABASE postgres SET synchronous_commit TO off',
+      'DO $$BEGIN SET synchronous_commit = off; END$$',
+    ]) {
+      expect(await session.ask(ask(sql)), sql).toMatch(/^(TD)?C+Z$/);
+      expect(await session.ask(parse('', sql), bind(''), execute, sync), sql).toMatch(/^12D?CZ$/);
+      expect(await session.value('SHOW synchronous_commit'), sql).toBe('on');
+    }
+    const stored = "SELECT string_agg(s, ' ') FROM pg_db_role_setting, unnest(setconfig) s WHERE s ~ '^synchronous'";
+    expect(await session.value(stored)).toBe('synchronous_commit=on synchronous_commit=on');
+    await session.ask(ask('ALTER ROLE postgres RESET synchronous_commit'));
+    await session.ask(ask('ALTER DATABASE postgres RESET synchronous_commit'));
+    expect(await session.ask(ask('SET synchronous_commit = sometimes'))).toBe('E22023 Z');
+  });
+
+  test('ALTER SYSTEM SET is refused, in its place', async () => {
+    const session = await open();
+    for (const sql of [
       'ALTER SYSTEM SET synchronous_commit = off',
       "ALTER SYSTEM SET synchronous_standby_names = ''",
-      'ALTER SYSTEM SET fsync = off',
-      'DO $$BEGIN SET LOCAL synchronous_commit = off; END$$',
-      'SELECT 1; SET synchronous_commit = off',
+      "ALTER SYSTEM SET work_mem = '5MB'",
+      'SELECT 1; ALTER SYSTEM SET fsync = off',
     ]) {
       expect(await session.ask(ask(sql)), sql).toBe('E55P02 Z');
-      expect(await session.ask(parse('', sql), bind(''), execute, sync), sql).toBe(
-        sql.startsWith('SELECT 1;') ? '12E55P02 Z' : '12E55P02 Z',
-      );
+      expect(await session.ask(parse('', sql), bind(''), execute, sync), sql).toBe('12E55P02 Z');
       expect(await session.ask(parse('named', sql), bind('named'), execute, sync), sql).toBe('12E55P02 Z');
       await session.ask(closeStatement('named'), sync);
     }
-    await expect(open({ options: '-c synchronous_commit=off' })).rejects.toThrow('E55P02');
-    expect(await session.value('SHOW synchronous_commit')).toBe('on');
-    expect(await session.value("SELECT setting FROM pg_settings WHERE name = 'synchronous_commit'")).toBe('on');
-    expect(await session.ask(ask('SET synchronous_commit TO DEFAULT'))).toBe('CZ');
-    expect(await session.ask(ask("ALTER SYSTEM SET work_mem = '5MB'"))).toBe('E55P02 Z');
     expect(await session.ask(ask('ALTER SYSTEM RESET work_mem'))).toBe('CZ');
     await session.ask(ask('BEGIN'));
-    expect(await session.ask(ask('SET synchronous_commit = off'))).toBe('E55P02 Z');
+    expect(await session.ask(ask('ALTER SYSTEM SET fsync = off'))).toBe('E55P02 Z');
     expect(await session.ask(ask('SELECT 1'))).toBe('E25P02 Z');
     await session.ask(ask('ROLLBACK'));
   });

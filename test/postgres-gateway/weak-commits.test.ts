@@ -109,11 +109,9 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
       SESSION,
     ],
     ['a setting of the database', 'ALTER DATABASE # SET synchronous_commit = off', [INSERT], SESSION],
-    [
-      'a computed name',
-      '',
-      ['BEGIN', { text: 'SELECT set_config($1, $2, true)', values: ['synchronous_commit', 'off'] }, INSERT, 'COMMIT'],
-    ],
+    ['a computed name', '', ['BEGIN', "SELECT set_config('synchronous_' || 'commit', 'off', true)", INSERT, 'COMMIT']],
+    ['a computed value', '', [`SELECT set_config('synchronous_commit', lower('OFF'), true); ${INSERT}`]],
+    ['an escaped value', '', [`SET LOCAL synchronous_commit = E'\\x6fff'; ${INSERT}`]],
   ])('a commit waits although synchronous_commit is lowered by %s', async (name, setUp, statements, options) => {
     const database = name.replaceAll(/\W/g, '_').toLowerCase();
     primary.sql(`CREATE DATABASE ${database}`);
@@ -136,6 +134,38 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     }
     await told;
     if (name === 'a prepared session') await client.query("ROLLBACK PREPARED 'p'");
+  });
+
+  const setConfig = (list: string, ...values: string[]) => ({ text: `SELECT set_config(${list})`, values });
+
+  test.each<[string, (string | pg.QueryConfig)[], string?]>([
+    ['SET', ['SET synchronous_commit = off', INSERT]],
+    ['SET beside a write', [`SELECT 'é'; set session "Synchronous_Commit" to 'Local'; ${INSERT}`]],
+    ['SET LOCAL', ['BEGIN', INSERT, { text: 'SET LOCAL synchronous_commit TO OFF', name: 'lower' }, 'COMMIT']],
+    ['SET in a session of its own', ['SET synchronous_commit = 0', INSERT], SESSION],
+    ['set_config', [`SELECT ${OFF}; ${INSERT}`]],
+    ['a parameter', ['BEGIN', setConfig("'synchronous_commit', $1::text, true", 'false'), INSERT, 'COMMIT']],
+    [
+      'two parameters',
+      ['BEGIN', { ...setConfig('$2, $1, true', 'off', 'synchronous_commit'), name: 'n' }, INSERT, 'COMMIT'],
+    ],
+    ['a block', [`DO $$BEGIN SET LOCAL synchronous_commit = off; ${INSERT}; END$$`]],
+    ['a start-up option', [INSERT], '-c synchronous_commit=off'],
+  ])('nobody reads a commit before a standby has it, after %s', async (_name, statements, options) => {
+    primary.sql('DROP TABLE IF EXISTS t; CREATE TABLE t (n int)');
+    const client = await open({ ...(options && { options }) });
+    for (const statement of statements.slice(0, -1)) await client.query(statement);
+    const receiver = await stopReceiver();
+    const told = client.query(statements.at(-1) as string);
+    try {
+      const waiters = "SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
+      await Promise.race([told, expect.poll(() => primary.sql(waiters), WAIT).toBe('t')]);
+      expect(primary.sql('SELECT count(*) FROM t')).toBe('0');
+    } finally {
+      process.kill(receiver, 'SIGCONT');
+    }
+    await told;
+    expect(primary.sql('SELECT count(*) FROM t')).toBe('1');
   });
 
   test.each([

@@ -189,11 +189,6 @@ export function unloggedIsLocal(): Failure {
   return failure('NOTICE', '00000', 'an unlogged relation is reset when the primary changes', detail, hint);
 }
 
-export function commitsWeakened(): Failure {
-  const detail = 'Commits still wait for a standby, and all transactions in this database take longer.';
-  return failure('WARNING', '01000', 'the function sets synchronous_commit', detail, 'Remove that setting from it.');
-}
-
 export function notificationsMissed(): Failure {
   return connectionEnded(
     'The connection that listened for this session was lost, so it may have missed notifications.',

@@ -44,18 +44,6 @@ export const REFUSALS: readonly StatementRefusal[] = [
     examples: ['replication=true'],
   },
   {
-    what: '`synchronous_commit` below `on`',
-    who: 'nobody',
-    remark: CLUSTER_SETS,
-    code: '55P02',
-    examples: [
-      'options=-c synchronous_commit=off',
-      'SET synchronous_commit = off',
-      "SELECT set_config('synchronous_commit', 'off', false)",
-      'ALTER ROLE postgres SET synchronous_commit = off',
-    ],
-  },
-  {
     what: "`ALTER SYSTEM` for settings that are commands, code, files or the cluster's own",
     who: 'nobody',
     remark: CLUSTER_SETS,

@@ -13,7 +13,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { SessionSettings } from '../session/settings.ts';
-import { keepsCommitsSafe } from '../sql/analyse.ts';
+import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
 import { FunctionSurvey } from './function-survey.ts';

@@ -33,7 +33,7 @@ import { errorResponse, query, startup, textAt } from '../protocol/messages.ts';
 import type { SessionContext } from '../session/session-context.ts';
 import { literal } from '../session/settings.ts';
 import type { StartupOptions } from '../session/startup-options.ts';
-import { effectsOf } from '../sql/effects.ts';
+import { effectsOnceRaised } from '../sql/effects.ts';
 
 const HEADER_BYTES = 5;
 const WHOLE_MAX = 1_024 * 1_024;
@@ -225,7 +225,7 @@ export class ConsumerSession {
 
   #runSql(bytes: Buffer): void {
     const { user, database, address } = this;
-    const effects = effectsOf(bytes, HEADER_BYTES, bytes.length - 1);
+    const effects = effectsOnceRaised(bytes, HEADER_BYTES, bytes.length - 1);
     if (effects !== null && (effects.refused !== '' || (effects.demotesSelf && user === 'postgres'))) {
       this.terminate(settingRefused(effects.refused || 'role'));
       return;

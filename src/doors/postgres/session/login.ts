@@ -26,7 +26,6 @@ import {
   queueTimeout,
   replicationRefused,
   restoring,
-  settingRefused,
   startingUp,
   startupTimeout,
   throttled,
@@ -53,7 +52,6 @@ import {
   saslContinue,
   saslFinal,
 } from '../protocol/messages.ts';
-import { keepsCommitsSafe } from '../sql/analyse.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { ClientSession, type SessionStart } from './client-session.ts';
 import type { LoginContext } from './login-context.ts';
@@ -293,8 +291,6 @@ export class Login {
     if (options.failure !== null) return options.failure;
     const mayReplicate = options.replication === 'logical' && this.#kind === 'primary';
     if (options.replication !== 'none' && !mayReplicate) return replicationRefused();
-    if (!keepsCommitsSafe(options.settings.get('synchronous_commit') ?? 'on'))
-      return settingRefused('synchronous_commit');
     if (!this.#host.access.mayTry(this.#from, options.user)) return throttled();
     return null;
   }

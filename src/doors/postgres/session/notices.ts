@@ -1,5 +1,5 @@
 /** Notices that the gateway adds to a request's answer, or puts in the place of PostgreSQL's. */
-import { commitsWeakened, signalPassedOn, unloggedIsLocal } from '../errors.ts';
+import { signalPassedOn, unloggedIsLocal } from '../errors.ts';
 import type { Pool } from '../pool/pool.ts';
 import { errorResponse, fieldOf } from '../protocol/messages.ts';
 import type { Effects, Signal } from '../sql/statement-effects.ts';
@@ -15,7 +15,6 @@ export class Notices {
   readonly #output: ClientOutput;
   readonly #user: string;
   #makesUnlogged = false;
-  #weakensCommits = false;
   #signal: Signal | null = null;
   /** The session may act as another role than it logged in as. Its signals then wait until PostgreSQL has said which. */
   #maySwitchRole: boolean;
@@ -38,8 +37,7 @@ export class Notices {
   }
 
   /** `isPooled`: with session pooling a client hears of its tables exactly what PostgreSQL says. */
-  note({ unlogged, signal, switchesRole, weakensCommits }: Effects, isPooled: boolean): void {
-    if (weakensCommits) this.#weakensCommits = true;
+  note({ unlogged, signal, switchesRole }: Effects, isPooled: boolean): void {
     if (switchesRole) this.#maySwitchRole = true;
     if (unlogged && isPooled && this.#host.routes.view.servers.length > 1) this.#makesUnlogged = true;
     // Which of two in a pipeline a warning is about cannot be told, so the milder one counts.
@@ -47,7 +45,6 @@ export class Notices {
   }
 
   noteError(): void {
-    this.#weakensCommits = false;
     this.#makesUnlogged = false;
   }
 
@@ -73,8 +70,6 @@ export class Notices {
     this.#signal = null;
     // In a failed transaction the role cannot be asked for.
     if (this.holdsSignals) this.#held.clear();
-    if (this.#weakensCommits) this.#output.add(errorResponse(commitsWeakened()));
-    this.#weakensCommits = false;
     if (!this.#makesUnlogged) return;
     this.#makesUnlogged = false;
     if (!ABOVE_NOTICE.test(settings.get('client_min_messages') ?? ''))

@@ -5,7 +5,7 @@
 import type { FunctionSurvey } from '../pool/function-survey.ts';
 import type { Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
-import { keepsCommitsSafe } from '../sql/analyse.ts';
+import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects } from '../sql/statement-effects.ts';
 import { BLANK, customSettingsQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';

@@ -1,6 +1,7 @@
 /** What a client says of itself in its first message (PostgreSQL documentation, "Start-up"). */
 import { truncatedName } from '../../../postgres-rules/names.ts';
 import type { Failure } from '../errors.ts';
+import { isLowerLevel, SYNCHRONOUS_COMMIT } from '../sql/commit-level.ts';
 import { readCommandLine } from './command-line.ts';
 
 export interface StartupOptions {
@@ -50,6 +51,7 @@ export function readStartup(body: Buffer): StartupOptions | null {
   }
   // As in PostgreSQL, they win over `options` wherever they stand.
   for (const [name, value] of named) set(name, value);
+  if (isLowerLevel(settings.get(SYNCHRONOUS_COMMIT) ?? '')) settings.set(SYNCHRONOUS_COMMIT, 'on');
   database = truncatedName(database === '' ? user : database);
   return { user, database, settings, own, protocolOptions, replication, failure };
 }

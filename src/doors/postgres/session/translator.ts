@@ -15,10 +15,11 @@ import { CHANGED_NAME, REFUSED_NAME, type ServerConnection } from '../pool/serve
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
-import { effectsOf } from '../sql/effects.ts';
+import { effectsOnceRaised } from '../sql/effects.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
+import { raisedBind } from './raised-bind.ts';
 import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
@@ -86,6 +87,8 @@ export class Translator {
   #unnamed: Unnamed | null = null;
   /** The statement without a name is `UNSEEN`, and has not run yet. */
   #awaitsBind = false;
+  /** The session has made a statement with `boundSettings`. */
+  #bindsSettings = false;
   /** The message that was not taken uses it; null when none waits. */
   #awaited: Described | null = null;
   /** The servers are asked about the folder of a tablespace, or the gateways about the clients of a database. */
@@ -230,7 +233,7 @@ export class Translator {
 
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
-    const effects = effectsOf(chunk, start + HEADER_BYTES, end - 1);
+    const effects = effectsOnceRaised(chunk, start + HEADER_BYTES, end - 1);
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
@@ -371,9 +374,10 @@ export class Translator {
     }
     this.#session.lastStatement.set(chunk, nameEnd + 1);
     const textEnd = chunk.indexOf(0, nameEnd + 1);
-    const effects = textEnd < 0 ? null : effectsOf(chunk, nameEnd + 1, Math.min(textEnd, end));
+    const effects = textEnd < 0 ? null : effectsOnceRaised(chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#mustCheck(effects)) return Taken.not;
     const other = effects === null ? null : this.#replacement(effects, to);
+    if (effects !== null && effects.boundSettings.length > 0) this.#bindsSettings = true;
     this.#pinForSetters(chunk, nameEnd + 1, end);
     if (other !== null) {
       const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
@@ -470,6 +474,11 @@ export class Translator {
     const portalEnd = chunk.indexOf(0, start + HEADER_BYTES);
     const nameEnd = portalEnd < 0 ? -1 : chunk.indexOf(0, portalEnd + 1);
     const isCut = nameEnd < 0 || nameEnd >= end;
+    if (this.#bindsSettings && !isCut && rest === 0) {
+      const settings = this.#effectsOfStatement(chunk.latin1Slice(portalEnd + 1, nameEnd))?.boundSettings;
+      const raised = settings?.length ? raisedBind(chunk.subarray(start, end), nameEnd - start, settings) : null;
+      if (raised !== null) return this.#bind(to, raised, 0, raised.length, 0);
+    }
     if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
     if (!isCut && nameEnd === portalEnd + 1) {
       const taken = this.#admit(this.#unnamed?.effects, to, chunk, start) ?? this.#useUnnamed(to);
@@ -489,6 +498,11 @@ export class Translator {
     }
     this.#out.add(chunk, start, end);
     return Taken.whole;
+  }
+
+  #effectsOfStatement(name: string): Effects | null | undefined {
+    if (name === '') return this.#unnamed?.effects;
+    return this.#effectsByName.get(name) ?? this.#prepared.get(name)?.text.effects;
   }
 
   /**

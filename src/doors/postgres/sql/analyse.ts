@@ -1,8 +1,8 @@
 /** The second step of `effectsOf`: statements that may do more than their transaction, token by token. */
-import { codeOf } from '../../../postgres-rules/code.ts';
 import { truncatedName } from '../../../postgres-rules/names.ts';
 import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
+import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { possibleStateOf } from './session-state.ts';
@@ -14,18 +14,7 @@ import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts
 const SEQUENCE = /^(lastval|currval)$/;
 const ADVISORY = /^pg_(try_)?advisory_lock(_shared)?$/;
 const NAMES_DATABASES = /^(?:grant|revoke|alter|comment|security|do)$/;
-/** A session must not have less of it: every commit waits for the standbys. */
-const SYNCHRONOUS_COMMIT = 'synchronous_commit';
 const MESSAGE_LEVEL = 'client_min_messages';
-const SAFE = /(?:default|on|true|yes|1|remote_apply)\b/.source;
-const SAFE_VALUE = new RegExp(`^${SAFE}`, 'i');
-const HIDDEN_SET = new RegExp(
-  `\\b(?:set\\s+(?:local\\s+|session\\s+)?"?synchronous_commit\\b(?!"?\\s*(?:=|to\\b)[\\s'"]*${SAFE})|set_config\\s*\\(\\s*'synchronous_commit'(?!\\s*,\\s*'${SAFE}'\\s*,))`,
-  'i',
-);
-
-/** Whether commits still wait for the standbys with this value of `synchronous_commit`. */
-export const keepsCommitsSafe = (value: string): boolean => SAFE_VALUE.test(value);
 
 /** In a statement, because these are no settings of a session but names for several things. */
 const NOT_SETTINGS = new Set(['transaction', 'constraints']);
@@ -74,7 +63,6 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
     case 'do':
       effects.mayCommit = true;
       for (const { kind, value } of tokens) if (kind === 'text') lookAtBlock(value, effects);
-      lookForHidden(tokens, effects);
       return;
     case 'grant':
     case 'revoke':
@@ -85,7 +73,6 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
         effects.tablespace =
           tokens.findLast(({ kind }, at) => kind === 'text' && wordAt(tokens, at - 1) === 'location')?.value ?? null;
       }
-      lookForHidden(tokens, effects);
       lookAtDatabase(tokens, effects);
       lookAtRole(tokens, effects);
       return;
@@ -97,7 +84,6 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
       if (wordAt(tokens, 1) === 'system' && wordAt(tokens, 2) === 'set') {
         effects.refused = settingAt(tokens, 3).name;
       }
-      lookForHidden(tokens, effects);
       lookAtDatabase(tokens, effects);
       lookAtRole(tokens, effects);
       if (/^(role|user|database)$/.test(wordAt(tokens, 1)) && tokens.some(isSetOrReset)) effects.renews = true;
@@ -152,7 +138,6 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const isLocal = wordAt(tokens, 1) === 'local';
   const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
-  if (name === SYNCHRONOUS_COMMIT && !keepsCommitsSafe(nameAt(tokens, end + 1))) effects.refused = name;
   if (name === MESSAGE_LEVEL && hidesWarnings(nameAt(tokens, end + 1))) effects.mayLowerCommits = true;
   if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
@@ -174,13 +159,13 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     if (token.kind !== 'word' && token.kind !== 'name') continue;
     const { value } = token;
     if (value === 'set_config') lookAtSetConfig(tokens, index, effects);
+    else if (value === 'set') effects.mayLowerCommits ||= !keepsCommitsSafe(levelSetAt(tokens, index)?.value ?? 'on');
     else if (value === 'pg_cancel_backend') effects.signal = 'cancel';
     else if (value === 'pg_terminate_backend') effects.signal ??= 'terminate';
     else if (value === 'unlogged') effects.unlogged ||= isMadeUnlogged(tokens, index);
     else if (value === 'pg_settings' && isUpdated(tokens, index)) {
       effects.settings = true;
       effects.mayLowerCommits = true;
-      if (tokens.some((each) => each.value === SYNCHRONOUS_COMMIT)) effects.refused = SYNCHRONOUS_COMMIT;
     } else if (QUERY_RUNNERS.includes(value)) effects.mayLowerCommits = true;
     else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
@@ -208,7 +193,9 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   const setting = name?.kind === 'text' ? name.value.toLowerCase() : null;
   const isLiteral = tokens[index + 4]?.kind === 'text' && tokens[index + 5]?.value === ',';
   const isSafe = isLiteral && keepsCommitsSafe(nameAt(tokens, index + 4));
-  if (setting === SYNCHRONOUS_COMMIT && !isSafe) effects.refused = setting;
+  if (setting === SYNCHRONOUS_COMMIT && !isSafe) effects.mayLowerCommits = true;
+  const bound = boundSettingAt(tokens, index);
+  if (bound !== null) effects.boundSettings.push(bound);
   if (setting === null || ROLE_SETTINGS.has(setting)) effects.switchesRole = true;
   if (setting === null || tokens[index + 3]?.value !== ',') effects.mayLowerCommits = true;
   const mayHide = !isLiteral || hidesWarnings(nameAt(tokens, index + 4));
@@ -268,16 +255,6 @@ function lookAtDatabase(tokens: readonly Token[], effects: MutableEffects): void
   } else if (!isDropped && wordAt(tokens, 3) !== 'rename') return;
   effects.leaves = databaseAt(at) ?? null;
   if (isCreated && effects.leaves !== null) effects.databases.push(effects.leaves);
-}
-
-/** In the bodies of functions, and for roles, databases and functions: SET synchronous_commit. */
-function lookForHidden(tokens: readonly Token[], effects: MutableEffects): void {
-  if (!tokens.some(({ value }) => /synchronous_commit/i.test(value))) return;
-  const code = codeOf([tokens]);
-  if (!code.some((statement) => HIDDEN_SET.test(statement))) return;
-  // A dump has to load whole.
-  if (wordAt(tokens, 0) !== 'do' && DEFINES_FUNCTIONS.test(code[0]?.slice(0, 40) ?? '')) effects.weakensCommits = true;
-  else effects.refused = SYNCHRONOUS_COMMIT;
 }
 
 /** Among several reasons the one counts that holds the connection longest. */

@@ -73,8 +73,8 @@ describe('what a statement does beside its transaction', () => {
       ['CREATE DATABASE a WITH OWNER b TEMPLATE = c', { leaves: 'c' }],
       ['CREATE DATABASE a', { leaves: 'template1' }],
       ['LISTEN Abc; LISTEN "Abc"; UNLISTEN *', { listen: ['abc', 'Abc'], unlisten: ['*'] }],
-      ['SET "Synchronous_Commit" = off', { refused: 'synchronous_commit' }],
-      ["SELECT pg_catalog.set_config('synchronous_commit', 'off', true)", { refused: 'synchronous_commit' }],
+      ['SET "Synchronous_Commit" = off', { refused: '', mayLowerCommits: true }],
+      ["SELECT pg_catalog.set_config('synchronous_commit', 'off', true)", { refused: '', mayLowerCommits: true }],
       ['ALTER SYSTEM SET fsync = off', { refused: 'fsync' }],
       ['DROP DATABASE postgres', { refused: 'database postgres' }],
       ['drop database if exists "postgres" with (force)', { refused: 'database postgres' }],
@@ -87,8 +87,8 @@ describe('what a statement does beside its transaction', () => {
       ["DO $$BEGIN EXECUTE 'CREATE ROLE anna'; END$$", { roles: true }],
       ['ALTER USER postgres WITH NOSUPERUSER', { refused: 'role postgres' }],
       ["ALTER ROLE postgres PASSWORD 'x'", { roles: true, refused: '' }],
-      ['SET synchronous_commit = on', { refused: '' }],
-      ['ALTER USER x IN DATABASE y SET synchronous_commit = off', { refused: 'synchronous_commit' }],
+      ['SET synchronous_commit = on', { mayLowerCommits: false }],
+      ['ALTER USER x IN DATABASE y SET synchronous_commit = off', { refused: '', mayLowerCommits: true }],
     ];
     for (const [sql, expected] of cases) expect(effects(sql), sql).toMatchObject(expected);
   });

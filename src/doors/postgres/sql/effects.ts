@@ -6,6 +6,7 @@
  * text is cut into tokens (`analyse`). What functions do is left to pool/function-survey.ts.
  */
 import { analyse } from './analyse.ts';
+import { raiseCommitLevel } from './commit-level.ts';
 import { hashStep, kindOfWord, Word } from './keywords.ts';
 import { COMMITS, type Effects } from './statement-effects.ts';
 
@@ -28,6 +29,12 @@ export function effectsOf(bytes: Buffer, start: number, end: number): Effects | 
   if (kinds === 0) return null;
   if (kinds === Word.commits) return COMMITS;
   return analyse(bytes.toString('utf8', start, end));
+}
+
+/** As `effectsOf`, for a text on its way to PostgreSQL: a lower `synchronous_commit` in it is overwritten first. */
+export function effectsOnceRaised(bytes: Buffer, start: number, end: number): Effects | null {
+  const effects = effectsOf(bytes, start, end);
+  return effects?.mayLowerCommits && raiseCommitLevel(bytes, start, end) ? effectsOf(bytes, start, end) : effects;
 }
 
 /** The kinds of all words that have to be looked at. */

@@ -28,12 +28,8 @@ test.each([
 });
 
 test.each([
-  ["CREATE TABLE t (hint text DEFAULT 'set synchronous_commit = off')", ''],
-  ['DO $$BEGIN /* never SET synchronous_commit = off or ALTER ROLE postgres NOLOGIN */ END$$', ''],
-  ["DO $$BEGIN RAISE 'set synchronous_commit first'; END$$", ''],
-  ['ALTER ROLE anna SET "synchronous_commit" TO "on"', ''],
-  ["DO $$BEGIN EXECUTE 'SET synchronous_commit = off'; END$$", 'synchronous_commit'],
-  ["DO $$BEGIN PERFORM set_config('synchronous_commit', 'off', true); END$$", 'synchronous_commit'],
+  ["CREATE TABLE t (hint text DEFAULT 'ALTER ROLE postgres NOLOGIN')", ''],
+  ['DO $$BEGIN /* never ALTER ROLE postgres NOLOGIN */ END$$', ''],
   ["DO $$DECLARE q text = 'ALTER ROLE postgres NOLOGIN'; BEGIN EXECUTE q; END$$", 'role postgres'],
 ])('%s is refused for: %s', (sql, refused) => {
   expect(analyse(sql)?.refused ?? '').toBe(refused);

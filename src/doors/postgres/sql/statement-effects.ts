@@ -1,3 +1,5 @@
+import type { BoundSetting } from './commit-level.ts';
+
 /** Why a session keeps its connection until it ends. */
 export type PinReason =
   | 'temporary'
@@ -43,9 +45,9 @@ export interface Effects {
   readonly unlogged: boolean;
   /** It calls `nextval`. */
   readonly drawsNumber: boolean;
-  /** It defines a function that lowers `synchronous_commit`. */
-  readonly weakensCommits: boolean;
-  /** It may lower `synchronous_commit` itself, in a way that cannot be refused, or hide warnings. */
+  /** Its calls of `set_config` whose parameters may lower `synchronous_commit`. */
+  readonly boundSettings: readonly BoundSetting[];
+  /** It may lower `synchronous_commit` itself, or hide warnings. */
   readonly mayLowerCommits: boolean;
   /** A block that composes statements, and so may change roles. */
   readonly runsDynamicSql: boolean;
@@ -81,7 +83,7 @@ export interface Effects {
 
 /** While a statement is looked at. */
 export type MutableEffects = {
-  -readonly [Name in keyof Effects]: Effects[Name] extends readonly string[] ? string[] : Effects[Name];
+  -readonly [Name in keyof Effects]: Effects[Name] extends readonly (infer Item)[] ? Item[] : Effects[Name];
 };
 
 export function noEffects(): MutableEffects {
@@ -97,7 +99,7 @@ export function noEffects(): MutableEffects {
     switchesRole: false,
     unlogged: false,
     drawsNumber: false,
-    weakensCommits: false,
+    boundSettings: [],
     mayLowerCommits: false,
     runsDynamicSql: false,
     readsSlot: false,

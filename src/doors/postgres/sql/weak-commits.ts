@@ -1,6 +1,6 @@
 /**
- * Code that may lower `synchronous_commit` where the gateway cannot refuse it, or hide the warning by which PostgreSQL tells that a
- * commit's wait was cancelled. The patterns err towards yes.
+ * Code that may lower `synchronous_commit` where the gateway cannot raise it (commit-level.ts), or hide the warning by which
+ * PostgreSQL tells that a commit's wait was cancelled. The patterns err towards yes.
  */
 import { IS_USERS_FUNCTION } from './subscriptions.ts';
 

@@ -1,0 +1,46 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { raisedBind } from '../session/raised-bind.ts';
+import { effectsOnceRaised } from './effects.ts';
+
+function sent(sql: string): [string, boolean] {
+  const bytes = Buffer.from(`..${sql}`);
+  const effects = effectsOnceRaised(bytes, 2, bytes.length);
+  return [bytes.toString('utf8', 2), effects?.mayLowerCommits ?? false];
+}
+
+test.each([
+  ['SET LOCAL synchronous_commit TO OFF', 'SET LOCAL synchronous_commit TO on '],
+  ['SELECT \'東\'; SET synchronous_commit TO"no"', 'SELECT \'東\'; SET synchronous_commit TO"on"'],
+  [
+    'SET synchronous_commit=0;SET synchronous_commit=$$local$$',
+    'SET synchronous_commit=1;SET synchronous_commit=$$on$$   ',
+  ],
+  ["SELECT set_config('synchronous_commit', 'off', true)", "SELECT set_config('synchronous_commit', 'on' , true)"],
+  [
+    "ALTER ROLE a IN DATABASE b SET synchronous_commit = E'off'",
+    "ALTER ROLE a IN DATABASE b SET synchronous_commit = E'on' ",
+  ],
+])('%s is raised, and costs no wait in the gateway', (sql, raised) => {
+  expect(sent(sql)).toEqual([raised, false]);
+});
+
+test.each([
+  'SET synchronous_commit = remote_apply',
+  "SELECT set_config($1, $2, true); UPDATE t SET synchronous_commit = 'off'",
+  "SELECT set_config($1, $2, true), 'SET synchronous_commit = off', $$SET synchronous_commit = off$$",
+  "DO $$BEGIN UPDATE t SET synchronous_commit = 'off'; RAISE 'SET synchronous_commit = off'; END$$",
+  "CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'SET synchronous_commit = off'",
+])('%s stays as it is', (sql) => {
+  expect(sent(sql)[0]).toBe(sql);
+});
+
+test('a malformed Bind is left to PostgreSQL', () => {
+  const bytes = fc.array(fc.constantFrom(0, 0, 0, 1, 2, 255), { maxLength: 24 });
+  fc.assert(
+    fc.property(bytes, (rest) => {
+      const bind = Buffer.from([0x42, 0, 0, 0, 0, 0, 0, ...rest]);
+      expect(raisedBind(bind, 6, [{ name: 0, value: 1 }])).toBeNull();
+    }),
+  );
+});
