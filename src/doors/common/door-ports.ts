@@ -23,6 +23,8 @@ export interface ListenOptions {
 
 const BACKLOG = 1_024;
 const DRAIN_CHECK_MS = 20;
+/** A client whose machine vanishes sends no FIN, and would keep its locks for ever. The time is Redis's `tcp-keepalive`. */
+const KEEPALIVE_MS = 300_000;
 
 export class DoorPorts {
   readonly memory: ClientMemory;
@@ -34,7 +36,7 @@ export class DoorPorts {
   constructor(options: ListenOptions, socketOptions: ServerOpts = {}) {
     this.#options = options;
     this.memory = options.memory ?? new ClientMemory();
-    this.#socketOptions = { noDelay: true, ...socketOptions };
+    this.#socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS, ...socketOptions };
   }
 
   /** The ports that accept connections, with the numbers that the system gave them. */
