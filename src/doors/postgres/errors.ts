@@ -100,6 +100,12 @@ export function tooManyClients(): Failure {
   return failure('FATAL', '53300', 'sorry, too many clients already');
 }
 
+export function noRoomToListen(): Failure {
+  const detail = 'Each node takes one for each database in which its clients listen.';
+  const hint = 'Raise the limit: folkmoot pg set max_connections ...';
+  return failure('FATAL', '53300', 'the server has no connection to spare for LISTEN', detail, hint);
+}
+
 export function tooManySessions(user: string): Failure {
   return failure('FATAL', '53300', `too many connections for role "${user}"`);
 }

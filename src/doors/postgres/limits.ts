@@ -2,8 +2,6 @@
 export interface GatewayLimits {
   /** Connections to PostgreSQL of one role in one database on one port. */
   readonly pool_max: number;
-  /** Connections of this node to any one server, all pools together. Those of all nodes must fit into PostgreSQL's `max_connections`. */
-  readonly serverConnections_max: number;
   /** How long a statement waits for a connection, or for a primary, before it is answered with an error. */
   readonly wait_ms: number;
   /** A connection that nobody has used for so long is closed. */
@@ -20,7 +18,6 @@ export interface GatewayLimits {
 
 export const DEFAULT_LIMITS: GatewayLimits = {
   pool_max: 20,
-  serverConnections_max: 30,
   wait_ms: 10_000,
   serverIdle_ms: 60_000,
   idleInTransaction_ms: 300_000,

@@ -50,7 +50,7 @@ export class GroupGateway extends GatewayContext {
     this.groupId = id;
     this.servers = servers;
     this.routes = new Routes(servers, self);
-    this.room = new ServerRoom(this.pools, this.limits.serverConnections_max, () => router.view().nodes.length);
+    this.room = new ServerRoom(this, this.pools, () => router.view().nodes.length);
     this.causalReads = new CausalReads(this, this.clock);
     this.roles = new RoleKeeper(this, router, first && new RoleMirror(first));
     this.commits = new CommitGuard(
@@ -104,6 +104,7 @@ export class GroupGateway extends GatewayContext {
   sweep(): void {
     this.#sweepParts();
     this.databaseUse.sweep();
+    this.room.sweep();
   }
 
   #routesChanged(): void {

@@ -15,6 +15,8 @@ const REFRESH_MS = 10_000;
 const CHANGING_MS = 1_000;
 /** A locked catalog must not hold commits for longer: they are then taken for weak. */
 const ASK_TIMEOUT_MS = 2_000;
+/** Each takes a connection of its own, and clients may enter hundreds of databases at once. */
+const ASKING_MAX = 2;
 
 type GuardContext = PoolContext & { readonly isRestoring: boolean };
 
@@ -41,6 +43,8 @@ export class CommitGuard {
   readonly #findings = new Map<string, Finding>();
   /** With their deadlines. */
   readonly #probes = new Map<Probe, number>();
+  /** Questions that wait for their turn. */
+  readonly #queued: (() => void)[] = [];
 
   constructor(host: GuardContext, aftermath: Aftermath | null) {
     this.#host = host;
@@ -102,6 +106,7 @@ export class CommitGuard {
   }
 
   end(): void {
+    this.#queued.length = 0;
     for (const probe of this.#probes.keys()) probe.end();
     this.writes.end();
     this.#quorum.end();
@@ -133,20 +138,34 @@ export class CommitGuard {
   }
 
   #ask({ node, database }: ServerConnection, finding: Finding): void {
-    const { now_ms } = this.#host;
+    const { routes } = this.#host;
+    const { epoch } = routes;
     const waiting: (() => void)[] = [];
     finding.waiting = waiting;
-    const survey = finding.nextSurvey;
-    const probe = new Probe(this.#host, node, database);
-    this.#probes.set(probe, now_ms + ASK_TIMEOUT_MS);
-    probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${survey}`, (rows) => {
-      probe.end();
-      this.#probes.delete(probe);
-      finding.lowers = rows?.length !== 0;
-      finding.survey = survey;
-      finding.askedAt_ms = now_ms;
-      finding.waiting = null;
-      for (const goOn of waiting) goOn();
+    this.#queued.push(() => {
+      const { now_ms } = this.#host;
+      const survey = finding.nextSurvey;
+      const answered = (lowers: boolean): void => {
+        finding.lowers = lowers;
+        finding.survey = survey;
+        finding.askedAt_ms = now_ms;
+        finding.waiting = null;
+        for (const goOn of waiting) goOn();
+      };
+      if (epoch !== routes.epoch) return answered(true);
+      const probe = new Probe(this.#host, node, database);
+      this.#probes.set(probe, now_ms + ASK_TIMEOUT_MS);
+      probe.ask(`SET statement_timeout = ${ASK_TIMEOUT_MS}; ${survey}`, (rows) => {
+        probe.end();
+        this.#probes.delete(probe);
+        answered(rows?.length !== 0);
+        this.#askNext();
+      });
     });
+    this.#askNext();
+  }
+
+  #askNext(): void {
+    while (this.#probes.size < ASKING_MAX && this.#queued.length > 0) this.#queued.shift()?.();
   }
 }

@@ -1,6 +1,7 @@
 /** What a pool asks a new connection, and what PostgreSQL's refusals to open one mean. */
 import { fieldOf } from '../protocol/messages.ts';
 import { LACKS_TRIGGER } from '../subscription-keeper.ts';
+import { SERVER_USE } from './server-room.ts';
 
 const oidOf = (role: string): string => `pg_catalog.quote_ident(${role})::pg_catalog.regrole::pg_catalog.oid`;
 
@@ -11,7 +12,7 @@ export const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mo
   pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
   pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
   pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
-  ${LACKS_TRIGGER}, pg_catalog.current_setting('max_connections')`;
+  ${LACKS_TRIGGER}, ${SERVER_USE}`;
 
 /** 0 for a setting that is missing or no positive number. */
 export function countOf(setting: string | null | undefined): number {
@@ -28,6 +29,12 @@ export const OF_OLD_COPY = new Set(['55000', '3D000', '57014']);
 
 export function isPassing(error: Buffer): boolean {
   return PASSING.has(codeOf(error) ?? '');
+}
+
+/** By `max_connections`, and not by the limit of a role or a database. */
+export function isServerFull(error: Buffer): boolean {
+  const isOwnLimit = fieldOf(error, 0, error.length, 'M')?.startsWith('too many connections for') === true;
+  return codeOf(error) === TOO_MANY_CONNECTIONS && !isOwnLimit;
 }
 
 export function codeOf(error: Buffer): string | undefined {

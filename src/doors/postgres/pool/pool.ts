@@ -3,7 +3,7 @@
  * transaction and give it back.
  *
  * Invariants:
- * 1. To one server: at most `pool_max` connections, and at most `serverConnections_max` of all pools.
+ * 1. To one server: at most `pool_max` connections, and no more than the node has room for (server-room.ts).
  * 2. Who waits is served in the order of coming; nobody is served while somebody waits longer, but for a connection that is kept for it.
  *    After an INSERT a connection is kept for its client, who may ask for `lastval()`: while the pool can grow instead, and for a
  *    moment in any case while clients do ask. Once somebody has waited for `KEPT_MS`, a client passes the queue only one more time.
@@ -23,6 +23,7 @@ import {
   codeOf,
   countOf,
   isPassing,
+  isServerFull,
   OF_OLD_COPY,
   OWN_SETTINGS,
   ROLE_IS_FULL,
@@ -300,9 +301,13 @@ export class Pool implements ConnectionOwner {
     if (this.kind === 'read') for (const waiter of this.#waiting.splice(0)) waiter.refused(Buffer.alloc(0));
   }
 
+  idleSince_ms(node: NodeId): number {
+    return this.#idle[this.#oldestIdle(node)]?.idleSince_ms ?? Number.POSITIVE_INFINITY;
+  }
+
   /** Closes the connection that was used least recently, to make room for another pool. */
   closeOneIdle(node: NodeId): boolean {
-    const at = this.#idle.findIndex((connection) => connection.node === node && connection.claim === null);
+    const at = this.#oldestIdle(node);
     if (at < 0) this.handOver.free(node, Number.POSITIVE_INFINITY);
     const [connection] = at < 0 ? [] : this.#idle.splice(at, 1);
     if (connection === undefined) return false;
@@ -348,8 +353,8 @@ export class Pool implements ConnectionOwner {
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, lacksTrigger, serverLimit] = settings;
-      this.#host.room.noteLimit(connection.node, countOf(serverLimit));
+      const [commits, level, lacksTrigger, serverLimit, serverUse] = settings;
+      this.#host.room.noteUse(connection.node, countOf(serverLimit), countOf(serverUse));
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
         isSuperuser === 't' || (oid === roleOid && connection.reportedValues.get('is_superuser') === 'on');
@@ -399,6 +404,7 @@ export class Pool implements ConnectionOwner {
       return;
     }
     if (fieldOf(error, 0, error.length, 'M')?.startsWith(ROLE_IS_FULL) === true) this.#host.spareConnections(this.user);
+    if (isServerFull(error)) this.#host.room.noteRefusal(connection.node);
     if (codeOf(error) === TOO_MANY_CONNECTIONS) this.#grow();
     // It starts, or has no room: that passes. Everything else would be the same the next time.
     if (isPassing(error) || this.#isNotThereYet(error)) return;
@@ -429,6 +435,11 @@ export class Pool implements ConnectionOwner {
   }
 
   // --- inside
+
+  /** Its place in `#idle`; -1 without one that nobody claims. */
+  #oldestIdle(node: NodeId): number {
+    return this.#idle.findIndex((connection) => connection.node === node && connection.claim === null);
+  }
 
   /** Closes an idle one, which is asked first if it is claimed. */
   #retire(connection: ServerConnection): void {

@@ -1,10 +1,27 @@
-/** Shares out among the pools the connections that this node may have to each server. */
+/**
+ * Shares out among the pools the connections that this node may have to each server.
+ *
+ * Nodes do not agree on that with each other. Each has an equal share of `max_connections`, and learns from every connection that it
+ * opens how full the server is. Beyond its share it opens more only while the server has room, and closes them when they go unused.
+ */
 import type { NodeId } from '../../../cluster/view.ts';
 
 /** Connections to a server for other pools, where one pool may have more than all should. */
 const BESIDE_POOL = 10;
-/** Of `max_connections`: what all nodes together may fill only to save hand-overs. */
-const PLENTY_SHARE = 0.6;
+/** Of `max_connections`: the shares of all nodes together. The rest is for the nodes' own connections, listeners, and busy nodes. */
+const SHARED = 0.6;
+/** Of `max_connections`: from here on no node goes beyond its share. */
+const CROWDED = 0.8;
+/** Of `max_connections`: from here on the server takes no more listeners, which would never give their places back. */
+const FULL = 0.9;
+/** PostgreSQL's default, until a server has told its own. */
+const USUAL_LIMIT = 100;
+/** After so long an idle connection counts as unused, and a server's report as out of date. */
+const STALE_MS = 2_000;
+
+/** Two columns, for `noteUse`. They need no rights. */
+export const SERVER_USE = `pg_catalog.current_setting('max_connections'),
+  (SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_get_backend_idset() id WHERE pg_catalog.pg_stat_get_backend_dbid(id) <> 0)`;
 
 export interface Tenant {
   readonly size: number;
@@ -12,88 +29,158 @@ export interface Tenant {
   /** `folkmoot.server_connections` as its sessions see it; 0 when that is not set. */
   readonly serverConnections_max: number;
   readonly waitingCount: number;
+  /** Of the connection that `closeOneIdle` would close; infinite without one. */
+  idleSince_ms(node: NodeId): number;
   closeOneIdle(node: NodeId): boolean;
   serve(): void;
 }
 
-export class ServerRoom {
-  readonly #pools: ReadonlyMap<string, Tenant>;
-  readonly #default_max: number;
-  readonly #countNodes: () => number;
-  readonly #limits = new Map<NodeId, number>();
-  readonly #counts = new Map<NodeId, number>();
+interface Server {
+  /** Its `max_connections`. */
+  limit: number;
+  /** Connections of this node's pools. */
+  count: number;
+  /** How many more this node may open before it hears from the server again. */
+  headroom: number;
+  heardAt_ms: number;
   /** The smallest pool that has found no room there. */
-  readonly #turnedAway = new Map<NodeId, Tenant>();
+  turnedAway: Tenant | null;
+}
 
-  constructor(pools: ReadonlyMap<string, Tenant>, default_max: number, countNodes: () => number) {
-    this.#countNodes = countNodes;
+export class ServerRoom {
+  readonly #host: { readonly now_ms: number };
+  readonly #pools: ReadonlyMap<string, Tenant>;
+  readonly #countNodes: () => number;
+  readonly #servers = new Map<NodeId, Server>();
+
+  constructor(host: { readonly now_ms: number }, pools: ReadonlyMap<string, Tenant>, countNodes: () => number) {
+    this.#host = host;
     this.#pools = pools;
-    this.#default_max = default_max;
+    this.#countNodes = countNodes;
   }
 
   /** Counts one more connection if it may be opened; closes an idle one of another pool where that helps. */
   take(node: NodeId, pool: Tenant): boolean {
-    const before = this.#turnedAway.get(node);
-    if (!this.#makeRoom(node)) {
-      if (before === undefined || before.waitingCount === 0 || pool.size < before.size)
-        this.#turnedAway.set(node, pool);
+    const server = this.#serverOf(node);
+    const before = server.turnedAway;
+    if (this.#hasSpace(server)) server.headroom -= 1;
+    else if (!this.#makeRoom(node)) {
+      if (before === null || before.waitingCount === 0 || pool.size < before.size) server.turnedAway = pool;
       return false;
     }
-    if (before === pool) this.#turnedAway.delete(node);
-    this.#counts.set(node, (this.#counts.get(node) ?? 0) + 1);
+    if (before === pool) server.turnedAway = null;
+    server.count += 1;
     return true;
   }
 
   release(node: NodeId): void {
-    this.#counts.set(node, (this.#counts.get(node) ?? 1) - 1);
+    this.#serverOf(node).count -= 1;
   }
 
   /** Whether `pool` may have to give up a connection there. */
   isWanted(node: NodeId, pool: Tenant): boolean {
-    const other = this.#turnedAway.get(node);
-    return other !== undefined && other.waitingCount > 0 && isNeedier(other, pool);
+    const other = this.#serverOf(node).turnedAway;
+    return other !== null && other.waitingCount > 0 && isNeedier(other, pool);
   }
 
   /** The pool that `pool` has to give up a connection for; else a busy one would keep all of them for ever. */
   takeNeedier(node: NodeId, pool: Tenant): Tenant | null {
-    const other = this.#turnedAway.get(node);
-    if (other === undefined || !isNeedier(other, pool)) return null;
-    this.#turnedAway.delete(node);
+    const server = this.#serverOf(node);
+    const other = server.turnedAway;
+    if (other === null || !isNeedier(other, pool)) return null;
+    server.turnedAway = null;
     return other.waitingCount > 0 ? other : null;
   }
 
-  /** `limit`: the server's `max_connections`. */
-  noteLimit(node: NodeId, limit: number): void {
-    this.#limits.set(node, limit);
+  /** A new connection's answer to `SERVER_USE`. False when the server is too full for another listener. */
+  noteUse(node: NodeId, limit: number, used: number): boolean {
+    const server = this.#serverOf(node);
+    server.limit = limit;
+    server.headroom = Math.ceil((CROWDED * limit - used) / this.#countNodes());
+    server.heardAt_ms = this.#host.now_ms;
+    if (server.headroom < 0) this.#closeIdle(node, STALE_MS);
+    return used <= FULL * limit;
+  }
+
+  /** The server has had no place for a connection. */
+  noteRefusal(node: NodeId): void {
+    const server = this.#serverOf(node);
+    server.headroom = 0;
+    server.heardAt_ms = this.#host.now_ms;
+    this.#makeRoom(node);
   }
 
   /** Whether a pool may grow beside idle connections, without taking what other pools and nodes need. */
   hasPlenty(node: NodeId): boolean {
-    const share = (PLENTY_SHARE * (this.#limits.get(node) ?? 0)) / this.#countNodes();
-    return (this.#counts.get(node) ?? 0) < share && this.#hasSpace(node);
+    const server = this.#serverOf(node);
+    return server.count < this.#shareOf(server) && this.#hasSpace(server);
   }
 
   /** An idle connection there is claimed no more, so a pool that lacks room can close it. */
   offer(node: NodeId): void {
-    if (this.#hasSpace(node)) return;
+    if (this.#hasSpace(this.#serverOf(node))) return;
     for (const pool of this.#pools.values()) if (pool.waitingCount > 0) pool.serve();
   }
 
-  /** Whether one more connection fits without closing another. */
-  #hasSpace(node: NodeId): boolean {
-    let set_max = 0;
-    let usual_max = this.#default_max;
-    for (const pool of this.#pools.values()) {
-      set_max = Math.max(set_max, pool.serverConnections_max);
-      usual_max = Math.max(usual_max, pool.size_max + BESIDE_POOL);
+  /** Ten times a second. */
+  sweep(): void {
+    for (const [node, server] of this.#servers) {
+      // Only a new connection tells whether there is room again.
+      if (this.#host.now_ms - server.heardAt_ms >= STALE_MS) server.headroom = 1;
+      const kept = Math.ceil(this.#shareOf(server));
+      if (server.count <= kept || this.#set_max > 0) continue;
+      while (server.count > kept && this.#closeIdle(node, STALE_MS));
     }
-    return (this.#counts.get(node) ?? 0) < (set_max || usual_max);
   }
 
+  #serverOf(node: NodeId): Server {
+    let server = this.#servers.get(node);
+    if (server === undefined) {
+      server = { limit: USUAL_LIMIT, count: 0, headroom: 0, heardAt_ms: this.#host.now_ms, turnedAway: null };
+      this.#servers.set(node, server);
+    }
+    return server;
+  }
+
+  #shareOf({ limit }: Server): number {
+    return (SHARED * limit) / this.#countNodes();
+  }
+
+  /** An operator's number takes the place of the share. 0 without one. */
+  get #set_max(): number {
+    let set_max = 0;
+    for (const pool of this.#pools.values()) set_max = Math.max(set_max, pool.serverConnections_max);
+    return set_max;
+  }
+
+  /** Whether one more connection fits without closing another. */
+  #hasSpace(server: Server): boolean {
+    const set_max = this.#set_max;
+    if (set_max > 0) return server.count < set_max;
+    if (server.count < this.#shareOf(server)) return true;
+    if (server.headroom <= 0) return false;
+    for (const pool of this.#pools.values()) if (server.count < pool.size_max + BESIDE_POOL) return true;
+    return false;
+  }
+
+  /** Where all idle connections are claimed, their pools ask for them, and `offer` follows. */
   #makeRoom(node: NodeId): boolean {
-    if (this.#hasSpace(node)) return true;
+    if (this.#closeIdle(node, 0)) return true;
     for (const pool of this.#pools.values()) if (pool.waitingCount === 0 && pool.closeOneIdle(node)) return true;
     return false;
+  }
+
+  /** The one of all pools that was used least recently, if it has been idle for so long. */
+  #closeIdle(node: NodeId, idle_ms: number): boolean {
+    let oldest: Tenant | null = null;
+    let since_ms = this.#host.now_ms - idle_ms;
+    for (const pool of this.#pools.values()) {
+      const own_ms = pool.waitingCount === 0 ? pool.idleSince_ms(node) : Number.POSITIVE_INFINITY;
+      if (own_ms > since_ms) continue;
+      oldest = pool;
+      since_ms = own_ms;
+    }
+    return oldest?.closeOneIdle(node) ?? false;
   }
 }
 

@@ -6,16 +6,21 @@
  * transaction, taken over here, and only then is the client told that it has ended. What is notified from then on is heard here. When the
  * connection is lost, as at a change of primary, its sessions end: that is how their clients learn that they have to catch up.
  */
-import { type Failure, notificationsMissed } from '../errors.ts';
+import type { NodeId } from '../../../cluster/view.ts';
+import { type Failure, noRoomToListen, notificationsMissed } from '../errors.ts';
+import { countOf, isServerFull } from '../pool/opening.ts';
 import { ownSession } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { ServerConnection } from '../pool/server-connection.ts';
+import { SERVER_USE } from '../pool/server-room.ts';
 import { channelOf } from '../protocol/messages.ts';
 
 /** The superuser that every PostgreSQL of the cluster has. */
 const USER = 'postgres';
 /** Between two attempts to connect. */
 const RETRY_MS = 100;
+/** On a full server: long enough for all nodes to close what they do not use (pool/server-room.ts). */
+const NO_ROOM_MS = 3_000;
 
 export interface ListeningSession {
   readonly database: string;
@@ -84,6 +89,8 @@ class DatabaseListener {
   #isReady = false;
   #isEnded = false;
   #retryAt_ms = 0;
+  /** When it first found the server full; null while it has not. */
+  #fullSince_ms: number | null = null;
 
   constructor(host: PoolContext, database: string) {
     this.#host = host;
@@ -167,15 +174,39 @@ class DatabaseListener {
       for (const session of this.#isEnded ? [] : sessions) session.terminate(notificationsMissed());
     };
     const owner = {
-      opened: () => {
-        this.#isReady = true;
-        this.#advance();
+      opened: (connection: ServerConnection) => this.#opened(connection),
+      failed: (_connection: ServerConnection, error: Buffer | Error) => {
+        ended();
+        if (Buffer.isBuffer(error) && isServerFull(error)) this.#foundNoRoom(node);
       },
-      failed: ended,
       closed: ended,
       notified: (bytes: Buffer) => this.#deliver(bytes),
     };
     this.#connection = new ServerConnection(owner, place, servers.connect(node), now_ms);
+  }
+
+  #opened(connection: ServerConnection): void {
+    connection.work(`SELECT ${SERVER_USE}`, (error, [[limit, used] = []]) => {
+      if (error === null && this.#host.room.noteUse(connection.node, countOf(limit), countOf(used))) {
+        this.#isReady = true;
+        this.#fullSince_ms = null;
+        this.#advance();
+        return;
+      }
+      connection.destroy();
+      if (error === null) this.#foundNoRoom(connection.node);
+    });
+  }
+
+  #foundNoRoom(node: NodeId): void {
+    const { room, now_ms } = this.#host;
+    room.noteRefusal(node);
+    this.#fullSince_ms ??= now_ms;
+    if (now_ms - this.#fullSince_ms < NO_ROOM_MS) return;
+    for (const wish of this.#waiting.splice(0)) {
+      wish.session.terminate(noRoomToListen());
+      wish.done();
+    }
   }
 
   #deliver(bytes: Buffer): void {

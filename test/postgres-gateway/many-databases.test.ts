@@ -1,0 +1,87 @@
+/** Three gateways with default limits share a server with default limits, and their clients use more databases than fit into it. */
+import pg from 'pg';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { newRole } from '../../src/cluster/access/role.ts';
+import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
+import { startGateway, TestNodes } from '../../src/doors/postgres/gateway.test-support.ts';
+import {
+  hasPostgres,
+  needsPostgres,
+  RealServer,
+  TestServers,
+} from '../../src/doors/postgres/real-servers.test-support.ts';
+
+const NODES = [1, 2, 3];
+const DATABASES = Array.from({ length: 36 }, (_, index) => `tenant${index}`);
+
+describe.skipIf(!hasPostgres)(`many databases${needsPostgres}`, () => {
+  let primary: RealServer;
+  let doors: PostgresDoor[];
+  const clients: pg.Client[] = [];
+
+  beforeAll(async () => {
+    primary = await RealServer.primary(1, 'max_connections = 100\nsuperuser_reserved_connections = 5');
+    primary.sql('CREATE TABLE visits (n int); GRANT ALL ON visits TO PUBLIC', 'template1');
+    primary.sql(DATABASES.map((name) => `CREATE DATABASE ${name} STRATEGY file_copy;`).join('\n'));
+  });
+  beforeEach(async () => {
+    const nodes = new TestNodes(NODES);
+    const roles = [newRole('app', { login: true })];
+    const start = (node: number) =>
+      startGateway(new TestServers([primary]), { authentication: false, router: nodes.router(node), roles });
+    doors = await Promise.all(NODES.map(start));
+  });
+  afterEach(async () => {
+    await Promise.all(clients.splice(0).map((client) => client.end()));
+    await Promise.all(doors.map((door) => door.stop()));
+  });
+  afterAll(() => primary?.stop());
+
+  async function open(config: pg.ClientConfig): Promise<pg.Client> {
+    const client = new pg.Client({ host: '127.0.0.1', user: 'app', ...config });
+    client.on('error', () => undefined);
+    await client.connect();
+    clients.push(client);
+    return client;
+  }
+
+  const places = (): pg.ClientConfig[] =>
+    DATABASES.flatMap((database) => doors.map(({ port }) => ({ database, port })));
+  const visit = async (place: pg.ClientConfig) => (await open(place)).query('INSERT INTO visits VALUES (1)');
+  const refusals = (): number => doors.reduce((sum, { statistics }) => sum + statistics.serversFailed, 0);
+
+  test('are visited one after the other, and the server refuses no connection', async () => {
+    for (const place of places()) await visit(place);
+    expect(refusals()).toBe(0);
+  });
+
+  test('are visited all at once by a superuser, who could take the places that are kept for the nodes', async () => {
+    await Promise.all(places().map((place) => visit({ ...place, user: 'postgres' })));
+    expect(refusals()).toBe(0);
+  });
+
+  test('a refusal of the server closes an idle connection', async () => {
+    const port = doors[0]?.port ?? 0;
+    for (const database of DATABASES.slice(0, 3)) await visit({ database, port });
+    for (let hasRoom = true; hasRoom; )
+      await open({ host: primary.folder, database: 'postgres' }).catch(() => (hasRoom = false));
+    await visit({ database: DATABASES[3], port });
+  });
+
+  test('listeners take the place of idle connections, and leave room for statements', async () => {
+    let listening = 0;
+    let refusal: unknown;
+    for (const place of places()) {
+      const client = await open(place);
+      client.on('error', (error) => (refusal ??= error));
+      // The transaction is acknowledged before its session ends.
+      await client.query('LISTEN news');
+      await client.query('SELECT').catch((error) => (refusal ??= error));
+      if (refusal !== undefined) break;
+      listening += 1;
+    }
+    expect(refusal).toMatchObject({ code: '53300', message: expect.stringContaining('LISTEN') });
+    expect(listening).toBeGreaterThan(60);
+    for (const { port } of doors) await visit({ database: DATABASES.at(-1), port });
+  });
+});
