@@ -18,10 +18,13 @@ import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { SUBSCRIPTION_GUARD } from '../postgres-rules/names.ts';
 
 const PRELOADED = 'shared_preload_libraries';
+/** `ascii` leaves out a database that was made with the locale C on purpose. Before 17 there is no `datlocale`. */
 const OF_DATABASE = `${FILES_OF_DATABASE} UNION SELECT 'disabled', '' FROM pg_event_trigger
   WHERE evtname = '${SUBSCRIPTION_GUARD}' AND evtenabled IN ('D', 'R')
   UNION SELECT 'unscheduled', '' FROM pg_extension
-  WHERE extname = 'pg_cron' AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'pg_cron launcher')`;
+  WHERE extname = 'pg_cron' AND NOT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'pg_cron launcher')
+  UNION SELECT 'ascii', '' FROM pg_database d WHERE datname = current_database() AND datctype = 'C'
+    AND to_jsonb(d) ->> 'datlocale' = 'C.UTF-8' AND current_setting('server_version_num')::int < 190000`;
 
 export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): Promise<PostgresCheckup> {
   const { settings = {}, version = 0 } = group.record ?? {};
@@ -54,6 +57,7 @@ export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): 
     group: group.id,
     servers: await Promise.all(servers),
     unguarded: thatAre('disabled'),
+    asciiOnly: thatAre('ascii'),
     isCronStopped,
     unchecked: [...unchecked, ...silent],
   };

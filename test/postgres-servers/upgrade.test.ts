@@ -84,8 +84,12 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
     await runSql(node, 'GRANT EXECUTE ON FUNCTION folkmoot_synchronous_subscriptions() TO anna');
     await runSql(node, 'CREATE DATABASE "-ä b"');
     await valueIn(node, '-ä b', EARLIER_FUNCTION);
+    await runSql(node, "CREATE DATABASE ascii TEMPLATE template0 LC_CTYPE 'C'");
+    const locales = 'SELECT datname, datlocprovider, datcollate, datctype FROM pg_database ORDER BY 1';
+    const before = await runSql(node, locales);
     expect(await upgrade('18')).toMatchObject({ code: 0, stderr: '' });
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+    expect(await runSql(primary, locales)).toEqual(before);
     await expect.poll(() => runSql(primary, TRIGGERS)).toHaveLength(1);
     await runSql(primary, 'CREATE EXTENSION pg_stat_statements');
     expect(await runSql(primary, "SELECT query FROM pg_stat_statements WHERE query ~ 'SCRAM-SHA-256[$]'")).toEqual([]);

@@ -40,6 +40,8 @@ export interface PostgresCheckup {
   }[];
   /** The databases whose event trigger for subscriptions is disabled. */
   readonly unguarded: readonly string[];
+  /** The databases whose text search knows only ASCII, although their locale is C.UTF-8. Left out before 0.5. */
+  readonly asciiOnly?: readonly string[];
   /** pg_cron is installed, and the primary has no process for it. */
   readonly isCronStopped: boolean;
   /** The databases and servers that did not answer in time. */
@@ -104,6 +106,7 @@ export type FindingCode =
   | 'postgres-library-unloaded'
   | 'postgres-trigger-disabled'
   | 'postgres-cron-stopped'
+  | 'postgres-ascii-only'
   | 'postgres-unchecked'
   | 'postgres-readers'
   | 'postgres-primaries'

@@ -10,6 +10,7 @@ const RESTART_LOSS = `If it has the primary, a standby takes over. ${SWITCHOVER_
 export function* extensionFindings({
   servers,
   unguarded,
+  asciiOnly = [],
   isCronStopped,
   unchecked,
 }: PostgresCheckup): Iterable<Finding> {
@@ -50,6 +51,16 @@ export function* extensionFindings({
       problem: `the event trigger ${SUBSCRIPTION_GUARD} is disabled in ${listed(unguarded)}`,
       effect: 'For its first half second, a subscription there can confirm rows that a failover loses.',
       cure: `Run ALTER EVENT TRIGGER ${SUBSCRIPTION_GUARD} ENABLE ALWAYS there.`,
+    };
+  }
+  if (asciiOnly.length > 0) {
+    yield {
+      code: 'postgres-ascii-only',
+      severity: 'advice',
+      problem: `text search and pg_trgm classify only ASCII characters in ${listed(asciiOnly)}`,
+      effect:
+        'With LC_CTYPE C, searches miss words beside typographic quotes and dashes, and pg_trgm ignores other letters.',
+      cure: `If you use either, dump the database and load it into one made by CREATE DATABASE ... TEMPLATE template0 LC_CTYPE 'C.UTF-8'.`,
     };
   }
   if (unchecked.length > 0) {

@@ -48,10 +48,15 @@ for (const { name, programs } of PACKAGED_POSTGRES) {
       await until(async () => (await standby.position()).replayed > (last ?? 0n));
     });
 
-    test('texts are in the order of their code points, on every system', async () => {
+    test('texts are in the order of their code points, on every system, and searches know all of Unicode', async () => {
       const server = await rig.primary('a');
       const sql = `SELECT string_agg(x, '' ORDER BY x) FROM unnest('{a,B,ä,b,A}'::text[]) x`;
       expect(await oneValue(server, sql)).toBe('ABabä');
+      expect(await oneValue(server, "SELECT strip(to_tsvector('simple', '„Haus“ fox—jumps'))")).toBe(
+        "'fox' 'haus' 'jumps'",
+      );
+      await server.query('CREATE EXTENSION pg_trgm SCHEMA public');
+      expect(await oneValue(server, "SELECT public.similarity('Москва', 'москва')")).toBe('1');
     });
   });
 }

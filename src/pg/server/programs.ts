@@ -25,18 +25,18 @@ export async function makeDatabase(
 ): Promise<void> {
   const list = ['-D', folder, '--no-sync', '-U', 'postgres', '--auth=trust', '--data-checksums', '--encoding=UTF8'];
   list.push(`--wal-segsize=${WAL_SEGMENT_MB}`);
-  const run = (more: readonly string[]): Promise<string> =>
-    runProgram(binaries, 'initdb', [...list, ...more], user, signal);
-  if (binaries.majorVersion >= 17) {
-    // Its own C.UTF-8, the same on every system.
-    await run(['--locale-provider=builtin', '--locale=C', '--builtin-locale=C.UTF-8']);
-    return;
-  }
+  // From 17 on it has its own C.UTF-8, the same on every system. Up to 18, text search and pg_trgm still go by the system's LC_CTYPE.
+  const localeWith = (system: string): string[] =>
+    binaries.majorVersion >= 17
+      ? ['--locale-provider=builtin', '--builtin-locale=C.UTF-8', '--locale=C', `--lc-ctype=${system}`]
+      : [`--locale=${system}`];
+  const run = (system: string): Promise<string> =>
+    runProgram(binaries, 'initdb', [...list, ...localeWith(system)], user, signal);
   try {
-    await run(['--locale=C.UTF-8']);
+    await run('C.UTF-8');
   } catch (error) {
     if (!/invalid locale/.test(String(error))) throw error;
-    await run(['--locale=C']);
+    await run('C');
   }
 }
 
