@@ -186,7 +186,8 @@ class DatabaseListener {
   }
 
   #opened(connection: ServerConnection): void {
-    connection.work(`SELECT ${SERVER_USE}`, (error, [[limit, used] = []]) => {
+    connection.work(`SELECT ${SERVER_USE}`, (error, rows) => {
+      const [limit, used] = rows[0] ?? [];
       if (error === null && this.#host.room.noteUse(connection.node, countOf(limit), countOf(used))) {
         this.#isReady = true;
         this.#fullSince_ms = null;
