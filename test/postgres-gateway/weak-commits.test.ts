@@ -152,7 +152,8 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     ['a block', [`DO $$BEGIN SET LOCAL synchronous_commit = off; ${INSERT}; END$$`]],
     ['a start-up option', [INSERT], '-c synchronous_commit=off'],
   ])('nobody reads a commit before a standby has it, after %s', async (_name, statements, options) => {
-    primary.sql('DROP TABLE IF EXISTS t; CREATE TABLE t (n int)');
+    primary.sql('CREATE TABLE t (n int)');
+    onTestFinished(() => void primary.sql('DROP TABLE t'));
     const client = await open({ ...(options && { options }) });
     for (const statement of statements.slice(0, -1)) await client.query(statement);
     const receiver = await stopReceiver();
