@@ -132,6 +132,8 @@ export const jarsOf = (folder: string): string | undefined => installed(`${folde
 export const nodeOfLine = (line: number): string | undefined => installed(`node_modules/node-${line}/bin/node`);
 export const RUST_SHOP = installed('node_modules/.cargo-target/debug/shop');
 export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
+/** The folder of Keycloak 26.7, after `kc.sh build --db=postgres`; empty without it. */
+export const KEYCLOAK = process.env['KEYCLOAK'] ?? '';
 export const CQLSH = installed('node_modules/.cqlsh');
 export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
 
