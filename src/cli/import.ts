@@ -4,6 +4,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { importCassandra } from '../transfer/cassandra/import-cassandra.ts';
 import { CqlServer } from '../transfer/cassandra/server.ts';
 import { importCsv } from '../transfer/csv/import-csv.ts';
+import { unpackedName } from '../transfer/input-file.ts';
 import { importDump, isPostgresUrl } from '../transfer/postgres/dump-files.ts';
 import { importRedisFile } from '../transfer/redis/import-file.ts';
 import { importRedis } from '../transfer/redis/import-redis.ts';
@@ -64,7 +65,7 @@ function importerOf({ argument, options: { to } }: CommandContext): Importer | u
   if (argument.includes('://')) return IMPORTERS.get(argument.split('://')[0] ?? '');
   if (isPostgresUrl(to)) return fromDump;
   if (to?.startsWith('cassandra')) return fromCsv;
-  return /\.(csv|sql|dump)$/i.test(argument) ? undefined : fromRedisFile;
+  return /\.(csv|sql|dump)$/i.test(unpackedName(argument)) ? undefined : fromRedisFile;
 }
 
 export const importCommand: Command = {
@@ -79,10 +80,12 @@ export const importCommand: Command = {
   folkmoot import cassandra://old-host
   folkmoot import cassandra://reader@old-host/shop --to cassandras://admin@node-1
   folkmoot import orders.csv --to cassandra://node-1/shop/orders
+  unzip -p orders.zip | folkmoot import - --to cassandra://node-1/shop/orders
   folkmoot import shop.dump --to postgres://admin@node-1/shop`,
   argument: {
     name: 'source',
-    description: 'URL of what to copy, or a file: RDB, AOF, CSV, or a dump made by pg_dump',
+    description:
+      'URL of what to copy, or a file: RDB, AOF, CSV, or a dump made by pg_dump, also packed with gzip; - is standard input',
     isPath: true,
   },
   async run(context) {

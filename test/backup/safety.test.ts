@@ -105,7 +105,7 @@ test.skipIf(!hasPostgres)(`a dry run and a dump that is cut off change no SQL or
     ['cut.sql', dump.subarray(0, 20_000), 'is cut off'],
     ['stub.sql', dump.subarray(0, 12), 'is cut off'],
     ['empty.dump', '', 'is empty'],
-    ['whole.sql.gz', gzipSync(dump), 'gunzip'],
+    ['cut.sql.gz', gzipSync(dump).subarray(0, -9), 'cannot be unpacked'],
   ] as const) {
     writeFileSync(join(folder, name), bytes);
     const result = await folkmoot('import', join(folder, name), `--to=${url}`);

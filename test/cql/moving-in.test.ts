@@ -96,6 +96,29 @@ test.skipIf(CQLSH === undefined)(
   },
 );
 
+test('folkmoot import reads pipes and standard input, packed or not', PATIENT, async () => {
+  const url = `cassandra://${host}:${port}/pipes`;
+  const server = new CqlServer(url);
+  onTestFinished(() => server.close());
+  await server.change(`CREATE KEYSPACE IF NOT EXISTS pipes ${REPLICATION}`);
+  await server.change('CREATE TABLE IF NOT EXISTS pipes.t (k int PRIMARY KEY)');
+  const script = `set -e
+    seq 1 100 | "$@" /dev/stdin
+    seq 101 200 | gzip | "$@" -
+    "$@" <(seq 201 300)`;
+  const { stdout, stderr } = await run('bash', [
+    '-c',
+    script,
+    '',
+    process.execPath,
+    FOLKMOOT,
+    'import',
+    `--to=${url}/t`,
+  ]);
+  expect(stdout + stderr).toBe('pipes.t: 100 rows imported\n'.repeat(3));
+  expect(await server.json('k FROM pipes.t')).toHaveLength(300);
+});
+
 test('an imported view follows its table while a node is killed', PATIENT, async () => {
   const source = await startDoor(2);
   onTestFinished(() => source.stop());

@@ -296,8 +296,11 @@ describe.skipIf(!hasPostgres)(`unmodified clients of the gateway${needsPostgres}
     await psql(database.url, 'DROP TABLE moved_a');
     await expect(importDump(file, database, quiet)).rejects.toThrow('"moved_b" already exists');
     await psql(database.url, 'DROP TABLE moved_b');
-    await importDump(file, database, quiet);
-    expect((await psql(database.url, 'SELECT n FROM moved_a', 'DROP TABLE moved_a, moved_b')).stdout).toContain('7');
+    if (name !== 'out/') await execute('gzip', ['--keep', file]);
+    for (const each of name === 'out/' ? [file] : [file, `${file}.gz`]) {
+      await importDump(each, database, quiet);
+      expect((await psql(database.url, 'SELECT n FROM moved_a', 'DROP TABLE moved_a, moved_b')).stdout).toContain('7');
+    }
   });
 
   test('a program with Drizzle migrates and works', async () => {

@@ -229,7 +229,7 @@ class Importer {
     }
     if (progress.refused > 0) this.#isWhole = false;
     this.#print(
-      `${name}: ${progress.copied} rows copied${progress.refused > 0 ? `, ${progress.refused} left out` : ''}`,
+      `${name}: ${progress.copied} ${progress.copied === 1 ? 'row' : 'rows'} copied${progress.refused > 0 ? `, ${progress.refused} left out` : ''}`,
     );
   }
 

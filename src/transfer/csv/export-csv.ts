@@ -1,6 +1,6 @@
 /** Writes a table as a file for cqlsh's COPY FROM. */
 import { writeFile } from 'node:fs/promises';
-import { count } from '../../base/count.ts';
+import { counted } from '../../base/count.ts';
 import { Consistency } from '../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../doors/cql/types/composite.ts';
 import type { RawPage } from '../cassandra/raw-connection.ts';
@@ -29,5 +29,5 @@ export async function exportCsv(server: CqlServer, path: string, print: (line: s
     } while (from !== null);
   }
   await withTable(server, (table) => writeWhole(path, (file) => writeFile(file, pages(table), { flush: true })));
-  print(`${server.path.join('.')}: ${count(written)} rows written to ${path}`);
+  print(`${server.path.join('.')}: ${counted(written, 'row')} written to ${path}`);
 }

@@ -17,6 +17,7 @@ import {
 import { encodeText } from '../../doors/cql/types/constant.ts';
 import type { DataType, NativeName, UserDataType } from '../../doors/cql/types/data-type.ts';
 import { plainText } from '../../doors/cql/types/text.ts';
+import { isLikeFinerUnit } from './bare-numbers.ts';
 import type { Field } from './records.ts';
 
 /** Their texts may have colons or commas. */
@@ -54,7 +55,10 @@ function nativeText(name: NativeName, value: Buffer): string {
   if (name === 'blob') return `0x${text}`;
   if (name !== 'timestamp' || text === '') return text;
   // Python has the years 1 to 9999 only.
-  return /^(?!0000)\d{4}-/.test(text) ? text.replace('Z', '+0000') : plainText('bigint', value);
+  if (/^(?!0000)\d{4}-/.test(text)) return text.replace('Z', '+0000');
+  const number = plainText('bigint', value);
+  // cqlsh reads the sign too, and it tells our import that these are not microseconds.
+  return isLikeFinerUnit(Number(number)) ? `+${number}` : number;
 }
 
 function innerText(type: DataType, value: Cell): string {
@@ -67,46 +71,68 @@ function quote(text: string): string {
   return `'${text.replaceAll("'", "''")}'`;
 }
 
+/** Turns a value within brackets into CQL's text for it. */
+type Spelling = (type: DataType, field: Field) => Field;
+
 /** In wire format. Throws MarshalError or SyntaxError. */
-export function cellOf(type: DataType, field: Field): Cell {
+export function cellOf(type: DataType, field: Field, spelling: Spelling): Cell {
   if (field === null) return null;
   if (type.kind === 'native' && (type.name === 'text' || type.name === 'ascii')) return encodeText(type.name, field);
   const text = field.trim();
   if (text === '') return null;
   if (type.kind === 'native') return encodeText(type.name, type.name === 'blob' ? text.replace(/^0x/i, '') : text);
-  if (!['[]', '{}', '()'].includes(`${text[0]}${text.at(-1)}`)) throw new SyntaxError(`a ${type.kind} needs brackets`);
+  if (!isInBrackets(text)) throw new SyntaxError(`a ${type.kind} needs brackets`);
   const inside = text.slice(1, -1).trim();
   const items = inside === '' ? [] : split(inside, ',');
   switch (type.kind) {
-    case 'map':
-      return packMap(
-        type.key,
-        items.map(pairOf).map(([key, item]) => [elementOf(type.key, key), elementOf(type.value, item)]),
-      );
+    case 'map': {
+      const entries = items
+        .map(pairOf)
+        .map(([key, item]) => [elementOf(type.key, key, spelling), elementOf(type.value, item, spelling)] as const);
+      const map = packMap(type.key, entries);
+      if (map.readInt32BE(0) < entries.length) throw new SyntaxError('a map has a key twice');
+      return map;
+    }
     case 'tuple':
       if (items.length > type.elements.length) throw new SyntaxError('a tuple has too many values');
-      return packFields(type.elements.map((element, at) => cellOf(element, unquote(items[at]))));
+      return packFields(type.elements.map((element, at) => innerCell(element, items[at], spelling)));
     case 'udt':
-      return userValue(type, items);
+      return userValue(type, items, spelling);
     default: {
-      const parts = items.map((item) => elementOf(type.element, item));
-      if (type.kind === 'vector') return packVector(parts, type);
-      return type.kind === 'set' ? packSet(type.element, parts) : packCollection(parts.length, parts);
+      const parts = items.map((item) => elementOf(type.element, item, spelling));
+      if (type.kind !== 'vector')
+        return type.kind === 'set' ? packSet(type.element, parts) : packCollection(parts.length, parts);
+      if (parts.length === type.dimensions) return packVector(parts, type);
+      throw new SyntaxError(`expected a vector of ${type.dimensions} values, found ${parts.length}`);
     }
   }
 }
 
-function userValue({ fields, name: typeName }: UserDataType, items: readonly string[]): Buffer {
+function isInBrackets(text: string): boolean {
+  return ['[]', '{}', '()'].includes(`${text[0]}${text.at(-1)}`);
+}
+
+function userValue({ fields, name: typeName }: UserDataType, items: readonly string[], spelling: Spelling): Buffer {
   const given = new Map(items.map(pairOf).map(([name, item]) => [unquote(name), item]));
   const unknown = [...given.keys()].find((name) => !fields.some((field) => field.name === name));
   if (unknown !== undefined) throw new SyntaxError(`${typeName} has no field ${unknown}`);
-  return packFields(fields.map(({ name, type }) => cellOf(type, unquote(given.get(name)))));
+  if (given.size < items.length) throw new SyntaxError(`a field of ${typeName} is given twice`);
+  return packFields(fields.map(({ name, type }) => innerCell(type, given.get(name), spelling)));
 }
 
-function elementOf(type: DataType, item: string): Buffer {
-  const cell = cellOf(type, unquote(item));
+function elementOf(type: DataType, item: string, spelling: Spelling): Buffer {
+  const cell = innerCell(type, item, spelling);
   if (cell === null) throw new SyntaxError('a collection cannot hold null');
   return cell;
+}
+
+/** Without quotes, the words of CQL, JSON and Python for null are not texts. */
+function innerCell(type: DataType, item: string | undefined, spelling: Spelling): Cell {
+  const text = item?.trim() ?? '';
+  if (/^(null|NULL|None)$/.test(text)) return null;
+  if (type.kind === 'native' && isInBrackets(text))
+    throw new SyntaxError(`${text.slice(0, 80)} is not a single ${type.name}; a text with brackets needs quotes`);
+  return cellOf(type, spelling(type, unquote(text)), spelling);
 }
 
 function pairOf(item: string): [string, string] {
@@ -116,18 +142,30 @@ function pairOf(item: string): [string, string] {
   return [key, rest.join(':')];
 }
 
-function unquote(item = ''): Field {
+/** A text as CQL writes it, or as JSON does. */
+const IN_QUOTES = /(?:'[^']*')+|"[^"\\]*(?:\\.[^"\\]*)*"/s;
+const ALL_IN_QUOTES = new RegExp(`^(?:${IN_QUOTES.source})$`, 's');
+/** A quote opens a text only where a value begins. */
+const TOKEN = new RegExp(`(?=['"])(?<=(?:^|[,:[{(])\\s*)(?:${IN_QUOTES.source})|[,:[\\]{}()]`, 'gs');
+
+function unquote(item: string): Field {
   const text = item.trim();
-  return /^'.*'$/s.test(text) ? text.slice(1, -1).replaceAll("''", "'") : text || null;
+  if (!/^['"]/.test(text)) return text || null;
+  if (!ALL_IN_QUOTES.test(text)) throw new SyntaxError(`a quote is missing or not doubled in ${text.slice(0, 80)}`);
+  if (text.startsWith("'")) return text.slice(1, -1).replaceAll("''", "'");
+  // Unlike JSON, the arrays of PostgreSQL leave line ends and tabs as they are.
+  return JSON.parse(text.replace(/[\t\r\n]/g, (space) => JSON.stringify(space).slice(1, -1))) as string;
 }
 
 /** At the separators that are neither in quotes nor in brackets. */
 function split(text: string, separator: string): string[] {
   const cuts = [-1];
   let depth = 0;
-  for (const { 0: token, index } of text.matchAll(/'[^']*'|[,:[\]{}()]/g)) {
+  for (const { 0: token, index } of text.matchAll(TOKEN)) {
     depth += Number('[{('.includes(token)) - Number(']})'.includes(token));
+    if (depth < 0) break;
     if (depth === 0 && token === separator) cuts.push(index);
   }
+  if (depth !== 0) throw new SyntaxError('the brackets do not match; a text with brackets needs quotes');
   return cuts.map((cut, at) => text.slice(cut + 1, cuts[at + 1]));
 }

@@ -1,6 +1,6 @@
 /** The records of a file, in the encoding and with the delimiter that the file or the URL tells. */
-import { createReadStream } from 'node:fs';
 import { errnoOf } from '../../base/errors.ts';
+import { chunksOf, type InputFile } from '../input-file.ts';
 import { adding, DELIMITERS, type ImportOptions } from './import-options.ts';
 import { type Field, RecordReader } from './records.ts';
 
@@ -13,6 +13,8 @@ const ENCODING_BY_MARK = [
 export interface FileRecord {
   readonly line: number;
   readonly fields: Field[];
+  /** The fields as they stand in the file, with quotes and backslashes. */
+  readonly sources: readonly string[];
 }
 
 /** What is wrong with a file, and where. */
@@ -24,7 +26,7 @@ export class Misread extends Error {
 
 /** Throws Misread. */
 export async function* recordsOf(
-  path: string,
+  file: InputFile,
   options: ImportOptions,
   columnCount: number,
 ): AsyncGenerator<FileRecord> {
@@ -38,16 +40,16 @@ export async function* recordsOf(
     start = lines.slice(skipped).join('');
     const delimiter = options.delimiter ?? named ?? delimiterOf(start, columnCount);
     const isOfSpreadsheet = hasMark || named !== undefined || delimiter !== ',';
-    return new RecordReader({ delimiter, escape: options.escape, isOfSpreadsheet }, skipped + 1);
+    return new RecordReader({ ...options, delimiter, isOfSpreadsheet }, skipped + 1);
   };
   try {
-    for await (const { text, hasMark, isLast } of piecesOf(path, options)) {
+    for await (const { text, hasMark, isLast } of piecesOf(file, options)) {
       start += text;
       if (reader === undefined && !isLast && lineEndsIn(start) <= options.skippedLines) continue;
       reader ??= open(hasMark);
-      for (const fields of reader.read(start)) yield { line: reader.line, fields };
+      for (const fields of reader.read(start)) yield { line: reader.line, fields, sources: reader.sources };
       start = '';
-      if (isLast) for (const fields of reader.end()) yield { line: reader.line, fields };
+      if (isLast) for (const fields of reader.end()) yield { line: reader.line, fields, sources: reader.sources };
     }
   } catch (error) {
     throw error instanceof SyntaxError && reader ? new Misread(reader.line, reader.column, error.message) : error;
@@ -55,7 +57,7 @@ export async function* recordsOf(
 }
 
 async function* piecesOf(
-  path: string,
+  { handle }: InputFile,
   { encoding = 'utf-8' }: ImportOptions,
 ): AsyncGenerator<{ text: string; hasMark: boolean; isLast: boolean }> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
@@ -63,12 +65,12 @@ async function* piecesOf(
   let line = 1;
   let chunk: Buffer = Buffer.alloc(0);
   try {
-    for await (chunk of createReadStream(path) as AsyncIterable<Buffer>) {
+    for await (chunk of chunksOf(handle)) {
       if (decoder === undefined) {
         const head = chunk.toString('hex', 0, 4);
-        if (head === '504b0304' || head === 'd0cf11e0' || head.startsWith('1f8b'))
-          throw new Misread(1, undefined, 'this is a workbook or an archive; save or unpack it as CSV');
+        if (head === 'd0cf11e0') throw new Misread(1, undefined, 'this is a workbook; save it as CSV');
         marked = ENCODING_BY_MARK.find(([mark]) => head.startsWith(mark))?.[1];
+        if (marked === undefined && !encoding.startsWith('utf-16')) refuseUnmarkedUtf16(chunk);
         decoder = new TextDecoder(marked ?? encoding, { fatal: true });
       }
       const text = decoder.decode(chunk, { stream: true });
@@ -86,6 +88,14 @@ async function* piecesOf(
     const advice = `save it as UTF-8, or name its encoding: for Excel in Western languages, ${adding('encoding=windows-1252')}`;
     throw new Misread(line + lineEndsIn(readable), undefined, `the file is not in ${marked ?? encoding}; ${advice}`);
   }
+}
+
+/** Latin letters in UTF-16 are valid UTF-8 too, each beside a zero. */
+function refuseUnmarkedUtf16(start: Buffer): void {
+  const text = start.toString('latin1', 0, 64);
+  const order = /^([^\0]\0){3}/.test(text) ? 'le' : /^(\0[^\0]){3}/.test(text) ? 'be' : undefined;
+  if (order !== undefined)
+    throw new Misread(1, undefined, `this looks like UTF-16; ${adding(`encoding=utf-16${order}`)}`);
 }
 
 function lineEndsIn(text: string): number {

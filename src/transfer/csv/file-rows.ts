@@ -3,16 +3,22 @@ import { FolkmootError } from '../../base/errors.ts';
 import { nearest } from '../../base/option-values.ts';
 import { type Cell, MarshalError } from '../../doors/cql/types/composite.ts';
 import type { RawColumn } from '../cassandra/raw-connection.ts';
-import { fileError } from '../whole-file.ts';
+import type { InputFile } from '../input-file.ts';
+import { Doubts } from './doubts.ts';
 import { cellOf } from './fields.ts';
 import { type FileRecord, Misread, recordsOf } from './file-records.ts';
 import { adding, type ImportOptions } from './import-options.ts';
 import type { Field } from './records.ts';
-import { adviceFor, inCqlSpelling } from './spellings.ts';
+import { adviceFor, inCqlSpelling, innerSpelling } from './spellings.ts';
 
 export type Row = ReadonlyMap<string, Cell>;
 /** Of each column: partition_key, clustering, static or regular. */
 export type Kinds = ReadonlyMap<string, string>;
+
+export interface FileRow {
+  readonly line: number;
+  readonly row: Row;
+}
 
 export interface Destination {
   readonly columns: readonly RawColumn[];
@@ -27,12 +33,18 @@ export function isKey(kinds: Kinds, name: string): boolean {
   return kinds.get(name) === 'partition_key' || kinds.get(name) === 'clustering';
 }
 
-export async function* rowsOf(path: string, to: Destination): AsyncGenerator<Row> {
+/** `errorOf`: for a file that has been checked, what to throw in the place of a mistake in it. */
+export async function* rowsOf(
+  file: InputFile,
+  to: Destination,
+  errorOf?: (cause: Misread) => Error,
+): AsyncGenerator<FileRow> {
   const { columns, options } = to;
+  const doubts = new Map(columns.map((column) => [column, new Doubts()]));
   let layout: Layout | undefined;
   let mayBeTitle = false;
   try {
-    for await (const record of recordsOf(path, options, columns.length + options.skippedColumns.length)) {
+    for await (const record of recordsOf(file, options, columns.length + options.skippedColumns.length)) {
       if (isBlank(record, layout ?? columns, to)) continue;
       if (layout === undefined) {
         mayBeTitle = record.fields.filter((field) => field !== null).length === 1 && columns.length > 1;
@@ -40,16 +52,21 @@ export async function* rowsOf(path: string, to: Destination): AsyncGenerator<Row
         layout = hasHeader ? headerLayout(record, to) : tableLayout(to);
         if (hasHeader) continue;
       } else if (options.hasHeader === undefined) refuseLateHeader(record, to);
-      const row = rowOf(record, layout, to);
+      const row = rowOf(record, layout, to, doubts);
       mayBeTitle = false;
-      yield row;
+      yield { line: record.line, row };
+    }
+    for (const [{ name }, ofColumn] of doubts) {
+      const doubt = ofColumn.unsettled();
+      if (doubt !== undefined) throw new Misread(doubt.line, name, doubt.problem);
     }
   } catch (cause) {
-    if (!(cause instanceof Misread)) throw fileError(cause, path);
+    if (!(cause instanceof Misread)) throw cause;
+    if (errorOf !== undefined) throw errorOf(cause);
     const cure = mayBeTitle
       ? `Nothing was imported. If the file begins with N lines that are not part of the table, ${adding('skip-lines=N')}.`
       : 'Nothing was imported. Correct the file or the URL, and run the command again.';
-    throw new FolkmootError('BAD_REQUEST', `${path}, ${cause.message}`, cure, { cause });
+    throw new FolkmootError('BAD_REQUEST', `${file.name}, ${cause.message}`, cure, { cause });
   }
 }
 
@@ -57,13 +74,17 @@ export async function* rowsOf(path: string, to: Destination): AsyncGenerator<Row
 function isBlank({ fields }: FileRecord, layout: Layout, { kinds }: Destination): boolean {
   if (fields.some((field) => field !== null && field.trim() !== '')) return false;
   const canHold = (column: RawColumn | undefined, at: number): boolean =>
-    column === undefined ||
-    !isKey(kinds, column.name) ||
-    (fields[at] !== null && column.type.kind === 'native' && ['text', 'ascii'].includes(column.type.name));
+    column === undefined || !isKey(kinds, column.name) || (fields[at] !== null && isText(column));
   return fields.length < layout.length || !layout.every(canHold);
 }
 
-function rowOf({ line, fields }: FileRecord, layout: Layout, { kinds, options }: Destination): Row {
+function rowOf(
+  record: FileRecord,
+  layout: Layout,
+  { kinds, options }: Destination,
+  doubts: ReadonlyMap<RawColumn, Doubts>,
+): Row {
+  const { line, fields } = record;
   // Spreadsheets save columns that were once used.
   const spare = fields.findIndex((field, at) => at >= layout.length && field?.trim() && !isSkipped(null, at, options));
   if (fields.length < layout.length || spare >= 0) {
@@ -75,7 +96,14 @@ function rowOf({ line, fields }: FileRecord, layout: Layout, { kinds, options }:
     throw new Misread(line, column, `expected ${layout.length} fields, found ${fields.length}; ${advice}`);
   }
   const cells = layout.flatMap((column, at) =>
-    column === undefined ? [] : [[column.name, cellAt(column, fields[at] ?? null, line, options)] as const],
+    column === undefined
+      ? []
+      : [
+          [
+            column.name,
+            cellAt(column, valueAt(record, at, column, options), line, options, doubts.get(column) as Doubts),
+          ] as const,
+        ],
   );
   // A partition without rows still has its static columns.
   const ofPartition = (name: string): boolean => ['partition_key', 'static'].includes(kinds.get(name) ?? '');
@@ -83,14 +111,36 @@ function rowOf({ line, fields }: FileRecord, layout: Layout, { kinds, options }:
     cells.some(([name]) => kinds.get(name) === 'static') &&
     cells.every(([name, cell]) => cell === null || ofPartition(name));
   const row = new Map(isStatic ? cells.filter(([name]) => ofPartition(name)) : cells);
-  for (const [name, cell] of row)
-    if (cell === null && isKey(kinds, name)) throw new Misread(line, name, 'a part of the primary key is empty');
+  for (const [name, cell] of row) {
+    const isEmpty = cell === null || (cell.length === 0 && isWholePartitionKey(kinds, name));
+    if (isEmpty && isKey(kinds, name)) throw new Misread(line, name, 'a part of the primary key is empty');
+  }
   return row;
 }
 
-function cellAt({ name, type }: RawColumn, field: Field, line: number, options: ImportOptions): Cell {
+function isWholePartitionKey(kinds: Kinds, name: string): boolean {
+  return [...kinds].every(([other, kind]) => (kind === 'partition_key') === (other === name));
+}
+
+function isText({ type }: RawColumn): boolean {
+  return type.kind === 'native' && (type.name === 'text' || type.name === 'ascii');
+}
+
+/** In a column of texts, quotes and a doubled backslash make a text of what would stand for null. */
+function valueAt({ fields, sources }: FileRecord, at: number, column: RawColumn, { nulls }: ImportOptions): Field {
+  const field = fields[at] ?? null;
+  if (field === null || nulls.length === 0) return field;
+  const [text, source] = [field.trim(), sources[at]?.trim() ?? ''];
+  const isLiteral = isText(column) && text !== '' && /^"|\\\\/.test(source);
+  return nulls.includes(source) || (nulls.includes(text) && !isLiteral) ? null : field;
+}
+
+function cellAt({ name, type }: RawColumn, field: Field, line: number, options: ImportOptions, doubts: Doubts): Cell {
+  doubts.line = line;
   try {
-    return cellOf(type, inCqlSpelling(type, field, options));
+    return cellOf(type, inCqlSpelling(type, field, options, doubts), (inner, text) =>
+      innerSpelling(inner, text, options, doubts),
+    );
   } catch (error) {
     if (!(error instanceof SyntaxError || error instanceof MarshalError)) throw error;
     const problem =

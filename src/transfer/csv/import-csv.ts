@@ -1,38 +1,85 @@
 /** Loads a file as cqlsh's COPY FROM does. It is read twice, so that a file with a wrong value changes nothing. */
 
-import { count } from '../../base/count.ts';
+import { counted } from '../../base/count.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import type { RawStatement } from '../cassandra/raw-connection.ts';
+import { type RawStatement, Refusal } from '../cassandra/raw-connection.ts';
 import type { CqlServer } from '../cassandra/server.ts';
+import { type InputFile, withInputFile } from '../input-file.ts';
+import { fileError } from '../whole-file.ts';
 import { type CsvTable, identifier, withTable } from './csv-table.ts';
-import { isKey, type Kinds, type Row, rowsOf } from './file-rows.ts';
+import { type Destination, type FileRow, isKey, type Kinds, type Row, rowsOf } from './file-rows.ts';
 import { importOptions } from './import-options.ts';
+import { RepeatedKeys } from './repeated-keys.ts';
 
 const ROWS_IN_FLIGHT = 128;
 
 export function importCsv(path: string, server: CqlServer, print: (line: string) => void): Promise<void> {
   return withTable(server, async (table) => {
     const options = importOptions(server.parameters);
-    const kinds = await kindsOf(server);
-    const destination = { columns: table.columns, kinds, options };
-    let rows = 0;
-    for await (const _ of rowsOf(path, destination)) rows += 1;
-    const isCounting = table.columns.some(({ type }) => type.kind === 'native' && type.name === 'counter');
-    const group = new Map<string, RawStatement>();
-    const flush = async (): Promise<void> => {
-      const results = await Promise.allSettled([...group.values()].map((each) => send(server, each, isCounting)));
-      for (const result of results) if (result.status === 'rejected') throw result.reason;
-      group.clear();
-    };
-    for await (const row of rowsOf(path, destination)) {
-      const key = [...row].map(([name, cell]) => (isKey(kinds, name) ? cell?.toString('hex') : '')).join();
-      // Of two rows with one key the later one counts.
-      if (group.has(key) || group.size === ROWS_IN_FLIGHT) await flush();
-      group.set(key, isCounting ? increment(table, row, kinds) : insert(table, row));
-    }
-    await flush();
-    print(`${server.path.join('.')}: ${count(rows)} rows imported`);
+    const to = { columns: table.columns, kinds: await kindsOf(server), options };
+    const written = await withInputFile(path, async (file) => {
+      const { rows, warnings } = await check(file, to);
+      for (const warning of warnings) print(`warning: ${path}: ${warning}`);
+      return load(file, rows, server, table, to);
+    }).catch((error: unknown) => {
+      throw fileError(error, path);
+    });
+    print(`${server.path.join('.')}: ${counted(written, 'row')} imported`);
   });
+}
+
+async function check(file: InputFile, to: Destination): Promise<{ rows: number; warnings: string[] }> {
+  // Rows of counters with one key are added up.
+  const keys = hasCounters(to) ? undefined : new RepeatedKeys();
+  let rows = 0;
+  for await (const { line, row } of rowsOf(file, to)) {
+    keys?.add(keyOf(row, to.kinds), line);
+    rows += 1;
+  }
+  return { rows, warnings: rows === 0 ? ['the file has no rows'] : (keys?.findings() ?? []) };
+}
+
+/** Resolves with the number of rows that the server has acknowledged. */
+async function load(file: InputFile, checked: number, server: CqlServer, table: CsvTable, to: Destination) {
+  const isCounting = hasCounters(to);
+  const group = new Map<string, FileRow>();
+  let written = 0;
+  const stopped = (text: string, cause?: unknown): FolkmootError => {
+    const again = isCounting ? 'TRUNCATE the table and import again' : 'run the command again';
+    const cure = `${counted(written, 'row')} had been written. Remove the cause, then ${again}.`;
+    return new FolkmootError('BAD_REQUEST', text, cure, { cause });
+  };
+  const write = async ({ row }: FileRow): Promise<void> => {
+    await send(server, isCounting ? increment(table, row, to.kinds) : insert(table, row), isCounting);
+    written += 1;
+  };
+  const flush = async (): Promise<void> => {
+    const rows = [...group.values()];
+    group.clear();
+    for (const [at, result] of (await Promise.allSettled(rows.map(write))).entries()) {
+      if (result.status === 'fulfilled') continue;
+      if (!(result.reason instanceof Refusal)) throw result.reason;
+      throw stopped(`${file.name}, line ${rows[at]?.line}: ${result.reason.message}`, result.reason);
+    }
+  };
+  const changed = (cause?: unknown) => stopped(`${file.name} has changed since it was checked`, cause);
+  for await (const each of rowsOf(file, to, changed)) {
+    const key = keyOf(each.row, to.kinds);
+    // Of two rows with one key the later one counts.
+    if (group.has(key) || group.size === ROWS_IN_FLIGHT) await flush();
+    group.set(key, each);
+  }
+  await flush();
+  if (written !== checked) throw changed();
+  return written;
+}
+
+function hasCounters({ columns }: Destination): boolean {
+  return columns.some(({ type }) => type.kind === 'native' && type.name === 'counter');
+}
+
+function keyOf(row: Row, kinds: Kinds): string {
+  return [...row].map(([name, cell]) => (isKey(kinds, name) ? cell?.toString('hex') : '')).join();
 }
 
 async function kindsOf(server: CqlServer): Promise<Kinds> {

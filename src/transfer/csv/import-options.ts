@@ -8,11 +8,13 @@ export const DELIMITERS = { comma: ',', semicolon: ';', tab: '\t', pipe: '|' } a
 const CHOICES = {
   delimiter: ['comma', 'semicolon', 'tab', 'pipe'],
   escape: ['backslash', 'none'],
+  quote: ['none'],
   header: ['true', 'false'],
   decimal: ['comma'],
   thousands: ['comma', 'point'],
   days: ['spreadsheet', 'cql'],
   dates: ['dmy', 'mdy'],
+  'time-unit': ['s', 'ms', 'us', 'ns'],
 } as const;
 const NAMES = [...Object.keys(CHOICES), 'encoding', 'null', 'skip-lines', 'skip-columns'];
 
@@ -20,6 +22,7 @@ export interface ImportOptions {
   /** Undefined, here and below: the file has to tell. */
   readonly delimiter: string | undefined;
   readonly escape: Dialect['escape'];
+  readonly quote: Dialect['quote'];
   readonly hasHeader: boolean | undefined;
   /** Of a file without a byte order mark. */
   readonly encoding: string | undefined;
@@ -29,6 +32,8 @@ export interface ImportOptions {
   readonly days: 'spreadsheet' | 'cql' | undefined;
   /** The order of day and month in dates that end with the year. */
   readonly dates: 'dmy' | 'mdy' | undefined;
+  /** What a number in a column of dates or timestamps counts, since 1970. */
+  readonly timeUnit: 's' | 'ms' | 'us' | 'ns' | undefined;
   /** Texts that stand for null. */
   readonly nulls: readonly string[];
   readonly skippedLines: number;
@@ -56,12 +61,14 @@ export function importOptions(parameters: URLSearchParams): ImportOptions {
   return {
     delimiter: delimiter && DELIMITERS[delimiter],
     escape: choice('escape'),
+    quote: choice('quote'),
     hasHeader: header === undefined ? undefined : header === 'true',
     encoding: encodingOf(parameters.get('encoding')),
     decimal: thousands === 'point' ? 'comma' : decimal,
     thousands,
     days: choice('days'),
     dates: choice('dates'),
+    timeUnit: choice('time-unit'),
     nulls: parameters.getAll('null'),
     skippedLines: Number(lines),
     skippedColumns: parameters.getAll('skip-columns').flatMap((list) => list.split(',').map((name) => name.trim())),

@@ -15,14 +15,24 @@ export interface Dialect {
   readonly delimiter: string;
   /** Undefined: as `backslash`, but one is refused where cqlsh writes none, and in a file that it has not written. */
   readonly escape: 'backslash' | 'none' | undefined;
+  /** With `none`, a quotation mark is a character like any other. */
+  readonly quote?: 'none' | undefined;
   readonly isOfSpreadsheet?: boolean;
+  /** Texts that stand for null. Their backslashes are not asked about. */
+  readonly nulls?: readonly string[];
 }
 
 export class RecordReader {
   readonly #dialect: Dialect;
   #fields: Field[] = [];
   #field: Field = null;
-  #place: 'outside' | 'quoted' | 'after-quote' = 'outside';
+  /** The same with their quotes and backslashes. */
+  #sources: string[] = [];
+  #source = '';
+  /** Directly after a quote, another one may still double it. After a space, the field is closed. */
+  #place: 'outside' | 'quoted' | 'after-quote' | 'closed' = 'outside';
+  /** The first escape of this field that may not be meant as one. */
+  #doubtful: string | undefined;
   #isEscaped = false;
   #hasDoubledQuotes = false;
   #previous = '';
@@ -45,23 +55,32 @@ export class RecordReader {
     return this.#fields.length + 1;
   }
 
+  /** The fields of the record that has just been yielded, as they stand in the file. */
+  get sources(): readonly string[] {
+    return this.#sources;
+  }
+
   /** The records that end in this piece of text. Empty lines, and those of delimiters only, are skipped. */
   *read(text: string): Generator<Field[]> {
     for (const [token] of text.matchAll(/[^",;|\t\\\r\n]+|./gs)) {
       if (token === '\r' || (token === '\n' && this.#previous !== '\r')) this.#nextLine += 1;
       this.#previous = token;
       if (!this.#endsField(token)) continue;
+      this.#refuseDoubtful();
       this.#fields.push(this.#field);
-      this.#field = null;
+      this.#sources.push(this.#source);
+      [this.#field, this.#source, this.#place] = [null, '', 'outside'];
       if (token === this.#dialect.delimiter) continue;
       if (this.#fields.some((field) => field !== null)) yield this.#fields;
       this.#fields = [];
+      this.#sources = [];
       this.#line = this.#nextLine;
     }
   }
 
   /** The last record, if it has no line end. */
   end(): Generator<Field[]> {
+    this.#refuseDoubtful();
     if (this.#place === 'quoted' || this.#isEscaped)
       throw new SyntaxError('the file ends within this field; a closing quote may be missing');
     return this.read('\n');
@@ -71,24 +90,47 @@ export class RecordReader {
     this.#isEscaped = false;
     const { escape: rule, isOfSpreadsheet } = this.#dialect;
     const isOfCqlsh = (token === '"' || token === '\\') && isOfSpreadsheet !== true && !this.#hasDoubledQuotes;
-    if (rule !== undefined || isOfCqlsh) return;
+    if (rule === undefined && !isOfCqlsh) this.#doubtful ??= `\\${token.slice(0, 20).trim()}`;
+  }
+
+  #refuseDoubtful(): void {
+    const [doubtful, source] = [this.#doubtful, this.#source];
+    this.#doubtful = undefined;
+    if (doubtful === undefined || this.#dialect.nulls?.includes(source.trim())) return;
+    if (source === '\\N')
+      throw new SyntaxError('if \\N stands for no value, add ?null=%5CN to the URL; otherwise ?escape=none');
     throw new SyntaxError(
-      `the backslash in \\${token.slice(0, 20).trim()} would be dropped; add ?escape=none to the URL to keep backslashes, or ?escape=backslash`,
+      `the backslash in ${doubtful} would be dropped; add ?escape=none to the URL to keep backslashes, or ?escape=backslash`,
     );
   }
 
   #endsField(token: string): boolean {
+    const { delimiter, escape: rule, quote } = this.#dialect;
     const place = this.#place;
-    if (place === 'after-quote') this.#place = 'outside';
+    const isQuote = token === '"' && quote !== 'none';
     let text = token;
     if (this.#isEscaped) this.#takeEscaped(token);
-    else if (token === '\\' && this.#dialect.escape !== 'none') [this.#isEscaped, text] = [true, ''];
-    else if (token !== '"') {
-      if (place !== 'quoted' && (token === this.#dialect.delimiter || token === '\r' || token === '\n')) return true;
-    } else if (place === 'quoted') [this.#place, text] = ['after-quote', ''];
-    else if (place === 'after-quote') [this.#place, this.#hasDoubledQuotes] = ['quoted', true];
-    else if (this.#field === null) [this.#place, text] = ['quoted', ''];
+    else if (place !== 'quoted' && (token === delimiter || token === '\r' || token === '\n')) return true;
+    else if (place === 'after-quote' && isQuote) [this.#place, this.#hasDoubledQuotes] = ['quoted', true];
+    else if (place === 'after-quote' || place === 'closed') [this.#place, text] = ['closed', this.#padding(token)];
+    else if (token === '\\' && rule !== 'none') [this.#isEscaped, text] = [true, ''];
+    else if (isQuote && place === 'quoted') [this.#place, text] = ['after-quote', ''];
+    else if (isQuote && this.#source.trim() === '') [this.#place, this.#field, text] = ['quoted', '', ''];
     this.#field = (this.#field ?? '') + text;
+    this.#source += token;
     return false;
+  }
+
+  /** Only spaces may follow a closing quote, and they are no part of the field. */
+  #padding(token: string): '' {
+    if (token.trim() === '') return '';
+    this.#refuseDoubtful();
+    const advice =
+      this.#dialect.escape !== 'none' && this.#source.includes('\\"')
+        ? 'if a backslash before a quote is part of the value, add ?escape=none to the URL'
+        : 'if the file does not put values in quotes, add ?quote=none to the URL';
+    throw new SyntaxError(
+      `${JSON.stringify(token.slice(0, 20))} follows the closing quote in line ${this.#nextLine}; a quote may be missing, or not be doubled; ${advice}`,
+    );
   }
 }

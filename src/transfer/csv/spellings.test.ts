@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { DataType } from '../../doors/cql/types/data-type.ts';
+import { Doubts } from './doubts.ts';
 import { importOptions } from './import-options.ts';
 import { inCqlSpelling } from './spellings.ts';
 
@@ -36,7 +37,7 @@ test.each([
   ['text', ' 1,5 ', 'decimal=comma', ' 1,5 '],
 ])('%s %j with ?%s', (name, field, parameters, expected) => {
   const type = { kind: 'native', name } as DataType;
-  const read = () => inCqlSpelling(type, field, importOptions(new URLSearchParams(parameters)));
+  const read = () => inCqlSpelling(type, field, importOptions(new URLSearchParams(parameters)), new Doubts());
   if (expected instanceof RegExp) expect(read).toThrow(expected);
   else expect(read()).toBe(expected);
 });

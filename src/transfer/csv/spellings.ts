@@ -1,28 +1,29 @@
 /** Dates, numbers and booleans as people and spreadsheets write them, turned into CQL's texts. What is ambiguous needs an option. */
 import type { DataType, NativeName } from '../../doors/cql/types/data-type.ts';
 import { parseDate } from '../../doors/cql/types/time.ts';
+import { BARE_NUMBER, ofBareNumber, ofBareTime } from './bare-numbers.ts';
+import type { Doubts } from './doubts.ts';
 import { adding, type ImportOptions } from './import-options.ts';
 import type { Field } from './records.ts';
 
-const DAY_MS = 86_400_000;
-const SPREADSHEET_EPOCH_MS = Date.UTC(1899, 11, 30);
 const MONTHS = 'january february march april may june july august september october november december'.split(' ');
 
 /** Throws SyntaxError. A text that it does not recognise stays as it is. */
-export function inCqlSpelling(type: DataType, field: Field, options: ImportOptions): Field {
-  if (field === null || options.nulls.includes(field.trim())) return null;
-  if (type.kind !== 'native') return field;
+export function inCqlSpelling(type: DataType, field: Field, options: ImportOptions, doubts: Doubts): Field {
+  if (field === null) return null;
+  if (type.kind !== 'native') return withPlainCommas(field, options);
   const text = field.trim();
   switch (type.name) {
     case 'date':
     case 'timestamp':
-      return ofDayNumber(type.name, text, options) ?? momentText(type.name, text, options);
+      return checkedMoment(type.name, text, options, doubts);
     case 'time':
-      return clockText(text);
+      return BARE_NUMBER.test(text) ? ofBareTime(text, options) : clockText(text);
     case 'boolean':
       return /^(yes|y|t|1)$/i.test(text) ? 'true' : /^(no|n|f|0)$/i.test(text) ? 'false' : text;
     case 'float':
     case 'double':
+      return checkedFloat(type.name, fractionText(ungrouped(text, options), options));
     case 'decimal':
       return fractionText(ungrouped(text, options), options);
     case 'tinyint':
@@ -35,6 +36,19 @@ export function inCqlSpelling(type: DataType, field: Field, options: ImportOptio
     default:
       return field;
   }
+}
+
+/** For a value within brackets. Commas separate the values there, so the options for numbers do not apply. */
+export function innerSpelling(type: DataType, field: Field, options: ImportOptions, doubts: Doubts): Field {
+  return inCqlSpelling(type, field, { ...options, decimal: undefined, thousands: undefined }, doubts);
+}
+
+/** Where numbers have commas, `[1,5, 2,5]` is not meant as four of them. */
+function withPlainCommas(field: string, { decimal, thousands }: ImportOptions): string {
+  if (decimal !== 'comma' && thousands !== 'comma') return field;
+  const bare = field.replace(/'[^']*'|"[^"]*"/g, '_');
+  if (!/\d,\d/.test(bare) || !/,\s/.test(bare)) return field;
+  throw new SyntaxError('a comma within brackets separates values; write numbers without commas there');
 }
 
 const FORMS: Readonly<Partial<Record<NativeName, string>>> = {
@@ -53,20 +67,13 @@ export function adviceFor(type: DataType, field: Field): string | undefined {
   return form && `write it like ${form}`;
 }
 
-/** A spreadsheet saves a date without a format as its day since 1900. To CQL that is 5.9 million years ago, or milliseconds. */
-function ofDayNumber(name: 'date' | 'timestamp', text: string, { days }: ImportOptions): string | undefined {
-  const number = /^(\d{1,6})(?:[.,](\d+))?$/.exec(text);
-  if (name === 'date' && days !== 'cql' && /^(19|20)\d\d(0[1-9]|1[0-2])[0-3]\d$/.test(text))
-    return text.replace(/^(....)(..)/, '$1-$2-');
-  if (number === null || days === 'cql') return undefined;
-  if (days === 'spreadsheet') {
-    const moment = new Date(
-      SPREADSHEET_EPOCH_MS + Math.round(Number(`${number[1]}.${number[2] ?? 0}`) * DAY_MS),
-    ).toISOString();
-    return name === 'date' ? moment.slice(0, 10) : moment;
-  }
-  if (name === 'timestamp' && number[1]?.length !== 5) return undefined;
-  throw new SyntaxError(`${text} looks like a spreadsheet's day number; ${adding('days=spreadsheet')}, or ?days=cql`);
+/** CQL would take 30 February in a timestamp for the last day of that month. */
+function checkedMoment(name: 'date' | 'timestamp', text: string, options: ImportOptions, doubts: Doubts): string {
+  if (/\.\d{3}\+0000$/.test(text)) doubts.witness('export', Number.POSITIVE_INFINITY);
+  const spelt = momentText(name, BARE_NUMBER.test(text) ? ofBareNumber(name, text, options, doubts) : text, options);
+  const day = /^[+-]?\d{4,6}-\d\d-\d\d/.exec(spelt)?.[0];
+  if (day !== undefined) requireDay(text, day);
+  return spelt;
 }
 
 function momentText(name: 'date' | 'timestamp', text: string, options: ImportOptions): string {
@@ -95,8 +102,21 @@ function dayText(text: string, { dates }: ImportOptions): string | undefined {
 function checkedDay(text: string, year: string, month: string, day: string): string {
   const number = /^\d/.test(month) ? month : String(MONTHS.findIndex((name) => name.startsWith(month)) + 1);
   const written = `${year}-${number.padStart(2, '0')}-${day.padStart(2, '0')}`;
-  if (parseDate(written) !== undefined) return written;
-  throw new SyntaxError(`${text} is read as ${written}, which is not a day of the calendar`);
+  requireDay(text, written);
+  return written;
+}
+
+function requireDay(text: string, day: string): void {
+  if (parseDate(day) !== undefined) return;
+  throw new SyntaxError(`${text === day ? text : `${text} is read as ${day}, which`} is not a day of the calendar`);
+}
+
+/** JavaScript would read 0b11 as 3, and a number that is too large as Infinity. */
+function checkedFloat(name: 'float' | 'double', text: string): string {
+  if (/^0[box]/i.test(text)) throw new SyntaxError(`${JSON.stringify(text)} is not a valid ${name}`);
+  const value = name === 'float' ? Math.fround(Number(text)) : Number(text);
+  if (Math.abs(value) !== Number.POSITIVE_INFINITY || text.endsWith('Infinity')) return text;
+  throw new SyntaxError(`${text} is too large for a ${name}`);
 }
 
 /** With seconds, and with 24 hours. A zone may follow. */

@@ -1,11 +1,12 @@
 /** One database to and from the four formats of pg_dump, by PostgreSQL's own programs as clients of the door. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { extname, resolve } from 'node:path';
-import { buffer, text } from 'node:stream/consumers';
+import type { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
 import { FolkmootError } from '../../base/errors.ts';
+import { headOf, type InputFile, withInputFile } from '../input-file.ts';
 import { fileError, writeWhole } from '../whole-file.ts';
 import { checkPlainDump } from './plain-dump.ts';
 
@@ -31,36 +32,52 @@ export async function exportDump(from: Database, path: string, print: (line: str
 
 /** In one transaction. */
 export async function importDump(path: string, to: Database, print: (line: string) => void): Promise<void> {
-  const file = resolve(path);
-  if (await isArchive(file)) await run('pg_restore', to, ['--single-transaction', file]);
-  else {
-    await checkPlainDump(file);
-    await run('psql', to, ['--single-transaction', '--no-psqlrc', '--set=ON_ERROR_STOP=1', `--file=${file}`]);
+  const isFolder = (await stat(path).catch(() => undefined))?.isDirectory();
+  try {
+    if (isFolder) await run('pg_restore', to, ['--single-transaction', resolve(path)]);
+    else await withInputFile(path, (file) => importFile(file, to));
+  } catch (error) {
+    throw fileError(error, path);
   }
   print(`${path} imported`);
 }
 
-async function isArchive(path: string): Promise<boolean> {
-  try {
-    if ((await stat(path)).isDirectory()) return true;
-    const head = (await buffer(createReadStream(path, { end: 2 * TAR_MARK_AT }))).toString('latin1');
-    return head.startsWith('PGDMP') || head.startsWith('ustar\0', TAR_MARK_AT);
-  } catch (error) {
-    throw fileError(error, path);
+async function importFile(file: InputFile, to: Database): Promise<void> {
+  const head = (await headOf(file.handle, 2 * TAR_MARK_AT)).toString('latin1');
+  // A script finds the files that it includes by its own path. /dev/fd/3 would mean another file to the program.
+  const path = file.isCopy || file.name.startsWith('/dev/') ? undefined : resolve(file.name);
+  const input = path === undefined ? file.handle.fd : 'ignore';
+  if (head.startsWith('PGDMP') || head.startsWith('ustar\0', TAR_MARK_AT)) {
+    await run('pg_restore', to, ['--single-transaction', ...(path === undefined ? [] : [path])], input);
+    return;
   }
+  await checkPlainDump(file);
+  await run(
+    'psql',
+    to,
+    ['--single-transaction', '--no-psqlrc', '--set=ON_ERROR_STOP=1', `--file=${path ?? '-'}`],
+    input,
+  );
 }
 
-async function run(program: string, database: Database, list: readonly string[]): Promise<void> {
+async function run(
+  program: string,
+  database: Database,
+  list: readonly string[],
+  input: number | 'ignore' = 'ignore',
+): Promise<void> {
   const { url, password } = withoutPassword(database);
   const env = password === undefined ? process.env : { ...process.env, PGPASSWORD: password };
   const child = spawn(program, ['--no-password', `--dbname=${url}`, ...list], {
     env,
-    stdio: ['ignore', 'ignore', 'pipe'],
+    stdio: [input, 'ignore', 'pipe'],
   });
-  const [said, [code]] = await Promise.all([text(child.stderr), once(child, 'exit')]).catch((cause: unknown) => {
-    const cure = "Install PostgreSQL's client programs (Debian: postgresql-client), and put them on PATH.";
-    throw new FolkmootError('NOT_FOUND', `${program} cannot be run`, cure, { cause });
-  });
+  const [said, [code]] = await Promise.all([text(child.stderr as Readable), once(child, 'exit')]).catch(
+    (cause: unknown) => {
+      const cure = "Install PostgreSQL's client programs (Debian: postgresql-client), and put them on PATH.";
+      throw new FolkmootError('NOT_FOUND', `${program} cannot be run`, cure, { cause });
+    },
+  );
   if (code === 0) return;
   const reason = said
     .slice(Math.max(0, said.search(/^.*error:/im)))

@@ -2,6 +2,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
+import { withInputFile } from '../input-file.ts';
 import { checkPlainDump } from './plain-dump.ts';
 
 const CHUNK_BYTES = 65_536;
@@ -16,7 +17,7 @@ const crlf = (script: string): string => script.replaceAll('\n', '\r\n');
 async function check(script: string): Promise<void> {
   const path = join(folder, 'dump.sql');
   await writeFile(path, script);
-  await checkPlainDump(path);
+  await withInputFile(path, checkPlainDump);
 }
 
 test.each([

@@ -3,18 +3,24 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { decodeText } from '../../base/decode-text.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import { unpackedName } from '../input-file.ts';
 
 const MANIFEST = '.manifest';
 
 /** In the order in which they are replayed. `path`: a single file, a manifest, or its folder. */
 export async function aofParts(path: string): Promise<string[]> {
-  if ((await stat(path)).isDirectory()) {
+  if (await isFolder(path)) {
     const names = (await readdir(path)).filter((name) => name.endsWith(MANIFEST) && !name.startsWith('temp-'));
     if (names.length !== 1) throw new RdbError(`the folder has ${names.length} manifests instead of one`);
     return partsInManifest(join(path, names[0] as string));
   }
-  if (path.endsWith('.incr.aof')) throw new RdbError('it is only one part of the AOF in its folder');
+  if (unpackedName(path).endsWith('.incr.aof')) throw new RdbError('it is only one part of the AOF in its folder');
   return path.endsWith(MANIFEST) ? partsInManifest(path) : [path];
+}
+
+/** What cannot be looked at is none: the error comes when it is opened. */
+async function isFolder(path: string): Promise<boolean> {
+  return (await stat(path).catch(() => undefined))?.isDirectory() === true;
 }
 
 async function partsInManifest(path: string): Promise<string[]> {

@@ -3,7 +3,7 @@
 import { parseSmallInteger, Request } from '../../doors/redis/protocol/request.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import type { FileWindow } from './file-window.ts';
-import { rdbCommands } from './rdb-commands.ts';
+import { RDB_START, rdbCommands } from './rdb-commands.ts';
 
 const [ARRAY, BULK, ANNOTATION, CR, LF] = Buffer.from('*$#\r\n');
 
@@ -27,7 +27,7 @@ export class AofReader {
   async *commands(): AsyncGenerator<Request> {
     const window = this.#window;
     await window.grow();
-    if (/^(REDIS|VALKEY)/.test(window.bytes.toString('latin1', 0, 6))) {
+    if (RDB_START.test(window.bytes.toString('latin1', 0, 6))) {
       for await (const words of rdbCommands(window)) yield Request.from(words);
     }
     this.#complete = window.position;

@@ -1,9 +1,10 @@
 /** What RDB and AOF files show of whether the server that wrote them was a cluster. */
-import { open } from 'node:fs/promises';
+import type { FileHandle } from 'node:fs/promises';
 import type { Request } from '../../doors/redis/protocol/request.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { HEADER_BYTES, readFileVersion, readRecord } from '../../doors/redis/rdb/file.ts';
 import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
+import { headOf } from '../input-file.ts';
 
 /** From Redis 7.4 and Valkey 9 on, the file of a cluster's node tells the size of each slot before its keys. */
 const FIRST_VERSION_WITH_SLOTS = 12;
@@ -29,16 +30,12 @@ export function spansSlots(request: Request): boolean {
 }
 
 /** True when the file begins as the RDB file of a server that is no cluster; false also when it does not tell. */
-export async function isOfStandalone(path: string): Promise<boolean> {
-  const file = await open(path);
+export async function isOfStandalone(file: FileHandle): Promise<boolean> {
   try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(HEAD_BYTES), 0, HEAD_BYTES, 0);
-    return lacksSlots(buffer.subarray(0, bytesRead));
+    return lacksSlots(await headOf(file, HEAD_BYTES));
   } catch (error) {
     if (error instanceof RdbError) return false;
     throw error;
-  } finally {
-    await file.close();
   }
 }
 

@@ -1,6 +1,9 @@
+import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { hasRedisSource } from '../../../test/support/probes.ts';
 import { encode } from '../../clients/redis/resp-connection.ts';
@@ -128,4 +131,32 @@ test("the keys of a log with Redis's search indexes are imported, with a warning
   expect(await load(write('log.aof', logOf('FT._CREATEIFNX i SCHEMA n NUMERIC|HSET a n 1')))).toBe(true);
   expect(await target.line('HGET a n')).toBe('1');
   expect(printed.join('\n')).toContain('the search indexes in a file of Redis are not imported');
+});
+
+/** Of version 9, with the key `a` and no checksum. */
+const RDB = Buffer.from('REDIS0009\xfe\x00\x00\x01a\x011\xff\0\0\0\0\0\0\0\0', 'latin1');
+const rdbAnd = (tail: string): Buffer => Buffer.concat([RDB, Buffer.from(tail)]);
+
+test('an RDB file and an AOF are told apart by their content, and may be packed or come through a pipe', async () => {
+  const pipe = join(folder, 'pipe');
+  execFileSync('mkfifo', [pipe]);
+  for (const [name, content, value] of [
+    ['a.rdb.gz', gzipSync(RDB), '1'],
+    ['a.aof.gz', gzipSync(logOf('SET a 2')), '2'],
+    ['a.rdb', rdbAnd(logOf('INCRBY a 2')), '3'],
+    ['pipe', RDB, '1'],
+    ['pipe', rdbAnd('0123456789'.repeat(4)), '1'],
+    ['pipe', gzipSync(rdbAnd(logOf('INCR a'))), '2'],
+  ] as const) {
+    if (name === 'pipe') await Promise.all([writeFile(pipe, content), load(pipe)]);
+    else await load(write(name, content));
+    expect(await target.line('GETDEL a'), name).toBe(value);
+  }
+  await expect(load(write('two', Buffer.concat([RDB, RDB])))).rejects.toThrow(`at byte ${RDB.length}`);
+  await expect(load(write('a.1.incr.aof.gz', gzipSync(logOf('SET a 1'))))).rejects.toThrow('only one part');
+});
+
+test('a file without keys gets a warning', async () => {
+  expect(await load(write('a.aof', ''))).toBe(true);
+  expect(printed.join('\n')).toMatch(/warning: .*a.aof has no keys/);
 });

@@ -1,17 +1,17 @@
 /** Loads an RDB file or an AOF. All of it is read first, so nothing is written from one that is damaged. */
-import { open } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import type { Request } from '../../doors/redis/protocol/request.ts';
 import { RdbError, RdbUnsupportedError } from '../../doors/redis/rdb/rdb-error.ts';
+import { headOf, type InputFile, unpackedName, withInputFile } from '../input-file.ts';
 import { aofParts } from './aof-parts.ts';
 import { AofReader } from './aof-reader.ts';
 import { AofReplay } from './aof-replay.ts';
 import { isOfStandalone, spansSlots } from './file-origin.ts';
 import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
-import { FOREIGN_INDEXES, LEFT_OUT, rdbCommands } from './rdb-commands.ts';
+import { FOREIGN_INDEXES, LEFT_OUT, RDB_START, rdbCommands } from './rdb-commands.ts';
 import { createIndex } from './search-indexes.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint } from './source.ts';
@@ -26,23 +26,23 @@ const FOREIGN_INDEXES_WARNING =
 const AOF_CURE =
   'Give a whole AOF: its folder, since Redis 7.0. redis-check-aof repairs one, and BGREWRITEAOF rids it of commands that cannot be replayed.';
 
-/** What is not named `.rdb` is taken for an AOF. Resolves with false when something was left out. */
+/** Resolves with false when something was left out. */
 export async function importRedisFile(path: string, to: RedisAddress, print: (line: string) => void): Promise<boolean> {
   const target = new RedisServer(to);
   const importer = new FileImporter(path, target, print);
-  const isRdb = path.endsWith('.rdb');
   try {
-    await (isRdb ? importer.fromRdb() : importer.fromAof());
+    await importer.run();
   } catch (error) {
     if (!(error instanceof RdbError || 'syscall' in (error as Error))) throw error;
     const cause = `${importer.reading} cannot be read: ${(error as Error).message}.`;
     if (error instanceof RdbUnsupportedError) throw new FolkmootError('BAD_REQUEST', cause, UNSUPPORTED_CURE);
-    throw new FolkmootError('BAD_REQUEST', cause, isRdb ? RDB_CURE : AOF_CURE);
+    throw new FolkmootError('BAD_REQUEST', cause, importer.isRdb ? RDB_CURE : AOF_CURE);
   } finally {
     target.close();
   }
   const { failures, written, failed } = importer.tally;
   for (const failure of failures) print(`left out: ${failure}`);
+  if (written + failed === 0) print(`warning: ${path} has no keys, or only expired ones`);
   print(`${written} keys and libraries written, ${failed} left out`);
   return failed === 0;
 }
@@ -51,78 +51,90 @@ class FileImporter {
   readonly tally = new Tally();
   /** The file that an error is about. */
   reading: string;
+  isRdb: boolean;
   readonly #path: string;
   readonly #target: RedisServer;
   readonly #print: (line: string) => void;
   /** The commands of an AOF that had keys of several slots, in small letters. */
   readonly #spanning = new Set<string>();
+  #isOfStandalone = false;
   #reported_ms = performance.now();
 
   constructor(path: string, target: RedisServer, print: (line: string) => void) {
     this.reading = path;
+    this.isRdb = unpackedName(path).endsWith('.rdb');
     this.#path = path;
     this.#target = target;
     this.#print = print;
   }
 
-  async fromRdb(): Promise<void> {
-    const file = await open(this.#path);
-    try {
+  async run(): Promise<void> {
+    const [first = this.#path, ...increments] = await aofParts(this.#path);
+    this.reading = first;
+    await withInputFile(first, async (base) => {
       await requireSingleEndpoint(this.#target);
-      const databases = new Set<number>();
-      for await (const [name, number] of rdbCommands(new FileWindow(file))) {
-        if (name === 'SELECT') databases.add(Number(number));
-      }
-      await this.#load([...databases], rdbCommands(new FileWindow(file)), this.#path);
-    } finally {
-      await file.close();
-    }
+      this.#isOfStandalone = await isOfStandalone(base.handle);
+      const isAof = first !== this.#path || unpackedName(first).endsWith('.aof');
+      const databases = isAof ? undefined : await this.#checkRdb(base);
+      this.isRdb = databases !== undefined;
+      if (databases === undefined) await this.#fromAof(base, increments);
+      else await this.#load(databases, rdbCommands(new FileWindow(base.handle)));
+    });
   }
 
-  async fromAof(): Promise<void> {
-    const parts = await aofParts(this.#path);
-    await requireSingleEndpoint(this.#target);
+  /** Resolves with the file's databases, or with undefined for an AOF, which may begin like an RDB file. */
+  async #checkRdb({ handle }: InputFile): Promise<number[] | undefined> {
+    const isNamedRdb = this.isRdb;
+    if (!isNamedRdb && !RDB_START.test((await headOf(handle, 6)).toString('latin1'))) return undefined;
+    this.isRdb = true;
+    const window = new FileWindow(handle);
+    const databases = new Set<number>();
+    for await (const [name, number] of rdbCommands(window)) {
+      if (name === 'SELECT') databases.add(Number(number));
+    }
+    await window.grow();
+    const rest = window.bytes.toString('latin1', 0, 64);
+    // Like Redis, pass over what follows in an RDB file, unless it is data. `redis-cli --rdb -` adds a mark of 40 characters.
+    const isPadding = isNamedRdb ? !/^[*#]/.test(rest) && !RDB_START.test(rest) : /^([\da-f]{40})?$/.test(rest);
+    return isPadding ? [...databases] : undefined;
+  }
+
+  async #fromAof(base: InputFile, increments: readonly string[]): Promise<void> {
     const replay = new AofReplay();
     try {
-      for (const part of parts) {
-        const cutBytes = await this.#replay(part, replay);
-        if (cutBytes === 0) continue;
-        if (part !== parts.at(-1)) throw new RdbError('it is cut off, and is not the last part');
-        this.#print(`${part} ends inside a command or transaction; its last ${cutBytes} bytes are ignored`);
+      await this.#replay(base, replay, increments.length === 0);
+      for (const [at, part] of increments.entries()) {
+        this.reading = part;
+        await withInputFile(part, (file) => this.#replay(file, replay, at === increments.length - 1));
       }
-      await this.#load(replay.databases, replay.commands(this.tally), parts[0] ?? this.#path);
+      await this.#load(replay.databases, replay.commands(this.tally));
     } finally {
       await replay.close();
     }
   }
 
-  /** Resolves with the size of an incomplete end. */
-  async #replay(part: string, replay: AofReplay): Promise<number> {
-    this.reading = part;
-    const file = await open(part);
-    try {
-      const window = new FileWindow(file);
-      const reader = new AofReader(window);
-      const batch: Request[] = [];
-      let applied = 0;
-      for await (const request of reader.commands()) {
-        if (spansSlots(request)) this.#spanning.add(request.word(0).toLowerCase());
-        if (batch.push(request) < BATCH_KEYS && window.position - applied < BATCH_BYTES) continue;
-        replay.apply(batch.splice(0));
-        applied = window.position;
-        this.#progress(`${applied} bytes of ${part} read`);
-      }
-      replay.apply(batch);
-      return reader.cutBytes;
-    } finally {
-      await file.close();
+  async #replay({ name, handle }: InputFile, replay: AofReplay, isLast: boolean): Promise<void> {
+    const window = new FileWindow(handle);
+    const reader = new AofReader(window);
+    const batch: Request[] = [];
+    let applied = 0;
+    for await (const request of reader.commands()) {
+      if (spansSlots(request)) this.#spanning.add(request.word(0).toLowerCase());
+      if (batch.push(request) < BATCH_KEYS && window.position - applied < BATCH_BYTES) continue;
+      replay.apply(batch.splice(0));
+      applied = window.position;
+      this.#progress(`${applied} bytes of ${name} read`);
     }
+    replay.apply(batch);
+    if (reader.cutBytes === 0) return;
+    if (!isLast) throw new RdbError('it is cut off, and is not the last part');
+    this.#print(`${name} ends inside a command or transaction; its last ${reader.cutBytes} bytes are ignored`);
   }
 
-  /** `base`: the file that may be in the form of RDB. A cluster has only database 0. */
-  async #warnOfSlots(databases: readonly number[], base: string): Promise<void> {
+  /** A cluster has only database 0. */
+  async #warnOfSlots(databases: readonly number[]): Promise<void> {
     const run = this.#spanning.size > 0 ? [...this.#spanning] : undefined;
-    if (run === undefined && databases.every((number) => number === 0) && !(await isOfStandalone(base))) return;
+    if (run === undefined && databases.every((number) => number === 0) && !this.#isOfStandalone) return;
     const server = this.#target;
     for (const number of databases) {
       const warning = await spreadWarning({ server, number: server.address.database ?? number }, run);
@@ -130,13 +142,9 @@ class FileImporter {
     }
   }
 
-  async #load(
-    databases: readonly number[],
-    commands: AsyncIterable<string[]> | Iterable<string[]>,
-    base: string,
-  ): Promise<void> {
+  async #load(databases: readonly number[], commands: AsyncIterable<string[]> | Iterable<string[]>): Promise<void> {
     this.#checkDatabases(databases);
-    await this.#warnOfSlots(databases, base);
+    await this.#warnOfSlots(databases);
     this.#print(`${this.#path} is checked; loading it`);
     let [database, bytes] = [0, 0];
     const batch: string[][] = [];

@@ -11,6 +11,9 @@ import {
 import { RdbCutOffError, RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import type { FileWindow } from './file-window.ts';
 
+/** What the first six bytes of an RDB file match. */
+export const RDB_START = /^(REDIS|VALKEY)/;
+
 /** `expire_ms`: 0 for never. */
 export function restoreCommand(key: string, expire_ms: number, dump: string): string[] {
   return ['RESTORE', key, String(expire_ms), dump, 'REPLACE', 'ABSTTL'];

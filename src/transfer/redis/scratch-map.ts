@@ -3,9 +3,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { open, type RootDatabase } from 'lmdb';
-import { FolkmootError } from '../../base/errors.ts';
 import type { OrderedMap } from '../../doors/redis/offline-executor.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
+import { explainTemporary } from '../input-file.ts';
 
 /** Raises LMDB's limit for keys above the store's, which leaves room for a prefix. */
 const PAGE_BYTES = 8_192;
@@ -67,13 +67,9 @@ function explainingFailure<T>(work: () => T): T {
   try {
     return work();
   } catch (error) {
-    const { code, syscall, message } = error as NodeJS.ErrnoException;
+    const { code, syscall } = error as NodeJS.ErrnoException;
     // LMDB's errors have numbers as codes.
     if (typeof code !== 'number' && syscall === undefined) throw error;
-    throw new FolkmootError(
-      'FOLDER_UNUSABLE',
-      `A temporary file in ${tmpdir()} cannot be written: ${message}.`,
-      'Set TMPDIR to a writable folder with enough room.',
-    );
+    return explainTemporary(error);
   }
 }
