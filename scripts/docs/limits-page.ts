@@ -1,5 +1,6 @@
 /** docs/reference/limits.md, from the constants that enforce the limits. */
 import { NESTING_MAX } from '../../src/doors/cql/language/token-stream.ts';
+import { RESULT_PAGE_BYTES_MAX } from '../../src/doors/cql/planning/select-execution.ts';
 import { FRAME_BYTES_MAX } from '../../src/doors/cql/protocol/frames.ts';
 import { KEY_VALUE_BYTES_MAX } from '../../src/doors/cql/rows/layout.ts';
 import { WRITE_BYTES_MAX } from '../../src/doors/cql/rows/write.ts';
@@ -23,6 +24,7 @@ export function limitsPage(): string {
         ['Redis and CQL: the changes of one atomic write (one entry of the Raft log)', bytes(ENTRY_BYTES_MAX)],
         ['Redis: a collection that one command copies as a whole', bytes(COPY_BYTES_MAX)],
         ['CQL: one protocol message (frame)', bytes(FRAME_BYTES_MAX)],
+        ['CQL: the size at which a page of rows ends before it is full', bytes(RESULT_PAGE_BYTES_MAX)],
         ['CQL: the values of one write', bytes(WRITE_BYTES_MAX)],
         ['CQL: a partition key', bytes(KEY_VALUE_BYTES_MAX)],
         ['CQL: characters in a keyspace name', count(NAME_LENGTH_MAX)],

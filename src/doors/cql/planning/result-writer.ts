@@ -10,6 +10,10 @@ export class ResultWriter {
   rowCount = 0;
   readonly #writer = new ByteWriter(FIRST_BYTES.value);
 
+  get bytes(): number {
+    return this.#writer.length;
+  }
+
   row(values: readonly Cell[]): void {
     for (const value of values) this.#writer.bytes(value);
     this.rowCount += 1;

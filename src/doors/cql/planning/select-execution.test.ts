@@ -35,6 +35,7 @@ async function answerOf(
       schemaChange: never,
       error: resolve,
       warn: never,
+      whenRoom: (fill) => fill(),
     };
     const options = {
       pageSize: 0,

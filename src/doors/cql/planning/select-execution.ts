@@ -1,6 +1,7 @@
 /** One execution of a SELECT: pages of rows, made into the rows of the result. */
 
 import type { Clock } from '../../../base/clock.ts';
+import { bytesText } from '../../../base/count.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { CqlError } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
@@ -22,6 +23,13 @@ import type { RowEvaluation } from './selection.ts';
 const GATHERED_ROWS = threshold('cql.select.gatheredRows', 10_000);
 /** For a statement with functions of users, in one turn of the event loop. */
 const SLICE_MS = 10;
+
+/**
+ * A page that has reached this ends, though it is not full. That allows 6 KB a row at the drivers' usual page size, and is far below
+ * the largest frame. A page is copied and framed in one turn of the event loop, which is why it is not more.
+ */
+export const RESULT_PAGE_BYTES_MAX = 32 * 1_024 * 1_024;
+const SHORT_PAGE = `This page ends at ${bytesText(RESULT_PAGE_BYTES_MAX)}, before it is full. The other rows are on the next pages.`;
 
 /** Nothing is read there any more. */
 const BEHIND_ALL: PagePosition = { read: 0xffffffff, after: null };
@@ -76,7 +84,10 @@ export class SelectExecution {
   readonly #sorted: { readonly keys: readonly Cell[]; readonly values: readonly Cell[] }[] = [];
   readonly #nearest: NearestRows | undefined;
   #plain: Buffer[] = [];
-  #plainRows = 0;
+  #plainBytes = 0;
+  /** Of this page so far, where rows are neither grouped nor put in order. */
+  #pageRows = 0;
+  #isLong = false;
 
   /** Throws what is wrong with the values. */
   constructor(source: PageSource, plan: SelectPlan, at: Evaluation, options: SelectOptions, sink: ResultSink) {
@@ -124,7 +135,7 @@ export class SelectExecution {
   /** The most rows that this page of the result may have. */
   #room(): number {
     const { pageSize } = this.#options;
-    return pageSize > 0 && !this.#isWhole() ? Math.min(pageSize, this.#left) : this.#left;
+    return pageSize > 0 && !this.#isWhole() ? Math.min(pageSize - this.#pageRows, this.#left) : this.#left;
   }
 
   #read(from: PagePosition | null): void {
@@ -160,8 +171,10 @@ export class SelectExecution {
   /** Rows that are those of the result as they come. */
   #passOn(read: PageOfRows): void {
     try {
-      for (const { bytes } of read.pages) this.#plain.push(bytes);
-      this.#plainRows += read.rowCount;
+      for (const { bytes } of read.pages) {
+        this.#plain.push(bytes);
+        this.#plainBytes += bytes.length;
+      }
       this.#givePage(read);
     } catch (error) {
       this.#fail(error);
@@ -219,11 +232,15 @@ export class SelectExecution {
   #givePage(read: PageOfRows): void {
     const { selection } = this.#plan;
     this.#left -= read.rowCount;
-    const next = this.#left > 0 ? (read.next ?? this.#afterFullPage(read.rowCount)) : null;
-    // A client that wants everything at once gets it, however many pieces it comes in.
-    if (next !== null && this.#options.pageSize === 0) {
-      this.#readOn(next);
-      return;
+    this.#pageRows += read.rowCount;
+    const next = this.#left > 0 ? (read.next ?? this.#afterFullPage(this.#pageRows)) : null;
+    if (next !== null && this.#room() > 0) {
+      // A client that wants everything at once gets it, however large it is.
+      if (this.#options.pageSize === 0 || this.#plainBytes + this.#writer.bytes < RESULT_PAGE_BYTES_MAX) {
+        this.#fillPage(next);
+        return;
+      }
+      this.#sink.warn(SHORT_PAGE);
     }
     const state =
       next === null
@@ -231,8 +248,14 @@ export class SelectExecution {
         : encodePagingState({ position: next, left: this.#left }, this.#options.key, this.#plan.table);
     if (selection.isPlain) {
       const rows = this.#plain.length === 1 ? (this.#plain[0] as Buffer) : Buffer.concat(this.#plain);
-      this.#sink.rows(selection.columns, this.#plainRows, rows, state);
+      this.#sink.rows(selection.columns, this.#pageRows, rows, state);
     } else this.#sink.rows(selection.columns, this.#writer.rowCount, this.#writer.take(), state);
+  }
+
+  #fillPage(next: PagePosition): void {
+    if (this.#isLong) this.#readOn(next);
+    else this.#sink.whenRoom(() => this.#readOn(next));
+    this.#isLong = true;
   }
 
   /** As in Cassandra a full page has another one behind it, be it empty: there are programs that ask until one is not full. */

@@ -2,7 +2,8 @@
  * A read that is more than one row operation: several partitions (IN), all tablets in the order of tokens (a scan, an index), or one
  * partition in pieces. Its parts are read ahead of each other when one alone does not fill the page, and given out in their order.
  *
- * A page ends at the limit, or at about a megabyte. One that is not the last has rows.
+ * A page ends at the limit, or at about a megabyte. One that is not the last has rows. A client's page is made of
+ * as many of them as fill it (planning/select-execution.ts).
  */
 
 import { threshold } from '../../../base/thresholds.ts';

@@ -4,6 +4,7 @@ import type { ByteWriter } from '../protocol/byte-writer.ts';
 import { Opcode } from '../protocol/messages.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
 import type { ColumnSpec, ResultSink, Statement } from './engine.ts';
+import type { LongPages } from './long-pages.ts';
 import { metadataId } from './metadata-id.ts';
 import { writeRows, writeSchemaResult, writeSetKeyspace, writeVoid } from './responses.ts';
 
@@ -11,6 +12,7 @@ import { writeRows, writeSchemaResult, writeSetKeyspace, writeVoid } from './res
 export interface AnswerOwner {
   readonly version: number;
   readonly keyspace: string | null;
+  readonly longPages: LongPages;
   useKeyspace(name: string): void;
   /** A request has ended. `statement`: null for a batch. */
   timed(statement: Statement | null, start_ms: number): void;
@@ -48,6 +50,7 @@ export class Answer implements ResultSink, Request {
   /** Version 5: the id of the columns that the client knows. */
   readonly #known: Buffer | null;
   #warnings: string[] | null = null;
+  #isLong = false;
   start_ms = 0;
 
   constructor(
@@ -76,6 +79,11 @@ export class Answer implements ResultSink, Request {
     this.#warnings.push(text);
   }
 
+  whenRoom(fill: () => void): void {
+    this.#isLong = true;
+    this.#connection.longPages.begin(fill);
+  }
+
   done(): void {
     this.#result(writeVoid);
   }
@@ -89,6 +97,7 @@ export class Answer implements ResultSink, Request {
     this.#result((writer) =>
       writeRows(writer, columns, rowCount, rows, { version, skipMetadata, pagingState, changedMetadataId }),
     );
+    if (this.#isLong) this.#connection.longPages.end();
   }
 
   keyspace(name: string): void {
@@ -101,6 +110,7 @@ export class Answer implements ResultSink, Request {
   }
 
   error(error: CqlError): void {
+    if (this.#isLong) this.#connection.longPages.end();
     // It had no effect, and means something else now, or nothing any more.
     if (isChangedMeanwhile(error) && this.#connection.repeat(this)) return;
     this.#connection.timed(this.#statement, this.start_ms);

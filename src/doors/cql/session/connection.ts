@@ -29,6 +29,7 @@ import { Answer, type AnswerOwner, type Request } from './answer.ts';
 import type { ConnectionContext } from './connection-context.ts';
 import type { Requester, Statement } from './engine.ts';
 import { errorClassOf } from './error-class.ts';
+import { LongPages } from './long-pages.ts';
 import { metadataId } from './metadata-id.ts';
 import { writeError, writePrepared, writeSchemaChange } from './responses.ts';
 import { withoutValues } from './without-values.ts';
@@ -58,6 +59,7 @@ export class Connection implements Requester, AnswerOwner {
   readonly #opened_ms: number;
   /** Requests since it was opened. */
   requestCount = 0;
+  readonly longPages = new LongPages(() => !this.#closed && this.#outputBytes() <= OUTPUT_BYTES_MAX);
   readonly #host: ConnectionContext<Connection>;
   readonly #socket: Socket;
   readonly #parser = new FrameParser();
@@ -88,7 +90,10 @@ export class Connection implements Requester, AnswerOwner {
     socket.on('data', (chunk: Buffer) => this.#onData(chunk));
     socket.on('error', () => this.destroy());
     socket.on('close', () => this.#onClose());
-    socket.on('drain', () => this.#take());
+    socket.on('drain', () => {
+      this.longPages.admit();
+      this.#take();
+    });
   }
 
   /** For `system_views.clients`. */
@@ -144,11 +149,15 @@ export class Connection implements Requester, AnswerOwner {
     this.#take();
   }
 
+  #outputBytes(): number {
+    return this.#socket.writableLength + this.#out.length;
+  }
+
   #isFull(): boolean {
-    const output_bytes = this.#socket.writableLength + this.#out.length;
+    const output_bytes = this.#outputBytes();
     // One password at a time.
     if (this.#state !== 'ready') return this.#requests > 0 || output_bytes > STRANGER_OUTPUT_BYTES_MAX;
-    return this.#requests >= REQUESTS_MAX || output_bytes > OUTPUT_BYTES_MAX;
+    return this.#requests >= REQUESTS_MAX || output_bytes > OUTPUT_BYTES_MAX || this.longPages.isFull;
   }
 
   /** Does what was asked, as far as there is room for answers. What is answered at once calls it again: the loop goes on then. */
@@ -499,6 +508,7 @@ export class Connection implements Requester, AnswerOwner {
   flush(): void {
     this.flushPending = false;
     this.#write();
+    this.longPages.admit();
     this.#endIfDue();
     if (this.#paused) this.#take();
   }

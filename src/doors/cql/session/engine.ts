@@ -49,6 +49,8 @@ export interface ResultSink {
   error(error: CqlError): void;
   /** To be told with the result. May be called before it. */
   warn(text: string): void;
+  /** The rows take more than one piece of reading. Calls `fill`, now or later, when there is room for them. At most once. */
+  whenRoom(fill: () => void): void;
 }
 
 export interface StatementEngine {
