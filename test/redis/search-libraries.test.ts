@@ -5,18 +5,19 @@ import { expect, onTestFinished, test } from 'vitest';
 import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
 import { untilBalanced } from '../support/load.ts';
-import { SEARCH_LIBRARIES } from '../support/probes.ts';
+import { LANGCHAIN, SEARCH_LIBRARIES } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
 const PROGRAM = fileURLToPath(new URL('../support/libraries/search.py', import.meta.url));
+const NODE_PROGRAM = fileURLToPath(new URL('../support/libraries/langchain.mjs', import.meta.url));
 const PATIENCE_MS = 120_000;
 const ROUNDS = 5;
-const hasLibraries = SEARCH_LIBRARIES !== undefined;
+const hasLibraries = SEARCH_LIBRARIES !== undefined && LANGCHAIN !== undefined;
 
 const roundsOf = ({ stdout }: RunningCommand): number => stdout.split('\n').length - 1;
 
 test.skipIf(!hasLibraries)(
-  `redis-om, redisvl and LangGraph go on, and find every write that was acknowledged${needs(hasLibraries, 'what .ci/run installs')}`,
+  `redis-om, redisvl, LangGraph and LangChain go on, and find every write that was acknowledged${needs(hasLibraries, 'what .ci/run installs')}`,
   async () => {
     const options = { postgres: 'off', 'redis-keys': 'together', 'request-timeout-ms': PATIENCE_MS };
     const cluster = await createCluster({ tablets: 3, sentinel: true, options });
@@ -39,6 +40,7 @@ test.skipIf(!hasLibraries)(
     const programs = ['redis-om', 'redisvl', 'LangGraph'].map(
       (library) => new RunningCommand([library, url], { PYTHONPATH: SEARCH_LIBRARIES ?? '' }, ['python3'], PROGRAM),
     );
+    programs.push(new RunningCommand([LANGCHAIN ?? '', url], {}, [process.execPath], NODE_PROGRAM));
     const untilAllWork = () =>
       Promise.all(programs.map((program) => program.printed(new RegExp(`^${roundsOf(program) + ROUNDS}$`, 'm'))));
     await untilAllWork();

@@ -135,6 +135,7 @@ export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
 /** The folder of Keycloak 26.7, after `kc.sh build --db=postgres`; empty without it. */
 export const KEYCLOAK = process.env['KEYCLOAK'] ?? '';
 export const CQLSH = installed('node_modules/.cqlsh');
+export const LANGCHAIN = installed('node_modules/.langchain');
 export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
 
 // Tools and privileges

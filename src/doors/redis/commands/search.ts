@@ -13,7 +13,7 @@ import { integerRows } from '../protocol/resp-reader.ts';
 import { unsupported } from '../search/arguments.ts';
 import { type Progress, searchPiece } from '../search/piece.ts';
 import { Ranking } from '../search/ranking.ts';
-import { type IndexState, writeInfo, writeNames, writeResults } from '../search/replies.ts';
+import { type IndexState, type Results, writeInfo, writeNames, writeResults } from '../search/replies.ts';
 import { Schema } from '../search/schema.ts';
 import { SearchRequest } from '../search/search-request.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
@@ -86,6 +86,18 @@ export const create = {
   },
 } as const satisfies CommandSpec;
 
+function searchInDatabase(context: CommandContext, request: SearchRequest): Results {
+  const place = placeOf(context, request.schema.definition.id, { first: context.slot, last: context.slot });
+  const ranking = new Ranking(request);
+  let progress: Progress = { matches: 0 };
+  do {
+    const piece = searchPiece(place, request, progress, ranking.bound);
+    for (const hit of piece.hits) if (ranking.admits(hit)) ranking.add(hit);
+    progress = piece;
+  } while (progress.cursor !== undefined);
+  return { matches: progress.matches, hits: ranking.page() };
+}
+
 export const find = {
   ...shared,
   name: 'FT.SEARCH',
@@ -98,15 +110,7 @@ export const find = {
   runInDatabase(context: CommandContext): void {
     const schema = openInDatabase(context);
     const request = new SearchRequest(schema, wordsFrom(context.request, 2));
-    const place = placeOf(context, schema.definition.id, { first: context.slot, last: context.slot });
-    const ranking = new Ranking(request);
-    let progress: Progress = { matches: 0 };
-    do {
-      const piece = searchPiece(place, request, progress, ranking.bound);
-      for (const hit of piece.hits) if (ranking.admits(hit)) ranking.add(hit);
-      progress = piece;
-    } while (progress.cursor !== undefined);
-    writeResults(context.reply, request, { matches: progress.matches, hits: ranking.page() });
+    writeResults(context.reply, request, searchInDatabase(context, request));
   },
   start(connection: ClientConnection, given: Request, pending: PendingReply): void {
     const request = new SearchRequest(open(connection, given), wordsFrom(given, 2));
@@ -119,24 +123,37 @@ function stateOf(rows: readonly number[][]): IndexState {
   return { documents: sum(0), unfit: sum(1), built: sum(2) / rows.length };
 }
 
+/**
+ * For an index that is being built, whose parts have counted only some documents. LangChain numbers new keys from `num_docs`, so with
+ * too low a count it would overwrite old ones.
+ */
+function countingAll(schema: Schema): SearchRequest {
+  return new SearchRequest(schema, ['*', 'LIMIT', '0', '0']);
+}
+
 export const info = {
   ...shared,
   name: 'FT.INFO',
   summary: 'Tells the schema of an index, and how many documents it has.',
-  complexity: 'O(T), T tablets',
+  complexity: 'O(T), T tablets; O(N), N keys, while the index is built',
   arity: 2,
   flags: ['readonly'],
   checksRights: true,
   runInDatabase(context: CommandContext): void {
     const schema = openInDatabase(context);
     const rows = countsIn(context, schema.definition.id, { first: context.slot, last: context.slot });
-    writeInfo(context.reply, schema, stateOf(rows));
+    const state = stateOf(rows);
+    const documents = state.built < 1 ? searchInDatabase(context, countingAll(schema)).matches : state.documents;
+    writeInfo(context.reply, schema, { ...state, documents });
   },
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     const schema = open(connection, request);
-    finishWhen(connection, pending, onTablets(connection, schema, '@FT.COUNTS'), (replies) =>
-      writeInfo(merging, schema, stateOf(replies.flatMap(integerRows))),
-    );
+    const counted = onTablets(connection, schema, '@FT.COUNTS').then(async (replies) => {
+      const state = stateOf(replies.flatMap(integerRows));
+      if (state.built === 1) return state;
+      return { ...state, documents: (await search(connection, countingAll(schema))).matches };
+    });
+    finishWhen(connection, pending, counted, (state) => writeInfo(merging, schema, state));
   },
 } as const satisfies CommandSpec;
 

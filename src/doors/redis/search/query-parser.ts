@@ -6,8 +6,8 @@
  *   every    unary+
  *   unary    -unary  |  (any)  |  @field:unary  |  @field:{tags}  |  @field:[numbers]  |  word  |  "phrase"  |  *
  *
- * In dialect 1, `|` binds more tightly than a space, except between plain words. A minus takes all that follows it, and a field
- * all alternatives.
+ * In dialect 1, `|` binds more tightly than a space, except within a run of plain words. A minus takes what follows it up to the
+ * next minus or phrase, and a field all alternatives.
  *
  * A stop word is parsed as undefined, and counts as not written.
  */
@@ -35,6 +35,8 @@ type Parsed = Condition | undefined;
 const ENDS = /$|[)|]|=>/y;
 /** A minus before a digit is the sign of a number, and so a part of its word. */
 const SIGN = /-(?=\d)/y;
+const ENDS_OF_EXCLUSION = /$|[)|"]|=>|-(?!\d)/y;
+const NUMBER = /-?\d+(?![\w\x80-\xff\\])/y;
 const WORD_START = /\*?[\w\x80-\xff\\$]|-\d/y;
 const MISSING = /ismissing\s*\(\s*@/iy;
 const COMPARISON = /[=!<>]=|[<>]/y;
@@ -77,9 +79,9 @@ class QueryParser {
     return { condition, nearest, size: this.#size, distance: this.#distance };
   }
 
-  #expression(): Parsed {
+  #expression(ends = ENDS): Parsed {
     return this.#options.dialect === 1
-      ? this.#every(() => this.#any(() => this.#unary()))
+      ? this.#every(() => this.#any(() => this.#unary()), ends)
       : this.#any(() => this.#every(() => this.#unary()));
   }
 
@@ -89,9 +91,9 @@ class QueryParser {
     return joined('or', parts);
   }
 
-  #every(part: () => Parsed): Parsed {
+  #every(part: () => Parsed, ends = ENDS): Parsed {
     const parts = [part()];
-    while (!this.#text.skipSpaces().sees(ENDS)) parts.push(part());
+    while (!this.#text.skipSpaces().sees(ends)) parts.push(part());
     return joined('and', parts);
   }
 
@@ -107,7 +109,7 @@ class QueryParser {
 
   #operand(text: QueryText): Parsed {
     if (!text.sees(SIGN) && text.accept('-')) {
-      const part = this.#options.dialect === 1 ? this.#expression() : this.#unary();
+      const part = this.#options.dialect === 1 ? this.#expression(ENDS_OF_EXCLUSION) : this.#unary();
       return part && { kind: 'not', part };
     }
     if (text.accept('(')) {
@@ -176,11 +178,21 @@ class QueryParser {
     return joined('or', this.#scope.map(condition)) ?? NOTHING;
   }
 
+  /** As in Redis, a stop word or a pattern ends a run of dialect 1, and so does a number after its second word. */
   #words(text: QueryText): Parsed {
+    const isRun = this.#options.dialect === 1 && this.#seesPlainWord(text);
     const words = [this.#word(text)];
-    const isRun = this.#options.dialect === 1;
-    while (isRun && text.skipSpaces().sees(WORD_START) && !text.sees(MISSING)) words.push(this.#word(text));
+    while (isRun && this.#seesPlainWord(text.skipSpaces()) && (words.length === 1 || !text.sees(NUMBER)))
+      words.push(this.#word(text));
     return joined('and', words);
+  }
+
+  #seesPlainWord(text: QueryText): boolean {
+    if (!text.sees(WORD_START) || text.sees(MISSING)) return false;
+    return text.lookAhead(() => {
+      const word = (text.match(SIGN) ?? '') + (text.accept('$') ? '$' : '') + (text.word() ?? '');
+      return text.next !== '*' && !this.#schema.stopWords.has(fold(word));
+    });
   }
 
   #word(text: QueryText): Parsed {

@@ -56,6 +56,14 @@ export class QueryText {
     return this.#text.slice(start, this.#at);
   }
 
+  /** What `read` takes is still there afterwards. */
+  lookAhead<Result>(read: () => Result): Result {
+    const start = this.#at;
+    const result = read();
+    this.#at = start;
+    return result;
+  }
+
   accept(sign: string): boolean {
     if (!this.#text.startsWith(sign, this.#at)) return false;
     this.#at += sign.length;

@@ -50,8 +50,10 @@ export interface IndexState extends PartCounts {
   readonly built: number;
 }
 
+/** The entries of Redis 7.4 in their order, since node-redis 4 reads them by position. What has no meaning here is 0. */
 export function writeInfo(reply: ReplyWriter, schema: Schema, { documents, unfit, built }: IndexState): void {
   const decimal = (text: string) => () => reply.decimal(text);
+  const zero = decimal('0');
   const stopWords = [...schema.stopWords].map((word) => Buffer.from(word, 'latin1'));
   write(reply, {
     index_name: schema.name,
@@ -68,12 +70,37 @@ export function writeInfo(reply: ReplyWriter, schema: Schema, { documents, unfit
         : [...Object.entries(options).flat(), ...field.flags];
     }),
     num_docs: documents,
+    max_doc_id: documents,
+    ...all(0, 'num_terms num_records'),
+    ...all(zero, 'inverted_sz_mb vector_index_sz_mb'),
+    total_inverted_index_blocks: 0,
+    ...all(zero, 'offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb key_table_size_mb'),
+    ...all(zero, 'tag_overhead_sz_mb text_overhead_sz_mb total_index_memory_sz_mb geoshapes_sz_mb'),
+    ...all(zero, 'records_per_doc_avg bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg'),
     hash_indexing_failures: unfit,
+    total_indexing_time: zero,
     indexing: built < 1 ? 1 : 0,
     percent_indexed: () => reply.double(built),
+    ...all(0, 'number_of_uses cleaning'),
+    gc_stats: {
+      ...all(zero, 'bytes_collected total_ms_run total_cycles average_cycle_time_ms last_run_time_ms'),
+      ...all(zero, 'gc_numeric_trees_missed gc_blocks_denied'),
+    },
+    cursor_stats: all(0, 'global_idle global_total index_capacity index_total'),
     ...(schema.stopWords === STOP_WORDS ? {} : { stopwords_list: stopWords }),
-    'Index Errors': { 'indexing failures': unfit },
+    dialect_stats: all(0, 'dialect_1 dialect_2 dialect_3 dialect_4'),
+    ...errorsOf(unfit),
+    'field statistics': schema.fields.map(({ identifier, name }) => ({ identifier, attribute: name, ...errorsOf(0) })),
   });
+}
+
+function all(value: Tree, names: string): Record<string, Tree> {
+  return Object.fromEntries(names.split(' ').map((name) => [name, value]));
+}
+
+function errorsOf(failures: number): Record<string, Tree> {
+  const last = { 'last indexing error': 'N/A', 'last indexing error key': Buffer.from('N/A') };
+  return { 'Index Errors': { 'indexing failures': failures, ...last } };
 }
 
 function optionsOf({ identifier, name, type, separator, vector }: Field, weight: Tree): Record<string, Tree> {

@@ -3,7 +3,7 @@ import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { LongWork } from '../../../tablet/long-work.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
-import { TERMS_MAX } from './index-part.ts';
+import { IndexPart, TERMS_MAX } from './index-part.ts';
 import { blobOf } from './model.test-support.ts';
 
 const WAIT = { timeout: 20_000 };
@@ -88,6 +88,38 @@ describe.for([0, 1])('in database %i', (database) => {
       '{p}1999',
       ['digit', '9'],
     ]);
+  });
+
+  test('FT.INFO counts all documents while the index is built, since programs number their keys by that', async () => {
+    await fill(2_500);
+    // The build gets no further than its first piece.
+    const setBuildPosition = IndexPart.prototype.setBuildPosition;
+    vi.spyOn(IndexPart.prototype, 'setBuildPosition').mockImplementation(function (this: IndexPart, transaction, at) {
+      setBuildPosition.call(this, transaction, at && '');
+    });
+    await client.line('FT.CREATE i SCHEMA n NUMERIC');
+    expect([await infoOf('num_docs'), await infoOf('indexing')]).toEqual([2_500, 1]);
+    if (database === 0) return;
+    const [info = []] = (await client.last('MULTI|FT.INFO i|EXEC')) as Decoded[][];
+    expect(info.slice(8, 10)).toEqual(['num_docs', 2_500]);
+  });
+
+  test("FT.INFO has Redis's entries in Redis's order, by which some clients read them", async () => {
+    await client.line('FT.CREATE i STOPWORDS 1 x SCHEMA n AS m NUMERIC');
+    const names =
+      `index_name index_options index_definition attributes num_docs max_doc_id num_terms num_records inverted_sz_mb
+      vector_index_sz_mb total_inverted_index_blocks offset_vectors_sz_mb doc_table_size_mb sortable_values_size_mb
+      key_table_size_mb tag_overhead_sz_mb text_overhead_sz_mb total_index_memory_sz_mb geoshapes_sz_mb records_per_doc_avg
+      bytes_per_record_avg offsets_per_term_avg offset_bits_per_record_avg hash_indexing_failures total_indexing_time indexing
+      percent_indexed number_of_uses cleaning gc_stats cursor_stats stopwords_list dialect_stats`.split(/\s+/);
+    const info = (await client.line('FT.INFO i')) as Decoded[];
+    expect(info.filter((_, at) => at % 2 === 0)).toEqual([...names, 'Index Errors', 'field statistics']);
+    const errors = ['indexing failures', 0, 'last indexing error', 'N/A', 'last indexing error key', 'N/A'];
+    expect(info.at(-1)).toEqual([['identifier', 'n', 'attribute', 'm', 'Index Errors', errors]]);
+    await client.line('HELLO 3');
+    expect((await client.raw('FT.INFO', 'i')).replaceAll('\r\n', ' ')).toMatch(
+      /^%35 .* \+num_records :0 \+inverted_sz_mb ,0 .* \+gc_stats %7 \+bytes_collected ,0 .* \+cursor_stats %4 \+global_idle :0 /,
+    );
   });
 
   test('others are served during a long search', async () => {
