@@ -52,6 +52,7 @@ function run(text: string, user: string): Promise<string | string[]> {
         schemaChange: reject,
         error: reject,
         warn: reject,
+        whenRoom: (fill) => fill(),
       });
     } catch (error) {
       reject(error);

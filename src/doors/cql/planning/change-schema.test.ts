@@ -45,6 +45,7 @@ function makeRig() {
         schemaChange: ({ change, target }) => resolve(`${change} ${target}`),
         error: ({ code, message }) => resolve(`${code} ${message}`),
         warn: (warning) => warnings.push(warning),
+        whenRoom: (fill) => fill(),
       });
     });
   const addRole = (role: Role) => access.change(() => [{ name: role.name, before: null, after: role }]);
