@@ -30,7 +30,7 @@ const UPTIME_ERROR_MS = 2_000;
 const CONFIRMED_WITHIN_MS = 1_000;
 /** A process waits so long for the clocks of a majority before it serves by fewer. */
 const MAJORITY_TIMEOUT_MS = 5_000;
-/** Asks for the confirmed time after the machine's. Nodes before 0.3 ignore it. */
+/** Asks for the confirmed time after the machine's. */
 const WITH_CLUSTER_TIME = Uint8Array.of(1);
 
 export interface ClusterClockOptions {

@@ -5,15 +5,29 @@
  *
  * While a node holds the version, it rises only by `folkmoot upgrade finish` (membership/upgrade-finish.ts). A hold limits
  * what is stored and what depends on the cluster version, not what two nodes offer each other in a handshake.
+ *
+ * Nothing that runs is older than `FLOOR_VERSION`, so no code asks whether the cluster has reached it:
+ *  1. A peer that does not speak it is refused in the handshake.
+ *  2. A metadata leader that finds a lower version raises it to the floor at once, whoever is dead: by 1, a dead member
+ *     can only return with software that understands it.
+ *  3. Until then a node takes no lease on the catalog and changes nothing in it, so it serves nothing and leaves its tablets
+ *     to others. Its folder keeps the old version, and the old release can have it back.
+ * What older releases have stored is still read (docs/internals/old-formats.md).
  */
 import type { ClusterView } from './view.ts';
 
 /** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
-export const ClusterVersion = { v0_1: 1, v0_2: 2, v0_3: 3, v0_4: 4, v0_5: 5 } as const;
+export const ClusterVersion = { v0_3: 3, v0_4: 4, v0_5: 5 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
 /** The version of this software. */
 export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_5;
+
+/** The oldest version that a running node may speak. */
+export const FLOOR_VERSION: ClusterVersion = ClusterVersion.v0_3;
+
+/** That of release 0.1, which did not store it. */
+export const FIRST_VERSION = 1;
 
 export function clusterVersionOf({ upgrade }: ClusterView): number {
   return upgrade?.from ?? NEWEST_VERSION;
@@ -41,7 +55,12 @@ export function tooOldFor(version: number): string {
   return `this cluster needs Folkmoot ${releaseOf(version)} or newer: upgrade the refused node`;
 }
 
+/** What both sides are told when a peer speaks nothing newer than `spoken`, which is below the floor. */
+export function belowFloor(spoken: number): string {
+  const [old, own] = [releaseOf(spoken), releaseOf(NEWEST_VERSION)];
+  return `Folkmoot ${old} cannot run beside ${own}: upgrade the nodes one release at a time, or run ${own} on all of them`;
+}
+
 export function releaseOf(version: number): string {
-  const name = Object.entries(ClusterVersion).find(([, number]) => number === version)?.[0];
-  return name?.slice(1).replace('_', '.') ?? `with cluster version ${version}`;
+  return version >= FIRST_VERSION && version <= NEWEST_VERSION ? `0.${version}` : `with cluster version ${version}`;
 }

@@ -22,7 +22,6 @@ import { BackupService } from './backup/backup-service.ts';
 import type { Catalog } from './catalog/catalog.ts';
 import { type CatalogParts, makeCatalog } from './catalog/make-catalog.ts';
 import { ClusterClock } from './cluster-clock.ts';
-import { ClusterVersion } from './cluster-version.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Administration } from './membership/administration.ts';
 import { ClusterMembership } from './membership/cluster-membership.ts';
@@ -150,8 +149,7 @@ export class Cluster implements Router, Tunnels {
       calls,
       metadata,
       self,
-      hasFences: () => this.version.current >= ClusterVersion.v0_3,
-      isWaived: () => this.#hasOlderPeer,
+      isBelowFloor: () => this.version.isBelowFloor,
       timeout_ms: options.requestTimeout_ms,
     });
     this.backup = new BackupService(this, this.#catalog.catalog, options.overlayBytesMax);
@@ -289,15 +287,9 @@ export class Cluster implements Router, Tunnels {
   #mayServe(): boolean {
     const batch = this.#node.host?.requests.id ?? Number.NaN;
     if (batch === this.#servedIn) return true;
-    const mayServe = this.#catalog.lease.state === 'held' && (this.clock.isKnown || this.#hasOlderPeer);
+    const mayServe = this.#catalog.lease.state === 'held' && this.clock.isKnown;
     if (mayServe) this.#servedIn = batch;
     return mayServe;
-  }
-
-  get #hasOlderPeer(): boolean {
-    if (this.version.current >= ClusterVersion.v0_3) return false;
-    const versions = this.#peers.transport.peers().map(({ node }) => this.#peers.transport.versionOf(node));
-    return versions.some((version) => version !== 0 && version < ClusterVersion.v0_3);
   }
 
   /** Forms a new cluster with this node as its first. Rejects when this node or one of its seeds belongs to one already. */

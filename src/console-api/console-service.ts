@@ -119,7 +119,7 @@ export class ConsoleService implements ConsoleSource {
   async setDrained(node: NodeId, isDrained: boolean, onWarning?: (warning: string) => void): Promise<number> {
     const answer = await this.#node.cluster.rpc.call(node, DRAIN, isDrained, DRAIN_TIMEOUT_MS);
     if (answer === null) {
-      const cure = 'It may be dead, or run a release before 0.3; see folkmoot status.';
+      const cure = 'It may be dead; see folkmoot status.';
       throw new FolkmootError('NODE_UNREACHABLE', `node ${node} has not answered`, cure);
     }
     if (answer.failure !== null) throw new FolkmootError(answer.failure.code, answer.failure.text, answer.failure.cure);

@@ -98,7 +98,6 @@ export class LiveView {
       status,
       vitals: checkup?.vitals ?? [],
       silent: checkup?.silent ?? [],
-      tooOld: checkup?.tooOld ?? [],
       isPending: checkup === undefined,
       waits: checkup?.waits ?? [],
       lastSeal_ms,

@@ -46,14 +46,13 @@ export function serveVitals(
 }
 
 export async function gatherCheckup(cluster: Cluster, status: ClusterStatus): Promise<Checkup> {
-  const tooOld = status.nodes.map(({ id }) => id).filter((id) => cluster.rpc.isTooOld(id, VITALS));
-  const asked = status.nodes.filter(({ id, alive }) => (alive || isConnected(cluster, id)) && !tooOld.includes(id));
+  const asked = status.nodes.filter(({ id, alive }) => alive || isConnected(cluster, id));
   const answers = await Promise.all(asked.map(({ id }) => cluster.rpc.call(id, VITALS, true, TIMEOUT_MS)));
   const vitals = answers.filter((answer) => answer !== null);
   const silent = asked.filter(({ alive }, at) => alive && answers[at] === null).map(({ id }) => id);
   const backup = cluster.backup.health;
   const lastSeal_ms = backup.lastSeal?.time_ms ?? null;
-  return { now_ms: cluster.clock.wall_ms(), status, vitals, silent, tooOld, lastSeal_ms, backup };
+  return { now_ms: cluster.clock.wall_ms(), status, vitals, silent, lastSeal_ms, backup };
 }
 
 function isConnected(cluster: Cluster, node: number): boolean {

@@ -18,7 +18,7 @@ import { clusterStatus, movesOf } from './cluster-status-of.ts';
 import { stepAfterForming } from './forming.ts';
 import { NodeDrain } from './node-drain.ts';
 import type { NodeParts } from './node-parts.ts';
-import { NodePlans, refuseFactorBeforeUpgrade } from './plans.ts';
+import { NodePlans } from './plans.ts';
 import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
@@ -136,7 +136,6 @@ export class NodeAdmin implements AdminSource {
   }
 
   async setReplicationFactor(factor: number): Promise<void> {
-    refuseFactorBeforeUpgrade(this.#parts.cluster);
     await this.#parts.cluster.administration.request({ type: 'setReplicationFactor', factor });
   }
 

@@ -7,12 +7,10 @@ import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { listed } from '../base/listed.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { ClusterVersion, hasVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import { METADATA_TABLET, type Metadata } from '../cluster/metadata/metadata.ts';
 import { incoming, nodesOf, outgoing } from '../cluster/metadata/tablet-record.ts';
 import type { Sizes } from '../cluster/placement/loads.ts';
 import { without } from '../cluster/placement/members.ts';
-import { metadataVoters } from '../cluster/placement/spread.ts';
 import { awaitedHeirs, chooseVoters, voterCount } from '../cluster/placement/voters.ts';
 import { explainVoterWait, explainWaits } from '../cluster/placement/waits.ts';
 import type { NodeId } from '../cluster/view.ts';
@@ -37,7 +35,6 @@ export class NodePlans implements Plans {
 
   async preview(proposal?: Proposal): Promise<PlanReport> {
     const cluster = this.#cluster;
-    if (proposal?.type === 'setReplicationFactor') refuseFactorBeforeUpgrade(cluster);
     if (proposal?.type === 'removeNode' && !proposal.isForced) askGuards(cluster, proposal.node);
     const [{ before, state, sizes, waits }, groups] = await Promise.all([
       cluster.balancer.preview(proposal),
@@ -77,11 +74,6 @@ export class NodePlans implements Plans {
     const layout = layoutOf(status);
     return { tablets, leadsMetadata: this.#cluster.leadsMetadata, postgres, ...forecastOf(layout, layout) };
   }
-}
-
-export function refuseFactorBeforeUpgrade(cluster: Cluster): void {
-  const obstacle = versionObstacle(cluster.view(), ClusterVersion.v0_3, 'folkmoot replication-factor');
-  if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
 }
 
 /** On this node's replica of the metadata, where the real removal asks them on the leader's. */
@@ -132,7 +124,7 @@ function metadataOutlook(
     ready: without(staying, voters).filter(({ isAlive }) => isAlive),
     begun: [],
     staying,
-    count: hasVersion(cluster.view(), ClusterVersion.v0_3) ? voterCount(staying) : metadataVoters(staying.length),
+    count: voterCount(staying),
   });
   const chosen = next.map(({ id }) => id);
   const awaited = awaitedHeirs(voters, next, staying).map(({ id }) => id);

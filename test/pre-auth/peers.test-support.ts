@@ -13,7 +13,7 @@ const PREFIX_BYTES = 8;
 
 const member: Hello = {
   versionMin: 1,
-  versionMax: 1,
+  versionMax: 3,
   kind: HelloKind.member,
   clusterId: CLUSTER,
   from: 2,

@@ -34,7 +34,7 @@ export class DecoySecret {
   async agree(): Promise<void> {
     if (this.#isOffering || this.#agreed() !== undefined) return;
     this.#isOffering = true;
-    // Without a leader, or with one of version 0.1, the next use tries again.
+    // Without a leader, the next use tries again.
     await this.#catalog.change(SECTION, this.#own, UNFENCED).catch(() => undefined);
     this.#isOffering = false;
   }

@@ -3,9 +3,8 @@
  * While nobody asks, nothing here runs.
  */
 
-import { FolkmootError } from '../../base/errors.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
-import { ClusterVersion, clusterVersionOf, versionObstacle } from '../cluster-version.ts';
+import { ClusterVersion, clusterVersionOf } from '../cluster-version.ts';
 import { type BackupHealth, backupHealth } from './backup-health.ts';
 import { type Loader, serveLoading } from './loading.ts';
 import { LogKeeper } from './log-keeper.ts';
@@ -80,8 +79,6 @@ export class BackupService extends Requests {
     const view = this.node.view();
     if (view.tablets.length === 0) throw unavailable('the node does not know its cluster yet');
     if (head.clusterId !== view.clusterId) throw unavailable('the node belongs to another cluster');
-    const obstacle = versionObstacle(view, ClusterVersion.v0_2, 'backups');
-    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
     const answer = await this.ask(name, head.args, { ...head, data });
     return encodeMessage({ result: answer.result }, answer.data);
   }

@@ -49,7 +49,7 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
         const result = step(open, own.get(RESTORE_KEY) as RestoreRecord | undefined, args, restorers);
         for (const records of others.values()) records.commit();
         const version = own.commit();
-        if (version === own.nextVersion && catalog.hasFences) raiseCatalogVersion(transaction);
+        if (version === own.nextVersion) raiseCatalogVersion(transaction);
         return { result, version };
       });
       await catalog.enforce(BACKUP_SECTION, version).catch((error: Error) => {

@@ -12,7 +12,7 @@ test('a tablet renews a lease, and only the metadata leader gives the first', ()
     self: () => 1,
     metadataLeader: () => 0,
     leaders: () => [],
-    isWaived: () => false,
+    isBelowFloor: () => false,
     timeout_ms: 60_000,
   } as unknown as CatalogLeaseOptions);
   const stateLater = () => {

@@ -43,8 +43,8 @@ export interface CatalogLeaseOptions {
   readonly metadataLeader: () => NodeId;
   /** The other nodes that lead a tablet and can be reached. */
   readonly leaders: () => readonly NodeId[];
-  /** A member of an earlier release is connected: it grants nothing, and nobody raises fences yet. */
-  readonly isWaived: () => boolean;
+  /** The cluster version is too old for this node to act on (cluster-version.ts). */
+  readonly isBelowFloor: () => boolean;
   /** How long requests wait for the lease. */
   readonly timeout_ms: number;
 }
@@ -117,12 +117,7 @@ export class CatalogLease implements Lease {
 
   /** To be called many times a second. */
   step(): void {
-    const { clock, isWaived } = this.#options;
-    const now_ms = clock.monotonic_ms();
-    if ((!this.#hasCaughtUp || this.#behindSince_ms !== null) && isWaived()) {
-      this.#hasCaughtUp = true;
-      this.#behindSince_ms = null;
-    }
+    const now_ms = this.#options.clock.monotonic_ms();
     if (!this.#hasCaughtUp) this.#behindSince_ms ??= now_ms;
     if (now_ms - this.#askedAt_ms >= RENEW_AFTER_MS || !this.#isValid(now_ms)) this.#renew(now_ms);
     this.#tell();
@@ -134,7 +129,6 @@ export class CatalogLease implements Lease {
 
   /** After a long turn of the event loop a node that still leads a tablet makes no request wait. */
   #regain(now_ms: number): boolean {
-    if (this.#options.isWaived()) return true;
     if (now_ms - this.#triedAt_ms < 1) return false;
     this.#triedAt_ms = now_ms;
     this.#renewHere();
@@ -179,6 +173,7 @@ export class CatalogLease implements Lease {
   }
 
   #take(grant: Pending): void {
+    if (this.#options.isBelowFloor()) return;
     if (grant.version > this.#applied.version || grant.index > this.#applied.index) {
       this.#behindSince_ms ??= grant.askedAt_ms;
       this.#pending = this.#pending.filter(({ askedAt_ms }) => grant.askedAt_ms - askedAt_ms < USABLE_MS);

@@ -103,8 +103,8 @@ export interface CatalogOptions {
   readonly rpc: Rpc;
   readonly lease: CatalogLease;
   readonly fencing: ChangeFencing;
-  /** Whether the cluster version allows fences. */
-  readonly hasFences: () => boolean;
+  /** The cluster version is too old for this node to act on (cluster-version.ts). */
+  readonly isBelowFloor: () => boolean;
   /** How long a change waits for a leader, and then for the other nodes. */
   readonly patience_ms: number;
 }
@@ -141,10 +141,6 @@ export class ClusterCatalog implements Catalog {
     return this.#options.lease;
   }
 
-  get hasFences(): boolean {
-    return this.#options.hasFences();
-  }
-
   /** The catalog version that this node has applied. */
   get version(): number {
     return this.#version;
@@ -169,19 +165,19 @@ export class ClusterCatalog implements Catalog {
   }
 
   async change(name: string, request: unknown, options?: ChangeOptions): Promise<unknown> {
-    const { clock, patience_ms, fencing, hasFences } = this.#options;
+    const { clock, patience_ms, fencing, isBelowFloor } = this.#options;
     const isFenced = options?.isFenced !== false;
-    const obstacle = isFenced && hasFences() ? await fencing.obstacle() : null;
+    const obstacle = isFenced ? await fencing.obstacle() : null;
     if (obstacle !== null) throw new CatalogUnavailable(`nothing was changed: ${obstacle}`);
     const deadline_ms = clock.monotonic_ms() + patience_ms;
     for (;;) {
-      const answer = await this.#ask({ type: 'change', section: name, request, isFenced });
-      if (answer.type === 'done') {
+      const answer = isBelowFloor() ? null : await this.#ask({ type: 'change', section: name, request, isFenced });
+      if (answer?.type === 'done') {
         await (isFenced ? this.enforce(name, answer.version) : this.#appliedOnLiveNodes(name, answer.version));
         return answer.reply;
       }
-      if (answer.type === 'refused') throw new CatalogRefusal(answer.text, answer.detail);
-      if (answer.type === 'unknown') throw new CatalogUnknown(answer.text);
+      if (answer?.type === 'refused') throw new CatalogRefusal(answer.text, answer.detail);
+      if (answer?.type === 'unknown') throw new CatalogUnknown(answer.text);
       if (clock.monotonic_ms() > deadline_ms) {
         throw new CatalogUnavailable('no leader of the metadata group could be reached; nothing was changed');
       }
@@ -191,18 +187,13 @@ export class ClusterCatalog implements Catalog {
 
   /** For a change that has raised the catalog version: resolves as `change` does, or rejects with `CatalogUnknown`. */
   async enforce(section: string, version: number): Promise<void> {
-    const { fencing, hasFences } = this.#options;
-    // Only then does this node know the cluster version that the change was made at.
     await this.#appliedHere(section, version);
-    if (!hasFences()) return await this.#appliedOnLiveNodes(section, version);
-    const problem = await fencing.enforce(this.#version);
+    const problem = await this.#options.fencing.enforce(this.#version);
     if (problem !== null) throw new CatalogUnknown(`the change is stored, but not in force everywhere: ${problem}`);
   }
 
   async catchUp(name: string): Promise<boolean> {
     const answer = await this.#ask({ type: 'version', section: name });
-    // A leader of an older version does not know the question; without an answer it would be asked for ever.
-    if (answer.type === 'refused') return true;
     if (answer.type !== 'done') return false;
     await this.#appliedHere(name, answer.version);
     // What was read from a replica that is lost since may be current, but is forgotten when an empty one takes its place.
@@ -305,8 +296,7 @@ export class ClusterCatalog implements Catalog {
       const records = new TransactionRecords(transaction, section);
       const reply = handler(request.request, records) ?? null;
       const version = records.commit();
-      if (request.isFenced === true && this.hasFences && version === records.nextVersion)
-        raiseCatalogVersion(transaction);
+      if (request.isFenced === true && version === records.nextVersion) raiseCatalogVersion(transaction);
       return { type: 'done', version, reply };
     });
   }

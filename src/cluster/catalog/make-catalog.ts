@@ -17,8 +17,8 @@ export interface CatalogParts {
 }
 
 export interface MakeCatalogOptions
-  extends Pick<CatalogOptions, 'calls' | 'isAlive' | 'hasFences'>,
-    Pick<CatalogLeaseOptions, 'clock' | 'logger' | 'rpc' | 'self' | 'isWaived' | 'timeout_ms'> {
+  extends Pick<CatalogOptions, 'calls' | 'isAlive'>,
+    Pick<CatalogLeaseOptions, 'clock' | 'logger' | 'rpc' | 'self' | 'isBelowFloor' | 'timeout_ms'> {
   readonly metadata: MetadataGroup;
   readonly host: () => TabletHost | null;
   readonly leaders: LeaderTable;

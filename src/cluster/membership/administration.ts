@@ -12,7 +12,7 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { ClusterVersion, tooOldFor } from '../cluster-version.ts';
+import { FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
   lostGeneration,
@@ -218,7 +218,7 @@ export class Administration {
   /** Makes `node` the leader of the tablet, and the one that leadership returns to; resolves when it is. */
   async transfer(tablet: TabletId, node: NodeId): Promise<void> {
     if (tablet !== METADATA_TABLET && this.#options.isAlive(node)) {
-      // A leader of 0.1 does not know the request, and what is wrong with tablet or node is said below.
+      // What is wrong with tablet or node is said below.
       await this.request({ type: 'chooseLeader', tablet, node }).catch((error: unknown) =>
         this.#options.logger.warn({ tablet, error: String(error) }, 'the chosen leader was not recorded'),
       );
@@ -239,7 +239,6 @@ export class Administration {
     const { name, host, zone, ports, announced } = self;
     this.#moving = true;
     void this.#answer({ type: 'move', node: record.id, name, host, zone, ports, announced }, true).then((answer) => {
-      // A leader of 0.1.0 does as it is told, but for what clients are to be told: that has to wait for another leader.
       const isDone = answer.error === '' && !answer.again;
       this.#options.clock.after(isDone ? MOVED_PAUSE_MS : 0, () => {
         this.#moving = false;
@@ -371,8 +370,8 @@ export class Administration {
     const node = await metadata.write((transaction, state) => {
       const { cluster } = state;
       if (cluster === null) throw new NotMetadataLeader();
-      const { version = ClusterVersion.v0_1 } = cluster;
-      if ((request.version ?? ClusterVersion.v0_1) < version) throw new Error(tooOldFor(version));
+      const { version = FIRST_VERSION } = cluster;
+      if ((request.version ?? FIRST_VERSION) < version) throw new Error(tooOldFor(version));
       for (const known of state.nodes.values()) {
         if (known.token === request.token) return known.id;
         if (known.host === request.host && known.ports.peer === request.ports.peer) {

@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib';
 import type { Disk } from '../../base/disk.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { InitialAccess } from '../access/access-records.ts';
-import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
+import { FIRST_VERSION, NEWEST_VERSION } from '../cluster-version.ts';
 import type { RecoveryRecord } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
@@ -78,7 +78,7 @@ export async function beginLife(disk: Disk, folder: string, token: string): Prom
 }
 
 export async function saveIdentity(disk: Disk, folder: string, identity: Identity): Promise<void> {
-  const { clusterVersion = ClusterVersion.v0_1, ...rest } = identity;
+  const { clusterVersion = FIRST_VERSION, ...rest } = identity;
   const contents = { version: clusterVersion, ...rest };
   const text = `${JSON.stringify({ ...contents, checksum: checksumOf(contents) }, null, 2)}\n`;
   await disk.replaceFile(`${folder}/${FILE}`, Buffer.from(text, 'utf8'));
@@ -107,7 +107,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
       'Install the version that the other nodes run.',
     );
   }
-  const raised = parsed.version > ClusterVersion.v0_1 ? { clusterVersion: parsed.version } : {};
+  const raised = parsed.version > FIRST_VERSION ? { clusterVersion: parsed.version } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
   const { vote, cloning, recovery } = parsed;
   const known = {

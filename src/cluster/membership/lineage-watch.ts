@@ -12,7 +12,6 @@
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
 import { parseJson } from '../../base/shape.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { Transport } from '../transport/transport.ts';
 import { Channel } from '../transport/types.ts';
 import type { NodeId } from '../view.ts';
@@ -131,7 +130,6 @@ export class LineageWatch {
   }
 
   peerUp(node: NodeId): void {
-    if (this.#options.transport.versionOf(node) < ClusterVersion.v0_3) return;
     this.#tell(node);
     this.#send(node, Kind.remembered, this.remembered);
   }

@@ -68,6 +68,11 @@ test('a dead member keeps the version where it is', async () => {
   expect((await settle(3, NEW, NEW, DEAD)).pending).toMatchObject({ from: 3, waitsFor: ['n3'] });
 });
 
+test.each([1, 2])('version %i rises to the floor without a dead member, and no further', async (version) => {
+  const watch = await settle(version, NEW, NEW, DEAD);
+  expect([watch.isBelowFloor, watch.pending]).toMatchObject([false, { from: 3, waitsFor: ['n3'] }]);
+});
+
 test('a hold is not overruled while a member is older than the version that is asked for', async () => {
   const watch = await settle(3, { ...NEW, holds: 3 }, { speaks: 4, holds: 3 });
   await watch.raisePastHolds(NEWEST_VERSION);

@@ -2,11 +2,12 @@
  * Raises the cluster version, on the metadata leader, once every member is connected, speaks a newer one and does not hold
  * the version. What a member ran or held in an earlier life does not count: it may have been rolled back since.
  * A hold below the cluster's version is left over from an earlier upgrade, and does not count either.
+ * Up to the floor the version rises without the members that are away (cluster-version.ts).
  */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion, NEWEST_VERSION } from '../cluster-version.ts';
+import { ClusterVersion, FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
@@ -47,6 +48,7 @@ export class VersionWatch {
   readonly #asking = new Set<NodeId>();
   #isWriting = false;
   #hasToldOfEnd = false;
+  #hasToldOfFloor = false;
   #dueSince_ms: number | null = null;
 
   constructor(options: VersionWatchOptions) {
@@ -58,7 +60,11 @@ export class VersionWatch {
   /** After a restart, the identity may know more than the metadata that has been applied so far. */
   get current(): number {
     const { metadata, identity } = this.#options;
-    return Math.max(metadata.state.cluster?.version ?? ClusterVersion.v0_1, identity().clusterVersion ?? 0);
+    return Math.max(metadata.state.cluster?.version ?? FIRST_VERSION, identity().clusterVersion ?? 0);
+  }
+
+  get isBelowFloor(): boolean {
+    return this.#options.metadata.state.cluster !== null && this.current < FLOOR_VERSION;
   }
 
   get pending(): PendingUpgrade | undefined {
@@ -96,6 +102,7 @@ export class VersionWatch {
       logger.info({ version: this.current }, 'the upgrade is finished, so --hold-cluster-version can be left out');
     }
     if (this.current >= NEWEST_VERSION) return;
+    if (this.isBelowFloor) this.#tellOfFloor();
     for (const member of metadata.state.nodes.values()) void this.#askForHold(member);
     const allowedBy = (node: NodeId): number => this.#allowedBy(node, 0);
     if (!this.#isDue(allowedBy) || !metadata.leading || this.#isWriting) return;
@@ -119,11 +126,22 @@ export class VersionWatch {
     const raised = await metadata.write((transaction, newest) => {
       // An old node's join may be in flight.
       const version = versionFor(newest);
-      if (newest.cluster === null || version <= (newest.cluster.version ?? ClusterVersion.v0_1)) return null;
+      if (newest.cluster === null || version <= (newest.cluster.version ?? FIRST_VERSION)) return null;
       putCluster(transaction, { ...newest.cluster, version });
       return version;
     });
     if (raised !== null) logger.info({ version: raised }, 'all nodes are upgraded: the cluster version was raised');
+  }
+
+  /** A metadata leader of 0.3 or 0.4 waits for every member before it raises the version, even to the floor. */
+  #tellOfFloor(): void {
+    const { older = [], waitsFor = [] } = this.pending ?? {};
+    if (this.#hasToldOfFloor || older.length === 0) return;
+    this.#hasToldOfFloor = true;
+    this.#options.logger.warn(
+      { version: this.current, waitsFor },
+      `this node serves once the upgrade to ${releaseOf(FLOOR_VERSION)} is finished: upgrade, start or remove the nodes that it waits for, or run ${releaseOf(NEWEST_VERSION)} on all nodes`,
+    );
   }
 
   #isDue(allowedBy: (node: NodeId) => number): boolean {
@@ -165,5 +183,5 @@ export class VersionWatch {
 }
 
 function lowest({ nodes }: Metadata, versionOf: (node: NodeId) => number): number {
-  return Math.min(NEWEST_VERSION, ...[...nodes.keys()].map(versionOf));
+  return Math.max(FLOOR_VERSION, Math.min(NEWEST_VERSION, ...[...nodes.keys()].map(versionOf)));
 }

@@ -5,7 +5,6 @@
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { membershipVersion } from '../metadata/membership-changes.ts';
 import { type Metadata, putChanges, putTablet } from '../metadata/metadata.ts';
@@ -88,8 +87,7 @@ export class Balancer {
 
   conditions(state: Metadata, sizes = this.sizes): Conditions {
     const { after_ms, healAfter_ms, stateOf, isChanging, reserve_bytes } = this.#options;
-    const tellRoom = (state.cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
-    const silent = new Set(tellRoom ? [...state.nodes.keys()].filter((node) => !sizes.free.has(node)) : []);
+    const silent = new Set([...state.nodes.keys()].filter((node) => !sizes.free.has(node)));
     return {
       isAlive: (node) => stateOf(node) !== 'dead',
       isFit: (node) => this.isFit(node),

@@ -3,7 +3,6 @@ import { silentLogger } from '../../base/log.ts';
 import { Rig } from '../../tablet/host-rig.test-support.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import { MetadataGroup } from '../metadata/group.ts';
 import { METADATA_TABLET, type NodeRecord, putCluster, putNode } from '../metadata/metadata.ts';
 import { MetadataController } from './controller.ts';
@@ -167,7 +166,7 @@ it('passes the vote of a node that is gone to one that has none', async () => {
   expect(voters()).toHaveLength(3);
 });
 
-it("moves votes until no zone has a majority, the leader's too, but keeps five while older nodes wait for them", async () => {
+it("moves votes until no zone has a majority, the leader's too", async () => {
   council = new Council(5);
   await council.found();
   const zoneOf = (node: number): string => (node === 5 ? 'c' : node === 4 ? 'b' : 'a');
@@ -175,12 +174,6 @@ it("moves votes until no zone has a majority, the leader's too, but keeps five w
     for (const node of nodes.values()) putNode(transaction, { ...node, zone: zoneOf(node.id) });
   });
   const zones = () => council.leader && council.replica(council.leader)?.confState.voters.map(nodeOf).map(zoneOf);
-  const until_ms = council.rig.clock.monotonic_ms() + 1_000;
-  await council.until(() => council.rig.clock.monotonic_ms() >= until_ms);
-  expect(zones()).toHaveLength(5);
-  await council.write(
-    (transaction, { cluster }) => cluster && putCluster(transaction, { ...cluster, version: ClusterVersion.v0_3 }),
-  );
   await council.until(() => String(zones()) === 'a,b,c');
   expect(council.replica(council.leader)?.confState.voters).toHaveLength(3);
 });

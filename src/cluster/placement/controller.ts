@@ -9,14 +9,13 @@ import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raf
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { finishRemoval, leavingNode, metadataReplica } from '../metadata/membership-changes.ts';
 import { type Metadata, type NodeRecord, putCluster, putTablet } from '../metadata/metadata.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import type { NodeId } from '../view.ts';
 import { type Site, without } from './members.ts';
-import { metadataVoters, placeTablet, slotsOf } from './spread.ts';
+import { placeTablet, slotsOf } from './spread.ts';
 import { chooseVoters, voterCount } from './voters.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */
@@ -150,15 +149,13 @@ export class MetadataController {
     const staying = nodes.filter(({ isLeaving }) => !isLeaving);
     const spares = staying.filter(({ replica, isAlive }) => isAlive && learners.includes(replica));
     const ready = spares.filter(({ replica }) => isCaughtUp(raft, replica));
-    // An older node does not finish starting while there are fewer than `metadataVoters`.
-    const mayBeFewer = (state.cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
     const isLeader = ({ replica }: Member): number => Number(replica === group.replica);
     const chosen = chooseVoters({
       voters: nodes.filter(({ replica }) => voters.includes(replica)).sort((a, b) => isLeader(b) - isLeader(a)),
       ready,
       begun: without(spares, ready).filter(({ replica }) => hasAnswered(raft, replica)),
       staying,
-      count: mayBeFewer ? voterCount(staying) : metadataVoters(staying.length),
+      count: voterCount(staying),
     }).map(({ replica }) => replica);
     const next = this.#stepTowards(group, chosen, alive);
     const demoted = without(voters, next);

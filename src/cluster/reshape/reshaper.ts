@@ -102,7 +102,7 @@ export class Reshaper {
     if (!this.#isFree() || splitBytes === 0 || !balancer.isCalm) return;
     const { state } = metadata;
     const now_ms = clock.monotonic_ms();
-    if (!canReshape(state) || now_ms - this.#askedAt_ms < REQUEST_WAIT_MS) return;
+    if (now_ms - this.#askedAt_ms < REQUEST_WAIT_MS) return;
     const isFit = (node: number): boolean => balancer.isFit(node);
     const isDrained = (node: number): boolean => balancer.isDrained(node);
     // Sizes are new every few seconds, so what waits for a time is looked at again.
@@ -171,10 +171,6 @@ export class Reshaper {
 
   async #request(wish: Wish, reshapeOf: (record: TabletRecord, state: Metadata) => Reshape): Promise<ReshapeProgress> {
     const { clock, metadata, leaders, rpc } = this.#options;
-    if (!canReshape(metadata.state)) {
-      const text = 'tablets are split and merged once all nodes run version 0.3';
-      throw new FolkmootError('WRONG_VERSION', text, 'Finish the upgrade first.');
-    }
     const end_ms = clock.monotonic_ms() + REQUEST_WAIT_MS;
     for (let waitsFor = ''; ; await delay(clock, waitsFor === '' ? POLL_MS : RETRY_MS)) {
       const record = metadata.state.tablets.get(wish.tablet);
@@ -205,10 +201,6 @@ export class Reshaper {
     if (this.#attempt === null) return this.#failures.get(tablet)?.why ?? 'beginning';
     return this.isChanging(tablet) ? this.#attempt.state : 'another split or merge';
   }
-}
-
-function canReshape({ cluster }: Metadata): boolean {
-  return (cluster?.version ?? ClusterVersion.v0_1) >= ClusterVersion.v0_3;
 }
 
 function refusal(text: string, cure: string): FolkmootError {

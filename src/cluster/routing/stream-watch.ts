@@ -5,7 +5,6 @@
  */
 
 import type { Logger } from '../../base/log.ts';
-import { ClusterVersion } from '../cluster-version.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { NodeId } from '../view.ts';
@@ -15,7 +14,7 @@ const QUIET_MS = 3_000;
 /** The shortest silence that counts; a long support duration extends it. */
 export const UNHEARD_MS = 4_000;
 
-/** A node of 0.3 or later reports its health twice a second. */
+/** A connected node reports its health twice a second. */
 const REPORTED_WITHIN_MS = 900;
 /** A heartbeat may be under way, and its receiver needs a tick to see that the promise is over. */
 const MUTE_MARGIN_MS = 100;
@@ -77,7 +76,7 @@ export class StreamWatch {
       if (isHeard || this.#liveness.supportFor(node) === 0) stream.unheard_ms = 0;
       else if (!this.#liveness.isBusy(node)) stream.unheard_ms += interval_ms;
       if (isHeard && this.#ignored.delete(node)) this.#tellLiveness();
-      const reports = this.#transport.versionOf(node) >= ClusterVersion.v0_3;
+      const reports = this.#transport.connected(node);
       if (stream.unheard_ms < (reports ? this.#unreported_ms_max : this.#unheard_ms_max) || this.#ignored.has(node))
         continue;
       this.#log.warn(

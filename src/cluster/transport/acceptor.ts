@@ -4,6 +4,7 @@
  */
 import type { Timer } from '../../base/clock.ts';
 import type { Connection } from '../../base/network.ts';
+import { belowFloor, FLOOR_VERSION } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import { BulkReceiver } from './bulk.ts';
 import { serveGuest } from './guest.ts';
@@ -46,6 +47,7 @@ export function judgeHello(
   takesGuests: boolean,
   isStarting = false,
 ): Judgement {
+  if (hello.versionMax < FLOOR_VERSION) return { verdict: Verdict.version, reason: belowFloor(hello.versionMax) };
   if (commonVersion(hello.versionMin, hello.versionMax) === 0) {
     const reason = `no common protocol version: offered ${hello.versionMin} to ${hello.versionMax}`;
     return { verdict: Verdict.version, reason };

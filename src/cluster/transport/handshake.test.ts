@@ -15,7 +15,7 @@ import { ManualClock, MemoryNetwork } from './world.test-support.ts';
 
 const hello: Hello = {
   versionMin: 1,
-  versionMax: 1,
+  versionMax: 3,
   kind: HelloKind.member,
   clusterId: CLUSTER,
   from: 2,
@@ -96,9 +96,9 @@ describe('the hello and its answer', () => {
 
 describe('judging a hello', () => {
   it('picks the highest common version', () => {
-    expect(commonVersion(1, 1)).toBe(1);
+    expect(commonVersion(1, 3)).toBe(3);
     expect(commonVersion(1, 9)).toBe(5);
-    expect(commonVersion(0, 0)).toBe(0);
+    expect(commonVersion(1, 2)).toBe(0);
     expect(commonVersion(6, 7)).toBe(0);
   });
 
@@ -106,7 +106,14 @@ describe('judging a hello', () => {
     ['a member', hello, identity, Verdict.accepted, ''],
     ['a bulk stream', { ...hello, kind: HelloKind.bulk }, identity, Verdict.accepted, ''],
     ['a guest', { ...hello, kind: HelloKind.guest, clusterId: '0'.repeat(32) }, null, Verdict.accepted, ''],
-    ['an old version', { ...hello, versionMin: 0, versionMax: 0 }, identity, Verdict.version, 'offered 0 to 0'],
+    [
+      'a release below the floor',
+      { ...hello, versionMax: 2 },
+      identity,
+      Verdict.version,
+      '0.2 cannot run beside 0.5: upgrade',
+    ],
+    ['a later version', { ...hello, versionMin: 9, versionMax: 12 }, identity, Verdict.version, 'offered 9 to 12'],
     ['a member before the cluster', hello, null, Verdict.notReady, 'belongs to no cluster'],
     ['another cluster', { ...hello, clusterId: 'ab'.repeat(16) }, identity, Verdict.wrongCluster, 'wrong cluster'],
     ['another receiver', { ...hello, to: 5 }, identity, Verdict.wrongNode, 'this is node 1, not node 5'],

@@ -13,9 +13,9 @@
  *
  * Version log: 1, first. 2 to 5, the same messages, from a node that knows that cluster version.
  */
-import { NEWEST_VERSION } from '../cluster-version.ts';
+import { FLOOR_VERSION, NEWEST_VERSION } from '../cluster-version.ts';
 
-export const PROTOCOL_VERSION_MIN = 1;
+export const PROTOCOL_VERSION_MIN = FLOOR_VERSION;
 export const PROTOCOL_VERSION_MAX = NEWEST_VERSION;
 
 const HELLO_MAGIC = 0x49484d46;

@@ -152,7 +152,7 @@ describe('a strict node', () => {
     const ends: string[] = [];
     const hello = encodeHello({
       versionMin: 1,
-      versionMax: 1,
+      versionMax: 3,
       kind: HelloKind.member,
       clusterId: CLUSTER,
       from: 2,

@@ -302,7 +302,7 @@ describe('bulk streams', () => {
         connection.write(
           encodeHello({
             versionMin: 1,
-            versionMax: 1,
+            versionMax: 3,
             kind: HelloKind.bulk,
             clusterId: CLUSTER,
             from: 1,
@@ -397,7 +397,7 @@ describe('guests', () => {
       connection.write(
         encodeHello({
           versionMin: 1,
-          versionMax: 1,
+          versionMax: 3,
           kind: HelloKind.guest,
           clusterId: '0'.repeat(32),
           from: 0,

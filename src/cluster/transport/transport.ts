@@ -71,7 +71,7 @@ export class Transport {
   #listener: Listener | null = null;
   #ticker: Timer | null = null;
   #stopped = false;
-  #version_min = PROTOCOL_VERSION_MIN;
+  #version_min: number = PROTOCOL_VERSION_MIN;
   #dirty: PeerLink[] = [];
   #flushIsPlanned = false;
 

@@ -2,7 +2,6 @@
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
-import { ClusterVersion, versionObstacle } from '../../cluster/cluster-version.ts';
 import type { NodeId, NodeView } from '../../cluster/view.ts';
 import type { GroupCluster } from '../group/group-link.ts';
 import type { GroupId, GroupRecord, Voter } from '../group/group-record.ts';
@@ -94,8 +93,6 @@ export class GroupsOperations {
   /** A new group gets at least as many voters as `like` has. */
   async #place(like: PostgresGroup, bytes: number): Promise<Voter[]> {
     const view = this.#cluster.view();
-    const obstacle = versionObstacle(view, ClusterVersion.v0_3, 'a further group of PostgreSQL servers');
-    if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Finish the upgrade first.');
     const able = view.nodes.filter(({ ports, leaving, alive }) => (ports.postgres ?? 0) !== 0 && !leaving && alive);
     const wanted = like.record?.voters.length ?? 1;
     if (able.length < wanted) {

@@ -1,6 +1,5 @@
 /** Gathers what the plan of a group's members has to know of the cluster and of the other groups, on any node. */
 import type { Clock } from '../../base/clock.ts';
-import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Balancer } from '../../cluster/placement/balancer.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
@@ -94,15 +93,13 @@ export class ServerPlacement {
   #inputFor(group: PostgresGroup, record: GroupRecord): PlanInput {
     const { balancer, backup } = this.#cluster;
     const others = this.#groups.all.flatMap((each) => (each === group ? [] : (each.record ?? [])));
-    // Older nodes do not tell their room.
-    const tellRoom = hasVersion(this.#cluster.view(), ClusterVersion.v0_3);
     return {
       record,
       sites: byServers(this.#allSites(), others),
       report: (node) => group.reportOf(node),
-      hasRoom: (node, urgency) => !tellRoom || this.#room.has(group.id, node, urgency),
+      hasRoom: (node, urgency) => this.#room.has(group.id, node, urgency),
       hasFiles: (node) => this.#files.has(group.id, node),
-      mayBalance: tellRoom && balancer.isCalm && this.#groups.move === null && !backup.isRestoring,
+      mayBalance: balancer.isCalm && this.#groups.move === null && !backup.isRestoring,
     };
   }
 

@@ -3,7 +3,6 @@ import { assert } from '../../base/assert.ts';
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { blockersAmong, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
-import { ClusterVersion, hasVersion, versionObstacle } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { SLOT_COPIES_SINCE } from '../server/slots.ts';
 import { refusalOf } from '../server/user-settings.ts';
@@ -130,7 +129,7 @@ export class GroupOperations {
   }
 
   #canCopySlots(): boolean {
-    return this.#view().majorVersion >= SLOT_COPIES_SINCE && hasVersion(this.#link.cluster.view(), ClusterVersion.v0_3);
+    return this.#view().majorVersion >= SLOT_COPIES_SINCE;
   }
 
   #record(): GroupRecord {
@@ -197,8 +196,8 @@ export class GroupOperations {
     const answer = primary === 0 ? null : await this.#link.ask(primary, { type: 'try', name, value }, TRY_MS);
     const failure = refusalAfterTrial(value, answer);
     if (failure !== null) throw failure;
-    const { cluster, self, clock } = this.#link;
-    if (hidesWarnings(name, value) && versionObstacle(cluster.view(), ClusterVersion.v0_3, 'fences') === null) {
+    const { self, clock } = this.#link;
+    if (hidesWarnings(name, value)) {
       const announcement = `${self} ${clock.monotonic_ms()}`;
       await this.#link.change({ type: 'will-hide-warnings', announcement }, { isFenced: true });
       await this.#link.change({ type: 'set', name, value, announcement });
@@ -237,8 +236,6 @@ export class GroupOperations {
 
   /** Resolves when the number is in the record; the servers are copied or let go afterwards. */
   async setReaders(count: number): Promise<void> {
-    const obstacle = versionObstacle(this.#link.cluster.view(), ClusterVersion.v0_3, 'readers');
-    if (obstacle !== null) throw new FolkmootError('CONFLICT', obstacle, 'See folkmoot status.');
     await this.#link.change({ type: 'want-readers', count });
   }
 

@@ -3,7 +3,6 @@ import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
-import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { currentChoice, earlyFollowers } from './choices.ts';
@@ -127,7 +126,6 @@ export class LocalMember {
       isServed: ({ phase, primary }) => phase === 'serving' && link.reports.get(primary)?.role === 'primary',
       supports: (node) => support.carriesLeaseOf(node),
       mayVote: parts.mayVote,
-      mayFollowAhead: () => hasVersion(cluster.view(), ClusterVersion.v0_3),
       othersSuffice: (record) =>
         link.othersOf(record).filter((node) => link.isPresent(node) && link.reports.get(node)?.isWitness !== false)
           .length >= pledgesNeeded(record),

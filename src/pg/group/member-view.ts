@@ -30,8 +30,6 @@ export interface MemberView {
   readonly preparesFor: number;
   /** It has followed the record's primary, and has no connection to that node any more. */
   readonly hasLostPrimary: boolean;
-  /** Every node has software that keeps rule 8. */
-  readonly mayFollowAhead: boolean;
 }
 
 export interface ServerView {

@@ -73,7 +73,6 @@ function view(
     holdsNextLease: true,
     preparesFor: 0,
     hasLostPrimary: false,
-    mayFollowAhead: true,
     ...changes,
     server: { ...SERVER, ...changes.server },
     state: { ...STATE, ...changes.state },
@@ -502,12 +501,11 @@ describe('during the promotion after an election', () => {
     expect(step).toMatchObject({ do: 'remember', state: { base: 7, branch: { epoch: 8, fork: '1200' } } });
   });
 
-  test('one of an older epoch waits, and so does one beside older software', () => {
+  test('one of an older epoch waits, and so does one without a choice', () => {
     const older = { ...state, branch: { epoch: 4, fork: '500' } };
     const behind = view({ record: promoting('1100', 4), state: older, server: { replayed: 1100n } });
     expect(nextStep(behind).do).toBe('nothing');
     expect(nextStep(view({ ...equal, record: { ...equal.record, choices: [] } })).do).toBe('nothing');
-    expect(nextStep(view({ ...equal, mayFollowAhead: false })).do).toBe('nothing');
   });
 
   test('if the chosen one dies unreported and its follower wins, a server beyond the lost fork is rewound', () => {

@@ -286,11 +286,11 @@ function followOn(view: MemberView, last: bigint): Step | null {
 }
 
 /** Rule 8: its receiver starts and connects during the promotion. Null when it has to wait for that. */
-function followAhead({ self, record, server, state, mayFollowAhead }: MemberView): Step | null {
+function followAhead({ self, record, server, state }: MemberView): Step | null {
   const { epoch } = record;
   const choice = currentChoice(record);
   const pledge = earlyFollowers(record).find(({ node }) => node === self);
-  if (choice === null || pledge === undefined || !mayFollowAhead || server.is !== 'standby') return null;
+  if (choice === null || pledge === undefined || server.is !== 'standby') return null;
   if (state.isCopy || state.rebuild !== null || state.pledged !== epoch) return null;
   if (state.branch?.epoch === epoch) {
     const counts = voterName(self, epoch);

@@ -33,7 +33,6 @@ export interface StepRunnerOptions {
   readonly supports: (node: NodeId) => boolean;
   /** False while this node may have promised support in a life before. */
   readonly mayVote: () => boolean;
-  readonly mayFollowAhead: () => boolean;
   readonly othersSuffice: (record: GroupRecord) => boolean;
   readonly witnesses: Pick<WitnessWatch, 'suffice' | 'hasCaughtUp'>;
   readonly holdsLease: (record: GroupRecord) => boolean;

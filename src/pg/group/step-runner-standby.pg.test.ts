@@ -51,7 +51,6 @@ describe.skipIf(needsPostgres !== '')(`a standby as a member of a group${needsPo
       supports: () => true,
       mayVote: () => true,
       witnesses: { suffice: () => false, hasCaughtUp: () => true },
-      mayFollowAhead: () => true,
       othersSuffice: () => true,
       holdsLease: () => false,
       tell: () => undefined,

@@ -55,7 +55,6 @@ describe.skipIf(needsPostgres !== '')(`the server of a node as a member of a gro
       supports: () => false,
       mayVote: () => true,
       witnesses: { suffice: () => false, hasCaughtUp: () => true },
-      mayFollowAhead: () => true,
       othersSuffice: () => {
         looks += 1;
         return false;

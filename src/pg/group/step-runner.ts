@@ -249,7 +249,6 @@ export class StepRunner {
       holdsNextLease: holdsLease(afterChange(record)),
       preparesFor: this.#preparesFor,
       hasLostPrimary: this.#standby.hasLostPrimary(record),
-      mayFollowAhead: this.#options.mayFollowAhead(),
     };
     this.#isWitness = isWitness(view);
     const step = nextStep(view);

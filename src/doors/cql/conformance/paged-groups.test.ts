@@ -55,14 +55,3 @@ test.each([
     expect(pages.flat()).toEqual(whole);
   }
 });
-
-test('beside a node that gives no keys there is one page', async () => {
-  const query = 'SELECT p, c, sum(d) FROM t GROUP BY p, c';
-  const whole = rowsOf(await client.query(query));
-  const { pagingState } = await client.page(query, 1, null);
-  door.rig.upgrade = { from: 2, waitsFor: ['old'] };
-  door.rig.version += 1;
-  expect(await pagesOf(query, 1)).toEqual([whole]);
-  // The first page came from a node that knew of the upgrade already.
-  expect(rowsOf((await client.page(query, 1, pagingState)).lines)).toEqual([whole[1]]);
-});

@@ -24,6 +24,7 @@ export interface TestDoor {
   readonly rig: RouterRig;
   readonly router: RigRouter;
   readonly clock: TestClock;
+  readonly catalog: MemoryCatalog;
   readonly door: CqlDoor;
   connect(): Promise<WireClient>;
   stop(): Promise<void>;
@@ -71,6 +72,7 @@ export async function startDoor(tablets = 8, stored?: StoredData, nodes = 1): Pr
   const clients: WireClient[] = [];
   return {
     clock,
+    catalog,
     rig,
     router,
     door,

@@ -7,7 +7,6 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { Statement as Syntax } from '../language/ast.ts';
@@ -77,8 +76,14 @@ async function carryOut(
   if (syntax.kind === 'createFunction') await checkBody(syntax);
   if (syntax.kind.startsWith('create')) await removeStalePermissions(options.access, options.schema);
   const recordsWriteOrder = syntax.kind === 'createKeyspace' && isFormedForTimestamps(options.router.view());
-  const keysByValue = hasVersion(options.router.view(), ClusterVersion.v0_3);
-  const request: DdlRequest = { type: 'statement', text, keyspace, uuid: randomUUID(), recordsWriteOrder, keysByValue };
+  const request: DdlRequest = {
+    type: 'statement',
+    text,
+    keyspace,
+    uuid: randomUUID(),
+    recordsWriteOrder,
+    keysByValue: true,
+  };
   const change = (await options.catalog.change(CQL_SECTION, request)) as DdlReply;
   if (change === null) return null;
   // The schema is changed by now: what goes wrong here must not look as if it were not.

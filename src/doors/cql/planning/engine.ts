@@ -6,7 +6,6 @@ import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { defectError } from '../defect.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
@@ -43,7 +42,6 @@ import { SelectPlan } from './select-plan.ts';
 import { isSettingsTable, SettingPlan } from './settings.ts';
 import type { SizeEstimates } from './size-estimates.ts';
 import { readSystem } from './system-select.ts';
-import { checkKeyVersion, checkStatementVersion, mayPageGroups } from './version-gate.ts';
 import { batchConditions, batchWrites, conditionsOf, WriteExecution, writesOf } from './write-execution.ts';
 
 export interface EngineOptions {
@@ -237,20 +235,18 @@ export class Engine implements StatementEngine {
           isClients = false;
           new PagedRead(rows, reads, from, limit, owner).start();
         };
-    const pageSize = plan.isGathered && !mayPageGroups(router.view()) ? 0 : asked;
     const key = router.view().clusterId;
     const execution = new SelectExecution(
       source,
       plan,
       at,
       {
-        pageSize,
+        pageSize: asked,
         pagingState,
         key,
         clock,
         callsFunctions,
         errorOf: this.#errorOfSelect,
-        leadersAreNew: hasVersion(router.view(), ClusterVersion.v0_3),
       },
       sink,
     );
@@ -268,7 +264,6 @@ export class Engine implements StatementEngine {
 
   #modify(plan: ModificationPlan, at: Evaluation, timestamp: Stamp | null, sink: ResultSink): void {
     const planned = plan.mutations(at);
-    checkKeyVersion(this.#options.router, planned);
     if (planned.length === 0) {
       sink.done();
       return;
@@ -302,7 +297,6 @@ export class Engine implements StatementEngine {
       throw invalidRequest('Counter and non-counter mutations cannot exist in the same batch');
     }
     const planned = parts.flatMap(({ modification, at }) => modification.mutations(at));
-    checkKeyVersion(this.#options.router, planned);
     if (planned.length === 0) {
       sink.done();
       return;
@@ -314,7 +308,6 @@ export class Engine implements StatementEngine {
 
   #other(statement: Planned, requester: Requester, sink: ResultSink): void {
     const { syntax, text, keyspace } = statement;
-    checkStatementVersion(this.#options.router.view(), syntax);
     if (syntax.kind === 'use') {
       if (!this.#options.schema.schema.keyspaces.has(syntax.keyspace))
         throw invalidRequest(`Keyspace '${syntax.keyspace}' does not exist`);

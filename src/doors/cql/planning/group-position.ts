@@ -2,7 +2,7 @@
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowRead } from '../rows/commands.ts';
 import { clusteringKey, placeOfValues, rowKey, SPACE_BYTES } from '../rows/layout.ts';
-import { Projection, type Wanted } from '../rows/projection.ts';
+import type { Wanted } from '../rows/projection.ts';
 import type { Column, Table } from '../schema/model.ts';
 import type { Cell } from '../types/composite.ts';
 import type { NativeName } from '../types/data-type.ts';
@@ -11,7 +11,7 @@ import type { Selection } from './selection.ts';
 /** A value of these types, like a composite one, may be read in other bytes than those that its token was made of. */
 const SEVERAL_FORMS: ReadonlySet<NativeName> = new Set(['boolean', 'decimal', 'double', 'float', 'varint']);
 
-export function hasDerivableKeys({ isSystem, partitionKey, clustering }: Table): boolean {
+function hasDerivableKeys({ isSystem, partitionKey, clustering }: Table): boolean {
   return (
     !isSystem &&
     partitionKey.every(({ type }) => type.kind === 'native' && !SEVERAL_FORMS.has(type.name)) &&
@@ -24,14 +24,6 @@ export function hasDerivableKeys({ isSystem, partitionKey, clustering }: Table):
 export function positionItems(table: Table): Wanted[] {
   const items = [...table.partitionKey, ...table.clustering].map((column): Wanted => ({ column, what: 'value' }));
   return hasDerivableKeys(table) ? items : [...items, { column: table.partitionKey[0] as Column, what: 'key' }];
-}
-
-/** For leaders before cluster version 3, which cannot give keys. */
-export function withoutKeys(read: RowRead): RowRead {
-  const wanted = read.projection.wanted.map(
-    (item): Wanted => (item.what === 'key' ? { ...item, what: 'value' } : item),
-  );
-  return { ...read, projection: new Projection(wanted) };
 }
 
 /** What a system table has for a key: the row's number in place of the space, and its partition. */

@@ -11,7 +11,6 @@ import type { ResultSink } from '../session/engine.ts';
 import { compareValues } from '../types/compare.ts';
 import type { Cell } from '../types/composite.ts';
 import type { Evaluation } from '../types/value.ts';
-import { hasDerivableKeys, withoutKeys } from './group-position.ts';
 import { Grouping } from './grouping.ts';
 import { decodePagingState, encodePagingState } from './paging-state.ts';
 import { ResultWriter } from './result-writer.ts';
@@ -45,8 +44,6 @@ export interface SelectOptions {
   readonly errorOf: (error: unknown) => CqlError;
   /** The statement calls functions of users. */
   readonly callsFunctions: boolean;
-  /** All nodes have cluster version 3. Otherwise all rows of a vector search are read, and no keys. */
-  readonly leadersAreNew?: boolean;
 }
 
 /** What one page of the reads has given. */
@@ -100,8 +97,7 @@ export class SelectExecution {
     const nearest = plan.search?.nearest(at, this.#left);
     this.#nearest = nearest && new NearestRows(nearest);
     const reads = plan.reads(at);
-    if (this.#lacksKeys()) this.#reads = reads.map(withoutKeys);
-    else this.#reads = nearest && options.leadersAreNew ? reads.map((read) => ({ ...read, nearest })) : reads;
+    this.#reads = nearest ? reads.map((read) => ({ ...read, nearest })) : reads;
   }
 
   start(): void {
@@ -122,14 +118,7 @@ export class SelectExecution {
   /** One page: rows that are put in order, aggregates of all rows, and groups whose position cannot be told. */
   #isWhole(): boolean {
     const { order, isGathered, groupBy } = this.#plan;
-    return order.length > 0 || this.#nearest !== undefined || (isGathered && groupBy.length === 0) || this.#lacksKeys();
-  }
-
-  #lacksKeys(): boolean {
-    const { groupBy, table } = this.#plan;
-    // A paging state comes from a node that has learned of the upgrade before this one.
-    const { leadersAreNew, pagingState } = this.#options;
-    return groupBy.length > 0 && !leadersAreNew && pagingState === null && !hasDerivableKeys(table);
+    return order.length > 0 || this.#nearest !== undefined || (isGathered && groupBy.length === 0);
   }
 
   /** The most rows that this page of the result may have. */

@@ -1,7 +1,6 @@
 /** `UPDATE system_views.settings SET value = ... WHERE name = 'write_order'`: the one statement that changes a table of the system. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { Update } from '../language/ast.ts';
@@ -42,15 +41,13 @@ export class SettingPlan {
   }
 
   /** Throws `CqlError`, or tells the sink when every live node has the setting. */
-  execute({ access, router, catalog }: SettingOptions, at: Evaluation, user: string, sink: ResultSink): void {
+  execute({ access, catalog }: SettingOptions, at: Evaluation, user: string, sink: ResultSink): void {
     if (access.isRequired && !access.isSuperuser(user))
       throw new CqlError(ErrorCode.unauthorized, 'Only superusers can change settings');
     const value = this.#value.evaluate(at);
     const order = WRITE_ORDERS.find((each) => Buffer.isBuffer(value) && each === value.toString());
     const names = this.#where.evaluate(at).partitions?.map(([name]) => name?.toString());
     if (order === undefined || names?.join() !== WRITE_ORDER) throw invalidRequest(USAGE);
-    const obstacle = versionObstacle(router.view(), ClusterVersion.v0_3, `The setting ${WRITE_ORDER}`);
-    if (obstacle !== null) throw invalidRequest(obstacle);
     catalog.change(CQL_SECTION, { type: 'writeOrder', order } satisfies DdlRequest).then(
       () => sink.done(),
       (error: unknown) => sink.error(schemaError(error)),

@@ -99,10 +99,9 @@ export class RowBackground extends Background {
   }
 
   #beginMigration(): void {
-    const { tables, router, migration } = this.#services;
+    const { tables, migration } = this.#services;
     if (tables.migrating.length === 0) migration.forget();
-    if (this.#isBeginningMigration || !tables.hasSpelledKeys || !hasVersion(router.view(), ClusterVersion.v0_3)) return;
-    if (this.#isRestoring()) return;
+    if (this.#isBeginningMigration || !tables.hasSpelledKeys || this.#isRestoring()) return;
     this.#isBeginningMigration = true;
     const end = (): void => {
       this.#isBeginningMigration = false;

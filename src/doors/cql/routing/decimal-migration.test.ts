@@ -10,6 +10,7 @@ import { planModification } from '../planning/modification.ts';
 import { PrepareContext } from '../planning/prepare-context.ts';
 import { SelectPlan } from '../planning/select-plan.ts';
 import { writesOf } from '../planning/write-execution.ts';
+import type { DdlRequest } from '../schema/ddl.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import type { Evaluation } from '../types/value.ts';
 import { startCluster } from './cluster.test-support.ts';
@@ -19,6 +20,7 @@ import { BuildSweep } from './views/sweeps.ts';
 const POLL = { timeout: 20_000 };
 let door: TestDoor;
 let client: WireClient;
+let upgrade: () => void;
 
 /** The rows of the last statement. All must succeed. */
 async function run(...statements: string[]): Promise<string[]> {
@@ -30,15 +32,29 @@ async function run(...statements: string[]): Promise<string[]> {
   return answer.filter((line) => line.startsWith('=')).map((line) => line.slice(2));
 }
 
-function setUpgrade(upgrade: TestDoor['rig']['upgrade']): void {
-  door.rig.upgrade = upgrade;
-  door.rig.version += 1;
-  for (const watcher of door.router.watchers) watcher.viewChanged();
+/** Until `upgrade`, tables are made as release 0.2 made them, and their migration does not begin. */
+function actAsOldRelease(): void {
+  const change = door.catalog.change.bind(door.catalog);
+  let isOld = true;
+  const upgraded = new Promise<void>((resolve) => {
+    upgrade = () => {
+      isOld = false;
+      resolve();
+    };
+  });
+  door.catalog.change = async (section, request) => {
+    const { type } = request as DdlRequest;
+    if (type === 'keysByValue') await upgraded;
+    return change(
+      section,
+      isOld && type === 'statement' ? { ...(request as DdlRequest), keysByValue: false } : request,
+    );
+  };
 }
 
 beforeEach(async () => {
   door = await startDoor(2, { records: [], keys: [] });
-  setUpgrade({ from: 2, waitsFor: ['old'] });
+  actAsOldRelease();
   client = await door.connect();
   await run("CREATE KEYSPACE n WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", 'USE n');
 });
@@ -64,7 +80,7 @@ test.each(['the background', 'statements'])('rows are found by value when %s mig
     'UPDATE counts SET n = n + 2 WHERE p = 1 AND c = 1.00',
   );
   expect(await run('SELECT d FROM t WHERE p = 1 AND c = 2')).toEqual([]);
-  setUpgrade(undefined);
+  upgrade();
   await expect.poll(() => run('SELECT c FROM t WHERE p = 1 AND c = 2'), POLL).toEqual(['2.0']);
   // From its first right answer on, it gives no wrong one.
   expect(await run('SELECT count(*) FROM t WHERE p = 2 AND c = 7')).toEqual(['450']);
@@ -86,7 +102,7 @@ test('long elements and indexed values are found in every spelling', async () =>
     `INSERT INTO l (p, s, m, v) VALUES (1, {${long('1.50')}, ${long('1.50', 'b')}}, {${long('1.50')}: 1}, ${long('1.50')})`,
     `INSERT INTO l (p, v) VALUES (2, ${long('1.50', 'b')})`,
   );
-  setUpgrade(undefined);
+  upgrade();
   expect(
     await run(
       `UPDATE l SET s = s - {${long('1.5')}}, m = m - {${long('1.5')}} WHERE p = 1`,
@@ -119,7 +135,7 @@ test('what was planned with the old keys is planned again, and a part of a batch
 });
 
 async function migrate(): Promise<void> {
-  setUpgrade(undefined);
+  upgrade();
   await expect.poll(() => run('SELECT c FROM t WHERE p = 2 AND c = 7.0 LIMIT 1'), POLL).toEqual(['7.00']);
 }
 
@@ -247,7 +263,7 @@ async function upgradeWithView(): Promise<() => void> {
     isBegun ||= this['services'].tables.unbuiltViews.length > 0;
     this.isHeldUp = true;
   });
-  setUpgrade(undefined);
+  upgrade();
   await expect.poll(() => isBegun, POLL).toBe(true);
   return () => held.mockRestore();
 }

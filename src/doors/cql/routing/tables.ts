@@ -43,7 +43,7 @@ export class TablesBySpace implements TableSource {
     return this.#source.schema.version;
   }
 
-  /** The version in which the tables were first seen as they are. Nodes of the first release count no further. */
+  /** The version in which the tables were first seen as they are. */
   get changedVersion(): number {
     this.#refresh();
     return this.#schema?.version ?? 0;

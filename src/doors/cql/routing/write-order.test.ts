@@ -497,14 +497,6 @@ describe('a cluster that an earlier release has formed', () => {
     ]);
   });
 
-  it('is not switched while it has older nodes', async () => {
-    const { client, router, rows } = await start(EARLIER_RELEASE);
-    const view = { ...router.view(), upgrade: { from: 2, waitsFor: ['n2'] } };
-    router.view = () => view;
-    expect(await client.query(switchTo('timestamp'))).toEqual([expect.stringMatching(/^error 2200 .*0\.3.* n2$/)]);
-    expect(await rows(SHOW)).toEqual(["= 'arrival'"]);
-  });
-
   it('brings back no deleted row by a batch that was logged before the switch', async () => {
     const { client, connect, rows, holdPart, pass } = await start(EARLIER_RELEASE);
     const held = holdPart();

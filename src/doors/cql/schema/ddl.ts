@@ -29,12 +29,13 @@ export type DdlRequest =
       readonly keyspace: string | null;
       readonly uuid: string /** It makes a keyspace in a cluster whose default is the order of stamps. */;
       readonly recordsWriteOrder?: boolean;
+      /** Leaders of 0.3 and 0.4 make the keys of 0.2 without it. */
       readonly keysByValue?: boolean;
     }
   | { readonly type: 'writeOrder'; readonly order: WriteOrder }
   /** Rows in these slots that were there before the indexes or views (named by their spaces) are in them now. */
   | { readonly type: 'indexesBuilt'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] }
-  /** All nodes know `Column.isKeyedByValue`: older tables are to be migrated. */
+  /** Tables without `Column.isKeyedByValue` are to be migrated. */
   | { readonly type: 'keysByValue' }
   | { readonly type: 'migrated'; readonly spaces: readonly number[]; readonly slots: readonly SlotRange[] }
   /** In these slots nothing is left in the spaces, which are nobody's. */

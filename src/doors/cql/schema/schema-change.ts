@@ -19,6 +19,6 @@ export interface DdlContext {
   readonly keyspace: string | undefined;
   /** A fresh one for what is made. */
   readonly uuid: string;
-  /** All nodes know `Column.isKeyedByValue`. */
+  /** New tables and views get `Column.isKeyedByValue`. */
   readonly keysByValue: boolean;
 }

@@ -4,7 +4,7 @@
  * their clients' clocks have never mattered, and may be wrong.
  */
 import type { Catalog, CatalogRecords } from '../../../cluster/catalog/catalog.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { ClusterView } from '../../../cluster/view.ts';
 import { CQL_SECTION } from './records.ts';
 
@@ -15,7 +15,6 @@ export type WriteOrder = (typeof WRITE_ORDERS)[number];
 export const WRITE_ORDER = 'write_order';
 
 export function writeOrderOf(catalog: Pick<Catalog, 'section'>, view: ClusterView): WriteOrder {
-  if (!hasVersion(view, ClusterVersion.v0_3)) return 'arrival';
   const stored = catalog.section(CQL_SECTION).records.get(WRITE_ORDER) as WriteOrder | undefined;
   return stored ?? (isFormedForTimestamps(view) ? 'timestamp' : 'arrival');
 }

@@ -1,6 +1,5 @@
 /** Tells the other gateways of a committed REVOKE: directly, and through the catalog if one of them does not answer. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { Ask, askOthers } from '../gateway-peers.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
@@ -30,7 +29,7 @@ export class RevocationNews {
     askOthers(this.#router, Ask.revoked, '', (replies) => {
       const view = this.#router.view();
       const haveAllHeard = replies.filter(({ text }) => text !== null).length >= view.nodes.length - 1;
-      if (haveAllHeard || !hasVersion(view, ClusterVersion.v0_3)) {
+      if (haveAllHeard) {
         clock.after(0, () => done(true));
         return;
       }

@@ -10,7 +10,7 @@ export interface Wait {
   readonly interest: string;
   /** 0: for ever. */
   readonly timeout_ms: number;
-  /** It may find something after so long, although no key has changed. Only for commands that nodes before 0.3 refuse. */
+  /** It may find something after so long, although no key has changed. */
   readonly retry_ms?: number;
   /** Replace the command's last arguments in later attempts: what `$` meant when XREAD arrived. No spaces. */
   readonly lastArguments?: readonly string[];

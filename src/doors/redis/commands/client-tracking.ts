@@ -71,7 +71,6 @@ export function startTracking(connection: ClientConnection, request: Request, pe
   }
   const options = parseOptions(connection, request);
   const { router } = connection.door;
-  requireUpgraded(router, 'CLIENT TRACKING');
   const ownChanges = changedBy(router.view().self, connection.id);
   connection.tracked ??= { options, isException: false, keys: new Set(), connection, ownChanges };
   connection.tracked.options = options;

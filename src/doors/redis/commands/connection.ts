@@ -1,7 +1,6 @@
 /** Commands of the connection itself, CLIENT apart. */
 
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { DATABASE_COUNT } from '../keys/databases.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -63,7 +62,6 @@ export const select = {
     if (database === undefined) throw replyError(ErrorText.notInteger);
     if (database !== 0n && connection.kind === 'cluster') throw replyError(ErrorText.selectInCluster);
     if (database < 0 || database >= DATABASE_COUNT) throw replyError(ErrorText.noSuchDatabase);
-    if (database !== 0n) requireUpgraded(connection.door.router, 'databases 1 to 15');
     connection.database = Number(database);
     reply.ok();
   },

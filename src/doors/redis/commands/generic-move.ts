@@ -6,7 +6,6 @@
 
 import type { CommandContext } from '../execution/context.ts';
 import { askLeader } from '../execution/fan-out.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { DATABASE_COUNT, slotOfDatabase } from '../keys/databases.ts';
 import { expireOf, stampOf, typeOf, ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -37,7 +36,6 @@ export function databaseAt(request: Request, index: number, notInteger: string =
 }
 
 function placeOf({ door }: ClientConnection, database: number, key: Buffer): Place {
-  requireUpgraded(door.router, 'databases 1 to 15');
   const physical = door.executor.databases.physicalOf(database);
   return { slot: physical === 0 ? slotOf(key, 0, key.length) : slotOfDatabase(physical), key };
 }
@@ -133,10 +131,9 @@ export const swapdb = {
   categories: ['keyspace', 'dangerous'],
   start(connection, request, pending): void {
     if (connection.kind === 'cluster') refuse(connection, request);
-    const { router, executor } = connection.door;
+    const { executor } = connection.door;
     if (request.integer(1) === undefined) throw replyError('ERR invalid first DB index');
     const second = databaseAt(request, 2, 'ERR invalid second DB index');
-    requireUpgraded(router, 'SWAPDB');
     changesAll(
       pending,
       executor.databases.swap(databaseAt(request, 1), second).then(() => Constant.ok),

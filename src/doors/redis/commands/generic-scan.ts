@@ -1,7 +1,6 @@
 /** Commands on the whole keyspace: on the single-endpoint port all tablets, on the cluster port those led by this node. */
 
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { rangesInScope, runOnRanges, runStep } from '../execution/fan-out.ts';
@@ -251,9 +250,7 @@ export function countDatabases(connection: ClientConnection, done: (counts: KeyC
     }
     done(kind === 'single' ? counts : counts.slice(0, 1));
   };
-  if (versionObstacle(door.router.view(), ClusterVersion.v0_2, 'INFO') === null)
-    runOnRanges(door, rangesInScope(connection, 0), take, '@DATABASES');
-  else countKeys(connection, 0, (count, error) => done(error === undefined ? [[count, 0]] : []));
+  runOnRanges(door, rangesInScope(connection, 0), take, '@DATABASES');
 }
 
 /** Keys in the scope of a connection. */

@@ -1,8 +1,6 @@
 /** CONFIG. */
 
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { commandsByName } from '../acl/command-access.ts';
-import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { DATABASE_COUNT } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -39,10 +37,7 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   const values = door.configuration.check(pairs);
   const common = values.filter(([name]) => CLUSTER_SETTINGS.includes(name));
   const applyOwn = (): void => door.configuration.apply(values.filter((pair) => !common.includes(pair)));
-  const changed = common.find(([name, value]) => value !== door.configuration.value(name));
-  if (changed !== undefined) requireUpgraded(door.router, changed[0]);
-  const isShared = changed !== undefined || (common.length > 0 && hasVersion(door.router.view(), ClusterVersion.v0_2));
-  if (isShared) return door.clusterSettings.set(common).then(applyOwn);
+  if (common.length > 0) return door.clusterSettings.set(common).then(applyOwn);
   applyOwn();
   return undefined;
 }

@@ -1,6 +1,5 @@
 /** Streams: adding, deleting and trimming. */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { formatId, ID_MAX, makeId, parseId, type StreamId, timeOf } from '../streams/id.ts';
@@ -177,7 +176,6 @@ export const xadd = {
     const { once } = options;
     if (once !== undefined && wanted.free !== 'all')
       throw replyError('ERR syntax error, IDMP/IDMPAUTO can be used only with auto-generated IDs');
-    if (once !== undefined) context.requireUpgraded('idempotent XADD', ClusterVersion.v0_3);
     checkOptions(options, true);
     const fields = context.elements(options.end + 1);
     if (fields.length === 0 || fields.length % 2 !== 0) throw replyError(arityText('xadd'));
@@ -232,7 +230,6 @@ export const xcfgset = {
       given.set(word, value);
     }
     if (given.size === 0) throw replyError('ERR At least one parameter must be specified');
-    context.requireUpgraded('XCFGSET', ClusterVersion.v0_3);
     new Producers(stream.space, context.now_ms).configure(given.get('IDMP-DURATION'), given.get('IDMP-MAXSIZE'));
     context.reply.ok();
   },

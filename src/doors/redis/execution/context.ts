@@ -6,7 +6,6 @@ import type { Wait } from '../blocking/wait.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
 import type { MemoryMeter } from '../eviction/memory-meter.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
-import { USER_KEY_BYTES_MAX } from '../keys/key-layout.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, type ValueType } from '../keys/value.ts';
 import type { Effects } from '../notifications/effects.ts';
@@ -123,8 +122,8 @@ export class CommandContext {
     if (this.isOutOfMemory) throw replyError(ErrorText.outOfMemory);
   }
 
-  /** Throws while a node of 0.1 is left. */
-  requireUpgraded(feature: string, version?: ClusterVersion): void {
+  /** Throws while the cluster version is below `version`. */
+  requireUpgraded(feature: string, version: ClusterVersion): void {
     this.effects.audience.requireUpgraded(feature, version);
   }
 
@@ -159,10 +158,7 @@ export class CommandContext {
   key(index: number): string {
     const start = this.request.start(index);
     const end = this.request.end(index);
-    if (end - start > USER_KEY_BYTES_MAX) {
-      if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
-      this.requireUpgraded(`keys of more than ${USER_KEY_BYTES_MAX} bytes`);
-    }
+    if (end - start > KEY_NAME_BYTES_MAX) throw replyError(keyTooLongText(KEY_NAME_BYTES_MAX));
     return this.request.buffer.latin1Slice(start, end);
   }
 

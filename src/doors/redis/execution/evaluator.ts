@@ -118,7 +118,7 @@ export class Evaluator {
     context.isOutOfMemory = false;
   }
 
-  requireUpgraded(feature: string, version?: ClusterVersion): void {
+  requireUpgraded(feature: string, version: ClusterVersion): void {
     requireUpgraded(this.router, feature, version);
   }
 

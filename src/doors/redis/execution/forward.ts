@@ -1,6 +1,6 @@
 /**
  * Sends commands to a tablet's leader on another node, for clients of the single-endpoint port: a run in one call (run-codec.ts), or
- * before cluster version 4 each command in a call of its own (request-codec.ts). The leader's side is run-server.ts.
+ * at cluster version 3 each command in a call of its own (request-codec.ts). The leader's side is run-server.ts.
  */
 
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
@@ -88,7 +88,6 @@ export class Forwarder implements RunSender {
   }
 
   #sendEach(node: NodeId, steps: readonly Forwarded[], { lane, position, isFollowing, ticket }: RunPlace): void {
-    const hasPlaces = hasVersion(this.#context.router.view(), ClusterVersion.v0_3);
     for (const [index, step] of steps.entries()) {
       const { request, keySlot, resp3, mapEpoch, owner, term } = step;
       const place = {
@@ -99,7 +98,7 @@ export class Forwarder implements RunSender {
         ticket,
         endsClaim: ticket !== 0 && index === steps.length - 1,
       };
-      const bytes = encodeRequest(request, keySlot, resp3, mapEpoch, owner.requester, hasPlaces ? place : undefined);
+      const bytes = encodeRequest(request, keySlot, resp3, mapEpoch, owner.requester, place);
       sendToLeader(step, this.#context, node, Service.redisCommand, bytes);
     }
   }

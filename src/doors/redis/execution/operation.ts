@@ -64,7 +64,7 @@ const ALONE: RunPlace = { lane: 0, position: 0, isFollowing: false, ticket: 0, m
 
 /** An ending of this door: not executed, it belongs to the slot whose digits follow. */
 export const OTHER_SLOT = 5;
-/** Another one: the leader has refused it for good, with the error that follows. Between nodes from cluster version 3 on. */
+/** Another one: the leader has refused it for good, with the error that follows. */
 export const REFUSED = 6;
 /** Out of `execute`, for a command that must not be evaluated before an earlier one. */
 const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Outcome.notLeader);
@@ -509,10 +509,6 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
   /** The slot has been written since the mark, or is about to be by a window that others may have seen already. */
   changesSince(mark: number, slot: number): boolean {
     return this.marks.isWrittenSince(mark, slot) || this.claims.isToBeWritten(slot);
-  }
-
-  mayClaim(): boolean {
-    return this.hasVersion(ClusterVersion.v0_3);
   }
 
   /** Whether writes publish events that somebody hears. */

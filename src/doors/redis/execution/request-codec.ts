@@ -1,19 +1,9 @@
-/**
- * A request on its way to another node:
- * version u8 (1 to 3) | flags u8 | slot u16 | arguments u32 | per argument: length u32, bytes | origin | place
- *
- * Flags: 1 RESP3, 2 NO-TOUCH, 4 the origin is there (from version 2 on): epoch of the database map u32 | NOLOOP id u48;
- * 8 it follows another command of its lane; 16 it ends its claim. The place (version 3): lane u32 | position u32 | term u48 | ticket u32
- */
-import { isDatabaseSlot } from '../keys/databases.ts';
 import type { RunPlace } from '../order/step.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import { Request } from '../protocol/request.ts';
 
 const VERSION = 1;
-/** For the slot of a database above 0, or with an origin. Nodes of 0.1 refuse it. */
-const VERSION_DATABASES = 2;
-/** From cluster version 3 on. */
+/** Of a forwarded command. */
 const VERSION_PLACE = 3;
 const FLAG_RESP3 = 1;
 const FLAG_NO_TOUCH = 2;
@@ -52,7 +42,7 @@ export function encodeRequest(
   let size = HEADER_BYTES + (hasOrigin ? ORIGIN_BYTES : 0) + (place === undefined ? 0 : PLACE_BYTES);
   for (let index = 0; index < count; index += 1) size += 4 + request.length(index);
   const bytes = Buffer.allocUnsafe(size);
-  bytes[0] = isDatabaseSlot(slot) || hasOrigin ? VERSION_DATABASES : VERSION;
+  bytes[0] = VERSION;
   bytes[1] = (resp3 ? FLAG_RESP3 : 0) | (requester?.noTouch ? FLAG_NO_TOUCH : 0) | (hasOrigin ? FLAG_ORIGIN : 0);
   bytes.writeUInt16BE(slot, 2);
   bytes.writeUInt32BE(count, 4);

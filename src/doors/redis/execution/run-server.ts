@@ -1,7 +1,7 @@
 /**
  * Answers what other nodes forward (forward.ts).
  *
- * Before cluster version 4 a call has one command, and its reply is:
+ * At cluster version 3 a call has one command, and its reply is:
  * ending u8 (common/leader-operation.ts) | for `done` and `REFUSED`: the reply as RESP; for `OTHER_SLOT`: the slot's digits
  */
 
@@ -13,7 +13,7 @@ import { Constant, replyBytes } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import { MarkedReads } from './marked-reads.ts';
 import { type CommandOperation, type Executor, OTHER_SLOT, REFUSED } from './operation.ts';
-import { decodeRequest, type Place } from './request-codec.ts';
+import { decodeRequest } from './request-codec.ts';
 import {
   type DecodedRun,
   decodeAbandon,
@@ -29,15 +29,6 @@ type Respond = (reply: Uint8Array) => void;
 
 /** The sender asks for further replies as soon as it has got a piece, which may be one value of 512 MB. */
 const REST_TIMEOUT_MS = 30_000;
-/** Of a command before cluster version 3. */
-const NO_PLACE: Place = {
-  lane: 0,
-  position: 0,
-  isFollowing: false,
-  term: Number.POSITIVE_INFINITY,
-  ticket: 0,
-  endsClaim: false,
-};
 
 export class RunServer {
   readonly #executor: Executor;
@@ -114,13 +105,18 @@ export class RunServer {
       respond(encodeAnswer(Ending.done, UNKNOWN_COMMAND));
       return;
     }
+    if (decoded.place === undefined) {
+      // The sender has yet to learn that the cluster has reached version 3, and tries again.
+      respond(encodeAnswer(Ending.notExecuted));
+      return;
+    }
     const { request, slot, resp3, mapEpoch, noTouch, noLoopId, place } = decoded;
-    const { lane, position, isFollowing, ticket, endsClaim, term } = place ?? NO_PLACE;
+    const { lane, position, isFollowing, ticket, endsClaim, term } = place;
     const commands = [{ request, keySlot: slot, resp3, term, mapEpoch }];
     const run = { commands, lane, position, isFollowing, ticket, endsClaim, mark: undefined, noTouch, noLoopId };
     this.#accept(from, run).ask((replies) => {
       const reply = replies[0] as CommandOperation;
-      const ending = reply.ending === REFUSED && place === undefined ? Ending.done : reply.ending;
+      const { ending } = reply;
       const hasReply = ending === Ending.done || ending === OTHER_SLOT || ending === REFUSED;
       respond(encodeAnswer(ending, hasReply ? replyBytes(reply) : undefined));
     });

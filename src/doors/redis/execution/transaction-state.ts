@@ -9,7 +9,6 @@
  * answered by the connection's own node when the rest is done; SCRIPT LOAD is done before it.
  */
 
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { DATABASE_COUNT, databaseOf, slotOfDatabase } from '../keys/databases.ts';
 import { Effect } from '../order/command-order.ts';
 import { crossSlotText, ErrorText } from '../protocol/errors.ts';
@@ -123,13 +122,9 @@ export class TransactionState {
     if (spec.name !== 'EXEC') return Effect.none;
     const queue = this.#queue;
     const isOnTablet = (entry: Queued): boolean =>
-      entry.command.kind === CommandKind.keyed ? !isFree(entry) : entry.command.isPublish && this.#leaderPublishes();
+      entry.command.kind === CommandKind.keyed ? !isFree(entry) : entry.command.isPublish;
     const isWhollyOnTablet = queue.every(isOnTablet) && queue.some(({ command }) => command.kind === CommandKind.keyed);
     return isWhollyOnTablet ? Effect.tablet : Effect.exclusive;
-  }
-
-  #leaderPublishes(): boolean {
-    return hasVersion(this.#connection.door.router.view(), ClusterVersion.v0_3);
   }
 
   /** MULTI and its kind, at once also within a transaction. */
@@ -213,10 +208,7 @@ export class TransactionState {
   }
 
   #runsInDatabase({ spec }: ConnectionCommand): boolean {
-    const { physicalDatabase, door } = this.#connection;
-    return (
-      spec.runInDatabase !== undefined && physicalDatabase !== 0 && hasVersion(door.router.view(), ClusterVersion.v0_3)
-    );
+    return spec.runInDatabase !== undefined && this.#connection.physicalDatabase !== 0;
   }
 
   #seemsElsewhere(command: ConnectionCommand, request: Request): boolean {
@@ -339,8 +331,7 @@ export class TransactionState {
       return;
     }
     for (const entry of queue) {
-      entry.isSent =
-        isRun(entry) || (entry.command.isPublish && entry.refusal === undefined && this.#leaderPublishes());
+      entry.isSent = isRun(entry) || (entry.command.isPublish && entry.refusal === undefined);
     }
     const step = this.#step('@EXEC', packTransaction(connection, queue, watched), slot, (result) => {
       const parts = arrayElements(result);

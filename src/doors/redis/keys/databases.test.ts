@@ -171,16 +171,6 @@ test('a node that has missed a SWAPDB cannot write', async () => {
   expect(doors.cluster.entries().size).toBe(0);
 });
 
-test('what a node of 0.1 would misread waits for the upgrade', async () => {
-  doors.cluster.upgrade = { from: 1, waitsFor: ['n3'] };
-  doors.cluster.version += 1;
-  const lines = `SELECT 1|MOVE a 1|COPY a b DB 1|SWAPDB 0 1|SET ${'k'.repeat(2_000)} v|XADD s * f v|XGROUP CREATE s g 0 MKSTREAM|CONFIG SET maxmemory 1gb|CLIENT TRACKING ON`;
-  for (const line of lines.split('|')) expect(await last(line), line).toMatch(/^-ERR .* cannot be used until .* n3$/);
-  expect(doors.cluster.entries().size).toBe(0);
-  expect(await last('CONFIG SET maxmemory 0')).toBe('OK');
-  expect(await last('SET a 1|INFO keyspace')).toContain('db0:keys=1,');
-});
-
 test('at every cluster port a transaction takes any keys of a database 0 that is on one tablet', async () => {
   await last('SWAPDB 0 15');
   for (const node of [1, 2, 3]) {

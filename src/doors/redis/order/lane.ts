@@ -46,8 +46,6 @@ export interface LaneContext extends WindowContext {
   readonly took_ms: number;
   /** Started, or in a window. */
   stepsUnderWay: number;
-  /** Whether windows may be used now. */
-  mayClaim(): boolean;
   /** A number that no other lane of this node has now. */
   nextLaneId(): number;
 }
@@ -275,7 +273,6 @@ export class Lane implements Waiter, WindowOwner {
   #beginsWindow(step: Step): boolean {
     const context = this.#context;
     if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied) return false;
-    if (!context.mayClaim()) return false;
     const steps_max = Math.min(
       WINDOW_STEPS_MAX.value,
       this.#flightSize_max,

@@ -38,15 +38,6 @@ test.each([
   expect(replies).toEqual([1, 1, 2, ['1', '2']]);
 });
 
-test('an older leader lets a later write pass: the refused one then fails, and does not overwrite it', async () => {
-  doors.cluster.upgrade = { from: 2, waitsFor: ['n2'] };
-  doors.cluster.version += 1;
-  const client = await doors.single();
-  doors.cluster.nextOutcome = Outcome.notLeader;
-  const [first, second] = await pipeline(client, 'SET a 1|SET a 2');
-  expect([JSON.stringify(first).includes('TRYAGAIN'), second, await client.line('GET a')]).toEqual([true, 'OK', '2']);
-});
-
 test('a write waits for an earlier one whose tablet has no leader, unless the connection asks for less', async () => {
   const [strict, loose, reader] = [await doors.single(), await doors.single(), await doors.single()];
   await loose.line('CLIENT ORDER TABLET');

@@ -9,7 +9,6 @@
  *     counts as a death.
  */
 import type { Clock } from '../../../base/clock.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
@@ -78,7 +77,7 @@ export class Debts {
   incur(node: NodeId, isKept = false): void {
     const debt = this.#debts.get(node);
     if (debt !== undefined && (debt.isKept || !isKept)) debt.isRecent = true;
-    else if (hasVersion(this.#router.view(), ClusterVersion.v0_3)) {
+    else {
       this.#debts.set(node, { round: this.#round + 1, isKept, isRecent: true });
       this.#tell();
     }

@@ -6,7 +6,6 @@
  * subscribers of those instead of sending them a message of another node. Whoever cannot be asked may keep anything.
  */
 import type { Clock } from '../../../base/clock.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { decodeRequest, encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
@@ -95,7 +94,7 @@ export class GapGuard {
   /** Whether messages of that node can be delivered at once. If not, they go through `hold`. */
   isOpen(from: NodeId): boolean {
     if (this.#isChecking) return false;
-    if (this.#listeners.isEmpty || !hasVersion(this.#router.view(), ClusterVersion.v0_3)) return true;
+    if (this.#listeners.isEmpty) return true;
     const now_ms = this.#clock.monotonic_ms();
     if (!this.#knowsKeepersAt(now_ms)) return false;
     if (hasWitnesses(this.#router) && now_ms - this.#renewed_ms > KEEPERS_LEASE_MS / 2)

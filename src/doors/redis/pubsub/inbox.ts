@@ -11,7 +11,6 @@ import type { HasGap } from './gap-guard.ts';
 import { FLUSHED, type MessageKind } from './kinds.ts';
 import type { Listeners } from './listeners.ts';
 import { NewestTerms } from './newest-terms.ts';
-import { Word } from './news.ts';
 import { BATCH_SPAN_MS, CONFIRM_TIMEOUT_MS, type Envelope, IN_DOUBT } from './outbox.ts';
 import { PreparedInbox } from './prepared.ts';
 
@@ -49,10 +48,6 @@ export class Inbox {
 
   /** Takes what an outbox has sent. True when the sender asks what is listened to here. */
   take(from: NodeId, request: Request, hasGap?: HasGap): boolean {
-    if (request.string(0) !== Word.batch) {
-      for (let at = 1; at + 2 < request.count; at += 3) this.deliver(from, envelopeAt(request, at, false));
-      return request.string(0) === Word.messagesAndAsk;
-    }
     const batch = { life: request.string(1), number: Number(request.string(2)), taken_ms: this.#clock.monotonic_ms() };
     const last = this.#lastBatches.get(from);
     if (last?.life !== batch.life || last.number < batch.number) {
@@ -75,7 +70,7 @@ export class Inbox {
   #checkDelivered(from: NodeId, request: Request, made_ms: number | undefined): void {
     if (made_ms === undefined) return;
     for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
-      const { kind, channel } = envelopeAt(request, at, true);
+      const { kind, channel } = envelopeAt(request, at);
       if (kind !== 'tracking') this.#closeOvertaken(from, kind, channel, made_ms);
     }
   }
@@ -92,7 +87,7 @@ export class Inbox {
     if (made_ms !== undefined && made_ms + BATCH_SPAN_MS < this.#started_ms) return;
     if (request.length(4) > 0) this.#listeners.closeAll();
     for (let at = HEAD_PARTS; at + ENVELOPE_PARTS <= request.count; at += ENVELOPE_PARTS) {
-      this.deliver(from, envelopeAt(request, at, true), hasGap, made_ms);
+      this.deliver(from, envelopeAt(request, at), hasGap, made_ms);
     }
   }
 
@@ -127,14 +122,14 @@ function madeAt(request: Request, taken_ms: number): number | undefined {
   return request.length(5) > 0 ? taken_ms - Number(request.string(5)) : undefined;
 }
 
-function envelopeAt(request: Request, at: number, isStamped: boolean): Envelope {
-  const state = isStamped && request.length(at + 5) > 0 ? request.string(at + 5) : undefined;
+function envelopeAt(request: Request, at: number): Envelope {
+  const state = request.length(at + 5) > 0 ? request.string(at + 5) : undefined;
   return {
     kind: request.string(at) as MessageKind,
     channel: request.string(at + 1),
     bytes: request.bytes(at + 2),
-    tablet: isStamped ? Number(request.string(at + 3)) : 0,
-    term: isStamped ? Number(request.string(at + 4)) : 0,
+    tablet: Number(request.string(at + 3)),
+    term: Number(request.string(at + 4)),
     isInDoubt: state === IN_DOUBT,
     prepared: state === IN_DOUBT ? undefined : state,
   };

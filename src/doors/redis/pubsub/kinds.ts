@@ -14,7 +14,7 @@ export type MessageKind = 'channel' | 'shard' | 'tracking';
 /** The two channels of `tracking`: the message is a key; any key may have changed. */
 export const CHANGED_KEYS = 'key';
 export const FLUSHED = 'all';
-/** The message is a key that a script has read without declaring it. A node of 0.2 takes it for a change, which does no harm. */
+/** The message is a key that a script has read without declaring it. */
 export const READ_BY_SCRIPT = 'read';
 /** Instead of CHANGED_KEYS, for the changes of a client that tracks with NOLOOP. */
 export const changedBy = (node: number, client: number): string => `${node}:${client}`;

@@ -22,8 +22,6 @@ export const Word = {
   kept: 'KEPT',
   commit: 'COMMIT',
   renew: 'RENEW',
-  messages: 'MESSAGES',
-  messagesAndAsk: 'MESSAGES?',
 } as const;
 /** What a node answers that has to be told everything. */
 export const TELL_ALL = Buffer.from('all');
@@ -117,7 +115,7 @@ export class News {
     this.#router.call(node, Service.redisPubSub, request, (reply) => {
       reader.isBusy = false;
       if (reply !== null && !isCurrent) this.#onCaughtUp();
-      // A node that cannot be reached is not waited for; it may also be of an older version. `refresh` tells it when it can be told.
+      // A node that cannot be reached is not waited for. `refresh` tells it when it can be told.
       for (const waiter of waiters) settle(waiter);
       if (reply === null) {
         reader.isCurrent = false;

@@ -7,7 +7,6 @@
  */
 import type { Clock } from '../../../base/clock.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { encodeRequest } from '../execution/request-codec.ts';
 import { Request } from '../protocol/request.ts';
@@ -239,23 +238,20 @@ export class Outbox {
     batch.isClosed = true;
     batch.wasSent = true;
     this.#called_ms = this.#clock.monotonic_ms();
-    const isNumbered = hasVersion(this.#router.view(), ClusterVersion.v0_3);
-    const request = encodeRequest(Request.from(isNumbered ? this.#numbered(batch) : unnumbered(batch)), 0, false);
+    const request = encodeRequest(Request.from(this.#wordsOf(batch)), 0, false);
     const wasLate = batch.isLate;
-    this.#router.call(this.#node, Service.redisPubSub, request, (reply, sent) => {
+    this.#router.call(this.#node, Service.redisPubSub, request, (reply) => {
       this.#isFailing = reply === null;
       if (reply !== null) {
         // The node has yet to learn that it became late on its way, or later than the inbox allows for.
         const hasAged = batch.isLate && (!wasLate || (!hasWitnesses(this.#router) && this.#isOverdue()));
-        if (isNumbered && hasAged && !batch.isRepeated) {
+        if (hasAged && !batch.isRepeated) {
           batch.isRepeated = true;
           this.#send();
         } else this.#confirmed(batch);
         return;
       }
       this.#isBusy = false;
-      // Without a number it could be delivered twice.
-      if (sent && !isNumbered) this.#dropAll();
       this.#stopWaiting();
     });
   };
@@ -284,7 +280,7 @@ export class Outbox {
     }
   }
 
-  #numbered({ number, envelopes, begun_ms, asks, followsLoss, isLate }: Batch): (string | Buffer)[] {
+  #wordsOf({ number, envelopes, begun_ms, asks, followsLoss, isLate }: Batch): (string | Buffer)[] {
     const late_ms = isLate ? String(Math.ceil(this.#clock.monotonic_ms() - begun_ms)) : '';
     const head = [Word.batch, this.#life, String(number), asks ? 'ask' : '', followsLoss ? 'loss' : '', late_ms];
     const parts: (string | Buffer)[] = head;
@@ -300,11 +296,4 @@ function channelsOf({ envelopes }: Batch): Map<string, Channel> {
   for (const { kind, channel } of envelopes)
     if (kind !== 'tracking') channels.set(`${kind} ${channel}`, { kind, channel });
   return channels;
-}
-
-/** As nodes before cluster version 3 read it. */
-function unnumbered({ envelopes, asks }: Batch): (string | Buffer)[] {
-  const certain = envelopes.filter(({ isInDoubt }) => !isInDoubt);
-  const word = asks ? Word.messagesAndAsk : Word.messages;
-  return [word, ...certain.flatMap(({ kind, channel, bytes }) => [kind, channel, bytes])];
 }

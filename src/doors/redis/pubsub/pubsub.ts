@@ -207,13 +207,16 @@ export class PubSub {
         respond(encodeKept(request.string(1) === this.#life ? kept : ANYTHING));
         break;
       }
-      default:
+      case Word.batch:
         if (this.#guard.isOpen(from)) respond(this.#takeBatch(from, request));
         else {
           // The transport uses its buffer again.
           const copy = decodeRequest(Buffer.from(bytes))?.request as Request;
           this.#guard.hold((hasGap) => respond(this.#takeBatch(from, copy, hasGap)));
         }
+        break;
+      default:
+        respond(DONE);
     }
   }
 

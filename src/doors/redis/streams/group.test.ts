@@ -50,16 +50,3 @@ test('groups, consumers and pending entries count towards maxmemory', async () =
     expect(await used(), line).toBe(EMPTY_BYTES + (await size()));
   }
 });
-
-test('they are counted from when no node is left that would not keep the count', async () => {
-  const size = async () => Number(await client.line('MEMORY USAGE s'));
-  const bare = await size();
-  doors.cluster.upgrade = { from: 2, waitsFor: ['old'] };
-  doors.cluster.version += 1;
-  await client.last('XGROUP CREATE s g 0|XREADGROUP GROUP g c STREAMS s >');
-  expect(await size()).toBe(bare);
-  doors.cluster.upgrade = undefined;
-  doors.cluster.version += 1;
-  await client.line('XACK s g 1');
-  expect(await size()).toBeGreaterThan(bare);
-});

@@ -11,7 +11,6 @@
  */
 import { createHash } from 'node:crypto';
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ElementSpace } from '../collections/element-space.ts';
 import {
   bodyStart,
@@ -34,8 +33,6 @@ import { type Entry, type IdRange, readRange } from './id-range.ts';
 interface StreamContext {
   readonly keyspace: Keyspace;
   readonly slot: number;
-  requireUpgraded(feature: string): void;
-  hasVersion(version: ClusterVersion): boolean;
 }
 
 const ENTRIES = 'e';
@@ -64,9 +61,8 @@ export class RedisStream {
   groupsCreated = 0;
   groupRecords = 0;
   isStored: boolean;
-  /** Not while a node is left that changes groups without counting. */
-  readonly #mayCount: boolean;
-  #areGroupsCounted: boolean;
+  /** False for a stream of release 0.2, until one of its groups changes. */
+  #areGroupsCounted = true;
   /** An estimate after a range deletion. */
   #bytes = 0;
   readonly #keyspace: Keyspace;
@@ -75,14 +71,11 @@ export class RedisStream {
 
   /** Without `raw`: a new stream, which replaces whatever is at the key when it is saved. */
   constructor(context: StreamContext, key: string, raw?: Buffer) {
-    if (raw === undefined) context.requireUpgraded('streams');
     const { keyspace, slot } = context;
     this.key = key;
     this.#keyspace = keyspace;
     this.#slot = slot;
     this.isStored = raw !== undefined;
-    this.#mayCount = context.hasVersion(ClusterVersion.v0_3);
-    this.#areGroupsCounted = this.#mayCount;
     this.#id = raw === undefined ? keyspace.newCollectionId(slot) : this.#load(raw);
     this.space = new ElementSpace(keyspace.transaction, slot, this.#id);
   }
@@ -90,7 +83,7 @@ export class RedisStream {
   #load(raw: Buffer): string {
     const { id, count, bytes, expiring } = readLargeHead(raw);
     this.groupRecords = expiring;
-    this.#areGroupsCounted &&= expiring > 0;
+    this.#areGroupsCounted = expiring > 0;
     const at = bodyStart(raw) + LARGE_BYTES;
     this.expire_ms = expireOf(raw);
     this.length = count;
@@ -120,10 +113,8 @@ export class RedisStream {
 
   /** After a group was written. As in Redis, this is no write of the key: it wakes nobody and fails no WATCH. */
   groupsChanged(): void {
-    if (!this.#mayCount) this.groupRecords = 0;
-    else if (!this.#areGroupsCounted || this.groupRecords <= 0)
-      this.groupRecords = this.space.count(GROUPS, GROUPS_END);
-    this.#areGroupsCounted = this.#mayCount;
+    if (!this.#areGroupsCounted || this.groupRecords <= 0) this.groupRecords = this.space.count(GROUPS, GROUPS_END);
+    this.#areGroupsCounted = true;
     if (!this.isStored) return;
     this.#keyspace.amend(this.#slot, this.key, (value) => {
       const at = bodyStart(value);

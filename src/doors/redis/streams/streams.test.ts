@@ -87,9 +87,6 @@ test('idempotent XADD forgets an id after its time, and leaves nothing of it beh
   doors.clock.offset_ms = 101_000;
   expect(await client.line('XADD s MAXLEN 1 IDMP p a * f v')).not.toBe(first);
   expect(doors.cluster.entries().size).toBe(size);
-  doors.cluster.upgrade = { from: 2, waitsFor: ['old'] };
-  doors.cluster.version += 1;
-  expect(await client.raw('XADD', 's', 'IDMP', 'p', 'c', '*', 'f', 'v')).toContain('until all nodes run');
 });
 
 test('a blocked CLAIM gets an entry when it becomes due, and one that is released', async () => {

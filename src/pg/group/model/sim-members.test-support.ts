@@ -113,7 +113,6 @@ export class SimMembers {
       holdsNextLease: liveness.holdsLease(node, afterChange(record)),
       preparesFor: node.id % 2 === 0 ? record.epoch : 0,
       hasLostPrimary: this.#hasLostPrimary(node, record),
-      mayFollowAhead: true,
     };
     node.isWitness = isWitness(view);
     const step = nextStep(view);

@@ -1,9 +1,3 @@
-/**
- * Lets logical slots outlive their primary. PostgreSQL copies them to a standby that follows through a physical slot. A
- * serving primary makes one for each member and reports that; only then does the member use it, so no failover waits for
- * a slot. The primary also tells the record which logical slots it has.
- */
-import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { LocalServer } from '../../server/local-server.ts';
 import { memberSlot, SLOT_COPIES_SINCE } from '../../server/slots.ts';
 import type { MemberReport } from '../group-calls.ts';
@@ -32,15 +26,14 @@ export class SlotKeeper {
 
   /** To be called several times a second. What fails is tried again then. */
   look(): void {
-    const { record, clock, cluster, log } = this.#link;
+    const { record, clock, log } = this.#link;
     const { state } = this.#server;
     if (record?.phase !== 'serving' || (state !== 'primary' && state !== 'standby')) {
       this.report = {};
       return;
     }
     const now_ms = clock.monotonic_ms();
-    if (this.#isBusy || now_ms - this.#lookedAt_ms < LOOK_MS || !hasVersion(cluster.view(), ClusterVersion.v0_3))
-      return;
+    if (this.#isBusy || now_ms - this.#lookedAt_ms < LOOK_MS) return;
     this.#lookedAt_ms = now_ms;
     this.#isBusy = true;
     (state === 'primary' ? this.#asPrimary(record) : this.#asStandby(record))
