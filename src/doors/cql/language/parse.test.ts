@@ -3,8 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KEYWORD_OF_WORD, NAME_KEYWORDS } from './keywords.ts';
 import { parse, parseTerm, parseType } from './parse.ts';
-import { print } from './print.ts';
-import { printTerm, printType } from './print-expression.ts';
+import { printNames, printSelectable, printTerm, printType, printWhere } from './print-expression.ts';
 import { CqlSyntaxError } from './syntax-error.ts';
 import { NESTING_MAX } from './token-stream.ts';
 
@@ -34,19 +33,29 @@ function errorOf(text: string): string {
 }
 
 /** Offsets of names are no part of what a statement means. */
-function withoutOffsets(tree: unknown): unknown {
+function withoutPlaces(tree: unknown): unknown {
   if (tree instanceof Map) return new Map(tree);
-  if (Array.isArray(tree)) return tree.map(withoutOffsets);
+  if (Array.isArray(tree)) return tree.map(withoutPlaces);
   if (typeof tree !== 'object' || tree === null) return tree;
-  const entries = Object.entries(tree).filter(([name]) => name !== 'at');
-  return Object.fromEntries(entries.map(([name, value]) => [name, withoutOffsets(value)]));
+  const entries = Object.entries(tree).filter(
+    ([name, value]) => name !== 'at' && !(name === 'index' && typeof value === 'number'),
+  );
+  return Object.fromEntries(entries.map(([name, value]) => [name, withoutPlaces(value)]));
+}
+
+/** Views store their selectors and relations as text, so these must be parsed to the same tree again. */
+function expectRoundTrip(text: string): void {
+  const { statement } = parse(text);
+  if (!('where' in statement)) return;
+  const selectables = statement.kind === 'select' ? statement.selectors.map(({ selectable }) => selectable) : [];
+  const where = statement.where.length === 0 ? '' : ` WHERE ${printWhere(statement.where)}`;
+  const again = parse(`SELECT ${selectables.map(printSelectable).join(', ') || '*'} FROM t${where}`).statement;
+  const selectors = selectables.map((selectable) => ({ selectable }));
+  expect(withoutPlaces(again), text).toMatchObject(withoutPlaces({ selectors, where: statement.where }) as object);
 }
 
 describe('statements that Cassandra accepts', () => {
-  it.each(ACCEPTED)('%s', (text) => {
-    const tree = parse(text);
-    expect(withoutOffsets(parse(print(tree.statement)))).toEqual(withoutOffsets(tree));
-  });
+  it.each(ACCEPTED)('%s', expectRoundTrip);
 });
 
 describe('statements that Cassandra refuses', () => {
@@ -200,16 +209,14 @@ describe('keywords', () => {
       `CREATE ROLE ${word} WITH OPTIONS = {}`,
       `ALTER TABLE t DROP ${word}`,
       `DESCRIBE ${word}`,
-    ]) {
-      const tree = parse(text);
-      expect(withoutOffsets(parse(print(tree.statement))), text).toEqual(withoutOffsets(tree));
-    }
+    ])
+      expectRoundTrip(text);
   });
 
   it.each(reserved)('%s is no name unless quoted', (word) => {
     expect(errorOf(`SELECT a AS ${word} FROM t`)).toMatch(/^line 1:12 no viable alternative at input/);
     expect(errorOf(`SELECT a AS "${word}" FROM "${word}"`)).toBe('accepted');
-    expect(print(parse(`SELECT a AS "${word}" FROM t`).statement)).toBe(`SELECT a AS "${word}" FROM t`);
+    expect(printNames([word])).toBe(`"${word}"`);
   });
 });
 
@@ -230,10 +237,8 @@ describe('types by themselves', () => {
 describe('any text at all', () => {
   function parsesOrRefuses(text: string): void {
     const error = errorOf(text);
-    if (error === 'accepted') {
-      const tree = parse(text);
-      expect(withoutOffsets(parse(print(tree.statement)))).toEqual(withoutOffsets(tree));
-    } else expect(error).not.toBe('');
+    if (error === 'accepted') expectRoundTrip(text);
+    else expect(error).not.toBe('');
   }
 
   const statement = fc.constantFrom(...ACCEPTED);

@@ -3,17 +3,7 @@
  *
  * Trees come from `parse`, so that an operation never needs parentheses: those of the text are tuples in the tree.
  */
-import type {
-  Condition,
-  Marker,
-  PropertyValue,
-  QualifiedName,
-  Relation,
-  Selectable,
-  Selector,
-  Term,
-  TypeSyntax,
-} from './ast.ts';
+import type { Marker, QualifiedName, Relation, Selectable, Term, TypeSyntax } from './ast.ts';
 import {
   FUNCTION_NAME_KEYWORDS,
   isReservedWord,
@@ -33,16 +23,12 @@ export function quoteString(text: string): string {
 }
 
 /** Quoted where it must be: upper case, other characters, reserved words, and the constants true and false. */
-export function printName(name: string): string {
+function printName(name: string): string {
   const isPlain = PLAIN_NAME.test(name) && !isReservedWord(name) && name !== 'true' && name !== 'false';
   return isPlain ? name : quoteName(name);
 }
 
-export function printQualifiedName({ keyspace, name }: QualifiedName): string {
-  return keyspace === undefined ? printName(name) : `${printName(keyspace)}.${printName(name)}`;
-}
-
-export function printFunctionName({ keyspace, name }: QualifiedName): string {
+function printFunctionName({ keyspace, name }: QualifiedName): string {
   const keyword = KEYWORD_OF_WORD.get(name);
   const isAllowed = keyword === undefined || FUNCTION_NAME_KEYWORDS.has(keyword);
   const printed = isAllowed && PLAIN_NAME.test(name) && name !== 'true' && name !== 'false' ? name : quoteName(name);
@@ -80,11 +66,11 @@ export function printType(type: TypeSyntax): string {
   }
 }
 
-export function printAll<Item>(items: readonly Item[], print: (item: Item) => string): string {
+function printAll<Item>(items: readonly Item[], print: (item: Item) => string): string {
   return items.map(print).join(', ');
 }
 
-export function printMarker({ name }: Marker): string {
+function printMarker({ name }: Marker): string {
   return name === undefined ? '?' : `:${printName(name)}`;
 }
 
@@ -159,14 +145,6 @@ function printSelectedName(name: string): string {
   return name === 'json' || name === 'distinct' ? quoteName(name) : printName(name);
 }
 
-export function printSelectors(selectors: readonly Selector[]): string {
-  if (selectors.length === 0) return '*';
-  return printAll(selectors, ({ selectable, alias }) => {
-    const printed = printSelectable(selectable);
-    return alias === undefined ? printed : `${printed} AS ${printName(alias)}`;
-  });
-}
-
 export function printNames(names: readonly string[]): string {
   return printAll(names, printName);
 }
@@ -206,18 +184,11 @@ function isMarker(values: readonly Term[] | Marker): values is Marker {
   return !Array.isArray(values);
 }
 
-export function printCondition(condition: Condition): string {
-  const { column, key, field } = condition.subject;
-  const part = key !== undefined ? `[${printTerm(key)}]` : field !== undefined ? `.${printName(field)}` : '';
-  const subject = `${printName(column)}${part}`;
-  if (condition.kind === 'in') return `${subject} IN ${printInValues(condition.values)}`;
-  return `${subject} ${condition.operator} ${printTerm(condition.value)}`;
-}
-
 export function printPropertyMap(map: ReadonlyMap<string, string>): string {
   return `{${printAll([...map], ([key, value]) => `${quoteString(key)}: ${quoteString(value)}`)}}`;
 }
 
-export function printProperty([name, value]: readonly [string, PropertyValue]): string {
-  return `${printName(name)} = ${typeof value === 'string' ? quoteString(value) : printPropertyMap(value)}`;
+/** The body of a function. */
+export function printBody(body: string): string {
+  return body.includes('$$') || body.endsWith('$') ? quoteString(body) : `$$${body}$$`;
 }

@@ -7,8 +7,8 @@ import { decodeCommand, encodeCommand } from './command-codec.ts';
 import type { Predicate, RowCommand, RowRead, RowWrite } from './commands.ts';
 import { Projection } from './projection.ts';
 import { decodePage, decodeWriteResult, encodePage, encodeWriteResult } from './result-codec.ts';
-import { fieldKey, TestTable, toWire } from './rows.test-support.ts';
-import { rowSlice, slicesWithin } from './slices.ts';
+import { fieldKey, slicesWithin, TestTable, toWire } from './rows.test-support.ts';
+import { rowSlice } from './slices.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
 
 let rows: TestTable;

@@ -4,8 +4,8 @@ import { SchemaRig } from '../schema/schema.test-support.ts';
 import { Native } from '../types/data-type.ts';
 import type { Position, Slice } from './commands.ts';
 import { KEYS_MAX } from './read.ts';
-import { TestTable, toWire } from './rows.test-support.ts';
-import { rowSlice, slicesWithin } from './slices.ts';
+import { slicesWithin, TestTable, toWire } from './rows.test-support.ts';
+import { rowSlice } from './slices.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
 
 const COUNT = 2 * KEYS_MAX.value + 100;

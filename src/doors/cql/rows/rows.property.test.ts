@@ -11,8 +11,8 @@ import { expireRow } from './expire-row.ts';
 import { IndexKeeper } from './index-keeper.ts';
 import { partitionEnd } from './layout.ts';
 import { isElementValue, StoredRow } from './row-value.ts';
-import { TestTable, toWire } from './rows.test-support.ts';
-import { rowSlice, slicesWithin } from './slices.ts';
+import { slicesWithin, TestTable, toWire } from './rows.test-support.ts';
+import { rowSlice } from './slices.ts';
 import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from './tablet-keys.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
 

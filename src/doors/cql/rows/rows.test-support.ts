@@ -20,6 +20,7 @@ import { clusteringKey, partitionPlace } from './layout.ts';
 import { Projection } from './projection.ts';
 import { readRows } from './read.ts';
 import { decodePage, decodeWriteResult, encodePage, encodeWriteResult } from './result-codec.ts';
+import { type Bound, boundsOf, rowSlice, slicesBehind } from './slices.ts';
 import type { TestTablet } from './test-tablet.test-support.ts';
 import { writeRows } from './write.ts';
 
@@ -317,4 +318,15 @@ export function replacement(column: Column, value: Value | null): CollectionChan
 
 export function fieldKey(position: number): Buffer {
   return toWire({ kind: 'native', name: 'smallint' }, position);
+}
+
+/** Rows whose first clustering columns are `equal`, and whose next ones are within bounds, in the order of keys. */
+export function slicesWithin(
+  table: Table,
+  equal: readonly Buffer[],
+  lower: Bound | null,
+  upper: Bound | null,
+): Slice[] {
+  if (equal.length === table.clustering.length) return [rowSlice(table, equal)];
+  return slicesBehind(table, clusteringKey(table, equal), equal.length, boundsOf(table, equal.length, lower, upper));
 }

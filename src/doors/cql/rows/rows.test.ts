@@ -4,8 +4,8 @@ import { Native } from '../types/data-type.ts';
 import type { CollectionChange, Conditions, Predicate, RowCondition } from './commands.ts';
 import { expireRow } from './expire-row.ts';
 import { Projection } from './projection.ts';
-import { cellsOf, fieldKey, fromWire, TestTable, toWire, type Value } from './rows.test-support.ts';
-import { rowSlice, slicesWithin, unionOfSlices } from './slices.ts';
+import { cellsOf, fieldKey, fromWire, slicesWithin, TestTable, toWire, type Value } from './rows.test-support.ts';
+import { rowSlice, unionOfSlices } from './slices.ts';
 import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from './tablet-keys.ts';
 import { TestTablet } from './test-tablet.test-support.ts';
 

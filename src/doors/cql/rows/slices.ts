@@ -21,17 +21,6 @@ export function rowSlice(table: Table, values: readonly Buffer[]): Slice {
   return { lo: clusteringKey(table, values), hi: null, isRow: true };
 }
 
-/** Rows whose first clustering columns are `equal`, and whose next ones are within bounds, in the order of keys. */
-export function slicesWithin(
-  table: Table,
-  equal: readonly Buffer[],
-  lower: Bound | null,
-  upper: Bound | null,
-): Slice[] {
-  if (equal.length === table.clustering.length) return [rowSlice(table, equal)];
-  return slicesBehind(table, clusteringKey(table, equal), equal.length, boundsOf(table, equal.length, lower, upper));
-}
-
 /** What bounds say of the clustering behind its first `count` columns, whatever these are. */
 export function boundsOf(table: Table, count: number, lower: Bound | null, upper: Bound | null): Slice[] {
   const columns = table.clustering.slice(count);

@@ -1,7 +1,7 @@
 /** Functions and aggregates of users: their records, how they are told apart, and how they are shown. */
 import { createHash } from 'node:crypto';
 import type { CatalogRecords } from '../../../cluster/catalog/catalog-store.ts';
-import { printBody } from '../language/print-schema.ts';
+import { printBody } from '../language/print-expression.ts';
 import { freeze, quotedName, typeText } from '../types/data-type.ts';
 import { literalText } from '../types/text.ts';
 import type { Routine, UserAggregate } from './model.ts';
