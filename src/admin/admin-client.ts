@@ -6,6 +6,7 @@ import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
+import { NEWEST_VERSION } from '../cluster/cluster-version.ts';
 import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
 import type { ReshapeProgress } from '../cluster/reshape/reshaper.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
@@ -161,13 +162,14 @@ export class AdminClient {
   }
 
   async finishUpgrade(): Promise<FinishedUpgrade> {
-    try {
-      return (await this.call('POST', '/api/upgrade/finish', {})) as FinishedUpgrade;
-    } catch (error) {
-      if (!(error instanceof FolkmootError) || error.code !== 'NOT_FOUND') throw error;
-      const text = `the upgrade cannot be finished: the node at ${this.#address.host} runs an older release`;
-      throw new FolkmootError('WRONG_VERSION', text, 'Nothing was changed. Upgrade it first.', { cause: error });
-    }
+    const finished = (await this.call('POST', '/api/upgrade/finish', {}).catch((error: unknown) => {
+      if (error instanceof FolkmootError && error.code === 'NOT_FOUND') return null;
+      throw error;
+    })) as FinishedUpgrade | null;
+    // A node of 0.3 does not know the request, and one of 0.4 knows of no upgrade beyond its own.
+    if (finished !== null && (finished.wasRaised || finished.clusterVersion >= NEWEST_VERSION)) return finished;
+    const text = `the upgrade cannot be finished: the node at ${this.#address.host} runs an older release`;
+    throw new FolkmootError('WRONG_VERSION', text, 'Nothing was changed. Upgrade it first.');
   }
 
   async setReplicationFactor(factor: number): Promise<void> {

@@ -69,7 +69,7 @@ const source: AdminSource = {
   removeReplica: async () => {
     throw new TypeError('a bug');
   },
-  finishUpgrade: async () => ({ clusterVersion: 4, wasRaised: false, unconfirmed: [] }),
+  finishUpgrade: async () => ({ clusterVersion: 5, wasRaised: false, unconfirmed: [] }),
   setReplicationFactor: async () => undefined,
   setPreferredZone: async () => undefined,
   whyNodeIsNotReady: () => [],
