@@ -5,7 +5,7 @@
 //   type Node.transfer takes 2      one line for each number of arguments that it accepts
 import ts from 'typescript';
 
-const ENTRIES = { folkmoot: 'index', 'folkmoot/testing': 'testing/index' };
+export const ENTRIES = { folkmoot: 'index', 'folkmoot/testing': 'testing/index' };
 /** Below an export. Types that are exported themselves have lines of their own. */
 const DEPTH_MAX = 3;
 
