@@ -1,16 +1,23 @@
-// Writes test/backup-samples/NAME with this build, for test/backup/samples.test.ts. Run `npm run build` first.
-// Add a sample when a format changes. Never write one again: it stands for the backups that users have.
+// Records what a release stores, for test/backup/samples.test.ts and test/upgrades/data-samples.test.ts: a backup in
+// test/backup-samples/RELEASE, and the node's folder in test/data-samples/RELEASE.tar.gz. The release's own build makes both.
+// Never write a sample again: it stands for the backups and folders that users have.
 //
-//   node scripts/make-backup-sample.js format-1
+//   node scripts/make-backup-sample.js 0.4
+import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import { Redis } from 'ioredis';
-import { AdminClient } from '../dist/admin/admin-client.js';
-import { backUp } from '../dist/backup/backup.js';
-import { ClusterLink } from '../dist/backup/cluster-link.js';
-import { openRepository } from '../dist/backup/repository/repository.js';
-import { createCluster } from '../dist/testing/cluster.js';
-import { CqlServer } from '../dist/transfer/cassandra/server.js';
+import { buildCommit, RELEASES } from './releases/build-commit.js';
+
+const [release] = process.argv.slice(2);
+const root = await buildCommit(RELEASES[release]);
+const load = (path) => import(pathToFileURL(`${root}/dist/${path}.js`));
+const { AdminClient } = await load('admin/admin-client');
+const { backUp } = await load('backup/backup');
+const { ClusterLink } = await load('backup/cluster-link');
+const { openRepository } = await load('backup/repository/repository');
+const { createCluster } = await load('testing/cluster');
+const { CqlServer } = await load('transfer/cassandra/server');
 
 const YEAR_2100_MS = Date.UTC(2100, 0);
 
@@ -35,8 +42,10 @@ async function writeKeys(redis) {
   }
   await redis.function('LOAD', "#!lua name=lib\nredis.register_function('seven', function() return 7 end)");
   await redis.config('SET', 'maxmemory-policy', 'volatile-ttl');
+  await redis.call('FT.CREATE', 'fields', 'PREFIX', 1, 'hash:', 'SCHEMA', 'e1001', 'TAG');
   await redis.select(3);
   await redis.set('string', 'of database 3');
+  await redis.call('JSON.SET', 'document', '$', '{"a":[1.5,"b"]}');
   await redis.select(0);
 }
 
@@ -67,25 +76,38 @@ async function addSeal(link, repository) {
   await backUp({ link, repository, follow, report, signal: stop.signal });
 }
 
-const target = fileURLToPath(new URL(`../test/backup-samples/${process.argv[2] ?? ''}`, import.meta.url));
+const inTests = (path) => fileURLToPath(new URL(`../test/${path}`, import.meta.url));
+const target = inTests(`backup-samples/${release}`);
 // Fails if the sample exists.
 mkdirSync(target);
-const options = { postgres: 'off', superuser: 'admin', 'superuser-password': 'admin-secret' };
+const access = { superuser: 'admin', 'superuser-password': 'admin-secret' };
+const options = { postgres: 'off', 'flush-interval-ms': 60_000, 'wal-segment-bytes': 1 << 20, ...access };
 const cluster = await createCluster({ nodes: 1, tablets: 3, options, startTimeout_ms: 120_000 });
-const [{ host, ports }] = cluster.nodes;
+const [node] = cluster.nodes;
+const { host, ports } = node;
 const redis = new Redis({ host, port: ports.redisSingle, username: 'admin', password: 'admin-secret' });
-const cql = new CqlServer(`cassandra://admin:admin-secret@${host}:${ports.cql}`);
+redis.on('error', () => undefined);
+const openCql = () => new CqlServer(`cassandra://admin:admin-secret@${host}:${ports.cql}`);
+let cql = openCql();
 try {
   const admin = new AdminClient({ host, port: ports.admin }, 60_000);
   const link = await ClusterLink.open({ first: admin, clientOf: () => admin });
   const repository = await openRepository({ target, passphrase: 'sample passphrase' }, { create: true });
   await writeKeys(redis);
   await writeRows(cql);
+  // What came before a stop is in the store. What comes after it is only in the log, and in the second restore point.
+  cql.close();
+  await cluster.stop(node);
+  await cluster.start(node);
+  cql = openCql();
   await addSeal(link, repository);
   await redis.set('string', 'second', 'KEEPTTL');
   await redis.del('deleted');
   await cql.change('DELETE FROM shop.t USING TIMESTAMP 2000 WHERE k = 1');
   await addSeal(link, repository);
+  await cluster.kill(node);
+  const archive = inTests(`data-samples/${release}.tar.gz`);
+  execFileSync('tar', ['-czf', archive, '--owner=0', '--group=0', '--numeric-owner', '-C', node.dataFolder, '.']);
 } finally {
   redis.disconnect();
   cql.close();
