@@ -3,11 +3,9 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Live } from '../../src/admin/console-api.ts';
 import type { DoctorReport, Finding } from '../../src/admin/doctor/checkup.ts';
-import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
-import { buildRelease, hasRelease } from '../support/released-build.ts';
-import { StartedNodes } from '../support/started-nodes.ts';
 
 const WAIT_MS = 90_000;
 const POLL = { timeout: WAIT_MS, interval: 250 };
@@ -85,27 +83,6 @@ test('the console does not blame a node that has answered while it waits for ano
   await script;
   expect(findings.filter(({ code, node = busy.id }) => code === 'node-unchecked' && node !== busy.id)).toEqual([]);
 });
-
-test.skipIf(!hasRelease)(
-  'a node that is too old to be checked is not called slow, and is healthy',
-  async () => {
-    const nodes = await StartedNodes.make('--postgres=off', '--tablets=1');
-    onTestFinished(() => nodes.close());
-    const members = (await freeAddresses(3)).slice(0, 3) as [NodeAddress, NodeAddress, NodeAddress];
-    nodes.script = await buildRelease('0.2');
-    await nodes.startAll(members, WAIT_MS);
-    const doctor = () => command(members[0], 'doctor');
-    const unchecked = (names: string) => expect.stringMatching(`ADVICE: the release on ${names} is too old`);
-    await expect.poll(doctor, POLL).toMatchObject({ code: 0, stdout: unchecked('.*') });
-
-    await nodes.stop(0);
-    nodes.script = undefined;
-    await nodes.start(0, members[0], members).ready(WAIT_MS);
-    await expect.poll(doctor, POLL).toMatchObject({ stdout: unchecked('node-[23], node-[23]') });
-    expect((await doctor()).stdout).not.toContain('in time');
-  },
-  3 * WAIT_MS,
-);
 
 test('a member that restarts tells its peers that it is starting', async () => {
   // It answers as a starting node while it waits for a member that stands still.

@@ -64,6 +64,13 @@ export class StartedNodes {
     return (await Promise.all(commands.map((command) => command.ended))).map(({ code }) => code);
   }
 
+  /** All at the same moment, with the programs that they have started. */
+  async kill(...nodes: readonly number[]): Promise<void> {
+    const commands = nodes.map((node) => this.#running[node] as RunningCommand);
+    for (const command of commands) command.killGroup();
+    await Promise.all(commands.map((command) => command.ended));
+  }
+
   async close(): Promise<void> {
     await killCommands();
     await rm(this.#folder, { recursive: true, force: true });

@@ -24,6 +24,7 @@ export async function withDoors<T>(
     contactPoints: [`${host}:${ports.cql}`],
     protocolOptions: { port: ports.cql },
     ...(ca && { sslOptions: { ca } }),
+    socketOptions: { connectTimeout: 60_000, readTimeout: 60_000 },
     credentials: { username, password },
     policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
   });

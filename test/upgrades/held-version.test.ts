@@ -1,4 +1,4 @@
-/** From release 0.3 to this build with the cluster version held, back to 0.3, and on to version 4; with TLS, users, two SQL groups and a running backup. */
+/** From release 0.4 to this build with the cluster version held, back to 0.4, and on to version 5; with TLS, users, two SQL groups and a running backup. */
 import { readFileSync } from 'node:fs';
 import { chmod } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
@@ -20,7 +20,7 @@ import { withDoors } from '../support/with-doors.ts';
 
 const WAIT_MS = 120_000;
 const POLL = { timeout: WAIT_MS, interval: 200 };
-const HOLD = '--hold-cluster-version=3';
+const HOLD = '--hold-cluster-version=4';
 const THIS_BUILD = undefined;
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
 
@@ -29,8 +29,6 @@ let members: NodeAddress[];
 let spare: NodeAddress;
 let release: string;
 let steps = 0;
-/** By member: the command that it was last started with. */
-const scripts: (string | undefined)[] = [];
 
 const member = (node: number) => members[node] as NodeAddress;
 const folder = (name: string) => join(dirname(nodes.dataOf(0)), name);
@@ -43,8 +41,6 @@ const command = (script: string | undefined, { host, ports }: NodeAddress, ...ar
 const finish = (at: NodeAddress) => command(THIS_BUILD, at, 'upgrade', 'finish');
 const restore = (script: string | undefined) => command(script, spare, 'restore', folder('backups'));
 const tlsOf = ({ host }: NodeAddress) => `--tls-dir=${folder(`certificates/${host}`)}`;
-/** 0.3 tries a failed seal again after 250 ms, and with a longer hold it collides with its own last attempt for ever. */
-const pauseOf = (script: string | undefined) => `--max-pause-ms=${script === THIS_BUILD ? 2_000 : 200}`;
 const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
 
 /** In the database of the second group; resolves with the number of rows. */
@@ -52,16 +48,6 @@ function inShop(at: NodeAddress, statement: string): Promise<number | null | und
   return withDoors(doorsOf(at, 'shop'), 'admin', (_redis, _cql, sql) =>
     vi.waitFor(async () => (await sql?.query(statement))?.rowCount, POLL),
   );
-}
-
-/** 0.3 may refuse a pipelined write when a restarted node gets its leadership back. This build must not. */
-async function piped(send: () => Promise<unknown>): Promise<unknown> {
-  try {
-    return await send();
-  } catch (error) {
-    if (!scripts.includes(release) || !/TRYAGAIN the leader gave the command back/.test(String(error))) throw error;
-    return piped(send);
-  }
 }
 
 /** A new user writes through every door. */
@@ -74,10 +60,10 @@ async function write(at: NodeAddress): Promise<void> {
   await withDoors(doorsOf(at), user, async (redis, cql, sql) => {
     await Promise.all(
       KEYS.flatMap((id) => [
-        piped(() => redis.incr(`count:${id}`)),
-        piped(() => redis.hset(`hash:${id}`, user, 'x'.repeat(1_000))),
-        piped(() => redis.eval("return redis.call('RPUSH', KEYS[1], 'x')", 1, `list:${id}`)),
-        piped(() => redis.xadd(`stream:${id}`, '*', 'by', user)),
+        redis.incr(`count:${id}`),
+        redis.hset(`hash:${id}`, user, 'x'.repeat(1_000)),
+        redis.eval("return redis.call('RPUSH', KEYS[1], 'x')", 1, `list:${id}`),
+        redis.xadd(`stream:${id}`, '*', 'by', user),
         cql.execute(`INSERT INTO k.t (id, price, step, tags) VALUES (${id}, 1.50, ${step}, ['a']) USING TTL 9999`),
       ]),
     );
@@ -105,9 +91,8 @@ async function check(at: NodeAddress): Promise<void> {
 }
 
 function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
-  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', pauseOf(script)];
+  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', '--max-pause-ms=2000'];
   nodes.script = script;
-  scripts[node] = script;
   return nodes.start(node, member(node), members, tlsOf(member(node)), ...backup, ...flags);
 }
 
@@ -145,9 +130,9 @@ test('by default no version is held', () => {
   expect(OPTIONS['hold-cluster-version']).toMatchObject({ default: NEWEST_VERSION, max: NEWEST_VERSION });
 });
 
-describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
+describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
   beforeAll(async () => {
-    release = await buildRelease('0.3');
+    release = await buildRelease('0.4');
     const access = ['--auth=on', '--superuser=admin', '--superuser-password=admin-secret'];
     nodes = await StartedNodes.make(`--postgres=${hasPostgres ? 'on' : 'off'}`, '--tablets=3', ...access);
     // PostgreSQL may run under another account.
@@ -180,51 +165,39 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
     for (const at of [member(0), member(1)]) {
       expect(await versionFindings(at)).toEqual({
         'mixed-versions': 'an older release runs on node-3',
-        'version-held': 'the cluster version is held at 3 by node-1',
+        'version-held': 'the cluster version is held at 4 by node-1',
       });
     }
-    expect(await finish(member(1))).toMatchObject(refusal(/cannot be finished: node-3 runs Folkmoot 0\.3/));
+    expect(await finish(member(1))).toMatchObject(refusal(/cannot be finished: node-3 runs Folkmoot 0\.4/));
     expect(await finish(member(2))).toMatchObject(refusal(/cannot be finished: .* runs an older release/));
   });
 
-  test('runs this build at version 3', async () => {
+  test('runs this build at version 4', async () => {
     await roll([2], THIS_BUILD, HOLD);
-    const held = { clusterVersion: 3, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
+    const held = { clusterVersion: 4, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject(held);
-    expect((await command(THIS_BUILD, member(1), 'status')).stdout).toContain('cluster version 3 is held by node-1');
+    expect((await command(THIS_BUILD, member(1), 'status')).stdout).toContain('cluster version 4 is held by node-1');
     expect(Object.keys(await versionFindings(member(1)))).toEqual(['version-held']);
   });
 
-  test('its backup is restored by 0.3, and refused by 0.2', async () => {
-    await untilBackedUp();
-    await startAlone(3, release);
-    expect(await restore(await buildRelease('0.2'))).toMatchObject(refusal(/newer version/));
+  test('its backup is restored by 0.4, and refused by 0.3', async () => {
+    await Promise.all([untilBackedUp(), startAlone(3, release)]);
+    expect(await restore(await buildRelease('0.3'))).toMatchObject(refusal(/newer version/));
     expect(await restore(release)).toMatchObject({ code: 0 });
     await check(spare);
-    await nodes.stop(3);
+    await nodes.kill(3);
   });
 
-  test('returns to 0.3 with all data, and its backup goes on', async () => {
+  test('returns to 0.4 with all data, and its backup goes on', async () => {
     await roll([0, 1, 2], release);
     await untilBackedUp();
   });
 
-  test('a new cluster can be held, too, and takes a backup of 0.3', async () => {
-    await startAlone(4, THIS_BUILD, HOLD);
-    expect(await statusOf(spare)).toMatchObject({ clusterVersion: 3 });
-    expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
-    await check(spare);
-  });
-
   test('finishes by one command and without a restart, once all nodes answer', async () => {
-    await roll([0, 1], THIS_BUILD, HOLD);
-    await nodes.stop(2);
+    await nodes.stop(0, 1, 2);
+    await Promise.all([0, 1].map((node) => start(node, THIS_BUILD, HOLD).ready(WAIT_MS)));
     expect(await finish(member(0))).toMatchObject(refusal(/cannot be finished: node-3 does not answer/));
     await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
-    const preferNone = () => command(THIS_BUILD, member(2), 'prefer-zone', 'none');
-    expect(await preferNone()).toMatchObject(refusal(/held at 3: "folkmoot upgrade finish"/));
-    const setDocument = () => withDoors(doorsOf(member(0)), 'admin', (redis) => redis.call('JSON.SET', 'j', '$', '1'));
-    await expect(setDocument()).rejects.toThrow(/JSON documents.*held at 3/);
 
     expect(await finish(member(1))).toMatchObject({
       code: 0,
@@ -234,29 +207,26 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
       expect(await readIdentity(new RealDisk(), nodes.dataOf(node))).toMatchObject({ clusterVersion: 5 });
       expect(await statusOf(at)).not.toHaveProperty('clusterVersionHeld');
     }
-    expect(await preferNone()).toMatchObject({ code: 0 });
-    expect(await setDocument()).toBe('OK');
     expect(await versionFindings(member(0))).toEqual({});
     expect(await finish(member(0))).toMatchObject({ code: 0, stdout: expect.stringContaining('was finished already') });
     await write(member(0));
     for (const at of members) await check(at);
   });
 
-  test('its backup goes on, and its data stays away from version 3', async () => {
-    await untilBackedUp();
-    expect(await command(release, member(0), 'backup', folder('refused'), pauseOf(release))).toMatchObject(
+  test('its backup goes on, and its data stays away from version 4', async () => {
+    await Promise.all([untilBackedUp(), startAlone(4, THIS_BUILD, HOLD)]);
+    expect(await command(release, member(0), 'backup', folder('refused'), '--max-pause-ms=2000')).toMatchObject(
       refusal(/command is older than the cluster/),
     );
-    expect(await restore(release)).toMatchObject(refusal(/newer version/));
-    expect(await restore(THIS_BUILD)).toMatchObject(refusal(/data of cluster version 5/));
-    await nodes.stop(4);
-    await startAlone(5, THIS_BUILD);
+    for (const script of [release, THIS_BUILD])
+      expect(await restore(script)).toMatchObject(refusal(/data of cluster version 5/));
+    expect(await finish(spare)).toMatchObject({ code: 0 });
     expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
     await check(spare);
-    await nodes.stop(5);
+    await nodes.kill(4);
   });
 
-  test('then 0.3 stays out, and a node that still has the option just works', async () => {
+  test('then 0.4 stays out, and a node that still has the option just works', async () => {
     await nodes.stop(0);
     expect(await start(0, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
     expect(await finish(member(1))).toMatchObject({
@@ -265,9 +235,11 @@ describe.skipIf(!hasRelease)(`a cluster of 0.3${needsRelease}`, () => {
     });
     // As if it had been stopped, to be rolled back, just before it stored the new version.
     const [disk, data] = [new RealDisk(), nodes.dataOf(0)];
-    await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 3 });
+    await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 4 });
     await start(0, release).printed(/this cluster needs Folkmoot 0\.5/);
-    await nodes.stop(0);
+    const newcomer = nodes.start(5, spare, members, tlsOf(spare));
+    await newcomer.printed(/this cluster needs Folkmoot 0\.5/);
+    await nodes.kill(0, 5);
     const late = start(0, THIS_BUILD, HOLD);
     await late.ready(WAIT_MS);
     await late.printed(/--hold-cluster-version can be left out/);

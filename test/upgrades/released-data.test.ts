@@ -1,20 +1,27 @@
-/** A data folder that an earlier release wrote, partly in its store and partly only in its log, opens with this build. */
-
-import { chmod, mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import cassandra from 'cassandra-driver';
-import { Redis } from 'ioredis';
-import pg from 'pg';
-import { expect, onTestFinished, test } from 'vitest';
-import type { NodePorts } from '../../src/cluster/view.ts';
-import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
-import { freePorts } from '../support/ports.ts';
+/**
+ * Releases 0.1 and 0.2 are below the version floor. Their nodes do not run beside this build, but it opens a whole cluster
+ * of theirs, whose data is partly in the stores and partly only in the logs, and does so while one member is dead.
+ */
+import { chmod } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import type cassandra from 'cassandra-driver';
+import type { Redis } from 'ioredis';
+import type pg from 'pg';
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { NEWEST_VERSION } from '../../src/cluster/cluster-version.ts';
+import { readIdentity } from '../../src/cluster/membership/identity.ts';
+import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { RealDisk } from '../../src/node/real-disk.ts';
+import { adminOf, command } from '../support/asking.ts';
+import type { RunningCommand } from '../support/command.ts';
+import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
+import { StartedNodes } from '../support/started-nodes.ts';
+import { withDoors } from '../support/with-doors.ts';
 
-const HOST = '127.0.0.1';
 const WAIT_MS = 120_000;
+const POLL = { timeout: WAIT_MS, interval: 200 };
+const THIS_BUILD = undefined;
 const KEY_BYTES_MAX = 1850;
 const YEAR_2100_MS = Date.UTC(2100, 0);
 /** Collections: packed into one record, and with a record for each element. */
@@ -27,105 +34,117 @@ interface Clients {
   readonly sql: pg.Pool | undefined;
 }
 
-test.skipIf(!hasRelease).each(['0.1', '0.2'] as const)(
-  `data and users of release %s are read and changed${hasPostgres ? '' : ' (no SQL: PostgreSQL is missing)'}${needsRelease}`,
-  async (version) => {
-    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-release-'));
-    onTestFinished(async () => {
-      await killCommands();
-      await rm(folder, { recursive: true, force: true, maxRetries: 10 });
-    });
-    // PostgreSQL may run under another account.
-    await chmod(folder, 0o755);
-    const release = await buildRelease(version);
-    const ports = await freePorts();
+describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${needsRelease}`, (version) => {
+  const refusal = new RegExp(`Folkmoot 0\\.${version} cannot run beside .*: upgrade the nodes one release at a time`);
+  /** It has views and streams, too. */
+  const isSecond = version === 2;
+  let nodes: StartedNodes;
+  let members: [NodeAddress, NodeAddress, NodeAddress];
+  let release: string;
 
-    let node = await start(folder, ports, release);
-    await withClients(ports, 'admin', async (clients) => {
+  function start(node: number, script: string | undefined): RunningCommand {
+    nodes.script = script;
+    return nodes.start(node, members[node] as NodeAddress, members);
+  }
+  const serve = (script: string | undefined, ...some: number[]) =>
+    Promise.all(some.map((node) => start(node, script).ready(WAIT_MS)));
+
+  beforeAll(async () => {
+    release = await buildRelease(`0.${version}`);
+    nodes = await StartedNodes.make(
+      `--postgres=${hasPostgres ? 'on' : 'off'}`,
+      '--tablets=2',
+      '--auth=on',
+      '--superuser=admin',
+      '--superuser-password=admin-secret',
+      '--flush-interval-ms=60000',
+      `--request-timeout-ms=${WAIT_MS}`,
+    );
+    // PostgreSQL may run under another account.
+    await chmod(dirname(nodes.dataOf(0)), 0o755);
+    members = (await freeAddresses(3)).slice(0, 3) as typeof members;
+    await serve(release, 0, 1, 2);
+    await withClients(members[0], 'admin', async (clients) => {
       await createSchemaAndUser(clients);
-      await createPrices(clients, version === '0.2');
+      await createPrices(clients, isSecond);
       await write(clients, 'stored');
       await writePrices(clients, '1.5');
+      if (isSecond) await writeStream(clients.redis);
     });
-    node.signal('SIGTERM');
-    await node.ended;
-    node = await start(folder, ports, release);
-    await withClients(ports, 'admin', async (clients) => {
+  });
+
+  afterAll(() => nodes.close());
+
+  test('is checked by the doctor of this build, as far as that release tells', async () => {
+    const advice = expect.stringMatching(/ADVICE: the release on .* is too old/);
+    const login = ['--user=admin', '--password=admin-secret'];
+    await expect.poll(() => command(members[0], 'doctor', ...login), POLL).toMatchObject({ code: 0, stdout: advice });
+  });
+
+  test('refuses a node of this build, whose folder can go back', async () => {
+    // A node that stops writes its store.
+    await nodes.stop(0, 1, 2);
+    const [first, second, early] = [start(0, release), start(1, release), start(2, THIS_BUILD)];
+    await Promise.all([early.printed(refusal), first.printed(refusal)]);
+    expect(await adminOf(members[2]).clusterProblems()).not.toEqual([]);
+    await nodes.stop(2);
+    const { clusterVersion = 1 } = await readIdentity(new RealDisk(), nodes.dataOf(2));
+    expect(clusterVersion).toBe(version);
+    await Promise.all([first.ready(WAIT_MS), second.ready(WAIT_MS), serve(release, 2)]);
+    await withClients(members[2], 'admin', async (clients) => {
       await write(clients, 'logged');
       await writePrices(clients, '1.50');
     });
-    node.killGroup();
-    await node.ended;
+  });
 
-    node = await start(folder, ports);
-    await withClients(ports, 'anna', async (clients) => {
+  test('is opened by this build without one member, and serves at version 3', async () => {
+    await nodes.kill(0, 1, 2);
+    await serve(THIS_BUILD, 0, 1);
+    await withClients(members[0], 'anna', async (clients) => {
       await write(clients, 'new');
       for (const name of ['stored', 'logged', 'new']) {
         await readAndChangeKeys(clients.redis, name);
         await readAndChangeRows(clients, name);
       }
-      await readPricesByValue(clients, version === '0.2');
+      await readPricesByValue(clients, isSecond);
+      if (isSecond) await readAndChangeStream(clients.redis);
+      await switchWriteOrder(clients.cql);
+      await expect(clients.redis.call('JSON.SET', 'j', '$', '1')).rejects.toThrow('upgrade, start or remove node-3');
       await expect(clients.redis.auth('anna', 'wrong')).rejects.toThrow('WRONGPASS');
+      await clients.cql.execute("CREATE ROLE ben WITH LOGIN = true AND SUPERUSER = true AND PASSWORD = 'ben-secret'");
       await clients.cql.execute("ALTER ROLE admin WITH PASSWORD = 'changed'");
       expect(await clients.redis.auth('admin', 'changed')).toBe('OK');
     });
-    node.signal('SIGTERM');
-    await node.ended;
-  },
-  4 * WAIT_MS,
-);
-
-async function start(folder: string, ports: NodePorts, script?: string): Promise<RunningCommand> {
-  const flags = [
-    `--data=${join(folder, 'data')}`,
-    `--postgres=${hasPostgres ? 'on' : 'off'}`,
-    '--tablets=2',
-    '--superuser=admin',
-    '--flush-interval-ms=60000',
-    `--request-timeout-ms=${WAIT_MS}`,
-    ...portFlags(ports),
-  ];
-  const node = new RunningCommand(
-    ['start', ...flags],
-    { FOLKMOOT_SUPERUSER_PASSWORD: 'admin-secret' },
-    undefined,
-    script,
-  );
-  await node.ready(WAIT_MS);
-  return node;
-}
-
-async function withClients(
-  ports: NodePorts,
-  username: string,
-  use: (clients: Clients) => Promise<void>,
-): Promise<void> {
-  const password = `${username}-secret`;
-  const redis = new Redis({ host: HOST, port: ports.redisSingle, username, password, lazyConnect: true });
-  const cql = new cassandra.Client({
-    contactPoints: [`${HOST}:${ports.cql}`],
-    credentials: { username, password },
-    policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
-    socketOptions: { connectTimeout: WAIT_MS, readTimeout: WAIT_MS },
+    const waiting = { clusterVersion: 3, upgradeWaitsFor: ['node-3'], replicationFactor: 3 };
+    expect(await adminOf(members[1]).status()).toMatchObject(waiting);
   });
-  const sql = hasPostgres
-    ? new pg.Pool({ host: HOST, port: ports.postgres, user: username, password, database: 'postgres' })
-    : undefined;
-  try {
-    if (sql !== undefined) {
-      sql.on('error', () => undefined);
-      await expect.poll(() => sql.query('SELECT txid_current()'), { timeout: WAIT_MS, interval: 250 }).toBeDefined();
-    }
+
+  test('takes the member back with this build only, and then has the newest version', async () => {
+    await start(2, release).printed(refusal);
+    await nodes.kill(2);
+    await serve(THIS_BUILD, 2);
+    await expect.poll(() => adminOf(members[2]).status(), POLL).toMatchObject({ clusterVersion: NEWEST_VERSION });
+    await nodes.stop(0);
+    await withClients(members[2], 'ben', async (clients) => {
+      expect(await clients.redis.call('JSON.SET', 'j', '$', '1')).toBe('OK');
+      expect(await clients.redis.get(longKey('logged'))).toBe(`${'logged'.repeat(50_000)}!`);
+      await readPricesByValue(clients, isSecond);
+      if (clients.sql) expect((await clients.sql.query('SELECT * FROM items WHERE n = 2')).rowCount).toBe(3);
+    });
+    expect((await start(0, release).ended).stderr).toMatch(/not the identity of a node of this version|newer Folkmoot/);
+  });
+});
+
+function withClients(at: NodeAddress, user: string, use: (clients: Clients) => Promise<void>): Promise<void> {
+  return withDoors(at, user, async (redis, cql, sql) => {
+    if (sql) await vi.waitFor(() => sql.query('SELECT txid_current()'), POLL);
     await use({ redis, cql, sql });
-  } finally {
-    redis.disconnect();
-    await Promise.all([cql.shutdown(), sql?.end()]);
-  }
+  });
 }
 
 async function createSchemaAndUser({ cql, sql }: Clients): Promise<void> {
   await cql.execute("CREATE ROLE anna WITH LOGIN = true AND SUPERUSER = true AND PASSWORD = 'anna-secret'");
-  await cql.execute("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+  await cql.execute("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}");
   await cql.execute('CREATE TABLE shop.items (name text, n int, label text, tags list<text>, PRIMARY KEY (name, n))');
   await cql.execute('CREATE INDEX ON shop.items (label)');
   await sql?.query('CREATE TABLE items (name text PRIMARY KEY, n int)');
@@ -189,6 +208,29 @@ async function readAndChangeRows({ cql, sql }: Clients, name: string): Promise<v
   expect(await labelled(`${name}!`)).toEqual([[2, ['a', 'b']]]);
   if (sql === undefined) return;
   expect((await sql.query('UPDATE items SET n = n + 1 WHERE name = $1 RETURNING n', [name])).rows).toEqual([{ n: 2 }]);
+}
+
+async function writeStream(redis: Redis): Promise<void> {
+  for (const id of ['1-1', '1-2']) await redis.xadd('events', id, 'field', 'value');
+  await redis.xgroup('CREATE', 'events', 'workers', 0);
+  await redis.xreadgroup('GROUP', 'workers', 'one', 'STREAMS', 'events', '>');
+}
+
+/** Release 0.2 did not count the records of groups. Their first change makes up for that. */
+async function readAndChangeStream(redis: Redis): Promise<void> {
+  const uncounted = await redis.memory('USAGE', 'events');
+  expect(await redis.xack('events', 'workers', '1-1')).toBe(1);
+  expect(await redis.xpending('events', 'workers')).toEqual([1, '1-2', '1-2', [['one', '1']]]);
+  expect(await redis.memory('USAGE', 'events')).toBeGreaterThan(uncounted as number);
+}
+
+async function switchWriteOrder(cql: cassandra.Client): Promise<void> {
+  const { rows } = await cql.execute("SELECT value FROM system_views.settings WHERE name = 'write_order'");
+  expect(rows[0]?.['value']).toBe('arrival');
+  await cql.execute("UPDATE system_views.settings SET value = 'timestamp' WHERE name = 'write_order'");
+  await cql.execute("DELETE FROM shop.items WHERE name = 'stored'");
+  await cql.execute("INSERT INTO shop.items (name, n) VALUES ('stored', 9) USING TIMESTAMP 1");
+  expect((await cql.execute("SELECT * FROM shop.items WHERE name = 'stored'")).rows).toEqual([]);
 }
 
 async function createPrices({ cql }: Clients, hasViews: boolean): Promise<void> {

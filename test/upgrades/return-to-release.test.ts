@@ -1,8 +1,11 @@
-/** What this build stores at cluster version 3, release 0.3 reads alike and goes on with; and the other way round. */
+/** What this build stores under a hold, the release of that version reads alike and goes on with; and the other way round. */
+import { dirname, join } from 'node:path';
 import type cassandra from 'cassandra-driver';
 import type { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { adminOf } from '../support/asking.ts';
+import { RunningCommand } from '../support/command.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 import { withDoors } from '../support/with-doors.ts';
@@ -15,14 +18,39 @@ const ROWS = 6_000;
 
 let nodes: StartedNodes;
 let address: NodeAddress;
-let release: string;
+let spare: NodeAddress;
+let rounds = 0;
 
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, at) => at);
 const atDoors = <T>(use: (redis: Redis, cql: cassandra.Client) => Promise<T>) => withDoors(address, 'admin', use);
 
-function start(script: string | undefined): Promise<void> {
-  nodes.script = script;
-  return nodes.start(0, address, [address], ...(script ? [] : ['--hold-cluster-version=3'])).ready(WAIT_MS);
+const read = (at = address) =>
+  withDoors(at, 'admin', async (redis, cql) => [await readKeys(redis), await readRows(cql)]);
+const command = (script: string | undefined, { host, ports }: NodeAddress, ...args: string[]) =>
+  new RunningCommand([...args, `--host=${host}:${ports.admin}`], {}, undefined, script).ended;
+const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
+
+/** A release, or this build with the cluster version that it holds. */
+type Build = '0.3' | '0.4' | 3 | 4;
+
+async function start(build: Build, node = 0, at = address): Promise<void> {
+  const isThis = typeof build === 'number';
+  nodes.script = isThis ? undefined : await buildRelease(build);
+  await nodes.start(node, at, [at], ...(isThis ? [`--hold-cluster-version=${build}`] : [])).ready(WAIT_MS);
+}
+
+/** The build that runs writes one more round, and `reader` takes its place. */
+async function writeAndHandTo(reader: Build): Promise<void> {
+  const round = ++rounds;
+  await atDoors((redis, cql) => Promise.all([writeKeys(redis, round), writeRows(cql, round)]));
+  const written = await read();
+  await nodes.stop(0);
+  await start(reader);
+  // It loses to the tombstone that the expired row has left.
+  await atDoors((_redis, cql) => cql.execute(`INSERT INTO k.t (p, c, v) VALUES (${round}, 8, 0) USING TIMESTAMP 1`));
+  const [keys, rows] = await read();
+  expect(rows).toEqual(written[1]);
+  expect(keys).toEqual(written[0]);
 }
 
 async function writeKeys(redis: Redis, round: number): Promise<void> {
@@ -65,6 +93,7 @@ async function readKeys(redis: Redis): Promise<unknown[]> {
       set: () => [redis.smembers(key), redis.scard(key)],
       hash: () => [redis.hgetall(key), redis.hlen(key), redis.call('HPEXPIRETIME', key, 'FIELDS', 2, '1:1', '2:1')],
       stream: () => [redis.xrange(key, '-', '+'), redis.xinfo('GROUPS', key), redis.xpending(key, 'group1')],
+      'ReJSON-RL': () => [redis.call('JSON.GET', key)],
       string: () => [redis.getBuffer(key).then((value) => value?.toString('latin1'))],
     };
     replies.push([key, await redis.object('ENCODING', key), await Promise.all(reads[await redis.type(key)]?.() ?? [])]);
@@ -101,19 +130,12 @@ async function readRows(cql: cassandra.Client): Promise<string[]> {
   return results.flatMap(({ rows }) => rows.map((row) => row.values().join()));
 }
 
-describe.skipIf(!hasRelease)(`a data folder at cluster version 3${needsRelease}`, () => {
+describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
   beforeAll(async () => {
-    release = await buildRelease('0.3');
     const access = ['--auth=on', '--superuser=admin', '--superuser-password=admin-secret'];
     nodes = await StartedNodes.make('--postgres=off', '--tablets=3', ...access);
-    [address] = (await freeAddresses(1)) as [NodeAddress];
-  }, WAIT_MS);
-
-  afterAll(() => nodes.close());
-
-  test('is read alike by 0.3 and by this build, whichever has written it', { timeout: 3 * WAIT_MS }, async () => {
-    const read = () => atDoors(async (redis, cql) => [await readKeys(redis), await readRows(cql)]);
-    await start(undefined);
+    [address, spare] = (await freeAddresses(2)) as [NodeAddress, NodeAddress];
+    await start(3);
     await atDoors(async (_redis, cql) => {
       await cql.execute("CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
       await cql.execute('CREATE TABLE k.wide (p int, c int, v int, PRIMARY KEY (p, c))');
@@ -126,18 +148,58 @@ describe.skipIf(!hasRelease)(`a data folder at cluster version 3${needsRelease}`
         'CREATE MATERIALIZED VIEW k.by_v AS SELECT * FROM k.t WHERE v IS NOT NULL AND p IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, p, c)',
       );
     });
-    for (const [at, reader] of [release, undefined, release].entries()) {
-      await atDoors((redis, cql) => Promise.all([writeKeys(redis, at + 1), writeRows(cql, at + 1)]));
-      const written = await read();
-      await nodes.stop(0);
-      await start(reader);
-      // It loses to the tombstone that the expired row has left.
-      await atDoors((_redis, cql) =>
-        cql.execute(`INSERT INTO k.t (p, c, v) VALUES (${at + 1}, 8, 0) USING TIMESTAMP 1`),
-      );
-      const [keys, rows] = await read();
-      expect(rows).toEqual(written[1]);
-      expect(keys).toEqual(written[0]);
+  });
+
+  afterAll(() => nodes.close());
+
+  test('goes from this build at version 3 to release 0.3, and back', async () => {
+    await writeAndHandTo('0.3');
+    const finish = await command(undefined, address, 'upgrade', 'finish');
+    expect(finish).toMatchObject(refusal(/cannot be finished: .* runs an older release/));
+    await writeAndHandTo(3);
+  });
+
+  test('gives a backup at version 3 that 0.3 restores, and 0.2 refuses', async () => {
+    const target = join(dirname(nodes.dataOf(0)), 'backups');
+    const [backup] = await Promise.all([command(undefined, address, 'backup', target), start('0.3', 1, spare)]);
+    expect(backup).toMatchObject({ code: 0 });
+    expect(await command(await buildRelease('0.2'), spare, 'restore', target)).toMatchObject(refusal(/newer version/));
+    expect(await command(await buildRelease('0.3'), spare, 'restore', target)).toMatchObject({ code: 0 });
+    expect(await read(spare)).toEqual(await read());
+    await nodes.kill(1);
+  });
+
+  test('gets the features of version 4 when the hold moves there', async () => {
+    const preferNone = () => command(undefined, address, 'prefer-zone', 'none');
+    const setDocument = () => atDoors((redis) => redis.call('JSON.SET', 'document', '$', '{"a":[1.5,"b"]}'));
+    expect(await preferNone()).toMatchObject(refusal(/held at 3: "folkmoot upgrade finish"/));
+    await expect(setDocument()).rejects.toThrow(/JSON documents.*held at 3/);
+    await nodes.stop(0);
+    await start(4);
+    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 4, clusterVersionHeld: true });
+    expect(await preferNone()).toMatchObject({ code: 0 });
+    expect(await setDocument()).toBe('OK');
+    await atDoors((redis) => redis.call('FT.CREATE', 'counts', 'PREFIX', 1, 'hash:', 'SCHEMA', 'count', 'NUMERIC'));
+    const olderBackup = await command(
+      await buildRelease('0.3'),
+      address,
+      'backup',
+      join(dirname(nodes.dataOf(0)), 'no'),
+    );
+    expect(olderBackup).toMatchObject(refusal(/command is older than the cluster/));
+  });
+
+  test('goes from this build at version 4 to release 0.4, and back', async () => {
+    const found = () => atDoors((redis) => redis.call('FT.SEARCH', 'counts', `@count:[${rounds} inf]`, 'LIMIT', 0, 0));
+    for (const reader of ['0.4', 4] as const) {
+      await writeAndHandTo(reader);
+      await expect.poll(found, POLL).toEqual(expect.arrayContaining(['total_results', SIZES.length]));
     }
+  });
+
+  test('ignores the hold at 3 that is left in its options', async () => {
+    await nodes.stop(0);
+    await start(3);
+    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 5 });
   });
 });

@@ -2,9 +2,10 @@ import { expect, test } from 'vitest';
 import { CatalogLease, type CatalogLeaseOptions } from './catalog-lease.ts';
 
 // Changes from before cluster version 3 have no fence, so only the metadata leader knows of them.
-test('a tablet renews a lease, and only the metadata leader gives the first', () => {
+test('a tablet renews a lease, and only the metadata leader gives the first, from the version floor on', () => {
   let now_ms = 0;
   let leadsMetadata = false;
+  let isBelowFloor = false;
   const lease = new CatalogLease({
     clock: { monotonic_ms: () => now_ms, wall_ms: () => now_ms },
     logger: { info() {}, warn() {} },
@@ -12,7 +13,7 @@ test('a tablet renews a lease, and only the metadata leader gives the first', ()
     self: () => 1,
     metadataLeader: () => 0,
     leaders: () => [],
-    isBelowFloor: () => false,
+    isBelowFloor: () => isBelowFloor,
     timeout_ms: 60_000,
   } as unknown as CatalogLeaseOptions);
   const stateLater = () => {
@@ -22,7 +23,9 @@ test('a tablet renews a lease, and only the metadata leader gives the first', ()
   };
   lease.applied({ version: 0, index: 7 });
   expect(stateLater()).toBe('renewing');
-  leadsMetadata = true;
+  [leadsMetadata, isBelowFloor] = [true, true];
+  expect([stateLater(), lease.isBehind]).toEqual(['renewing', true]);
+  isBelowFloor = false;
   expect(stateLater()).toBe('held');
   leadsMetadata = false;
   expect(stateLater()).toBe('held');

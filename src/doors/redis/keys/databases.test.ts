@@ -55,11 +55,6 @@ test('a SELECT in a transaction does not undo one that was sent behind it', asyn
   expect(await last('SET a 2|SELECT 0|GET a')).toBe('1');
 });
 
-test('only commands of database 0 are forwarded in the version that nodes of 0.1 accept', () => {
-  const versionFor = (slot: number) => encodeRequest(Request.of('GET', 'a'), slot, false)[0];
-  expect([16_383, slotOfDatabase(1)].map(versionFor)).toEqual([1, 2]);
-});
-
 test('SCAN returns each key of a database once, in steps of COUNT', async () => {
   const keys = Array.from({ length: 1_000 }, (_, index) => `key${index}`);
   await last(`SELECT 15|MSET ${keys.join(' v ')} v`);
@@ -165,7 +160,8 @@ test('SWAPDB reaches blocked and watching clients, events and the cluster port',
 
 test('a node that has missed a SWAPDB cannot write', async () => {
   await last('SWAPDB 1 2');
-  const stale = encodeRequest(Request.of('SET', 'k', 'v'), slotOfDatabase(1), false);
+  const place = { lane: 1, position: 0, isFollowing: false, term: 2 ** 40, ticket: 0, endsClaim: false };
+  const stale = encodeRequest(Request.of('SET', 'k', 'v'), slotOfDatabase(1), false, 0, undefined, place);
   const reply = await new Promise((resolve) => doors.cluster.routers[1]?.call(1, Service.redisCommand, stale, resolve));
   expect(String(reply)).toContain('TRYAGAIN databases were swapped');
   expect(doors.cluster.entries().size).toBe(0);
