@@ -91,7 +91,7 @@ async function check(at: NodeAddress): Promise<void> {
 }
 
 function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
-  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=1000', '--max-pause-ms=2000'];
+  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=5000', '--max-pause-ms=2000'];
   nodes.script = script;
   return nodes.start(node, member(node), members, tlsOf(member(node)), ...backup, ...flags);
 }
