@@ -34,7 +34,7 @@ export interface LineageWatchOptions {
   readonly disk: Disk;
   readonly folder: string;
   readonly logger: Logger;
-  readonly transport: Pick<Transport, 'sendUrgent' | 'versionOf' | 'process'>;
+  readonly transport: Pick<Transport, 'sendUrgent' | 'process'>;
   readonly durableBatch: () => number;
   /** Of this node's metadata replica; 0 while it has none. */
   readonly generation: () => number;

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
-import { NEWEST_VERSION } from '../cluster-version.ts';
 import { compareLineage, type Incarnation, type Lineage } from './lineage.ts';
 import { saveLineage } from './lineage-file.ts';
 import { LineageWatch } from './lineage-watch.ts';
@@ -44,7 +43,7 @@ function witness(disk = new MemoryDisk()) {
     disk,
     folder: '/data',
     logger: silentLogger,
-    transport: { process: 1, versionOf: () => NEWEST_VERSION, sendUrgent: () => true },
+    transport: { process: 1, sendUrgent: () => true },
     durableBatch: () => 0,
     generation: () => 1,
     rolledBack: () => undefined,

@@ -14,7 +14,7 @@ test.each([600, 10_000])('only a peer whose support of %i ms is renewed without 
       ignored = [...deafTo];
     },
   };
-  const transport = { stats: () => ({ links: [link] }), versionOf: () => 2 } as unknown as Transport;
+  const transport = { stats: () => ({ links: [link] }), connected: () => false } as unknown as Transport;
   const watch = new StreamWatch(transport, liveness as Liveness, silentLogger, support_ms);
   // So far it may have been paused or killed just before a ping.
   watch.step(2_000 + support_ms);
