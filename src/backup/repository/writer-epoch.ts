@@ -12,6 +12,7 @@ import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import type { Files } from './files.ts';
 import { epochOf, placeOf } from './order.ts';
 import { inBatches, type Target } from './target.ts';
+import type { SealRef } from './types.ts';
 
 const FOLDER = 'writers';
 const EPOCH_NAME = /^writers\/(\d+)\.[0-9a-f]+$/;
@@ -70,6 +71,11 @@ export class WriterEpoch {
     );
   }
 
+  /** Releases before 0.5 begin no epoch. Only their seals show that this writer's would no longer come last. */
+  checkIsLast(seals: readonly SealRef[]): void {
+    if (seals.some(({ place }) => epochOf(place) > this.#epoch)) throw takenOver(this.#target);
+  }
+
   /** Throws as `confirm` does. */
   async isBeingDeleted(chain: string): Promise<boolean> {
     return [...(await this.confirm()).values()].includes(chain);
@@ -94,9 +100,9 @@ export function takenOver({ location }: Target): FolkmootError {
   return new FolkmootError('BACKUP_IN_USE', `another backup has written to ${location} meanwhile`, cure);
 }
 
-/** Keys that may not delete are good for backups without `--keep`. */
+/** Keys that may not delete are good for backups without `--keep`. It gives up at the first refusal. */
 export async function removeAll(target: Target, names: readonly string[]): Promise<void> {
-  await inBatches(names, (name) => target.remove(name).catch(() => undefined));
+  await inBatches(names, (name) => target.remove(name)).catch(() => undefined);
 }
 
 async function namesIn(target: Target): Promise<string[]> {

@@ -26,6 +26,8 @@ const sightings = new WeakMap<
 >();
 
 export class WriterLease {
+  /** How often the claim was found gone or another's. */
+  breaks = 0;
   readonly #files: Files;
   readonly #id = randomUUID();
   #timer: NodeJS.Timeout | undefined;
@@ -50,6 +52,7 @@ export class WriterLease {
 
   async check(): Promise<void> {
     const claim = await this.#read();
+    if (claim?.id !== this.#id) this.breaks += 1;
     const isRenewed = this.#isSeenToChange(claim);
     if (claim === null || claim.id === this.#id || !isAlive(claim, isRenewed)) return;
     throw new FolkmootError(

@@ -6,6 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Envelope } from './envelope.ts';
 import { Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
+import { wrongTimes } from './order.ts';
 import { parseRetention } from './retention.ts';
 import type { NewSeal } from './types.ts';
 import { Writer } from './writer.ts';
@@ -137,4 +138,52 @@ test('a claim that is being renewed holds, although its clock is far from ours',
   await writer.saveProgress('chain', 'half');
   await files.putJson('writer', { id: 'other', host: 'elsewhere', pid: 1, time_ms: 1 });
   await expect(Writer.open(files, 'one')).rejects.toThrow('process 1 on elsewhere');
+});
+
+/** As releases before 0.5 name them. They begin no epoch. */
+function storeEarlierSeal(files: Files, chain: string, number: number, time_ms: number): Promise<void> {
+  return files.putJson(`seals/${chain}/0000000${number}-${time_ms}-0123abcd`, { clusterId: 'one' });
+}
+
+test('one that was replaced by an earlier release saves nothing behind the seals of that release', async () => {
+  const target = new FolderTarget(newFolder());
+  const { files, writer, storeFull } = await takeOver(target);
+  const full = await storeFull(10);
+  const parent = await writer.commit({ ...full, parent: await writer.commit(full) });
+  await storeEarlierSeal(files, full.chain, 3, 20);
+  await target.remove('writer');
+  await expect(writer.commit({ ...full, parent, time_ms: 30 })).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+  await expect(writer.newestFull()).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+  const { name } = await (await takeOver(target)).writer.commit({ ...full, parent, time_ms: 40 });
+  expect((await files.seals()).at(-1)).toMatchObject({ name });
+});
+
+test('a late seal of an earlier release is noticed', async () => {
+  const { files, writer, storeFull } = await takeOver(new FolderTarget(newFolder()));
+  const full = await storeFull(30);
+  const parent = await writer.commit(full);
+  await storeEarlierSeal(files, writer.newChain(20), 1, 20);
+  await expect(writer.commit({ ...full, parent, time_ms: 40 })).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+});
+
+test('one whose successor has come and gone leaves no seal that looks like a wrong clock', async () => {
+  const target = new FolderTarget(newFolder());
+  const old = await takeOver(target);
+  const full = await old.storeFull(10);
+  const parent = await old.writer.commit({ ...full, parent: await old.writer.commit(full) });
+  const next = await takeOver(target);
+  await next.writer.commit(await next.storeFull(20));
+  await next.writer.close();
+  const late = old.writer.commit({ ...full, parent, time_ms: 600_000 });
+  await expect(late).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+  expect(wrongTimes(await old.files.seals(), Date.now())).toEqual([]);
+});
+
+test('keys that may not delete are not tried on the epoch of every backup so far', async () => {
+  const target = new FolderTarget(newFolder());
+  for (let epoch = 1; epoch <= 40; epoch++) await target.write(`writers/${epoch}.0a`, Buffer.alloc(0));
+  let refused = 0;
+  target.remove = () => Promise.reject(new Error(`refusal ${++refused}`));
+  await (await Writer.open(new Files(target, new Envelope(undefined)), 'one')).close();
+  expect(refused).toBeLessThan(20);
 });

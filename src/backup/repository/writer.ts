@@ -24,6 +24,8 @@ export class Writer implements RepositoryWriter {
   readonly #clusterId: string;
   readonly #lease: WriterLease;
   readonly #epoch: WriterEpoch;
+  #commits = 0;
+  #breaksChecked = 0;
 
   static async open(files: Files, clusterId: string): Promise<Writer> {
     const seal = await newestReadableSeal(files);
@@ -66,6 +68,7 @@ export class Writer implements RepositoryWriter {
 
   /** If no mark is there now, whoever sets one later finds the seal, and deletes nothing. */
   async #newestFullOf(seals: readonly SealRef[]): Promise<SealRef | undefined> {
+    this.#epoch.checkIsLast(seals);
     const full = seals.findLast(({ number }) => number === 1);
     return full === undefined || (await this.#epoch.isBeingDeleted(full.chain)) ? undefined : full;
   }
@@ -76,6 +79,7 @@ export class Writer implements RepositoryWriter {
     // The target may have been emptied or unmounted under a backup that runs for months.
     if (parent === null) await this.#checkFull(content);
     else if ((await target.read(parent.name)) === null) throw damaged(parent.name, 'is missing');
+    await this.#checkNotReplaced();
     const number = (parent?.number ?? 0) + 1;
     const time_ms = labelOf(Math.floor(content.time_ms), parent?.time_ms ?? 0);
     const seal: Seal = {
@@ -90,6 +94,20 @@ export class Writer implements RepositoryWriter {
     await this.#files.putJson(seal.name, seal, sealFormat(seal.clusterVersion ?? 0));
     await (parent === null ? this.#confirmFull(seal) : this.#epoch.confirm());
     return seal;
+  }
+
+  /**
+   * Listing all seals is too dear for each one. It is done after a break in the lease, and ever more rarely for a seal that the
+   * writer before may still have had on its way.
+   */
+  async #checkNotReplaced(): Promise<void> {
+    const { breaks } = this.#lease;
+    if (breaks !== this.#breaksChecked || Number.isInteger(Math.log2(this.#commits + 1))) {
+      await this.#epoch.confirm();
+      this.#epoch.checkIsLast(await this.#files.seals());
+    }
+    this.#breaksChecked = breaks;
+    this.#commits += 1;
   }
 
   /** Storing the seal may have taken longer than the lease, and the next writer begins by removing what has no seal. */
