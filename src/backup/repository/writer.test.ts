@@ -69,6 +69,19 @@ test('a seal that arrives after the next writer has removed its objects is taken
   expect(await old.files.seals()).toEqual([]);
 });
 
+test('a restore point that arrives after the next writer has begun is not reported as saved', async () => {
+  const folder = newFolder();
+  const [slow, target] = [new FolderTarget(folder), new FolderTarget(folder)];
+  const old = await takeOver(slow);
+  const full = await old.storeFull(10);
+  const parent = await old.writer.commit(full);
+  slow.write = async (name, bytes) => {
+    if (name.startsWith('seals/')) await takeOver(target);
+    await target.write(name, bytes);
+  };
+  await expect(old.writer.commit({ ...full, parent })).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+});
+
 test('the progress of the next writer is not overwritten', async () => {
   const folder = newFolder();
   const old = await takeOver(new FolderTarget(folder));
