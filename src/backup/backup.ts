@@ -7,6 +7,7 @@ import { STREAM_VERSION } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
+import { nullIfDamaged } from './repository/writer-lease.ts';
 import { failureOf } from './schedule-notes.ts';
 import { SealAttempts } from './seal-attempts.ts';
 import type { TabletsPart } from './tablets-part.ts';
@@ -158,7 +159,12 @@ async function savedProgress({ writer }: Run): Promise<{ name: string; saved: Ta
 }
 
 async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPart }> {
-  const found = await savedProgress(run);
+  let found = await savedProgress(run);
+  if (found !== null) {
+    // A writer that was replaced may have saved its progress after its objects were removed.
+    const begun = { chain: found.name, parts: { tablets: found.saved } };
+    if ((await run.repository.checkPresent([begun]).catch(nullIfDamaged)) === null) found = null;
+  }
   if (found !== null) run.report(`resuming the full backup ${found.name}`);
   return found ?? { name: run.writer.newChain(Date.now()) };
 }

@@ -289,3 +289,12 @@ test('what was reported as saved stays whole, and a restore takes the newest', a
     }
   }
 });
+
+test('progress that has outlived its objects is not resumed', async () => {
+  const world = new World(1);
+  const target = memoryTarget(world.files);
+  await world.copyHalf(target);
+  for (const name of (await target.list('data')).keys()) await target.remove(name);
+  await world.backUp(target, 'all', false);
+  await world.restore(target);
+});

@@ -153,7 +153,7 @@ async function lineageOf(files: Files, last: SealRef): Promise<Seal[]> {
   return lineage.reverse();
 }
 
-export function objectsOf({ parts }: Seal): ObjectRef[] {
+export function objectsOf({ parts }: Pick<Seal, 'parts'>): ObjectRef[] {
   return Object.values(parts).flatMap(({ objects }) => objects);
 }
 

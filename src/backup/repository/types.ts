@@ -107,7 +107,7 @@ export interface Repository {
   /** The seals from the full backup to this one: together they list all that a restore needs. */
   lineage(seal: SealRef): Promise<Seal[]>;
   /** Throws unless every object of these seals is there with its size. Reads none: for the start of a restore. */
-  checkPresent(lineage: readonly Seal[]): Promise<void>;
+  checkPresent(lineage: readonly Pick<Seal, 'chain' | 'parts'>[]): Promise<void>;
   /** What the objects of a chain take on the target. */
   storedBytes(chain: string): Promise<number>;
   /** The chain is not pruned meanwhile, nor for about 15 minutes after a failure, provided that the target can be written. */
