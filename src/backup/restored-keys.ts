@@ -22,11 +22,7 @@ export interface NumberedMove extends DatabaseMove {
 export async function chooseMoves(link: ClusterLink, stage: Stage, selection: KeySelection): Promise<NumberedMove[]> {
   const { pattern, from = 'all', to } = selection;
   const atSeal = physicalDatabasesIn(stage.section(DATABASES_SECTION));
-  const now = await liveDatabases(link).catch((error: unknown) => {
-    // Nodes before 0.3 cannot tell, and keys then return to where they were stored.
-    if (from === 'all' && error instanceof FolkmootError && error.code === 'BAD_REQUEST') return atSeal;
-    throw error;
-  });
+  const now = physicalDatabasesIn(await liveSection(link, DATABASES_SECTION));
   const moves = (from === 'all' ? [...atSeal.keys()] : [from])
     .map((fromNumber) => ({ fromNumber, toNumber: to ?? fromNumber }))
     .map((move) => ({ ...move, from: atSeal[move.fromNumber] as number, to: now[move.toNumber] as number }))
@@ -100,8 +96,4 @@ function forRedisCli(word: string): string {
 
 async function liveSection(link: ClusterLink, name: string): Promise<SectionContent> {
   return (await link.ask<SectionContent>('restore-section', name, { leaderOf: METADATA_TABLET })).result;
-}
-
-async function liveDatabases(link: ClusterLink): Promise<readonly number[]> {
-  return physicalDatabasesIn(await liveSection(link, DATABASES_SECTION));
 }

@@ -94,7 +94,6 @@ export class Selected {
         items: (tablet) => keyItems(stage.begin(), tablet, pattern, salt, this.#moves),
       });
     }
-    // A keyspace can do without, unless a leader of 0.2 sweeps it first.
     return { before, after: [{ door: 'cql', replaces: true, items: (tablet) => rows.chores(tablet) }] };
   }
 }

@@ -7,7 +7,7 @@ import { Envelope } from './envelope.ts';
 import { chainName, Files } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { openRepository } from './repository.ts';
-import { parseRetention } from './retention.ts';
+import { keptChains, parseRetention } from './retention.ts';
 import type { Seal } from './types.ts';
 
 const DAY_MS = 86_400_000;
@@ -93,4 +93,14 @@ test('a backup from the future does not stand in for later ones that are gone', 
   rmSync(join(target, 'seals', seal.chain), { recursive: true });
   const opened = openRepository({ target }, { history: async () => ({ isOpened: true, seal }) });
   await expect(opened).rejects.toMatchObject({ code: 'BACKUP_HISTORY_LOST' });
+});
+
+test('when all clocks jump ahead, the window of --keep goes on from where it was', () => {
+  const kept = (...days: number[]) => {
+    const seals = days.map((each) => ({ name: '', chain: `${each}`, number: 1, time_ms: day(each), place: '' }));
+    return [...keptChains(seals, parseRetention('within=2d'), day(days.at(-1) ?? 0))].map(Number).sort((a, b) => a - b);
+  };
+  expect(kept(-5, -4, -3, -2, -1, 900)).toEqual([-3, -2, -1, 900]);
+  expect(kept(-5, -4, -3, -2, -1, 900, 901)).toEqual([-2, -1, 900, 901]);
+  expect(kept(-5, -4, -3, -2, -1, 900, 901, 902)).toEqual([900, 901, 902]);
 });

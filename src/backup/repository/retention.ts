@@ -8,6 +8,9 @@ const DAY_MS = 24 * HOUR_MS;
 /** 1 January 1970 was a Thursday. */
 const DAYS_SINCE_MONDAY = 3;
 
+/** A gap between seals may be a jump of all clocks if it is this long, and so many times the gap before it. */
+const JUMP = { ms_min: HOUR_MS, factor: 10 };
+
 type Period = Exclude<keyof RetentionRule, 'within_ms' | 'last'>;
 
 const PERIODS: Record<Period, (seal: SealRef) => number | string> = {
@@ -75,6 +78,20 @@ function inTime(newestFirst: readonly SealRef[], ahead: ReadonlySet<string>): Se
 /** Those that a restore to any moment of the window takes, and so also the last one before it. */
 function sealsWithin(seals: readonly SealRef[], window_ms: number, end_ms: number): readonly SealRef[] {
   const credible = seals.filter(({ time_ms }) => time_ms <= end_ms + CLOCK_TOLERANCE_MS);
-  const first = credible.findIndex(({ time_ms }) => time_ms > end_ms - window_ms);
-  return credible.slice(Math.max(0, (first < 0 ? credible.length : first) - 1));
+  const since = (start_ms: number): SealRef[] => {
+    const first = credible.findIndex(({ time_ms }) => time_ms > start_ms);
+    return credible.slice(Math.max(0, (first < 0 ? credible.length : first) - 1));
+  };
+  const start_ms = end_ms - window_ms;
+  return since(start_ms - longestJump_ms(credible, start_ms));
+}
+
+/** Of those that end after `start_ms`. It cannot be told from a pause of the backups, so neither counts towards the window. */
+function longestJump_ms(seals: readonly SealRef[], start_ms: number): number {
+  let longest_ms = 0;
+  for (let at = 2; at < seals.length; at++) {
+    const [a, b, c] = seals.slice(at - 2, at + 1).map(({ time_ms }) => time_ms) as [number, number, number];
+    if (c > start_ms && c - b > Math.max(JUMP.ms_min, JUMP.factor * (b - a))) longest_ms = Math.max(longest_ms, c - b);
+  }
+  return longest_ms;
 }

@@ -27,6 +27,8 @@ export class WriterEpoch {
   readonly #target: Target;
   readonly #epoch: number;
   readonly #id = randomBytes(8).toString('hex');
+  /** Its own marks whose deletions have ended. They may be left, where removing them has failed. */
+  readonly #ended = new Set<string>();
   #count = 0;
 
   static async begin(files: Files): Promise<WriterEpoch> {
@@ -78,12 +80,13 @@ export class WriterEpoch {
 
   /** Throws as `confirm` does. */
   async isBeingDeleted(chain: string): Promise<boolean> {
-    return [...(await this.confirm()).values()].includes(chain);
+    return [...(await this.confirm())].some(([name, marked]) => marked === chain && !this.#ended.has(name));
   }
 
   /** If `work` fails the marks stay, since one of its deletions may still be on its way. */
   async whileDeleting(chains: readonly string[], work: () => Promise<void>): Promise<void> {
     const marks = chains.map((chain) => `${FOLDER}/deletes.${chain}.${this.#id}`);
+    for (const name of marks) this.#ended.delete(name);
     await inBatches(marks, (name) =>
       this.#target.write(name, EMPTY).catch((error: unknown) => {
         // Only deleting makes room, and no seal fits where this does not.
@@ -91,6 +94,7 @@ export class WriterEpoch {
       }),
     );
     await work();
+    for (const name of marks) this.#ended.add(name);
     await removeAll(this.#target, marks);
   }
 }

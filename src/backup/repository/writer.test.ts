@@ -200,3 +200,14 @@ test('keys that may not delete are not tried on the epoch of every backup so far
   await (await Writer.open(new Files(target, new Envelope(undefined)), 'one')).close();
   expect(refused).toBeLessThan(20);
 });
+
+test('a mark that could not be removed does not keep its own writer from sealing', async () => {
+  const target = new FolderTarget(newFolder());
+  const { files, writer, storeFull } = await takeOver(target);
+  const full = await storeFull(10);
+  await files.put(objectName(full.chain, 'left'), Buffer.from('x'));
+  const remove = target.remove.bind(target);
+  target.remove = (name) => (name.startsWith('writers/') ? Promise.reject(new Error('busy')) : remove(name));
+  await writer.removeUnsealed(full.parts['text']?.objects ?? []);
+  expect(await writer.commit(full)).toMatchObject({ number: 1 });
+});

@@ -149,14 +149,8 @@ export class PostgresRestore implements SqlRestore {
   }
 }
 
-/** Nodes of earlier releases do not know the question, and have one group. */
 async function groupsOf(link: Asker): Promise<GroupsState> {
-  try {
-    return (await askSql(link, 'sql-groups', {})).result;
-  } catch (error) {
-    if (!(error instanceof FolkmootError && error.code === 'BAD_REQUEST')) throw error;
-    return { groups: [FIRST_GROUP], databases: [], isSplitting: false };
-  }
+  return (await askSql(link, 'sql-groups', {})).result;
 }
 
 function forGroup(options: SqlOptions, group: GroupId): SqlOptions {
