@@ -11,12 +11,13 @@ import { RespError, type RespValue } from '../../src/clients/redis/resp-connecti
 import { encodeMessage } from '../../src/cluster/backup/messages.ts';
 import { type Cluster, type ClusterNode, createCluster } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
+import { CALM } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 
 const PATIENT = { timeout: 240_000 };
 const WAIT = { timeout: 90_000, interval: 100 };
-const OPTIONS = { postgres: 'off', 'request-timeout-ms': 30_000 };
+const OPTIONS = { ...CALM, postgres: 'off' };
 const LONG_KEY = 'k'.repeat(3_000);
 const MEMBERS = Array.from({ length: 3_000 }, (_, i) => [String(i), `member ${i}`]).flat();
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-backup-'));
@@ -50,11 +51,9 @@ function cql({ host, ports }: ClusterNode, login = ''): CqlServer {
   return server;
 }
 
-/** Every step may be repeated, since leaders of a busy machine change. */
 async function fill(node: ClusterNode): Promise<void> {
   await redis(
     node,
-    'FLUSHALL',
     'SET cart:1 first EX 90000',
     `SET ${LONG_KEY} long`,
     'SETRANGE big 3000000 end',
@@ -68,12 +67,12 @@ async function fill(node: ClusterNode): Promise<void> {
   );
   const server = cql(node);
   for (const text of [
-    "CREATE KEYSPACE IF NOT EXISTS shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
-    'CREATE TYPE IF NOT EXISTS shop.place (city text)',
-    'CREATE TABLE IF NOT EXISTS shop.t (k int PRIMARY KEY, v int, p frozen<place>)',
-    'CREATE INDEX IF NOT EXISTS ON shop.t (v)',
-    'CREATE MATERIALIZED VIEW IF NOT EXISTS shop.by_v AS SELECT * FROM shop.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)',
-    "CREATE ROLE IF NOT EXISTS anna WITH LOGIN = true AND PASSWORD = 'secret'",
+    "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+    'CREATE TYPE shop.place (city text)',
+    'CREATE TABLE shop.t (k int PRIMARY KEY, v int, p frozen<place>)',
+    'CREATE INDEX ON shop.t (v)',
+    'CREATE MATERIALIZED VIEW shop.by_v AS SELECT * FROM shop.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)',
+    "CREATE ROLE anna WITH LOGIN = true AND PASSWORD = 'secret'",
     'GRANT SELECT ON KEYSPACE shop TO anna',
     ...Array.from(
       { length: 20 },
@@ -149,7 +148,7 @@ test('a continuous backup outlives the node that it talks to, and resumes its ch
     command.signal('SIGTERM');
     expect(await command.ended).toMatchObject({ code: 0, stderr: '' });
   };
-  await vi.waitFor(() => fill(first), WAIT);
+  await fill(first);
   const backup = follow(first);
   await backup.printed(/saved \S+: full backup/);
   firstSeal = /saved (\S+): full/.exec(backup.stdout)?.[1] ?? '';

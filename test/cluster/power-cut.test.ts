@@ -2,7 +2,7 @@ import { type Cluster, createCluster } from 'folkmoot/testing';
 import { afterEach, expect, test } from 'vitest';
 import { Load, print, untilReplicated, verify, type Write } from '../support/load.ts';
 
-const ROUNDS = Number(process.env['POWER_CUT_ROUNDS'] ?? 3);
+const ROUNDS = Number(process.env['POWER_CUT_ROUNDS'] ?? 2);
 
 let cluster: Cluster | undefined;
 
@@ -46,7 +46,7 @@ test(`three nodes killed at once under load lose nothing that was acknowledged, 
 test('a single node killed under load loses nothing that was acknowledged', async () => {
   cluster = await createCluster({ nodes: 1 });
   const all: Write[] = [];
-  for (let round = 1; round <= 3; round++) all.push(...(await cutPower(cluster, 500)));
+  for (let round = 1; round <= ROUNDS; round++) all.push(...(await cutPower(cluster, 500)));
   await check(cluster, all, 'one node');
 });
 

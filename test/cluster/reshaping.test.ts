@@ -2,15 +2,16 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster, type TabletStatus } from 'folkmoot/testing';
+import { type Cluster, type ClusterNode, type TabletStatus } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openRepository } from '../../src/backup/repository/repository.ts';
 import { tabletsPartOf } from '../../src/backup/tablets-part.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand, until } from '../support/command.ts';
 import { ReshapeLoad } from '../support/reshape-load.ts';
 
 const PATIENT = { timeout: 240_000 };
-const OPTIONS = { postgres: 'off', 'request-timeout-ms': 30_000, 'balance-after-ms': 0 };
+const OPTIONS = { postgres: 'off', 'balance-after-ms': 0 };
 const backups = mkdtempSync(join(tmpdir(), 'folkmoot-reshaping-'));
 
 let cluster: Cluster;
@@ -42,7 +43,7 @@ async function copiedTablets(): Promise<number[]> {
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ tablets: 1, options: OPTIONS });
+  cluster = await createCalmCluster({ tablets: 1, options: OPTIONS });
   load = await ReshapeLoad.start(cluster);
   await startBackup();
 }, PATIENT.timeout);
@@ -105,7 +106,7 @@ test('clients notice nothing of 1 tablet becoming 8, and then 3', PATIENT, async
 
 test('the backup has copied nothing again, and restores all of it into a merged tablet', PATIENT, async () => {
   const before = seals();
-  const target = await createCluster({ nodes: 1, tablets: 3, options: OPTIONS });
+  const target = await createCalmCluster({ nodes: 1, tablets: 3, options: OPTIONS });
   onTestFinished(() => target.close());
   await target.merge(2);
   await until('a seal after the last write', () => seals() > before + 1, PATIENT.timeout);

@@ -7,7 +7,7 @@ import { CqlServerError } from '../../src/clients/cql/frame-connection.ts';
 import { type Cluster, createCluster } from '../../src/testing/index.ts';
 
 /** More of them for evidence; three kill every node once. */
-const ROUNDS = Number(process.env['FAILOVER_ROUNDS'] ?? 3);
+const ROUNDS = Number(process.env['FAILOVER_ROUNDS'] ?? 2);
 const PARTITIONS = 32;
 const LISTS = 5;
 

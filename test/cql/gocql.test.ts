@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Cluster, createCluster } from '../../src/testing/index.ts';
+import type { Cluster } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { GO_PACKAGES, goWith } from '../support/probes.ts';
 import { needs, run } from '../support/programs.ts';
 
@@ -26,7 +27,7 @@ describe.skipIf(!hasGocql)(`gocql${needs(hasGocql, 'golang-go and golang-github-
     const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PACKAGES, GOFLAGS: '', GOTOOLCHAIN: 'local' };
     const built = spawnSync(go ?? '', ['build', '-o', program, SOURCE], { env, encoding: 'utf8' });
     expect(built.stderr).toBe('');
-    cluster = await createCluster({ nodes: 3 });
+    cluster = await createCalmCluster({ nodes: 3 });
   }, 240_000);
 
   afterAll(async () => {

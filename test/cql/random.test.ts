@@ -6,7 +6,8 @@ import { RandomReads } from '../../src/doors/cql/conformance/random-reads.test-s
 import { checkRecordedCase, DIGESTED } from '../../src/doors/cql/conformance/recorded-cases.test-support.ts';
 import { seedsToRun } from '../../src/doors/cql/conformance/seeds.test-support.ts';
 import { WireClient } from '../../src/doors/cql/conformance/wire-client.test-support.ts';
-import { type Cluster, type ClusterNode, createCluster } from '../../src/testing/index.ts';
+import type { Cluster, ClusterNode } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 
 const TABLETS_MAX = 6;
 /** Counted in requests, so that a slow machine makes no more of them. */
@@ -22,8 +23,8 @@ async function reshape(cluster: Cluster, prng: Prng): Promise<void> {
 
 test.each(seedsToRun(1))('answers are those of Cassandra and of the model, seed %i', async (seed) => {
   vi.stubEnv(THRESHOLD_SEED_VARIABLE, String(seed));
-  const options = { postgres: 'off', 'request-timeout-ms': 30_000, 'split-bytes': 0 };
-  const cluster = await createCluster({ nodes: 3, tablets: 3, options });
+  const options = { postgres: 'off', 'split-bytes': 0 };
+  const cluster = await createCalmCluster({ nodes: 3, tablets: 3, options });
   onTestFinished(() => cluster.close());
   const requests = vi.spyOn(WireClient.prototype, 'page');
   onTestFinished(() => requests.mockRestore());

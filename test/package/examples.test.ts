@@ -2,10 +2,11 @@ import { execFile } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type Cluster, createCluster } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { PortName } from '../../src/base/ports.ts';
 import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { GO_PACKAGES, goWith, jarsOf, pythonWith } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
@@ -14,7 +15,7 @@ const EXAMPLES = fileURLToPath(new URL('../../examples', import.meta.url));
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({
+  cluster = await createCalmCluster({
     nodes: 3,
     options: { postgres: hasPostgres ? 'on' : 'off' },
     startTimeout_ms: 120_000,

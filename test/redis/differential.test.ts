@@ -3,7 +3,7 @@
  * handed over. Environment: DIFFERENTIAL_SEEDS lists other seeds (1,2,3), and DIFFERENTIAL_SEQUENCES is the number for each family.
  */
 import fc from 'fast-check';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
 import { THRESHOLD_SEED_VARIABLE } from '../../src/base/thresholds.ts';
@@ -19,11 +19,10 @@ import {
 import { compareSequence, sequencesOf } from '../../src/doors/redis/differential/sequence.test-support.ts';
 import { slotOfString } from '../../src/doors/redis/protocol/slot.ts';
 import { RawClient } from '../../src/doors/redis/raw-client.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 
 const SEEDS = (process.env['DIFFERENTIAL_SEEDS'] ?? '3,4').split(',').map(Number);
 const SEQUENCES = Number(process.env['DIFFERENTIAL_SEQUENCES'] ?? '2');
-/** No node fails here, so none is to be taken for dead on a busy machine. */
-const OPTIONS = { postgres: 'off', 'support-duration-ms': 2_000, 'request-timeout-ms': 30_000 };
 /** SWAPDB outlasts FLUSHALL, and would leave database 0 on one tablet. */
 const FAMILIES = [spreadFamily, largeFamily, ...families.filter((family) => family !== databaseFamily), databaseFamily];
 
@@ -61,7 +60,7 @@ describe.skipIf(!hasCurrent).each(SEEDS)(
     beforeAll(async () => {
       references = [await startServer(CURRENT.redis), await startServer(CURRENT.valkey)];
       vi.stubEnv(THRESHOLD_SEED_VARIABLE, String(seed));
-      cluster = await createCluster({ nodes: 3, tablets: 3, options: OPTIONS }).finally(() => vi.unstubAllEnvs());
+      cluster = await createCalmCluster({ nodes: 3, tablets: 3 }).finally(() => vi.unstubAllEnvs());
       clients = await Promise.all(cluster.nodes.map(({ host, ports }) => RawClient.connect(ports.redisSingle, host)));
       for (const client of clients) expect(await client.line('CONFIG SET packed-max-entries 2')).toBe('OK');
       const random = new Prng(seed);

@@ -1,5 +1,6 @@
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { untilBalanced } from '../support/load.ts';
 import { works } from '../support/probes.ts';
 import { type Ended, needs, run } from '../support/programs.ts';
@@ -13,7 +14,7 @@ let cluster: Cluster;
 let node: ClusterNode;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   node = cluster.nodes[1] as ClusterNode;
 });
 

@@ -1,7 +1,8 @@
 /** WATCH of a key that does not exist, while its tablet is split or merged. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { RawClient } from '../../src/doors/redis/raw-client.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 
 const PATIENT = { timeout: 120_000 };
 /** `b` is in the first half of the slots, `a` in the second. */
@@ -9,7 +10,7 @@ const TAGS = ['{b}', '{a}'];
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 1, options: { 'balance-after-ms': 0 } });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 1, options: { 'balance-after-ms': 0 } });
 }, PATIENT.timeout);
 afterAll(() => cluster.close());
 

@@ -52,10 +52,13 @@ test('when a piece can never be asked for, its writes are in doubt and not repea
 
 test.each(['run', 'more'] as const)('a lost answer to "%s" does not hold up the next run', async (ask) => {
   failCalls(RunAsk[ask], true);
-  const start_ms = performance.now();
+  // Whatever waited for the leader to give the lost run up would wait for ever.
+  const after = doors.clock.after.bind(doors.clock);
+  vi.spyOn(doors.clock, 'after').mockImplementation((delay_ms, callback) =>
+    after(delay_ms, delay_ms < 15_000 ? callback : () => undefined),
+  );
   const replies = await pipeline([...times(10, 'GET large'), ...times(600, 'EXISTS large'), 'INCR n']);
   expect(replies).toEqual([...times(10, LARGE), ...times(600, ':1'), ':1']);
-  expect(performance.now() - start_ms).toBeLessThan(15_000);
 });
 
 test('each command of a pipeline has the protocol and database of its place', async () => {
