@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { END_TO_END_AREAS } from './scripts/test-areas.js';
+import { LongestFirst, SlowestFiles } from './scripts/test-queue.js';
 
 const END_TO_END = END_TO_END_AREAS.map((area) => `test/${area}/*.test.ts`);
 
@@ -37,11 +38,19 @@ const endToEnd = {
 /** Runs after all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
 const NINE_NODES = 'test/cluster/growth.test.ts';
 
+/** Where scripts/run-tests.js reads the results. */
+const REPORT = process.env['TEST_REPORT'];
+
 export default defineConfig({
   test: {
-    // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
-    // not, and run two at a time (scripts/run-tests.js).
+    // Also on a machine with two cores, for which vitest would use one process. Tests of servers and clusters wait for half of their time.
     maxWorkers: 3,
+    sequence: { sequencer: LongestFirst },
+    reporters: [
+      'default',
+      new SlowestFiles(),
+      ...(REPORT === undefined ? [] : [['json', { outputFile: REPORT }] as const]),
+    ],
     projects: [
       {
         test: {

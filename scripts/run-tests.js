@@ -1,4 +1,4 @@
-// Runs tiers or areas of the tests, chosen by the names of their files (CONTRIBUTING.md). Further arguments go to vitest.
+// Runs tiers or areas of the tests as one queue, chosen by the names of their files (CONTRIBUTING.md). Further arguments go to vitest.
 //
 //   node scripts/run-tests.js fast|doors|servers|nodes|release|redis|cql|postgres|cluster ... [--maxWorkers=1 ...]
 import { spawnSync } from 'node:child_process';
@@ -50,22 +50,11 @@ const all = ['src', 'console', 'sim', 'scripts', 'test']
 const missing = DOOR_TIER.find((file) => !all.includes(file));
 if (missing !== undefined) throw new Error(`${missing} is gone: correct DOOR_TIER`);
 
-const reportOf = (name) => `coverage/${name}.json`;
-const havePassed = names.map(run).every(Boolean);
-process.exit(summarize(names.map(reportOf)) && havePassed ? 0 : 1);
-
-function run(name) {
-  const files = all.filter(SELECTIONS[name]);
-  // Whole clusters keep the processor busy.
-  const isLimited =
-    files.some((file) => END_TO_END.test(file)) && !words.some((word) => word.startsWith('--maxWorkers'));
-  const flags = [
-    '--reporter=default',
-    '--reporter=json',
-    `--outputFile.json=${reportOf(name)}`,
-    ...(isLimited ? ['--maxWorkers=2'] : []),
-  ];
-  rmSync(reportOf(name), { force: true });
-  const vitest = ['node_modules/vitest/vitest.mjs', 'run', ...flags, ...words, ...files];
-  return spawnSync(process.execPath, vitest, { stdio: 'inherit' }).status === 0;
-}
+const files = all.filter((file) => names.some((name) => SELECTIONS[name](file)));
+const report = `coverage/${names.join('-')}.json`;
+rmSync(report, { force: true });
+const { status } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...words, ...files], {
+  stdio: 'inherit',
+  env: { ...process.env, TEST_REPORT: report },
+});
+process.exit(summarize(report) && status === 0 ? 0 : 1);

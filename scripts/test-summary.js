@@ -1,13 +1,11 @@
-// Adds up what the test runs have written, and names what was skipped with its reason (which is in its name).
+// Adds up what a test run has written, and names what was skipped with its reason (which is in its name).
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
 
 /** False when a test failed. With STRICT_SKIPS=1, as in .ci/run, also for a skip that test/allowed-skips.txt lacks. */
-export function summarize(reports) {
-  const results = reports.map((path) => JSON.parse(readFileSync(path, 'utf8')));
-  const passed = results.reduce((sum, { numPassedTests }) => sum + numPassedTests, 0);
-  const failed = results.reduce((sum, { numFailedTests }) => sum + numFailedTests, 0);
-  const skipped = results.flatMap(({ testResults }) => testResults.flatMap(skipsOf));
+export function summarize(report) {
+  const { numPassedTests: passed, numFailedTests: failed, testResults } = JSON.parse(readFileSync(report, 'utf8'));
+  const skipped = testResults.flatMap(skipsOf);
   const counts = new Map();
   for (const { line } of skipped) counts.set(line, (counts.get(line) ?? 0) + 1);
   for (const [line, count] of counts) console.log(`skipped: ${line}${count > 1 ? ` [${count} tests]` : ''}`);
