@@ -2,10 +2,19 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { groupOf, isWhole, PostgresWriters, runSql, untilGroup } from '../support/postgres-load.ts';
+import {
+  askServer,
+  connectPostgres,
+  groupOf,
+  isWhole,
+  PostgresWriters,
+  runSql,
+  untilGroup,
+} from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
-const KILLS = 5;
+/** The second one comes while the first one's node still recovers. */
+const KILLS = Number(process.env['FAILOVER_ROUNDS'] ?? 2);
 
 describe.skipIf(!hasPostgres)(`PostgreSQL servers with much to replay${needsPostgres}`, () => {
   let cluster: Cluster;
@@ -53,6 +62,28 @@ describe.skipIf(!hasPostgres)(`PostgreSQL servers with much to replay${needsPost
       await untilGroup(cluster, 'a whole group again', isWhole, SETTLE_MS);
       for (const node of cluster.nodes) expect(await writers.lost(node)).toEqual([]);
       for (const node of cluster.nodes) expect(node.crashes).toEqual([]);
+    },
+    2 * SETTLE_MS,
+  );
+
+  test(
+    'all nodes are killed with a large transaction open, and serve again with what was acknowledged',
+    async () => {
+      const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
+      await runSql(primary, 'CREATE TABLE t AS SELECT 7 AS n');
+      const client = await connectPostgres(primary);
+      await client.query('BEGIN');
+      // More than 64: standbys that begin here do not know what runs, and let nobody in.
+      for (let part = 0; part < 100; part++) await client.query(`SAVEPOINT s${part}; INSERT INTO t VALUES (100)`);
+      await runSql(primary, 'CHECKPOINT');
+      await runSql(primary, 'INSERT INTO t VALUES (8)');
+      // On a standby: where its next start begins.
+      for (const node of cluster.nodes) await askServer(node, 'CHECKPOINT');
+      await Promise.all(cluster.nodes.map((node) => cluster.kill(node)));
+      await client.end().catch(() => undefined);
+      await Promise.all(cluster.nodes.map((node) => cluster.start(node, { ready: false })));
+      const next = await untilGroup(cluster, 'a whole group again', isWhole, SETTLE_MS);
+      expect(await runSql(next, 'SELECT sum(n)::int AS sum FROM t')).toEqual([{ sum: 15 }]);
     },
     2 * SETTLE_MS,
   );

@@ -1,10 +1,12 @@
 /** Clients of one node and a server on another, under TLS: the relay thread, and the read port. */
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { askServer, isWhole, untilGroup } from '../support/postgres-load.ts';
-import { hasPostgres, needsPostgres } from '../support/probes.ts';
+import { hasPostgres, NEWEST_POSTGRES_BIN, needsPostgres } from '../support/probes.ts';
+import { needs, run } from '../support/programs.ts';
 
 const MIB = 1_024 * 1_024;
 
@@ -39,6 +41,17 @@ describe.skipIf(!hasPostgres)(`SQL through another node${needsPostgres}`, () => 
     expect((await client.query('SELECT $1::text AS text', [text])).rows[0].text === text).toBe(true);
     expect(read_bytes() - before).toBeLessThan(text.length / 4);
   });
+
+  const hasNewest = NEWEST_POSTGRES_BIN !== '';
+  test.runIf(hasNewest)(
+    `libpq reaches a node with sslnegotiation=direct${needs(hasNewest, 'NEWEST_POSTGRES_BIN')}`,
+    async () => {
+      const place = `host=${other.host} port=${other.ports.postgres} user=postgres password=postgres sslmode=require sslnegotiation=direct`;
+      expect(await run(join(NEWEST_POSTGRES_BIN, 'psql'), ['-XAt', place, '-c', 'SELECT 1'])).toMatchObject({
+        stdout: '1\n',
+      });
+    },
+  );
 
   test('a client that does not read stops its own backend, and no other client', async () => {
     const [slow, quick] = [await open(other), await open(other)];

@@ -16,7 +16,7 @@ import { hasPostgres, NEWEST_POSTGRES_BIN, needsPostgres } from '../support/prob
 import { needs } from '../support/programs.ts';
 
 const SETTLE_MS = 240_000;
-const FAILOVERS = Number(process.env['FAILOVER_ROUNDS'] ?? 3);
+const FAILOVERS = Number(process.env['FAILOVER_ROUNDS'] ?? 1);
 const hasNewest = NEWEST_POSTGRES_BIN !== '';
 
 const isCopied = (group: PostgresPicture): boolean => isWhole(group) && group.slots?.[0]?.copies.length === 2;

@@ -6,7 +6,7 @@ import { silentLogger } from '../../../base/log.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from '../../server/postgres.test-support.ts';
 import type { PostgresServer } from '../../server/postgres-server.ts';
 import { WireClient } from '../../server/wire-client.ts';
-import { STALL_MS, StallWatch } from './stall-watch.ts';
+import { SILENCE_MS, STALL_MS, StallWatch } from './stall-watch.ts';
 
 const PROBE = "SELECT pid FROM pg_stat_activity WHERE query LIKE '%walinitsync%' AND pid <> pg_backend_pid()";
 
@@ -107,6 +107,6 @@ test('a primary that answers nothing counts as stalled sooner than one whose log
       await Promise.resolve();
     }
   };
-  expect(await stalledAfter_ms(() => new Promise(() => undefined))).toBeLessThan(3_000);
+  expect(await stalledAfter_ms(() => new Promise(() => undefined))).toBe(SILENCE_MS);
   expect(await stalledAfter_ms(() => Promise.resolve(false))).toBe(STALL_MS);
 });
