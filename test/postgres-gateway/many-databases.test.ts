@@ -60,6 +60,16 @@ describe.skipIf(!hasPostgres)(`many databases${needsPostgres}`, () => {
     expect(refusals()).toBe(0);
   });
 
+  test('one busy pool grows beyond the share of its node, and gives that back', async () => {
+    const place = { port: doors[0]?.port ?? 0, database: DATABASES[0], user: 'postgres' };
+    primary.sql(`ALTER DATABASE ${place.database} SET folkmoot.pool_size = 25`);
+    const busy = await Promise.all(Array.from({ length: 25 }, () => open(place)));
+    await Promise.all(busy.map((client) => client.query('BEGIN')));
+    await Promise.all(busy.map((client) => client.query('COMMIT').then(() => client.end())));
+    const count = `SELECT count(*) FROM pg_stat_activity WHERE datname = '${place.database}'`;
+    await expect.poll(() => primary.sql(count), { interval: 500 }).toBe('20');
+  });
+
   test('a refusal of the server closes an idle connection', async () => {
     const port = doors[0]?.port ?? 0;
     for (const database of DATABASES.slice(0, 3)) await visit({ database, port });

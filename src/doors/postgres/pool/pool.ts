@@ -301,6 +301,11 @@ export class Pool implements ConnectionOwner {
     if (this.kind === 'read') for (const waiter of this.#waiting.splice(0)) waiter.refused(Buffer.alloc(0));
   }
 
+  isOpeningOn(node: NodeId): boolean {
+    for (const connection of this.#opening) if (connection.node === node) return true;
+    return false;
+  }
+
   idleSince_ms(node: NodeId): number {
     return this.#idle[this.#oldestIdle(node)]?.idleSince_ms ?? Number.POSITIVE_INFINITY;
   }

@@ -31,6 +31,7 @@ export interface Tenant {
   readonly waitingCount: number;
   /** Of the connection that `closeOneIdle` would close; infinite without one. */
   idleSince_ms(node: NodeId): number;
+  isOpeningOn(node: NodeId): boolean;
   closeOneIdle(node: NodeId): boolean;
   serve(): void;
 }
@@ -40,9 +41,8 @@ interface Server {
   limit: number;
   /** Connections of this node's pools. */
   count: number;
-  /** How many more this node may open before it hears from the server again. */
-  headroom: number;
-  heardAt_ms: number;
+  /** Only a new connection tells whether there is room again, so that a server is crowded is believed for a while only. */
+  crowdedUntil_ms: number;
   /** The smallest pool that has found no room there. */
   turnedAway: Tenant | null;
 }
@@ -63,8 +63,7 @@ export class ServerRoom {
   take(node: NodeId, pool: Tenant): boolean {
     const server = this.#serverOf(node);
     const before = server.turnedAway;
-    if (this.#hasSpace(server)) server.headroom -= 1;
-    else if (!this.#makeRoom(node)) {
+    if (!this.#hasSpace(node) && !this.#makeRoom(node)) {
       if (before === null || before.waitingCount === 0 || pool.size < before.size) server.turnedAway = pool;
       return false;
     }
@@ -96,37 +95,33 @@ export class ServerRoom {
   noteUse(node: NodeId, limit: number, used: number): boolean {
     const server = this.#serverOf(node);
     server.limit = limit;
-    server.headroom = Math.ceil((CROWDED * limit - used) / this.#countNodes());
-    server.heardAt_ms = this.#host.now_ms;
-    if (server.headroom < 0) this.#closeIdle(node, STALE_MS);
+    const isCrowded = used >= CROWDED * limit;
+    server.crowdedUntil_ms = isCrowded ? this.#host.now_ms + STALE_MS : 0;
+    if (isCrowded) this.#closeIdle(node, STALE_MS);
     return used <= FULL * limit;
   }
 
   /** The server has had no place for a connection. */
   noteRefusal(node: NodeId): void {
-    const server = this.#serverOf(node);
-    server.headroom = 0;
-    server.heardAt_ms = this.#host.now_ms;
+    this.#serverOf(node).crowdedUntil_ms = this.#host.now_ms + STALE_MS;
     this.#makeRoom(node);
   }
 
   /** Whether a pool may grow beside idle connections, without taking what other pools and nodes need. */
   hasPlenty(node: NodeId): boolean {
     const server = this.#serverOf(node);
-    return server.count < this.#shareOf(server) && this.#hasSpace(server);
+    return server.count < this.#shareOf(server) && this.#hasSpace(node);
   }
 
   /** An idle connection there is claimed no more, so a pool that lacks room can close it. */
   offer(node: NodeId): void {
-    if (this.#hasSpace(this.#serverOf(node))) return;
+    if (this.#hasSpace(node)) return;
     for (const pool of this.#pools.values()) if (pool.waitingCount > 0) pool.serve();
   }
 
   /** Ten times a second. */
   sweep(): void {
     for (const [node, server] of this.#servers) {
-      // Only a new connection tells whether there is room again.
-      if (this.#host.now_ms - server.heardAt_ms >= STALE_MS) server.headroom = 1;
       const kept = Math.ceil(this.#shareOf(server));
       if (server.count <= kept || this.#set_max > 0) continue;
       while (server.count > kept && this.#closeIdle(node, STALE_MS));
@@ -136,7 +131,7 @@ export class ServerRoom {
   #serverOf(node: NodeId): Server {
     let server = this.#servers.get(node);
     if (server === undefined) {
-      server = { limit: USUAL_LIMIT, count: 0, headroom: 0, heardAt_ms: this.#host.now_ms, turnedAway: null };
+      server = { limit: USUAL_LIMIT, count: 0, crowdedUntil_ms: 0, turnedAway: null };
       this.#servers.set(node, server);
     }
     return server;
@@ -154,13 +149,19 @@ export class ServerRoom {
   }
 
   /** Whether one more connection fits without closing another. */
-  #hasSpace(server: Server): boolean {
+  #hasSpace(node: NodeId): boolean {
+    const server = this.#serverOf(node);
     const set_max = this.#set_max;
     if (set_max > 0) return server.count < set_max;
     if (server.count < this.#shareOf(server)) return true;
-    if (server.headroom <= 0) return false;
-    for (const pool of this.#pools.values()) if (server.count < pool.size_max + BESIDE_POOL) return true;
-    return false;
+    if (this.#host.now_ms < server.crowdedUntil_ms) return false;
+    let largest = 0;
+    for (const pool of this.#pools.values()) {
+      // One at a time: the server does not count backends that are still starting.
+      if (pool.isOpeningOn(node)) return false;
+      largest = Math.max(largest, pool.size_max);
+    }
+    return server.count < largest + BESIDE_POOL;
   }
 
   /** Where all idle connections are claimed, their pools ask for them, and `offer` follows. */
