@@ -91,9 +91,18 @@ async function check(at: NodeAddress): Promise<void> {
 }
 
 function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
-  const backup = [`--backup-to=${folder('backups')}`, '--seal-every-ms=5000', '--max-pause-ms=2000'];
+  // On a crowded machine every node looks busy, and a full backup would rest nine tenths of the time.
+  const pace = ['--seal-every-ms=3000', '--max-pause-ms=2000', '--copy-percent=100'];
   nodes.script = script;
-  return nodes.start(node, member(node), members, tlsOf(member(node)), ...backup, ...flags);
+  return nodes.start(
+    node,
+    member(node),
+    members,
+    tlsOf(member(node)),
+    `--backup-to=${folder('backups')}`,
+    ...pace,
+    ...flags,
+  );
 }
 
 function startAlone(node: number, script: string | undefined, ...flags: string[]): Promise<void> {
@@ -160,6 +169,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
   afterAll(() => nodes.close());
 
   test('tells a hold from an old node, whichever node is asked, and does not finish beside one', async () => {
+    await untilBackedUp();
     await roll([0], THIS_BUILD, HOLD);
     await roll([1], THIS_BUILD);
     for (const at of [member(0), member(1)]) {
