@@ -15,13 +15,11 @@ const ALONE = [
   'src/storage/store/lmdb-store.test.ts',
 ];
 
-/** The programs of the newest PostgreSQL that comes with its clients. The gateway's tests run a second time with them, or are skipped. */
+/** The programs of the newest PostgreSQL that comes with its clients. Those of the gateway's tests that depend on the version run a second time with them, or are skipped. */
 const NEWEST_POSTGRES = process.env['NEWEST_POSTGRES_BIN'] ?? '';
-const GATEWAY = [
-  'test/postgres-gateway/{failover,functions,pooling,session-state,sharing,statements,subscription-guard,users}.test.ts',
-];
+const GATEWAY = ['test/postgres-gateway/{functions,pooling,session-state,subscription-guard,users}.test.ts'];
 
-/** These run once more on the system's PostgreSQL, whose extensions are others (test/support/furnished-database.ts). */
+/** On the system's PostgreSQL these run in a database with its extensions (test/support/furnished-database.ts). */
 const WITH_EXTENSIONS = ['test/postgres-gateway/{as-plain,functions,session-state}.test.ts'];
 const FURNISHED = { TEST_POSTGRES_FURNISHED: '1' };
 
@@ -49,7 +47,7 @@ export default defineConfig({
     reporters: [
       'default',
       new SlowestFiles(),
-      ...(REPORT === undefined ? [] : [['json', { outputFile: REPORT }] as const]),
+      ...(REPORT === undefined ? [] : [['json', { outputFile: REPORT }] as ['json', { outputFile: string }]]),
     ],
     projects: [
       {
@@ -76,7 +74,7 @@ export default defineConfig({
           testTimeout: 300_000,
         },
       },
-      { test: { ...endToEnd, name: 'end-to-end', include: END_TO_END, exclude: [NINE_NODES] } },
+      { test: { ...endToEnd, name: 'end-to-end', include: END_TO_END, exclude: [NINE_NODES, ...WITH_EXTENSIONS] } },
       { test: { ...endToEnd, name: 'extensions', include: WITH_EXTENSIONS, env: FURNISHED } },
       { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES], sequence: { groupOrder: 1 } } },
       {

@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, type TabletStatus } from 'folkmoot/testing';
+import type { Cluster, ClusterNode, TabletStatus } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { openRepository } from '../../src/backup/repository/repository.ts';
 import { tabletsPartOf } from '../../src/backup/tablets-part.ts';
