@@ -8,23 +8,25 @@ const LENGTH_BYTES = 4;
 /** With its length. A text is the same in both formats. */
 const ON = Buffer.from('\0\0\0\x02on');
 
-/** The Bind with `on` for the first lower value; null when it has none. `nameEnd`: of the statement's name in it. */
+/** The Bind with `on` for each lower value; null when it has none. `nameEnd`: of the statement's name in it. */
 export function raisedBind(bind: Buffer, nameEnd: number, settings: readonly BoundSetting[]): Buffer | null {
   const bounds = parameterBounds(bind, nameEnd + 1);
   const textOf = (parameter: number): string => {
     const [start, end] = [bounds[parameter - 1], bounds[parameter]];
     return start === undefined || end === undefined ? '' : bind.latin1Slice(start + LENGTH_BYTES, end);
   };
-  const lower = settings.find(
-    ({ name, value }) => (name === 0 || isCommitSetting(textOf(name))) && isLowerLevel(textOf(value)),
-  );
-  if (lower === undefined) return null;
-  return message(
-    Client.bind,
-    bind.subarray(HEADER_BYTES, bounds[lower.value - 1]),
-    ON,
-    bind.subarray(bounds[lower.value]),
-  );
+  const lower = settings
+    .filter(({ name, value }) => isLowerLevel(textOf(value)) && (name === 0 || isCommitSetting(textOf(name))))
+    .sort((one, other) => one.value - other.value);
+  if (lower.length === 0) return null;
+  const pieces: Buffer[] = [];
+  let from: number | undefined = HEADER_BYTES;
+  for (const { value } of lower) {
+    pieces.push(bind.subarray(from, bounds[value - 1]), ON);
+    from = bounds[value];
+  }
+  pieces.push(bind.subarray(from));
+  return message(Client.bind, Buffer.concat(pieces));
 }
 
 /** Where each parameter begins, and where the last one ends. None in a malformed message, which PostgreSQL refuses. */

@@ -2,7 +2,7 @@
 import { truncatedName } from '../../../postgres-rules/names.ts';
 import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
-import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT } from './commit-level.ts';
+import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { possibleStateOf } from './session-state.ts';
@@ -28,7 +28,9 @@ const ARGUMENT_TOKENS_MAX = 64;
 /** Null when it is nothing after all. */
 export function analyse(sql: string): Effects | null {
   const effects = noEffects();
-  for (const tokens of statementsOf(sql)) analyseStatement(tokens, effects);
+  const statements = statementsOf(sql);
+  for (const tokens of statements) analyseStatement(tokens, effects);
+  if (effects.boundSettings.length > 0) effects.boundSettings = usedOnce(effects.boundSettings, statements.flat());
   const isSomething = Object.values(effects).some((value) =>
     Array.isArray(value) ? value.length > 0 : Boolean(value),
   );

@@ -12,6 +12,8 @@ const LOWER_VALUE = new RegExp(`^(?:${LOWER})$`, 'i');
 const LOWER_TOKEN = new RegExp(`^(e?'|"|\\$\\$|)(${LOWER})('|"|\\$\\$|)$`, 'i');
 const SAFE_VALUE = /^(?:default|on|true|yes|1|remote_apply)$/i;
 const NAMES_IT = new RegExp(SYNCHRONOUS_COMMIT, 'i');
+/** Here PostgreSQL may see a text or a comment end elsewhere than the tokens do, as with `standard_conforming_strings` off. */
+const UNCERTAIN = /\\'|\r(?!\n)/;
 /** In PL/pgSQL, a statement begins behind these. */
 const OPENERS = /^(?:begin|then|else|loop)$/;
 
@@ -35,7 +37,7 @@ export const isLowerLevel = (value: string): boolean => LOWER_VALUE.test(value);
 export function raiseCommitLevel(bytes: Buffer, start: number, end: number): boolean {
   // A character for each byte, whatever the client's encoding is.
   const sql = bytes.latin1Slice(start, end);
-  if (!NAMES_IT.test(sql)) return false;
+  if (!NAMES_IT.test(sql) || UNCERTAIN.test(sql)) return false;
   let isRaised = false;
   for (const tokens of statementsOf(sql)) {
     for (const [index, token] of tokens.entries()) {
@@ -68,6 +70,17 @@ export function levelSetAt(tokens: readonly Token[], index: number): Token | und
   return isCommitSetting(tokens[name]?.value ?? '') ? tokens[name + 2] : undefined;
 }
 
+/** Those whose value has no other use in the statement, so that it can be replaced. */
+export function usedOnce(settings: readonly BoundSetting[], tokens: readonly Token[]): BoundSetting[] {
+  const uses = new Map<number, number>();
+  for (const [index, { kind, value }] of tokens.entries()) {
+    if (kind !== 'symbol' || value !== '$') continue;
+    const parameter = Number(tokens[index + 1]?.value);
+    uses.set(parameter, (uses.get(parameter) ?? 0) + 1);
+  }
+  return settings.filter(({ value }) => uses.get(value) === 1);
+}
+
 /** For the `set_config` at `index`; null where no parameter of it can lower `synchronous_commit`. */
 export function boundSettingAt(tokens: readonly Token[], index: number): BoundSetting | null {
   const [name, value] = plainArguments(tokens, index);
@@ -79,6 +92,7 @@ export function boundSettingAt(tokens: readonly Token[], index: number): BoundSe
 /** The first two arguments of a call, as far as each is a text or the number of a parameter, with or without a cast. */
 function plainArguments(tokens: readonly Token[], call: number): Token[] {
   const found: Token[] = [];
+  if (tokens[call + 1]?.value !== '(') return found;
   let at = call + 2;
   while (found.length < 2) {
     const isParameter = tokens[at]?.kind === 'symbol' && tokens[at]?.value === '$';
