@@ -1,4 +1,5 @@
 /** Three gateways with default limits share a server with default limits, and their clients use more databases than fit into it. */
+import { once } from 'node:events';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { newRole } from '../../src/cluster/access/role.ts';
@@ -76,6 +77,28 @@ describe.skipIf(!hasPostgres)(`many databases${needsPostgres}`, () => {
     for (let hasRoom = true; hasRoom; )
       await open({ host: primary.folder, database: 'postgres' }).catch(() => (hasRoom = false));
     await visit({ database: DATABASES[3], port });
+  });
+
+  test("the question how full the server is runs no operator of a database's owner", async () => {
+    const database = DATABASES.at(-2);
+    primary.sql(
+      `CREATE FUNCTION differs(oid, int) RETURNS bool LANGUAGE sql AS 'INSERT INTO visits VALUES (-1) RETURNING true';
+      CREATE OPERATOR <> (LEFTARG = oid, RIGHTARG = int, FUNCTION = differs)`,
+      database,
+    );
+    await visit({ database, port: doors[0]?.port ?? 0, user: 'postgres' });
+    expect(primary.sql('SELECT count(*) FROM visits WHERE n < 0', database)).toBe('0');
+  });
+
+  test("a node's first listener gets a place on a server that others keep nearly full", async () => {
+    const used = 'SELECT count(*) FROM pg_stat_activity WHERE datid IS NOT NULL';
+    const client = await open({ database: DATABASES[0], port: doors[0]?.port ?? 0 });
+    for (let count = Number(primary.sql(used)); count < 94; count += 1)
+      await open({ host: primary.folder, database: 'postgres', user: 'postgres' });
+    await client.query('LISTEN news');
+    const heard = once(client, 'notification');
+    primary.sql('NOTIFY news', DATABASES[0]);
+    await heard;
   });
 
   test('listeners take the place of idle connections, and leave room for statements', async () => {

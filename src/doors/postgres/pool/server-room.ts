@@ -12,16 +12,17 @@ const BESIDE_POOL = 10;
 const SHARED = 0.6;
 /** Of `max_connections`: from here on no node goes beyond its share. */
 const CROWDED = 0.8;
-/** Of `max_connections`: from here on the server takes no more listeners, which would never give their places back. */
+/** Of `max_connections`: from here on a node gets no listeners beyond its share, since they would never give their places back. */
 const FULL = 0.9;
 /** PostgreSQL's default, until a server has told its own. */
 const USUAL_LIMIT = 100;
 /** After so long an idle connection counts as unused, and a server's report as out of date. */
 const STALE_MS = 2_000;
 
-/** Two columns, for `noteUse`. They need no rights. */
+/** Two columns, for `noteUse`. They need no rights, and take nothing from the search path, which is the client's. */
 export const SERVER_USE = `pg_catalog.current_setting('max_connections'),
-  (SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_get_backend_idset() id WHERE pg_catalog.pg_stat_get_backend_dbid(id) <> 0)`;
+  (SELECT pg_catalog.count(*) FROM pg_catalog.pg_stat_get_backend_idset() id
+    WHERE pg_catalog.pg_stat_get_backend_dbid(id) OPERATOR(pg_catalog.<>) 0)`;
 
 export interface Tenant {
   readonly size: number;
@@ -91,14 +92,18 @@ export class ServerRoom {
     return other.waitingCount > 0 ? other : null;
   }
 
-  /** A new connection's answer to `SERVER_USE`. False when the server is too full for another listener. */
-  noteUse(node: NodeId, limit: number, used: number): boolean {
+  /** A new connection's answer to `SERVER_USE`. */
+  noteUse(node: NodeId, limit: number, used: number): void {
     const server = this.#serverOf(node);
     server.limit = limit;
     const isCrowded = used >= CROWDED * limit;
     server.crowdedUntil_ms = isCrowded ? this.#host.now_ms + STALE_MS : 0;
     if (isCrowded) this.#closeIdle(node, STALE_MS);
-    return used <= FULL * limit;
+  }
+
+  /** Whether a new listener may stay, beside `listeners` of this node. Busy pools alone can fill a server that far. */
+  takesListener(limit: number, used: number, listeners: number): boolean {
+    return used <= FULL * limit || listeners < Math.round(((FULL - SHARED) * limit) / this.#countNodes());
   }
 
   /** The server has had no place for a connection. */

@@ -42,7 +42,7 @@ export class Listeners {
   listen(session: ListeningSession, channels: readonly string[], done: () => void): void {
     let listener = this.#databases.get(session.database);
     if (listener === undefined) {
-      listener = new DatabaseListener(this.#host, session.database);
+      listener = new DatabaseListener(this.#host, session.database, () => this.#readyCount);
       this.#databases.set(session.database, listener);
     }
     listener.add({ session, channels, done });
@@ -53,6 +53,10 @@ export class Listeners {
     const listener = this.#databases.get(session.database);
     for (const each of channel === '*' ? [...session.channels] : [channel]) listener?.remove(session, each);
     if (listener?.isUnused === true) this.#end(session.database);
+  }
+
+  get #readyCount(): number {
+    return [...this.#databases.values()].filter(({ isReady }) => isReady).length;
   }
 
   #end(database: string): void {
@@ -83,6 +87,8 @@ interface Wish {
 class DatabaseListener {
   readonly #host: PoolContext;
   readonly #database: string;
+  /** The node's listeners that have a connection. */
+  readonly #countReady: () => number;
   readonly #sessions = new Map<string, Set<ListeningSession>>();
   readonly #waiting: Wish[] = [];
   #connection: ServerConnection | null = null;
@@ -92,9 +98,14 @@ class DatabaseListener {
   /** When it first found the server full; null while it has not. */
   #fullSince_ms: number | null = null;
 
-  constructor(host: PoolContext, database: string) {
+  constructor(host: PoolContext, database: string, countReady: () => number) {
     this.#host = host;
     this.#database = database;
+    this.#countReady = countReady;
+  }
+
+  get isReady(): boolean {
+    return this.#isReady;
   }
 
   get isUnused(): boolean {
@@ -187,15 +198,21 @@ class DatabaseListener {
 
   #opened(connection: ServerConnection): void {
     connection.work(`SELECT ${SERVER_USE}`, (error, rows) => {
-      const [limit, used] = rows[0] ?? [];
-      if (error === null && this.#host.room.noteUse(connection.node, countOf(limit), countOf(used))) {
+      if (error !== null) {
+        connection.destroy();
+        return;
+      }
+      const { room } = this.#host;
+      const [limit, used] = [countOf(rows[0]?.[0]), countOf(rows[0]?.[1])];
+      room.noteUse(connection.node, limit, used);
+      if (room.takesListener(limit, used, this.#countReady())) {
         this.#isReady = true;
         this.#fullSince_ms = null;
         this.#advance();
         return;
       }
       connection.destroy();
-      if (error === null) this.#foundNoRoom(connection.node);
+      this.#foundNoRoom(connection.node);
     });
   }
 
