@@ -57,8 +57,13 @@ export function tooOldFor(version: number): string {
 
 /** What both sides are told when a peer speaks nothing newer than `spoken`, which is below the floor. */
 export function belowFloor(spoken: number): string {
-  const [old, own] = [releaseOf(spoken), releaseOf(NEWEST_VERSION)];
-  return `Folkmoot ${old} cannot run beside ${own}: upgrade the nodes one release at a time, or run ${own} on all of them`;
+  return cannotRunBeside(`Folkmoot ${releaseOf(spoken)}`);
+}
+
+/** Cause and cure, where the release that `other` names has no version in common with this one. */
+export function cannotRunBeside(other: string): string {
+  const own = releaseOf(NEWEST_VERSION);
+  return `${other} cannot run beside ${own}: upgrade the nodes one release at a time, or run ${own} on all of them`;
 }
 
 export function releaseOf(version: number): string {

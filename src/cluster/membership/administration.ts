@@ -12,7 +12,7 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
+import { cannotRunBeside, FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
   lostGeneration,
@@ -174,8 +174,9 @@ export class Administration {
     try {
       return decodeReply(await transport.guestCall(seed.host, seed.port, encode(request), GUEST_TIMEOUT_MS));
     } catch (error) {
-      const isRefusal = error instanceof GuestCallError && error.verdict === Verdict.unproven;
-      if (isRefusal && request.type === 'join') return reply({ error: strangerTo(seed.host) });
+      const verdict = error instanceof GuestCallError && request.type === 'join' ? error.verdict : undefined;
+      if (verdict === Verdict.unproven) return reply({ error: strangerTo(seed.host) });
+      if (verdict === Verdict.version) return reply({ error: cannotRunBeside(`the release on ${seed.host}`) });
       // Seeds that are not up yet are an ordinary sight while a cluster starts.
       this.#options.logger.debug({ seed, error: String(error) }, 'a member could not be asked');
       return null;
