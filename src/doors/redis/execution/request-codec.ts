@@ -1,3 +1,10 @@
+/**
+ * A request on its way to another node:
+ * version u8 (1, or 3 with a place) | flags u8 | slot u16 | arguments u32 | per argument: length u32, bytes | origin | place
+ *
+ * Flags: 1 RESP3, 2 NO-TOUCH, 4 the origin is there: epoch of the database map u32 | NOLOOP id u48;
+ * 8 it follows another command of its lane; 16 it ends its claim. The place: lane u32 | position u32 | term u48 | ticket u32
+ */
 import type { RunPlace } from '../order/step.ts';
 import type { Requester } from '../protocol/pending-reply.ts';
 import { Request } from '../protocol/request.ts';

@@ -1,3 +1,8 @@
+/**
+ * Lets logical slots outlive their primary. PostgreSQL copies them to a standby that follows through a physical slot. A
+ * serving primary makes one for each member and reports that; only then does the member use it, so no failover waits for
+ * a slot. The primary also tells the record which logical slots it has.
+ */
 import type { LocalServer } from '../../server/local-server.ts';
 import { memberSlot, SLOT_COPIES_SINCE } from '../../server/slots.ts';
 import type { MemberReport } from '../group-calls.ts';
