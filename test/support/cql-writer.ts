@@ -4,7 +4,7 @@ import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { until } from './command.ts';
 import { cqlClient } from './reshape-load.ts';
 
-const PACE_MS = 10;
+const PACE_MS = 50;
 const WAIT_MS = 60_000;
 
 export class CqlWriter {

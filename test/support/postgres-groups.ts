@@ -99,7 +99,7 @@ export class BankAndList {
 
   async #repeat(node: ClusterNode, port: number, step: (client: pg.Client) => Promise<void>): Promise<void> {
     let client: pg.Client | null = null;
-    for (; !this.#isStopped; await pause(10)) {
+    for (; !this.#isStopped; await pause(60)) {
       if (!node.running) continue;
       try {
         client ??= await connectTo(node, this.#database, { port });

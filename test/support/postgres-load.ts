@@ -138,7 +138,7 @@ export class PostgresWriters {
         client = null;
         turn++;
       }
-      await new Promise((resolve) => setTimeout(resolve, 3));
+      await new Promise((resolve) => setTimeout(resolve, 20));
     }
     await client?.end().catch(() => undefined);
   }

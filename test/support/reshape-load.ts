@@ -53,7 +53,7 @@ export class ReshapeLoad {
   }
 
   /** Through the first node, which has to stay. */
-  static async start(cluster: Cluster, pace_ms = 20): Promise<ReshapeLoad> {
+  static async start(cluster: Cluster, pace_ms = 50): Promise<ReshapeLoad> {
     const load = new ReshapeLoad(cluster.nodes[0] as ClusterNode, pace_ms);
     for (const text of SCHEMA) await load.#cql.execute(text, [], { prepare: false });
     await load.#startRedis();

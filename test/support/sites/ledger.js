@@ -8,7 +8,7 @@ import cassandra from 'cassandra-driver';
 import { Redis } from 'ioredis';
 import pg from 'pg';
 
-const PACE_MS = 10;
+const PACE_MS = 100;
 const [action, ...hosts] = process.argv.slice(2);
 const timeout = action === 'write' ? 5_000 : 60_000;
 const tls = { ca: readFileSync(process.env.FOLKMOOT_CA) };
@@ -77,7 +77,7 @@ async function write([door, connect]) {
     } catch (error) {
       process.stderr.write(`${door} ${error}\n`);
       void client.close().catch(nothing);
-      await sleep(10 * PACE_MS);
+      await sleep(2 * PACE_MS);
     }
   }
 }
