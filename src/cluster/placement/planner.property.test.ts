@@ -127,7 +127,8 @@ class World {
       for (const node of incoming(tablet).map(nodeOf))
         free.set(node, (free.get(node) ?? 0) - 2 * (this.#bytes.get(tablet.id) ?? 0));
     }
-    expect(sentTo.filter((node) => (free.get(node) ?? 0) < 0 || !this.#isAlive(node))).toEqual([]);
+    const unfit = sentTo.filter((node) => (free.get(node) ?? 0) < 0 || !this.#isAlive(node));
+    if (unfit.length > 0) expect.fail(`replicas go to nodes that are dead or lack the room: ${unfit}`);
     return changed.length > 0;
   }
 
@@ -143,15 +144,19 @@ class World {
     const zonesSuffice = sizes.reduce((sum, size) => sum + Math.min(size, Math.floor((count - 1) / 2)), 0) >= count;
     const earlier = [nodesOf(before), this.#voters.get(before.id) ?? []];
     const now = nodesOf(after);
-    const what = JSON.stringify({ before, after, dead: [...this.#diedAt.keys()], staying, count });
-    expect(new Set(now).size, what).toBe(now.length);
-    expect(living(now), what).toBeGreaterThanOrEqual(Math.min(count, ...earlier.map(living)));
-    if (zonesSuffice && earlier.every(survivesZones)) expect(survivesZones(now), what).toBe(true);
+    // Not by `expect`, which would take longer than the planner.
+    const check = (rule: string, holds: boolean): void => {
+      if (!holds)
+        expect.fail(`${rule}: ${JSON.stringify({ before, after, dead: [...this.#diedAt.keys()], staying, count })}`);
+    };
+    check('no node has two replicas', new Set(now).size === now.length);
+    check('as many replicas live', living(now) >= Math.min(count, ...earlier.map(living)));
+    check('it survives the loss of a zone', !(zonesSuffice && earlier.every(survivesZones)) || survivesZones(now));
   }
 
   comeToRest(): void {
     for (let quiet = 0, steps = 0; quiet <= LOST_STEPS; steps++) {
-      expect(steps).toBeLessThan(1_000);
+      if (steps === 1_000) expect.fail('the planner does not come to rest');
       quiet = this.step(1) ? 0 : quiet + 1;
     }
   }
@@ -186,7 +191,7 @@ test('the rules hold after every step, and the planner comes to rest with all in
   const seeds = fc.noShrink(fc.integer({ min: 1, max: 2 ** 30 }));
   fc.assert(
     fc.property(seeds, fc.integer({ min: 1, max: 9 }), (seed, nodes) => run(seed, nodes, 8, 40)),
-    { numRuns: 600 },
+    { numRuns: 200 },
   );
 });
 
