@@ -17,7 +17,9 @@ import { needs } from '../support/programs.ts';
 import { buildRelease, hasRelease } from '../support/released-build.ts';
 import { hasSites, SiteNetwork } from '../support/sites/site-network.ts';
 
-const WAIT = { timeout: 150_000, interval: 500 };
+const WAIT = { timeout: 150_000, interval: 1_000 };
+/** For a wait of about ten seconds, in which each look starts a command. */
+const SEAL_WAIT = { ...WAIT, interval: 3_000 };
 const LEDGER = fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url));
 const DOORS = ['redis', 'cql', 'sql'];
 const SITES: Record<number, string> = { 1: 'north', 2: 'east', 3: 'south', 4: 'north', 9: 'elsewhere' };
@@ -42,6 +44,12 @@ const on = (machine: number, command: string): Promise<string> =>
 const statusOn = async (machine: number): Promise<ClusterStatus> =>
   JSON.parse(await on(machine, 'folkmoot status --json'));
 
+/** A look that costs a tenth of a command, for waiting. Null when the port gives no answer: then the command has to say why. */
+function peek<Answer>(machine: number, path: string): Promise<Answer | null> {
+  const asking = on(machine, `curl --max-time 30 --cacert "$FOLKMOOT_CA" https://10.0.0.${machine}:7070${path}`);
+  return asking.then((text): Answer => JSON.parse(text)).catch(() => null);
+}
+
 async function start(machine: number, changes: object = {}): Promise<RunningCommand> {
   const etc = shell.localized('/etc/folkmoot', machine);
   await cp(join(folder, 'certs', `10.0.0.${machine}`), join(etc, 'tls'), { recursive: true });
@@ -61,6 +69,8 @@ async function destroy(...machines: number[]): Promise<void> {
 
 function untilWhole(machine: number): Promise<void> {
   return vi.waitFor(async () => {
+    const status = await peek<ClusterStatus>(machine, '/api/status');
+    if (status?.postgres) expect(status.postgres.servers.filter(({ role }) => role === 'standby')).toHaveLength(2);
     expect(await on(machine, 'folkmoot status; folkmoot pg status')).toMatch(
       /all replicas in place.*standby.*standby/s,
     );
@@ -82,11 +92,15 @@ async function roll(script: string, changes: object, afterFirst = async (): Prom
 
 /** Waits until it finds exactly these, advice included. The disk is the test machine's. */
 function doctorFinds(machine: number, ...codes: string[]): Promise<readonly Finding[]> {
-  return vi.waitFor(async () => {
-    const { findings }: DoctorReport = JSON.parse(await on(machine, 'folkmoot doctor --json || true'));
+  const checked = ({ findings }: DoctorReport): readonly Finding[] => {
     const found = [...new Set(findings.map(({ code }) => code))].filter((code) => code !== 'disk-low');
     expect(found.sort(), JSON.stringify(findings)).toEqual(codes.toSorted());
     return findings;
+  };
+  return vi.waitFor(async () => {
+    const report = await peek<DoctorReport>(machine, '/api/doctor');
+    if (report !== null) checked(report);
+    return checked(JSON.parse(await on(machine, 'folkmoot doctor --json || true')));
   }, WAIT);
 }
 
@@ -98,7 +112,10 @@ function acknowledged(door: string): { id: number; at_ms: number }[] {
 function untilWritten(): Promise<void> {
   const since_ms = Date.now();
   const isIdle = (door: string): boolean => acknowledged(door).filter(({ at_ms }) => at_ms > since_ms).length < 10;
-  return vi.waitFor(() => expect(DOORS.filter(isIdle), writer.stderr.slice(-1_000)).toEqual([]), WAIT);
+  return vi.waitFor(() => expect(DOORS.filter(isIdle), writer.stderr.slice(-1_000)).toEqual([]), {
+    ...WAIT,
+    interval: 250,
+  });
 }
 
 /** Resolves with the time of a restore point that is made from now on. */
@@ -108,7 +125,7 @@ function untilSealed(target = '/mnt/backups'): Promise<number> {
     const time_ms = Date.parse(JSON.parse(await on(9, `folkmoot backup status ${target} --json`)).time);
     expect(time_ms).toBeGreaterThan(since_ms);
     return time_ms;
-  }, WAIT);
+  }, SEAL_WAIT);
 }
 
 async function expectWritesOn(machine: number, before_ms = Date.now()): Promise<void> {
