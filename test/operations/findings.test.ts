@@ -22,6 +22,7 @@ import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
 const RULES = fileURLToPath(new URL('../../deploy/monitoring/alerts.yml', import.meta.url));
 const WAIT_MS = 90_000;
 const POLL = { timeout: WAIT_MS, interval: 250 };
+const DOCTOR_POLL = { ...POLL, interval: 750 };
 /** Each look starts a process. */
 const COMMAND_POLL = { ...POLL, interval: 1_500 };
 /** A file system of 400 MB in a namespace of the node's process, with 50 MB left. */
@@ -35,6 +36,7 @@ const folder = mkdtempSync(join(tmpdir(), 'folkmoot-findings-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 const hostFlag = ({ host, ports }: ClusterNode): string => `--host=${host}:${ports.admin}`;
+const codesOf = ({ findings }: DoctorReport): string[] => findings.map(({ code }) => code);
 
 async function watched({ options, hasAlerts, ...more }: ClusterOptions & { hasAlerts?: true }) {
   const cluster = await createCluster({
@@ -48,18 +50,26 @@ async function watched({ options, hasAlerts, ...more }: ClusterOptions & { hasAl
   onTestFinished(() => prometheus?.stop());
   const alerts = async (): Promise<string[]> => prometheus?.alerts() ?? [];
   const nodes = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode, ...ClusterNode[]];
-  const findings = async (node = nodes[0]): Promise<string[]> => {
+  const adminAt = ({ host, ports }: ClusterNode): AdminClient =>
+    new AdminClient({ host, port: ports.admin, ca: cluster.ca ? readFileSync(cluster.ca) : undefined }, 30_000);
+  /** The command runs only once the admin port has the awaited answer, or gives none. */
+  const findings = async (isAwaited: (codes: string[]) => boolean, node = nodes[0]): Promise<string[]> => {
+    const asking = adminAt(node).call('GET', '/api/doctor') as Promise<DoctorReport>;
+    const codes = await asking.then(codesOf, () => null);
+    if (codes !== null && !isAwaited(codes)) return codes;
     const ca = cluster.ca ? [`--ca=${cluster.ca}`] : [];
-    const { stdout } = await folkmoot('doctor', '--json', hostFlag(node), ...ca);
-    return (JSON.parse(stdout) as DoctorReport).findings.map(({ code }) => code);
+    return codesOf(JSON.parse((await folkmoot('doctor', '--json', hostFlag(node), ...ca)).stdout));
   };
   return {
     cluster,
     nodes,
+    adminAt,
     findings,
     alerts,
-    finds: (code: string, node?: ClusterNode) => expect.poll(() => findings(node), COMMAND_POLL).toContain(code),
-    cured: (code: string, node?: ClusterNode) => expect.poll(() => findings(node), COMMAND_POLL).not.toContain(code),
+    finds: (code: string, node?: ClusterNode) =>
+      expect.poll(() => findings((codes) => codes.includes(code), node), DOCTOR_POLL).toContain(code),
+    cured: (code: string, node?: ClusterNode) =>
+      expect.poll(() => findings((codes) => !codes.includes(code), node), DOCTOR_POLL).not.toContain(code),
     fires: (alert: string) => expect.poll(alerts, POLL).toContain(`Folkmoot${alert}`),
   };
 }
@@ -113,14 +123,15 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     const { cluster, nodes, findings, cured } = await watched({});
     const leader = await cluster.leaderOf('key');
     const slow = nodes.find((node) => node !== leader) as ClusterNode;
-    const writers = Array.from({ length: 8 }, () => redisAt(leader));
+    // The lag counts log entries, and writes that arrive together share one.
+    const writers = Array.from({ length: 4 }, () => redisAt(leader));
     const afterWrites = async (): Promise<string[]> => {
       await Promise.all(
         writers.map(async (redis) => {
-          for (let left = 1_500; left > 0; left -= 1) await redis.send('INCR', 'key');
+          for (let left = 500; left > 0; left -= 1) await redis.send('INCR', 'key');
         }),
       );
-      return await findings(leader);
+      return await findings((codes) => codes.includes('replica-lag'), leader);
     };
     await cluster.partition(
       [slow],
@@ -169,7 +180,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       // The token in the data folder would let a command on this machine in.
       rmSync(join(nodes[0].dataFolder, 'admin-token'), { force: true });
       const { stdout } = await folkmoot('doctor', '--json', hostFlag(nodes[0]), ...login);
-      return (JSON.parse(stdout) as DoctorReport).findings.map(({ code }) => code);
+      return codesOf(JSON.parse(stdout));
     };
     for (const node of nodes.slice(1)) await cluster.kill(node);
     await expect.poll(codes, COMMAND_POLL).toEqual(['login-unavailable']);
@@ -202,13 +213,14 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
   });
 
   test('see a certificate end, after which the node is not ready', async () => {
-    const { cluster, nodes, finds, cured, fires } = await watched({ nodes: 1, tls: true, hasAlerts: true });
+    const { cluster, nodes, adminAt, finds, cured, fires } = await watched({ nodes: 1, tls: true, hasAlerts: true });
     const [{ host, ports }] = nodes;
     const ca = cluster.ca ?? '';
     await makeCertificates({ folder: dirname(ca), hosts: [host], days: 5 });
     await finds('certificate-expiry');
     await fires('CertificateExpiring');
     await makeCertificates({ folder: dirname(ca), hosts: [host], days: 30 / 86_400 });
+    await expect.poll(() => adminAt(nodes[0]).ready(), DOCTOR_POLL).toBe(false);
     const advice = async () => (await folkmoot('status', hostFlag(nodes[0]), `--ca=${ca}`)).stderr;
     await expect.poll(advice, COMMAND_POLL).toContain('Run "folkmoot cert" again');
     // As the probes of Kubernetes, which check no certificate.
@@ -315,7 +327,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
   test.skipIf(!hasPostgres)(
     `see a standby whose copies break off, until the cause is gone${needsPostgres}`,
     async () => {
-      const { cluster, nodes, finds, findings } = await watched({ options: { postgres: 'on' } });
+      const { cluster, nodes, finds, cured } = await watched({ options: { postgres: 'on' } });
       const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
       const standby = nodes.find((node) => node !== primary) as ClusterNode;
       const unreadable = join(primary.dataFolder, 'postgres/data/base/5/unreadable');
@@ -324,7 +336,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
       await finds('postgres-copied-again', primary);
       rmSync(unreadable);
       await untilGroup(cluster, 'a whole group again', isWhole, WAIT_MS);
-      await expect.poll(() => findings(primary), COMMAND_POLL).not.toContain('postgres-copied-again');
+      await cured('postgres-copied-again', primary);
     },
   );
 });
