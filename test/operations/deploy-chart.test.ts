@@ -13,7 +13,8 @@ import { needs } from '../support/programs.ts';
 import { hasRelease, needsRelease } from '../support/released-build.ts';
 
 const hasTools = hasKubernetes && hasNamespaces && hasPostgres && hasOpenssl();
-const POLL = { timeout: 120_000, interval: 100 };
+/** Many looks start curl or psql. */
+const POLL = { timeout: 120_000, interval: 500 };
 const PODS = ['db-0', 'db-1', 'db-2'];
 const DOMAIN = `db-nodes.${NAMESPACE}.svc`;
 const SERVICE = `db.${NAMESPACE}.svc`;

@@ -15,6 +15,8 @@ export const hasKubernetes =
 
 export const NAMESPACE = 'shop';
 export const API_SERVER = { host: 'fd00::ffff', port: 6443 };
+/** Programs in Go that run throughout collect their garbage less often, which trades memory for processor time. */
+const THRIFTY = ['env', 'GOGC=400'];
 
 export class Kubernetes {
   readonly network: PrivateNetwork;
@@ -44,12 +46,14 @@ export class Kubernetes {
     };
     await writeFile(`${folder}/config`, JSON.stringify(configuration), { mode: 0o600 });
     this.spawn(
+      ...THRIFTY,
       'etcd',
       `--data-dir=${folder}/etcd`,
       '--listen-client-urls=http://127.0.0.1:2379',
       '--advertise-client-urls=http://127.0.0.1:2379',
     );
     this.spawn(
+      ...THRIFTY,
       'kube-apiserver',
       '--etcd-servers=http://127.0.0.1:2379',
       '--bind-address=::',
@@ -71,9 +75,15 @@ export class Kubernetes {
       if (ended !== undefined) throw new Error(ended.stderr.slice(-2_000));
       return (await this.network.hub.run(...this.#client('kubectl'), 'get', '--raw=/readyz')).code === 0;
     };
-    await vi.waitUntil(isReady, { timeout: 180_000, interval: 500 });
+    await vi.waitUntil(isReady, { timeout: 180_000, interval: 1_000 });
     const controllers = '--controllers=statefulset,disruption,job,garbagecollector';
-    this.spawn(...this.#client('kube-controller-manager'), controllers, '--leader-elect=false', '--secure-port=0');
+    this.spawn(
+      ...THRIFTY,
+      ...this.#client('kube-controller-manager'),
+      controllers,
+      '--leader-elect=false',
+      '--secure-port=0',
+    );
     await this.spawn(...this.#client('kubectl'), 'proxy', `--unix-socket=${folder}/api`).printed(/Starting to serve/);
     await this.kubectl('create', 'namespace', NAMESPACE);
   }
