@@ -123,18 +123,14 @@ describe('folkmoot up', () => {
     expect(await readdir(folder)).toEqual([]);
   });
 
-  test('a second one on the same folder is refused while the first runs on undisturbed', async () => {
-    const first = up();
-    await first.ready();
-    const second = await up().ended;
-    expect(second).toMatchObject({ code: 1, stdout: '' });
-    expect(second.stderr).toContain(`is in use by process ${first.pid}`);
-    expect((await status()).nodes.every(({ alive }) => alive)).toBe(true);
-  });
-
-  test('goes on when one node is killed', async () => {
+  test('goes on undisturbed when a second one on the same folder is refused, and goes on when one node is killed', async () => {
     const cluster = up();
     await cluster.ready();
+    const second = await up().ended;
+    expect(second).toMatchObject({ code: 1, stdout: '' });
+    expect(second.stderr).toContain(`is in use by process ${cluster.pid}`);
+    expect((await status()).nodes.every(({ alive }) => alive)).toBe(true);
+
     const [victim] = await childrenOf(cluster.pid);
     process.kill(victim ?? 0, 'SIGKILL');
     await cluster.printed(/node-1 ended by SIGKILL; 2 of 3 nodes are left|left=2/);
