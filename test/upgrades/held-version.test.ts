@@ -223,19 +223,6 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     for (const at of members) await check(at);
   });
 
-  test('its backup goes on, and its data stays away from version 4', async () => {
-    await Promise.all([untilBackedUp(), startAlone(4, THIS_BUILD, HOLD)]);
-    expect(await command(release, member(0), 'backup', folder('refused'), '--max-pause-ms=2000')).toMatchObject(
-      refusal(/command is older than the cluster/),
-    );
-    for (const script of [release, THIS_BUILD])
-      expect(await restore(script)).toMatchObject(refusal(/data of cluster version 5/));
-    expect(await finish(spare)).toMatchObject({ code: 0 });
-    expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
-    await check(spare);
-    await nodes.kill(4);
-  });
-
   test('then 0.4 stays out, and a node that still has the option just works', async () => {
     await nodes.stop(0);
     expect(await start(0, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
@@ -256,5 +243,20 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     expect(late.stderr).not.toMatch(/warn.*version/i);
     await write(member(0));
     await check(member(0));
+  });
+
+  test('its backup goes on, and its data stays away from version 4', async () => {
+    await untilBackedUp();
+    expect(await command(release, member(0), 'backup', folder('refused'), '--max-pause-ms=2000')).toMatchObject(
+      refusal(/command is older than the cluster/),
+    );
+    // The restore is long, and six idle PostgreSQL servers with a running backup are not free.
+    await nodes.kill(0, 1, 2);
+    await startAlone(4, THIS_BUILD, HOLD);
+    for (const script of [release, THIS_BUILD])
+      expect(await restore(script)).toMatchObject(refusal(/data of cluster version 5/));
+    expect(await finish(spare)).toMatchObject({ code: 0 });
+    expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
+    await check(spare);
   });
 });
