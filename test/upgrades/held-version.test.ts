@@ -12,6 +12,7 @@ import { readIdentity, saveIdentity } from '../../src/cluster/membership/identit
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { RealDisk } from '../../src/node/real-disk.ts';
 import { makeCertificates } from '../../src/node/tls/make-certificates.ts';
+import { CALM } from '../support/calm.ts';
 import { RunningCommand } from '../support/command.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
@@ -143,7 +144,8 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
   beforeAll(async () => {
     release = await buildRelease('0.4');
     const access = ['--auth=on', '--superuser=admin', '--superuser-password=admin-secret'];
-    nodes = await StartedNodes.make(`--postgres=${hasPostgres ? 'on' : 'off'}`, '--tablets=3', ...access);
+    const calm = Object.entries(CALM).map(([name, value]) => `--${name}=${value}`);
+    nodes = await StartedNodes.make(`--postgres=${hasPostgres ? 'on' : 'off'}`, '--tablets=3', ...access, ...calm);
     // PostgreSQL may run under another account.
     await chmod(folder(''), 0o755);
     [spare, ...members] = (await freeAddresses(4)).slice(0, 4) as [NodeAddress, ...NodeAddress[]];
