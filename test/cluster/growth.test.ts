@@ -46,7 +46,7 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
   const backups = mkdtempSync(join(tmpdir(), 'folkmoot-growth-'));
   const cluster = await createCluster({ nodes: 1, tablets: 1, options: OPTIONS, startTimeout_ms: TIMEOUT_MS });
   const first = cluster.nodes[0] as ClusterNode;
-  const load = await ReshapeLoad.start(cluster, 100);
+  const load = await ReshapeLoad.start(cluster, 200);
   onTestFinished(async () => {
     await killCommands();
     await load.close();
@@ -58,7 +58,8 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
     backups,
     at(first),
     '--follow',
-    '--seal-every-ms=1000',
+    '--seal-every-ms=2000',
+    '--copy-percent=100',
     '--max-pause-ms=1000',
   ]);
   const seals = (): number => (backup.stdout + backup.stderr).match(/^saved/gm)?.length ?? 0;
