@@ -1,7 +1,7 @@
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { cut, flipIn, segmentsOf, sizeOf, storeOf } from '../support/damage.ts';
 import { untilReplicated, verify } from '../support/load.ts';
 import { checkMajorities, rebuild, untilRebuilt, written } from '../support/rebuild.ts';
@@ -81,10 +81,10 @@ describe('a node is rebuilt, and nothing is lost, when', () => {
 });
 
 describe('nothing is destroyed when too much is damaged:', () => {
-  beforeEach(start);
   afterEach(close);
 
   test('two of three nodes refuse to start, and serve again from a copy of their folders', SLOW, async () => {
+    await start();
     const [first, second, third] = nodes();
     const writes = await written(cluster);
     for (const node of [first, second, third]) await cluster.kill(node);
@@ -115,7 +115,6 @@ describe('nothing is destroyed when too much is damaged:', () => {
   });
 
   test('a node alone refuses to start', SLOW, async () => {
-    await cluster.close();
     cluster = await createCluster({ nodes: 1, tablets: 4 });
     const [node] = cluster.nodes as [ClusterNode];
     const writes = await written(cluster, 300);
