@@ -17,9 +17,11 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
   let preferred: ClusterNode;
 
   const untilLedFromThere = async (): Promise<void> => {
-    await expect.poll(async () => (await command(first, 'status')).stdout, POLL).toMatch(/^preferred zone d$/m);
+    await cluster.waitFor(({ tablets }) => tablets.every(({ leader }) => leader === preferred.id), {
+      timeout_ms: WAIT_MS,
+    });
     await untilGroup(cluster, 'a whole group', (group) => isWhole(group) && group.primary === preferred.id);
-    await cluster.waitFor(({ tablets }) => tablets.every(({ leader }) => leader === preferred.id));
+    await expect.poll(async () => (await command(first, 'status')).stdout, POLL).toMatch(/^preferred zone d$/m);
   };
 
   beforeAll(async () => {
