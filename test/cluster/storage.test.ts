@@ -8,6 +8,7 @@ import { folkmoot, until } from '../support/command.ts';
 import { untilKnown, untilReplicated } from '../support/load.ts';
 
 const TIMEOUT_MS = 180_000;
+const POLL = { timeout: TIMEOUT_MS, interval: 250 };
 const KEYS = 200;
 const largeValue = (i: number): Buffer => Buffer.alloc(500_000, `<${i}>`);
 
@@ -41,24 +42,20 @@ test('a node that has missed more than memory holds gets the log, and no snapsho
   await until('the log is on disk', () => existsSync(join(first.dataFolder, 'backlog')), TIMEOUT_MS);
   await cluster.start(third);
   await untilReplicated(cluster, TIMEOUT_MS);
-  await until('it has stored all', async () => (await metric(third, 'store_size_bytes')) > KEYS * 500_000, TIMEOUT_MS);
+  await expect.poll(() => metric(third, 'store_size_bytes'), POLL).toBeGreaterThan(KEYS * 500_000);
   expect(await metric(third, 'snapshots_installed_total')).toBe(0);
 });
 
 test('a large store is checked after the start', { timeout: TIMEOUT_MS }, async () => {
   await cluster.restart(third);
-  await until(
-    'the scrub is under way',
-    async () => (await metric(third, 'store_scrubbed_bytes_total')) > 0,
-    TIMEOUT_MS,
-  );
+  await expect.poll(() => metric(third, 'store_scrubbed_bytes_total'), POLL).toBeGreaterThan(0);
   expect(await metric(third, 'store_damaged_values_total')).toBe(0);
 });
 
 test('folkmoot compact shrinks the stores while clients write', { timeout: TIMEOUT_MS }, async () => {
   for (let i = 10; i < KEYS; i++) await untilKnown(() => redis.del(`key${i}`));
   for (const node of cluster.nodes) {
-    await until('the space is free', async () => (await metric(node, 'store_free_bytes')) > 80e6, TIMEOUT_MS);
+    await expect.poll(() => metric(node, 'store_free_bytes'), POLL).toBeGreaterThan(80e6);
   }
   let written = 0;
   let isDone = false;
