@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { print, untilReplicated } from '../support/load.ts';
 
 const MIB = 1_024 * 1_024;
@@ -9,14 +9,13 @@ const MIB = 1_024 * 1_024;
 let cluster: Cluster;
 const clients: Redis[] = [];
 
-beforeEach(async () => {
+async function start(): Promise<void> {
   // On a busy machine 64 MB take longer to reach two disks than the default allows.
   cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': 60_000 } });
-});
+}
 
-afterEach(async () => {
+afterEach(() => {
   for (const redis of clients.splice(0)) redis.disconnect();
-  await cluster.close();
 });
 
 function connect(node: ClusterNode | undefined): Redis {
@@ -67,53 +66,65 @@ async function survives(size: number): Promise<void> {
   expect(digest(await connect(leader).getBuffer(key))).toBe(digest(value));
 }
 
-// Several of them in one turn are more than one frame between nodes may hold.
-test('a value of 64 MB comes back whole, from every node, also after the leader is killed', () => survives(64 * MIB));
+describe('large values', () => {
+  beforeAll(start);
+  afterAll(() => cluster.close());
 
-test('small requests are answered while large values are written', async () => {
-  const large = [0, 1, 2].map((n) => connect(cluster.nodes[n]).set(`large:${n}`, bytes(16 * MIB, n)));
-  const redis = connect(cluster.nodes[2]);
-  let slowest_ms = 0;
-  for (let n = 0; n < 50; n++) {
+  test('small requests are answered while large values are written', async () => {
+    const large = [0, 1, 2].map((n) => connect(cluster.nodes[n]).set(`large:${n}`, bytes(16 * MIB, n)));
+    const redis = connect(cluster.nodes[2]);
+    let slowest_ms = 0;
+    for (let n = 0; n < 50; n++) {
+      const begin_ms = performance.now();
+      expect(await redis.set(`small:${n}`, 'x')).toBe('OK');
+      slowest_ms = Math.max(slowest_ms, performance.now() - begin_ms);
+    }
+    print(`the slowest of 50 small writes beside three of 16 MB took ${slowest_ms.toFixed(0)} ms`);
+    expect(await Promise.all(large)).toEqual(['OK', 'OK', 'OK']);
+  });
+
+  // Several of them in one turn are more than one frame between nodes may hold.
+  test('a value of 64 MB comes back whole, from every node, also after the leader is killed', () => survives(64 * MIB));
+});
+
+describe('small values', () => {
+  beforeAll(start);
+  afterAll(() => cluster.close());
+
+  test('a value above the limit is refused in words of Redis, and the node lives on', async () => {
+    const redis = connect(cluster.nodes[0]);
+    await redis.config('SET', 'proto-max-bulk-len', String(MIB));
+    await expect(redis.set('too large', bytes(2 * MIB, 1))).rejects.toThrow(
+      /invalid bulk length|closed|Reached the max retries/i,
+    );
+    const other = connect(cluster.nodes[0]);
+    expect(await other.exists('too large')).toBe(0);
+    expect(await other.set('fits', bytes(MIB - 1, 1))).toBe('OK');
+    // The next test counts the keys.
+    await other.del('fits');
+  });
+
+  test('100,000 keys are all there after every node was killed and started again', async () => {
+    const count = 100_000;
+    const redis = connect(cluster.nodes[0]);
     const begin_ms = performance.now();
-    expect(await redis.set(`small:${n}`, 'x')).toBe('OK');
-    slowest_ms = Math.max(slowest_ms, performance.now() - begin_ms);
-  }
-  print(`the slowest of 50 small writes beside three of 16 MB took ${slowest_ms.toFixed(0)} ms`);
-  expect(await Promise.all(large)).toEqual(['OK', 'OK', 'OK']);
-});
+    for (let from = 0; from < count; from += 2_000) {
+      const pipeline = redis.pipeline();
+      for (let n = from; n < from + 2_000; n++) pipeline.set(`key:${n}`, `value of ${n}`);
+      expect(await pipeline.exec()).toEqual(Array.from({ length: 2_000 }, () => [null, 'OK']));
+    }
+    print(`${count} keys in ${(performance.now() - begin_ms).toFixed(0)} ms`);
+    expect(await redis.dbsize()).toBe(count);
 
-test('a value above the limit is refused in words of Redis, and the node lives on', async () => {
-  const redis = connect(cluster.nodes[0]);
-  await redis.config('SET', 'proto-max-bulk-len', String(MIB));
-  await expect(redis.set('too large', bytes(2 * MIB, 1))).rejects.toThrow(
-    /invalid bulk length|closed|Reached the max retries/i,
-  );
-  const other = connect(cluster.nodes[0]);
-  expect(await other.exists('too large')).toBe(0);
-  expect(await other.set('fits', bytes(MIB - 1, 1))).toBe('OK');
-});
-
-test('100,000 keys are all there after every node was killed and started again', async () => {
-  const count = 100_000;
-  const redis = connect(cluster.nodes[0]);
-  const begin_ms = performance.now();
-  for (let from = 0; from < count; from += 2_000) {
-    const pipeline = redis.pipeline();
-    for (let n = from; n < from + 2_000; n++) pipeline.set(`key:${n}`, `value of ${n}`);
-    expect(await pipeline.exec()).toEqual(Array.from({ length: 2_000 }, () => [null, 'OK']));
-  }
-  print(`${count} keys in ${(performance.now() - begin_ms).toFixed(0)} ms`);
-  expect(await redis.dbsize()).toBe(count);
-
-  await Promise.all(cluster.nodes.map((node) => cluster.kill(node)));
-  const restart_ms = performance.now();
-  await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
-  print(`all serve again after ${(performance.now() - restart_ms).toFixed(0)} ms`);
-  for (const node of cluster.nodes) expect(await connect(node).dbsize()).toBe(count);
-  const again = connect(cluster.nodes[2]);
-  for (let from = 0; from < count; from += 2_000) {
-    const names = Array.from({ length: 2_000 }, (_, n) => `key:${from + n}`);
-    expect(await again.mget(names)).toEqual(names.map((_, n) => `value of ${from + n}`));
-  }
+    await Promise.all(cluster.nodes.map((node) => cluster.kill(node)));
+    const restart_ms = performance.now();
+    await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
+    print(`all serve again after ${(performance.now() - restart_ms).toFixed(0)} ms`);
+    for (const node of cluster.nodes) expect(await connect(node).dbsize()).toBe(count);
+    const again = connect(cluster.nodes[2]);
+    for (let from = 0; from < count; from += 2_000) {
+      const names = Array.from({ length: 2_000 }, (_, n) => `key:${from + n}`);
+      expect(await again.mget(names)).toEqual(names.map((_, n) => `value of ${from + n}`));
+    }
+  });
 });
