@@ -1,16 +1,16 @@
 import { renameSync } from 'node:fs';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
-import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
+import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { folkmoot, killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { Load, print, untilReplicated, verify, type Write } from '../support/load.ts';
 import { cqlClient } from '../support/reshape-load.ts';
 
 let cluster: Cluster;
 
-beforeEach(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 6 });
-});
+async function start(count = 3): Promise<void> {
+  cluster = await createCluster({ nodes: count, tablets: 6 });
+}
 
 afterEach(async () => {
   await killCommands();
@@ -24,7 +24,7 @@ function nodes(): [ClusterNode, ClusterNode, ClusterNode] {
 }
 
 async function written(duration_ms = 400): Promise<Write[]> {
-  const load = await Load.start(cluster, { lanes: 2, pace_ms: 0 });
+  const load = await Load.start(cluster, { lanes: 2, pace_ms: 10 });
   const tablets = (await cluster.status()).tablets.map(({ id }) => id);
   await load.untilAcknowledged(tablets, performance.now() + duration_ms);
   await load.stop();
@@ -62,6 +62,7 @@ async function expectSentAway(node: ClusterNode, folder: string, join: string): 
 }
 
 test('a dead node is removed, refused when it comes back, and another one takes its address', SLOW, async () => {
+  await start();
   const [first, , third] = nodes();
   const writes = await written();
   await cluster.kill(third);
@@ -94,6 +95,7 @@ test('a dead node is removed, refused when it comes back, and another one takes 
 });
 
 test('a live node is removed under load: it hands over, ends cleanly, and nothing is lost', SLOW, async () => {
+  await start();
   const [first, second] = nodes();
   await cluster.addNode();
   const join = cluster.nodes.map(({ host, ports }) => `${host}:${ports.peer}`).join(',');
@@ -125,8 +127,7 @@ test('a live node is removed under load: it hands over, ends cleanly, and nothin
 });
 
 test('what is left of two nodes takes others in, though the removed one died at once', SLOW, async () => {
-  await cluster.close();
-  cluster = await createCluster({ nodes: 2, tablets: 6 });
+  await start(2);
   const [first, second] = nodes();
   const { code, stderr } = await folkmoot(
     'remove',
@@ -149,6 +150,7 @@ test.each([
   'a removed node closes its doors first, and no request fails of a driver that follows %s node',
   SLOW,
   async (_which, contact) => {
+    await start();
     const [first, , third] = nodes();
     // The driver spreads requests without a routing key over all nodes, and repeats none that it has sent.
     const cql = cqlClient(nodes()[contact] as ClusterNode);
@@ -185,6 +187,7 @@ test.each([
 );
 
 test('a removal that would cost a majority is refused with a reason', SLOW, async () => {
+  await start();
   const [first, second, third] = nodes();
   await cluster.kill(third);
   await cluster.waitFor(({ nodes: seen }) => seen.some(({ alive }) => !alive), { what: 'the death is noticed' });
