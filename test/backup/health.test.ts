@@ -23,7 +23,7 @@ import { StartedNodes } from '../support/started-nodes.ts';
 const RULES = new URL('../../deploy/monitoring/alerts.yml', import.meta.url).pathname;
 const WAIT_MS = 60_000;
 const POLL = { timeout: WAIT_MS, interval: 250 };
-const OFTEN = '--seal-every-ms=200';
+const OFTEN = '--seal-every-ms=500';
 const root = mkdtempSync(join(tmpdir(), 'folkmoot-backup-health-'));
 afterAll(() => rmSync(root, { recursive: true }));
 
@@ -31,7 +31,7 @@ const newTarget = (): string => join(mkdtempSync(join(root, 'target-')), 'backup
 const backingUpTo = (target: string) => ({ launcher: ['env', `FOLKMOOT_BACKUP_TO=${target}`] });
 
 async function started(more: ClusterOptions = {}): Promise<[Cluster, ClusterNode]> {
-  const options = { postgres: 'off', 'seal-every-ms': 200, ...more.options };
+  const options = { postgres: 'off', 'seal-every-ms': 500, ...more.options };
   const cluster = await createCluster({ nodes: 1, tablets: 2, startTimeout_ms: WAIT_MS, ...more, options });
   onTestFinished(async () => {
     await killCommands();
@@ -121,6 +121,7 @@ test('a folder that has vanished is not made anew until it is forgotten', async 
   const finding = await finds('backup-history-lost', /no longer there/);
   expect(readdirSync(target)).toEqual([]);
   expect(await run(...commandIn(finding))).toMatchObject({ code: 0 });
+  await expect.poll(async () => (await openRepository({ target }, { create: false })).seals(), POLL).not.toEqual([]);
   await expect.poll(async () => (await folkmoot('backup', 'verify', target)).code, POLL).toBe(0);
   await isContent();
 });
