@@ -92,6 +92,7 @@ async function relayUntilLost(cluster: Cluster, backup: RunningCommand): Promise
 
 test.skipIf(!hasPostgres)(`nothing sealed is lost with all nodes${needsPostgres}`, { timeout: 900_000 }, async () => {
   let backup: RunningCommand;
+  let restored: Cluster | undefined;
   const { report } = await torture({
     seed: 20,
     seconds: 5,
@@ -105,6 +106,7 @@ test.skipIf(!hasPostgres)(`nothing sealed is lost with all nodes${needsPostgres}
         '--follow',
         '--seal-every-ms=500',
         '--max-pause-ms=1000',
+        '--copy-percent=100',
         at(nodes[0] as ClusterNode),
       );
     },
@@ -117,6 +119,7 @@ test.skipIf(!hasPostgres)(`nothing sealed is lost with all nodes${needsPostgres}
         options: { postgres: 'on' },
       });
       onTestFinished(() => cluster.close());
+      restored = cluster;
       const node = cluster.nodes[4] as ClusterNode;
       await succeed('restore', target, at(node));
       const doors = doorsOf(node);
@@ -128,6 +131,7 @@ test.skipIf(!hasPostgres)(`nothing sealed is lost with all nodes${needsPostgres}
     },
   });
   expect(report).toMatchObject({ problems: [], verdict: 'valid' });
+  await restored?.close();
 
   const [{ name }] = JSON.parse(await succeed('backup', 'list', target, '--json')).backups;
   expect(await succeed('backup', 'verify', target, '--restore')).toMatch(
