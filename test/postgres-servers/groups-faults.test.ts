@@ -43,9 +43,9 @@ async function startLoad(cluster: Cluster): Promise<BankAndList> {
   return load;
 }
 
-/** Some phases last milliseconds. */
-async function untilMove(cluster: Cluster, is: (move: Move) => boolean): Promise<Move> {
-  for (; ; await pause(1)) {
+/** Each look costs all nodes a request. */
+async function untilMove(cluster: Cluster, is: (move: Move) => boolean, interval_ms = 25): Promise<Move> {
+  for (; ; await pause(interval_ms)) {
     const move = (await cluster.status()).postgresMove;
     if (move !== undefined && is(move)) return move;
   }
@@ -81,12 +81,15 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
     const command = commandAt(first, 'pg', 'move', 'shop', ...(phase === 'holding' ? ['--force'] : []));
     const isDue = (move: Move): boolean =>
       PHASES.indexOf(move.phase) >= PHASES.indexOf(phase) && move.copies.some(({ copied_bytes }) => copied_bytes > 0);
-    const seen = await untilMove(cluster, isDue);
+    // These last milliseconds, and cannot begin before the copies are complete.
+    const isBrief = phase === 'splitting' || phase === 'opening';
+    if (isBrief) await untilMove(cluster, ({ copies, bytes }) => copies.some((copy) => copy.copied_bytes > bytes / 2));
+    const seen = await untilMove(cluster, isDue, isBrief ? 1 : undefined);
     const victim = cluster.nodes.find(({ id }) => id === (which === 'old' ? old : seen.copies[0]?.node)) as ClusterNode;
     await cluster.kill(victim);
     await load.more(20);
     await cluster.start(victim);
-    const end = await untilMove(cluster, (move) => move.phase === 'done' || move.phase === 'cancelled');
+    const end = await untilMove(cluster, (move) => move.phase === 'done' || move.phase === 'cancelled', WAIT.interval);
     await annotate(`killed in ${seen.phase}; ${end.phase} ${end.problem}`);
     await command;
     await load.more(20);
@@ -185,7 +188,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
     const counting = (async () => {
       while (isCounting) for (const client of clients) await client.query('UPDATE counter SET n = n + 1');
     })();
-    expect(await commandAt(source, 'backup', target)).toMatchObject({ code: 0 });
+    expect(await commandAt(source, 'backup', target, '--copy-percent=100')).toMatchObject({ code: 0 });
     isCounting = false;
     await counting;
     await cluster.close();
