@@ -60,7 +60,7 @@ test.skipIf(!hasNewest)(
     expect((await groupOf(cluster)).lostSlots).toEqual([]);
     const doctor = async () =>
       (await folkmoot('doctor', '--json', `--host=${primary.host}:${primary.ports.admin}`)).stdout;
-    await expect.poll(doctor, { timeout: SETTLE_MS }).not.toContain('postgres-slot-uncopied');
+    await expect.poll(doctor, { timeout: SETTLE_MS, interval: 1_000 }).not.toContain('postgres-slot-uncopied');
     await consumer.stop();
     // Its copies would keep old transactions for the next slot.
     await expect.poll(() => runSql(primary, "SELECT pg_drop_replication_slot('changes')")).toHaveLength(1);
