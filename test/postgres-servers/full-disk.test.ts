@@ -9,7 +9,6 @@ import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill, free } from '../support/ballast.ts';
-import { until } from '../support/command.ts';
 import { works } from '../support/probes.ts';
 
 const PATIENCE_MS = 90_000;
@@ -64,8 +63,8 @@ test.runIf(canMount && hasPostgres)(
       { timeout_ms: PATIENCE_MS },
     );
     const first = cluster.nodes.find(({ id }) => id === postgres?.primary) as ClusterNode;
-    const answers = (text: string, expected: string): Promise<void> =>
-      until(`${text}: ${expected}`, async () => (await ask(first, text)) === expected, PATIENCE_MS);
+    const answers = async (text: string, expected: string): Promise<void> =>
+      await expect.poll(() => ask(first, text), { message: text, timeout: PATIENCE_MS, interval: 200 }).toBe(expected);
     await answers('CREATE TABLE IF NOT EXISTS kept AS SELECT 1 AS n', 'done');
 
     await fill(first);
