@@ -89,7 +89,7 @@ function keepWriting(client: Client): () => Promise<void> {
         `LTRIM list${count % 3} -9 -1`,
       );
       for (const line of lines) await client.insist(line);
-      await new Promise((resolve) => setTimeout(resolve, 5));
+      await new Promise((resolve) => setTimeout(resolve, 40));
     }
   })();
   const stop = (): Promise<void> => {
