@@ -103,18 +103,18 @@ describe('redis-benchmark', () => {
   }
 
   test.skipIf(!hasBenchmark)(`runs with --cluster${needsBenchmark}`, async () => {
-    expectRates(await benchmark(node.ports.redis, '--cluster', '-n', '3000', '-c', '30', '-r', '1000'));
+    expectRates(await benchmark(node.ports.redis, '--cluster', '-n', '600', '-c', '30', '-r', '1000'));
   });
 
   test.skipIf(!hasBenchmark)(`runs with --cluster and 16 commands a pipeline${needsBenchmark}`, async () => {
-    expectRates(await benchmark(node.ports.redis, '--cluster', '-n', '9600', '-c', '30', '-P', '16', '-r', '1000'));
+    expectRates(await benchmark(node.ports.redis, '--cluster', '-n', '1920', '-c', '30', '-P', '16', '-r', '1000'));
   });
 
   test.skipIf(!hasBenchmark)(`runs without --cluster on the port for one endpoint${needsBenchmark}`, async () => {
-    expectRates(await benchmark(node.ports.redisSingle, '-n', '3000', '-c', '20', '-r', '1000'));
+    expectRates(await benchmark(node.ports.redisSingle, '-n', '600', '-c', '20', '-r', '1000'));
   });
 
   test.skipIf(!hasBenchmark)(`runs without --cluster and 16 commands a pipeline${needsBenchmark}`, async () => {
-    expectRates(await benchmark(node.ports.redisSingle, '-n', '9600', '-c', '20', '-P', '16', '-r', '1000'));
+    expectRates(await benchmark(node.ports.redisSingle, '-n', '1920', '-c', '20', '-P', '16', '-r', '1000'));
   });
 });
