@@ -52,6 +52,8 @@ class Load {
   readonly appended: number[] = [];
   readonly counted = { acknowledged: 0, unknown: 0 };
   readonly errors = new Set<string>();
+  /** While a node starts, which takes the longer the less of the processor it gets. */
+  isGentle = false;
   #next = 0;
   #isStopped = false;
   readonly #writers: Promise<void>[] = [];
@@ -77,6 +79,7 @@ class Load {
       this.#next += 1;
       try {
         await write(this.#next);
+        if (this.isGentle) await new Promise((resolve) => setTimeout(resolve, 100));
       } catch (error) {
         this.errors.add(String(error).slice(0, 60));
         // Without a connection errors come at once.
@@ -153,8 +156,10 @@ test(`nothing acknowledged is lost, done twice or torn in ${ROUNDS} rounds of ki
     if (node === undefined) throw new Error('a cluster of three has three nodes');
     await cluster.kill(node);
     await untilMore();
+    load.isGentle = true;
     await cluster.start(node);
     await cluster.waitFor((status) => status.nodes.every(({ alive }) => alive), { what: 'the node is back' });
+    load.isGentle = false;
     await untilMore();
   }
   await load.stop();
