@@ -4,12 +4,14 @@
  */
 import assert from 'node:assert/strict';
 import { createRequire } from 'node:module';
+import { setTimeout as pause } from 'node:timers/promises';
 
 const [folder, url] = process.argv.slice(2);
 const require = createRequire(`${folder}/`);
 const { FluentRedisVectorStore, Num, RedisVectorStore, Tag } = require('@langchain/redis');
 const redisClient = await require('redis').createClient({ url }).connect();
 const ALL = 10_000;
+const PACE_MS = 100;
 
 /** Texts that end in different numbers point in different directions. */
 function embed(text) {
@@ -56,6 +58,7 @@ for (let n = 0; !isStopped; n += 1) {
     if (!`${error.message} ${error.replies}`.includes('the outcome is unknown')) throw error;
     unknown.push(n);
   }
+  await pause(PACE_MS);
 }
 for (const store of [plain, fluent]) {
   const found = numbersOf(await store.similaritySearch('note 0', ALL)).filter((n) => !unknown.includes(n));

@@ -7,6 +7,7 @@ import os
 import signal
 import struct
 import sys
+import time
 import traceback
 from typing import Annotated, TypedDict
 
@@ -14,6 +15,8 @@ from redis import Redis
 
 library, url = sys.argv[1:]
 ALL = 10_000
+# Who is ready first works for as long as the others load their libraries.
+PACE_S = 0.1
 
 
 def same(found, expected):
@@ -156,6 +159,7 @@ while not stops:
         if "the outcome is unknown" not in traceback.format_exc():
             raise
         unknown.append(n)
+    time.sleep(PACE_S)
 for numbers in found():
     same([n for n in numbers if n not in unknown], done)
 print("found", len(done))
