@@ -11,19 +11,16 @@ import { drawSwarm } from './swarm.ts';
 /** Each has another focus. */
 const SEEDS = [5, 8, 10, 15, 16, 22, 24, 40];
 
-test('a seed run twice does the same, event for event', async () => {
+test('a seed run twice does the same, event for event, and different seeds do different things', async () => {
+  const hashes = new Set<string>();
   for (const seed of SEEDS) {
     const first = await runSeed({ seed });
     const second = await runSeed({ seed });
     expect(first.failure).toBeNull();
     expect(first.events).toBeGreaterThan(500);
     expect({ hash: second.hash, events: second.events }).toEqual({ hash: first.hash, events: first.events });
+    hashes.add(first.hash);
   }
-});
-
-test('different seeds do different things', async () => {
-  const hashes = new Set<string>();
-  for (const seed of SEEDS) hashes.add((await runSeed({ seed })).hash);
   expect(hashes.size).toBe(SEEDS.length);
 });
 
