@@ -33,7 +33,7 @@ const endToEnd = {
   hookTimeout: 300_000,
 };
 
-/** Runs after all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
+/** Runs before all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
 const NINE_NODES = 'test/cluster/growth.test.ts';
 
 /** Where scripts/run-tests.js reads the results. */
@@ -41,7 +41,8 @@ const REPORT = process.env['TEST_REPORT'];
 
 export default defineConfig({
   test: {
-    // Also on a machine with two cores, for which vitest would use one process. Tests of servers and clusters wait for half of their time.
+    // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
+    // not, and run two at a time (scripts/run-tests.js).
     maxWorkers: 3,
     sequence: { sequencer: LongestFirst },
     reporters: [
@@ -76,7 +77,7 @@ export default defineConfig({
       },
       { test: { ...endToEnd, name: 'end-to-end', include: END_TO_END, exclude: [NINE_NODES, ...WITH_EXTENSIONS] } },
       { test: { ...endToEnd, name: 'extensions', include: WITH_EXTENSIONS, env: FURNISHED } },
-      { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES], sequence: { groupOrder: 1 } } },
+      { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES] } },
       {
         test: {
           name: 'newest-postgres',
@@ -88,7 +89,7 @@ export default defineConfig({
           hookTimeout: 120_000,
         },
       },
-    ],
+    ].map(({ test }) => ({ test: { ...test, sequence: { groupOrder: test.name === 'nine-nodes' ? 1 : 2 } } })),
     coverage: { provider: 'v8', include: ['src/**/*.ts'], exclude: ['src/**/*.test.ts', 'src/**/*.test-support.ts'] },
   },
 });

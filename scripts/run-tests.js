@@ -53,7 +53,10 @@ if (missing !== undefined) throw new Error(`${missing} is gone: correct DOOR_TIE
 const files = all.filter((file) => names.some((name) => SELECTIONS[name](file)));
 const report = `coverage/${names.join('-')}.json`;
 rmSync(report, { force: true });
-const { status } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...words, ...files], {
+// Two clusters keep two cores busy. A third would only add its idle nodes' work, and make all of them miss their timeouts.
+const isLimited = files.some((file) => END_TO_END.test(file)) && !words.some((word) => word.startsWith('--maxWorkers'));
+const flags = [...(isLimited ? ['--maxWorkers=2'] : []), ...words];
+const { status } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...flags, ...files], {
   stdio: 'inherit',
   env: { ...process.env, TEST_REPORT: report },
 });
