@@ -20,6 +20,8 @@ test('a run waits for the scrub of a large store, and starts the node again that
   // The scrub comes to these keys last. The mark's leaf holds nothing but them.
   const small = Array.from({ length: 1_000 }, (_, i) => [`{a}small${i}`, i === 500 ? MARK : 'x'.repeat(30)]);
   expect(await client.send('MSET', ...small.flat())).toBe('OK');
+  // With the next entry the victim learns that these are committed, and so stores them when it stops.
+  expect(await client.send('SET', '{a}0', 'x'.repeat(1 << 20))).toBe('OK');
   await untilReplicated(cluster);
   await cluster.stop(victim);
   const file = readFileSync(storeOf(victim));

@@ -58,7 +58,7 @@ export class StoreScrubber {
   #plan(delay_ms: number, from: ByteKey): void {
     const { scheduler } = this.#options;
     this.#from = from;
-    scheduler.setBehind(this.#next, from !== '');
+    scheduler.setBehind(this.#next, delay_ms !== PASS_INTERVAL_MS);
     scheduler.plan(this.#next, delay_ms);
   }
 
