@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { makePrivate } from './folders.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, systemUser, until, useServers } from './postgres.test-support.ts';
 import type { PostgresServer } from './postgres-server.ts';
+import { lsnOf } from './replay.ts';
 
 describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
@@ -72,10 +73,11 @@ describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${need
     await standby.follow(null);
     const cut = await standby.position();
     await writer.stop();
+    await primary.query('INSERT INTO t VALUES (0)');
     expect(cut.received).toBe(cut.replayed);
     expect(await standby.position()).toEqual(cut);
     expect((await primary.position()).received).toBeGreaterThan(cut.received);
-    expect(await primary.replication()).toEqual([]);
+    await expect.poll(() => primary.replication()).toEqual([]);
     await standby.follow({ applicationName: 'b', socketFolder: primary.socketFolder });
     await hasReplayed(standby, primary);
   });
@@ -295,8 +297,10 @@ describe.skipIf(binaries === null)(`replication of real PostgreSQL servers${need
     await other.follow({ applicationName: 'c.e2', socketFolder: next.socketFolder });
     await until(async () => (await next.replication()).length === 1);
     await next.promote();
-    await next.query('INSERT INTO t VALUES (1)');
-    expect((await other.position()).received).toBeGreaterThan(await next.forkOf(2));
+    const written = lsnOf(await oneValue(next, 'INSERT INTO t VALUES (1) RETURNING pg_current_wal_insert_lsn()'));
+    expect(written).toBeGreaterThan(await next.forkOf(2));
+    // Not `position`, which stays at the fork until the first record of the new timeline has been replayed.
+    expect(lsnOf(await oneValue(other, 'SELECT pg_last_wal_receive_lsn()'))).toBeGreaterThan(written);
   });
 
   const waits = `SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'`;
