@@ -48,8 +48,8 @@ export async function runRewind(
   user: SystemUser | null,
   signal: AbortSignal,
 ): Promise<string> {
-  // It sets its timeouts and its search path itself.
-  const options = "options='-c role=none -c local_preload_libraries= -c session_preload_libraries='";
+  // It sets its timeouts and its search path itself. The planner overrates its query for the list of files, and would compile it.
+  const options = "options='-c role=none -c local_preload_libraries= -c session_preload_libraries= -c jit=off'";
   const source = `host='${sourceSocketFolder.replace(/['\\]/g, '\\$&')}' port=5432 user=postgres dbname=postgres ${options}`;
   const text = await runProgram(
     binaries,
