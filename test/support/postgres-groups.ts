@@ -10,6 +10,7 @@ import { isWhole } from './postgres-load.ts';
 export const SETTLE_MS = 240_000;
 const ACCOUNTS = 10;
 const BALANCE = 100;
+const SLOW_TURNS = 16;
 
 export function commandAt(node: ClusterNode, ...words: string[]): Promise<Result> {
   return folkmoot(...words, `--host=${node.host}:${node.ports.admin}`, '--user=postgres', '--password=postgres');
@@ -31,10 +32,15 @@ export async function valueIn(node: ClusterNode, database: string, sql: string, 
 }
 
 /** Past the gateway. */
-export function connectToServer(node: ClusterNode, group: number, database: string): Promise<pg.Client> {
+export function connectToServer(
+  node: ClusterNode,
+  group: number,
+  database: string,
+  config: object = {},
+): Promise<pg.Client> {
   const folder = join(node.dataFolder, group === 1 ? 'postgres' : `postgres.${group}`);
   const lock = readFileSync(join(folder, 'data', 'postmaster.pid'), 'utf8').split('\n');
-  return connectTo(node, database, { host: lock[4], port: 5432 });
+  return connectTo(node, database, { host: lock[4], port: 5432, ...config });
 }
 
 export async function untilAllWhole(cluster: Cluster): Promise<void> {
@@ -53,6 +59,8 @@ export class BankAndList {
   readonly errors: string[] = [];
   /** The longest time between two acknowledgements. */
   gap_ms = 0;
+  /** Each client then has a turn about once a second, which leaves the processor to copies and restarts. */
+  isSlow = false;
   readonly #cluster: Cluster;
   readonly #database: string;
   readonly #acknowledged: number[] = [];
@@ -83,7 +91,9 @@ export class BankAndList {
     ]);
   }
 
+  /** At full pace, which stays. */
   async more(count: number): Promise<void> {
+    this.isSlow = false;
     for (const goal = this.#acknowledged.length + count; this.#acknowledged.length < goal; ) await pause(5);
   }
 
@@ -99,8 +109,8 @@ export class BankAndList {
 
   async #repeat(node: ClusterNode, port: number, step: (client: pg.Client) => Promise<void>): Promise<void> {
     let client: pg.Client | null = null;
-    for (; !this.#isStopped; await pause(60)) {
-      if (!node.running) continue;
+    for (let turn = 0; !this.#isStopped; await pause(60)) {
+      if (!node.running || (this.isSlow && ++turn % SLOW_TURNS !== 0)) continue;
       try {
         client ??= await connectTo(node, this.#database, { port });
         await step(client);
