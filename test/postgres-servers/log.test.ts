@@ -5,17 +5,20 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { commandAt, connectToServer, untilAllWhole } from '../support/postgres-groups.ts';
 import { askServer, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
 /** The primary forgets its log as soon as it may. */
 const FRUGAL = { wal_keep_size: '48MB', max_wal_size: '64MB', min_wal_size: '32MB' };
+/** They write twice `wal_keep_size`, and half as much again as is kept for a standby that is not behind. */
+const ROUNDS = 6;
 
 describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCluster({ nodes: 3, tablets: 1, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     const admin = new AdminClient({ host: primary.host, port: primary.ports.admin }, 20_000);
     for (const [name, value] of Object.entries(FRUGAL)) await admin.call('POST', '/api/postgres/set', { name, value });
@@ -38,7 +41,7 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
       const before = copies();
       await runSql(primary, 'CREATE TABLE t (n int, filler text)');
       await cluster.kill(away);
-      for (let times = 0; times < 13; times++) await writeSome(primary);
+      for (let times = 0; times < ROUNDS; times++) await writeSome(primary);
       await cluster.start(away);
       await untilGroup(cluster, 'a whole group again', isWhole, SETTLE_MS);
       expect(copies()).toBe(before);
@@ -49,7 +52,9 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
         (group) => group.availability === 'serving' && group.primary !== primary.id,
         SETTLE_MS,
       );
-      expect(await runSql(next, 'SELECT count(*)::int AS rows FROM t')).toEqual([{ rows: 13 * 15_000 }]);
+      expect(await runSql(next, 'SELECT count(*)::int AS rows FROM t')).toEqual([{ rows: ROUNDS * 15_000 }]);
+      // Copies are made below.
+      await runSql(next, 'DROP TABLE t');
       await cluster.start(primary);
     },
     SETTLE_MS,
@@ -70,25 +75,41 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
     await file.write('y'.repeat(100), at).finally(() => file.close());
   }
 
-  test.each([
-    ['damaged', overwrite],
-    ['unreadable', (path: string) => chmod(path, 0)],
-  ])('a standby that needs a segment which is %s on the primary is copied anew', async (table, spoil) => {
-    const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
-    const away = cluster.nodes.find((node) => node !== primary) as ClusterNode;
+  /** The first row of the answer, past the gateway. */
+  async function rowIn(node: ClusterNode, group: number, sql: string): Promise<Record<string, unknown>> {
+    const client = await connectToServer(node, group, 'postgres');
+    return (await client.query(sql).finally(() => client.end())).rows[0];
+  }
+
+  // Each in a group of its own, since a standby retries for twenty seconds first.
+  test('a standby that needs a segment which is damaged or unreadable on the primary is copied anew', async () => {
+    expect(await commandAt(cluster.nodes[0] as ClusterNode, 'pg', 'groups', 'add')).toMatchObject({ code: 0 });
+    await untilAllWhole(cluster);
+    const { postgresGroups = [] } = await cluster.status();
+    const away = cluster.nodes.find(({ id }) => postgresGroups.every(({ primary }) => primary !== id)) as ClusterNode;
+    const cases = [
+      { group: 1, folder: 'postgres', spoil: overwrite },
+      { group: 2, folder: 'postgres.2', spoil: (path: string) => chmod(path, 0) },
+    ];
     await cluster.kill(away);
-    await expect.poll(() => askServer(primary, 'SELECT count(*)::int FROM pg_stat_replication')).toBe(1);
-    const [{ file_name, file_offset } = {}] = await runSql(
-      primary,
-      "SELECT * FROM pg_walfile_name_offset(pg_logical_emit_message(true, 'test', repeat('x', 1000)) - 500)",
-    );
-    await runSql(primary, 'SELECT pg_switch_wal()');
-    await runSql(primary, `CREATE TABLE ${table} AS SELECT 1 AS n`);
-    await runSql(primary, 'CHECKPOINT');
-    await spoil(join(primary.dataFolder, 'postgres', 'data', 'pg_wal', String(file_name)), Number(file_offset));
+    for (const { group, folder, spoil } of cases) {
+      const primaryId = postgresGroups.find(({ id }) => id === group)?.primary;
+      const primary = cluster.nodes.find(({ id }) => id === primaryId) as ClusterNode;
+      const run = (sql: string) => rowIn(primary, group, sql);
+      await expect.poll(() => run('SELECT count(*)::int FROM pg_stat_replication')).toEqual({ count: 1 });
+      const { file_name, file_offset } = await run(
+        "SELECT * FROM pg_walfile_name_offset(pg_logical_emit_message(true, 'test', repeat('x', 1000)) - 500)",
+      );
+      await run('SELECT pg_switch_wal()');
+      await run('CREATE TABLE later AS SELECT 1 AS n');
+      await run('CHECKPOINT');
+      await spoil(join(primary.dataFolder, folder, 'data', 'pg_wal', String(file_name)), Number(file_offset));
+    }
     await cluster.start(away);
-    await expect.poll(() => askServer(away, `SELECT n FROM ${table}`), { timeout: 90_000, interval: 500 }).toBe(1);
-    expect(away.logTail(10_000)).toContain('retries without progress');
-    await untilGroup(cluster, 'a whole group again', isWhole, SETTLE_MS);
+    for (const { group } of cases)
+      await expect.poll(() => rowIn(away, group, 'TABLE later'), { timeout: 90_000, interval: 500 }).toEqual({ n: 1 });
+    const loops = away.logTail(10_000).match(/.*retries without progress.*/g) ?? [];
+    expect(new Set(loops.map((line) => (line.includes('group=2') ? 2 : 1)))).toEqual(new Set([1, 2]));
+    await untilAllWhole(cluster);
   });
 });
