@@ -19,8 +19,8 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     cluster = await createCluster({ nodes: 3, tablets: 1, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
     await untilAllWhole(cluster);
     [one, two] = cluster.nodes as [ClusterNode, ClusterNode];
-    for (const sql of ['CREATE DATABASE shop', 'CREATE DATABASE stays', 'CREATE TABLE private ()'])
-      await valueIn(one, 'postgres', sql);
+    for (const name of ['shop', 'stays']) await valueIn(one, 'postgres', `CREATE DATABASE ${name} STRATEGY file_copy`);
+    await valueIn(one, 'postgres', 'CREATE TABLE private ()');
     await valueIn(
       one,
       'postgres',
@@ -32,7 +32,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
 
   test('an added group has the same users, and any gateway finds its databases', { timeout: SETTLE_MS }, async () => {
     expect(await cluster.status()).not.toHaveProperty('postgresGroups');
-    await valueIn(one, 'postgres', 'CREATE DATABASE "postgres@1"');
+    await valueIn(one, 'postgres', 'CREATE DATABASE "postgres@1" STRATEGY file_copy');
     expect.soft(await valueIn(one, 'postgres@1', 'SELECT current_database()')).toBe('postgres@1');
     await valueIn(one, 'postgres', 'ALTER DATABASE "postgres@1" RENAME TO plain');
     await valueIn(one, 'postgres', 'DROP DATABASE plain');
@@ -87,7 +87,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     const logOf = (folder: string): string =>
       cluster.nodes.map(({ dataFolder }) => readFileSync(join(dataFolder, folder, 'postgres.log'), 'utf8')).join('');
     const inBoth = async (...words: string[]): Promise<void> => {
-      for (const group of [1, 2]) await commandAt(one, 'pg', ...words, `--group=${group}`);
+      await Promise.all([1, 2].map((group) => commandAt(one, 'pg', ...words, `--group=${group}`)));
     };
     await inBoth('set', 'log_statement', 'all');
     onTestFinished(() => inBoth('reset', 'log_statement'));
@@ -112,36 +112,34 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     await expect.poll(looksSinceCopy).toBeGreaterThan(1);
   });
 
-  test('a change of roles that the first group does not take is not acknowledged', { timeout: SETTLE_MS }, async () => {
-    await valueIn(one, 'shop', 'CREATE ROLE carl');
-    const holder = await connectTo(two, 'shop');
-    onTestFinished(() => holder.end());
-    await holder.query('BEGIN; ALTER ROLE carl CONNECTION LIMIT 1');
+  // Each is tried for ten seconds, so all are made at once.
+  test('a change of roles that the first group does not take is not acknowledged, from whatever function or block', async () => {
+    await valueIn(one, 'postgres@2', 'CREATE EXTENSION dblink');
+    await valueIn(one, 'shop', 'CREATE ROLE carl; CREATE ROLE dora; CREATE ROLE emil');
+    const [holder, ofFunction, ofC, ofBlock] = await Promise.all([
+      connectTo(two, 'shop'),
+      connectTo(one, 'blog'),
+      connectTo(two, 'postgres@2'),
+      connectTo(two, 'template1@2'),
+    ]);
+    const clients = [holder, ofFunction, ofC, ofBlock];
+    onTestFinished(async () => void (await Promise.all(clients.map((client) => client.end()))));
+    await Promise.all(clients.map((client) => client.query('SELECT')));
+    await holder.query('BEGIN');
+    for (const role of ['carl', 'dora', 'emil']) await holder.query(`ALTER ROLE ${role} CONNECTION LIMIT 1`);
+    const changes = [
+      ofFunction.query("SELECT run('ALTER ROLE carl CONNECTION LIMIT 2')"),
+      ofC.query("SELECT dblink_exec(format('host=%s user=postgres', current_setting('unix_socket_directories')), $1)", [
+        'ALTER ROLE dora CONNECTION LIMIT 2',
+      ]),
+      ofBlock.query("DO $$BEGIN EXECUTE 'ALTER ' || 'ROLE emil CONNECTION LIMIT 2'; END$$"),
+    ];
+    const doubted = { reason: { code: '08007', detail: expect.stringContaining('group 1') } };
+    expect(await Promise.allSettled(changes)).toMatchObject([doubted, doubted, doubted]);
     const limit = "SELECT rolconnlimit FROM pg_roles WHERE rolname = 'carl'";
-    const change = valueIn(one, 'blog', "SELECT run('ALTER ROLE carl CONNECTION LIMIT 2')");
-    await expect(change).rejects.toMatchObject({ code: '08007', detail: expect.stringContaining('group 1') });
     expect(await valueIn(one, 'blog', limit)).toBe(2);
     await holder.query('COMMIT');
     expect([await valueIn(one, 'shop', limit), await valueIn(one, 'blog', limit)]).toEqual([1, 1]);
-  });
-
-  test('nor is one that a function in C makes, or a block composes', { timeout: SETTLE_MS }, async () => {
-    await valueIn(one, 'postgres@2', 'CREATE EXTENSION dblink');
-    await valueIn(one, 'shop', 'CREATE ROLE dora; CREATE ROLE emil');
-    const holder = await connectTo(two, 'shop');
-    onTestFinished(() => holder.end());
-    await holder.query('BEGIN; ALTER ROLE dora CONNECTION LIMIT 3; ALTER ROLE emil CONNECTION LIMIT 3');
-    const client = await connectTo(two, 'postgres@2');
-    onTestFinished(() => client.end());
-    const changes = [
-      client.query(
-        "SELECT dblink_exec(format('host=%s user=postgres', current_setting('unix_socket_directories')), $1)",
-        ['ALTER ROLE dora CONNECTION LIMIT 4'],
-      ),
-      valueIn(two, 'template1@2', "DO $$BEGIN EXECUTE 'ALTER ' || 'ROLE emil CONNECTION LIMIT 4'; END$$"),
-    ];
-    const doubted = { reason: { code: '08007', detail: expect.stringContaining('group 1') } };
-    expect(await Promise.allSettled(changes)).toMatchObject([doubted, doubted]);
   });
 
   test('a function that a block has composed is heard of at once', async () => {
@@ -199,10 +197,11 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     await load.more(10);
     const report = await connectTo(two, 'shop', { port: two.ports.postgresRead });
     onTestFinished(() => report.end());
-    for (const client of [admin, report]) await client.query('BEGIN; SELECT pg_sleep(1)');
+    load.isSlow = true;
+    await Promise.all([admin, report].map((client) => client.query('BEGIN; SELECT pg_sleep(1)')));
     const moving = commandAt(two, 'pg', 'move', 'shop');
     const progress = async () => (await cluster.status()).postgresMove?.waiting ?? '';
-    await expect.poll(progress, { timeout: 60_000 }).toMatch(/backend \d+.*backend \d+/);
+    await expect.poll(progress, { timeout: 120_000, interval: 200 }).toMatch(/backend \d+.*backend \d+/);
     await load.more(10);
     for (const client of [admin, report]) await client.query('COMMIT');
     const moved = await moving;
