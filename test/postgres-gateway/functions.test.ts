@@ -10,6 +10,7 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { RealClock } from '../../src/node/real-clock.ts';
 import { hasDebianExtensions } from '../support/probes.ts';
 
 const WAIT = { timeout: 15_000 };
@@ -19,7 +20,18 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
   let door: PostgresDoor;
   let servers: TestServers;
   let databases = 0;
+  /** How far the gateways' clock is ahead. */
+  let skipped_ms = 0;
 
+  beforeAll(() => {
+    const { monotonic_ms } = RealClock.prototype;
+    RealClock.prototype.monotonic_ms = function (this: RealClock) {
+      return monotonic_ms.call(this) + skipped_ms;
+    };
+    return () => {
+      RealClock.prototype.monotonic_ms = monotonic_ms;
+    };
+  });
   beforeAll(async () => {
     primary = await RealServer.primary(1);
   });
@@ -29,7 +41,7 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
   /** Two clients in a new database, of which the first has run `definitions`. */
   async function begin(definitions: string, pool_max = 20): Promise<[RawClient, RawClient]> {
     const database = `d${++databases}`;
-    primary.sql(`CREATE DATABASE ${database}`);
+    primary.sql(`CREATE DATABASE ${database} STRATEGY file_copy`);
     servers = new TestServers([primary]);
     door = await startGateway(servers, { authentication: false, limits: { pool_max } });
     const one = await RawClient.open(door.port, { database });
@@ -146,6 +158,8 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
   const failOver = () => servers.set('serving', { epoch: servers.view().epoch + 1 });
   /** Until definitions pin nobody, and cause no more surveys. */
   async function surveyed(client: RawClient): Promise<void> {
+    // They count as new for a second.
+    skipped_ms += 1_000;
     const isOutdated = () => [...door.first.pools.values()].some(({ functions }) => functions.isOutdated);
     await expect.poll(() => client.value('SELECT 1').then(() => isOutdated() || pinned() > 0), WAIT).toBe(false);
     await door.quiesce(WAIT.timeout);
