@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Cluster, type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { postgresProgram } from '../../src/doors/postgres/real-servers.test-support.ts';
 import {
   BankAndList,
@@ -19,144 +19,203 @@ import {
 import { hasPostgres, NEWEST_POSTGRES_BIN, needsPostgres } from '../support/probes.ts';
 
 type Move = NonNullable<ClusterStatus['postgresMove']>;
+/** The phase, and the group whose primary loses its node in it. */
+type Kill = readonly [Move['phase'], 'old' | 'new'];
 
 const WAIT = { timeout: SETTLE_MS, interval: 100 };
 const PHASES = ['copying', 'holding', 'splitting', 'opening', 'cleaning', 'done'];
 
-async function startCluster(nodes: number, more: Record<string, string> = {}): Promise<[Cluster, ClusterNode]> {
-  const cluster = await createCluster({
-    nodes,
-    tablets: 1,
-    options: { postgres: 'on', ...more },
-    startTimeout_ms: SETTLE_MS,
-  });
-  onTestFinished(() => cluster.close(), SETTLE_MS);
-  await untilAllWhole(cluster);
-  return [cluster, cluster.nodes[0] as ClusterNode];
+function startCluster(nodes: number, more: Record<string, string> = {}): Promise<Cluster> {
+  return createCluster({ nodes, tablets: 1, options: { postgres: 'on', ...more }, startTimeout_ms: SETTLE_MS });
 }
 
-async function startLoad(cluster: Cluster): Promise<BankAndList> {
-  await valueIn(cluster.nodes[0] as ClusterNode, 'postgres', 'CREATE DATABASE shop');
-  const load = await BankAndList.start(cluster, 'shop');
-  onTestFinished(() => load.stop().then(String, String).then());
-  await load.more(5);
-  return load;
-}
+describe.skipIf(!hasPostgres)(`moves on three nodes${needsPostgres}`, { timeout: 2 * SETTLE_MS }, () => {
+  let cluster: Cluster;
+  let first: ClusterNode;
+  /** The group that the move before was to make. */
+  let lastGroup = 1;
 
-/** Each look costs all nodes a request. */
-async function untilMove(cluster: Cluster, is: (move: Move) => boolean, interval_ms = 25): Promise<Move> {
-  for (; ; await pause(interval_ms)) {
-    const move = (await cluster.status()).postgresMove;
-    if (move !== undefined && is(move)) return move;
-  }
-}
-
-/** The groups in whose primary a client could write to the database, past all gateways. */
-async function writableIn(cluster: Cluster): Promise<number[]> {
-  const { postgres, postgresGroups = [{ id: 1, primary: postgres?.primary }] } = await cluster.status();
-  const found = [];
-  for (const { id, primary } of postgresGroups) {
-    const node = cluster.nodes.find((each) => each.id === primary) as ClusterNode;
-    const client = await connectToServer(node, id, 'shop').catch(() => null);
-    if (client !== null) found.push(id);
-    await client?.end();
-  }
-  return found;
-}
-
-describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * SETTLE_MS }, () => {
-  test.for([
-    ['copying', 'old'],
-    ['holding', 'old'],
-    ['splitting', 'new'],
-    ['opening', 'new'],
-    ['cleaning', 'new'],
-    ['cleaning', 'old'],
-  ] as const)('%s: the node of the %s primary is killed', async ([phase, which], { annotate }) => {
-    const [cluster, first] = await startCluster(3);
-    const load = await startLoad(cluster);
-    // An open transaction makes the hold last, where force keeps the move from waiting for it.
-    if (phase === 'holding') await (await connectTo(cluster.nodes[1] as ClusterNode, 'shop')).query('BEGIN');
-    const old = (await cluster.status()).postgres?.primary;
-    const command = commandAt(first, 'pg', 'move', 'shop', ...(phase === 'holding' ? ['--force'] : []));
-    const isDue = (move: Move): boolean =>
-      PHASES.indexOf(move.phase) >= PHASES.indexOf(phase) && move.copies.some(({ copied_bytes }) => copied_bytes > 0);
-    // These last milliseconds, and cannot begin before the copies are complete.
-    const isBrief = phase === 'splitting' || phase === 'opening';
-    if (isBrief) await untilMove(cluster, ({ copies, bytes }) => copies.some((copy) => copy.copied_bytes > bytes / 2));
-    const seen = await untilMove(cluster, isDue, isBrief ? 1 : undefined);
-    const victim = cluster.nodes.find(({ id }) => id === (which === 'old' ? old : seen.copies[0]?.node)) as ClusterNode;
-    await cluster.kill(victim);
-    await load.more(20);
-    await cluster.start(victim);
-    const end = await untilMove(cluster, (move) => move.phase === 'done' || move.phase === 'cancelled', WAIT.interval);
-    await annotate(`killed in ${seen.phase}; ${end.phase} ${end.problem}`);
-    await command;
-    await load.more(20);
-    expect(await load.stop()).toEqual([]);
+  beforeAll(async () => {
+    cluster = await startCluster(3);
+    first = cluster.nodes[0] as ClusterNode;
     await untilAllWhole(cluster);
-    expect(await writableIn(cluster)).toEqual([end.phase === 'done' ? 2 : 1]);
-  });
+  }, SETTLE_MS);
+
+  afterAll(() => cluster?.close(), SETTLE_MS);
+
+  async function startLoad(database: string): Promise<BankAndList> {
+    await valueIn(first, 'postgres', `CREATE DATABASE ${database} STRATEGY file_copy`);
+    const load = await BankAndList.start(cluster, database);
+    onTestFinished(() => load.stop().then(String, String).then());
+    await load.more(5);
+    load.isSlow = true;
+    return load;
+  }
+
+  /** Each look costs all nodes a request. `old`: the primary of the first group, or 0. */
+  async function untilMove(is: (move: Move & { old: number }) => boolean, interval_ms = WAIT.interval) {
+    for (; ; await pause(interval_ms)) {
+      const { postgresMove, postgres } = await cluster.status();
+      if (postgresMove === undefined || postgresMove.to <= lastGroup) continue;
+      const move = { ...postgresMove, old: postgres?.primary ?? 0 };
+      if (move.phase === 'cancelled' || is(move)) return move;
+    }
+  }
+
+  async function untilEnded(): Promise<Move> {
+    const end = await untilMove(({ phase }) => phase === 'done');
+    lastGroup = end.to;
+    return end;
+  }
+
+  async function openTransaction(database: string) {
+    const client = await connectTo(cluster.nodes.find(({ running }) => running) as ClusterNode, database);
+    onTestFinished(() => client.end());
+    await client.query('BEGIN; SELECT');
+    return client;
+  }
+
+  /** The groups in whose primary a client could write to the database, past all gateways. */
+  async function writableIn(database: string): Promise<number[]> {
+    const { postgres, postgresGroups = [{ id: 1, primary: postgres?.primary }] } = await cluster.status();
+    const found = [];
+    for (const { id, primary } of postgresGroups) {
+      const node = cluster.nodes.find((each) => each.id === primary) as ClusterNode;
+      const client = await connectToServer(node, id, database).catch(() => null);
+      if (client !== null) found.push(id);
+      await client?.end();
+    }
+    return found;
+  }
+
+  /** Resolves with what happened, in words. Kills that a move did not live to see are left to another one. */
+  async function moveWithKills(database: string, load: BankAndList, kills: readonly Kill[]): Promise<string[]> {
+    // An open transaction makes the hold last where the move is forced. Any other move waits for it with complete copies.
+    const isForced = kills.some(([phase]) => phase === 'holding');
+    const open = await openTransaction(database);
+    const command = commandAt(first, 'pg', 'move', database, ...(isForced ? ['--force'] : []));
+    if (!isForced) {
+      await untilMove(({ phase, waiting }) => phase !== 'copying' || waiting !== undefined);
+      load.isSlow = false;
+      await open.end();
+    }
+    const events: string[] = [];
+    for (const [phase, which] of kills) {
+      const isDue = (move: Move & { old: number }): boolean => {
+        if (move.phase !== 'copying') load.isSlow = false;
+        const hasBegun = phase !== 'copying' || move.copies.some(({ copied_bytes }) => copied_bytes > 0);
+        return PHASES.indexOf(move.phase) >= PHASES.indexOf(phase) && hasBegun && move.old !== 0;
+      };
+      // These last milliseconds.
+      const seen = await untilMove(isDue, phase === 'splitting' || phase === 'opening' ? 1 : 50);
+      if (seen.phase === 'cancelled') break;
+      const victim = cluster.nodes.find(({ id }) => id === (which === 'old' ? seen.old : seen.copies[0]?.node));
+      await cluster.kill(victim as ClusterNode);
+      events.push(`killed in ${seen.phase}`);
+      await load.more(20);
+      load.isSlow = true;
+      // The hold cannot begin while a copy is missing.
+      if (phase === 'copying') await openTransaction(database);
+      await cluster.start(victim as ClusterNode);
+    }
+    const end = await untilEnded();
+    expect(events, end.problem).not.toEqual([]);
+    await command;
+    await untilAllWhole(cluster);
+    expect(await writableIn(database)).toEqual([end.phase === 'done' ? end.to : 1]);
+    const left = kills.slice(events.length);
+    const more = left.length === 0 ? [] : await moveWithKills(database, load, left);
+    return [...events, `${end.phase} ${end.problem}`, ...more];
+  }
 
   test('a move is given up while clients wait, and its copies are deleted', async () => {
-    const [cluster, first] = await startCluster(3);
-    const load = await startLoad(cluster);
-    await (await connectTo(first, 'shop')).query('BEGIN');
+    const load = await startLoad('shop');
+    const open = await openTransaction('shop');
     const command = commandAt(first, 'pg', 'move', 'shop', '--force');
-    await untilMove(cluster, ({ phase }) => phase === 'holding');
+    await untilMove(({ phase }) => phase === 'holding');
+    load.isSlow = false;
     await expect(valueIn(first, 'postgres', 'DROP DATABASE shop')).rejects.toThrow('is being moved');
     expect((await commandAt(first, 'pg', 'cancel-move')).stdout).toContain('shop stays in group 1');
     expect((await command).stderr).toContain('it was cancelled');
+    await untilEnded();
     await load.more(20);
     expect([await load.stop(), load.errors]).toEqual([[], []]);
     await expect
       .poll(() => cluster.nodes.some(({ dataFolder }) => existsSync(join(dataFolder, 'postgres.2'))), WAIT)
       .toBe(false);
+    await open.end();
+    // Each further move would copy it.
+    await valueIn(first, 'postgres', 'DROP DATABASE shop WITH (FORCE)');
   });
 
-  test.skipIf(NEWEST_POSTGRES_BIN === '')(
-    'groups are upgraded one by one and share their roles meanwhile (needs NEWEST_POSTGRES_BIN)',
-    async () => {
-      const old = dirname(postgresProgram('postgres'));
-      const [cluster, node] = await startCluster(1, { 'postgres-bin': `${old}:${NEWEST_POSTGRES_BIN}` });
-      const succeeds = async (...words: string[]) =>
-        expect(await commandAt(node, 'pg', ...words)).toMatchObject({ code: 0 });
-      for (const name of ['shop', 'blog']) await valueIn(node, 'postgres', `CREATE DATABASE ${name}`);
-      await valueIn(node, 'postgres', 'CREATE ROLE staff');
-      await succeeds('move', 'shop');
-      await succeeds('groups', 'add');
-      let count = 0;
-      const sharesRoles = async (...databases: string[]): Promise<void> => {
-        const user = `user${count++}`;
-        const sql = "SELECT pg_has_role('staff', 'usage') || current_setting('work_mem')";
-        const read = () =>
-          Promise.all(databases.map((database) => valueIn(node, database, sql, { user, password: 'a' })));
-        await valueIn(
-          node,
-          'postgres',
-          `CREATE USER ${user} PASSWORD 'a' IN ROLE staff; ALTER ROLE ${user} SET work_mem = '7MB'`,
-        );
-        expect(new Set(await read())).toEqual(new Set(['true7MB']));
-        await valueIn(node, 'postgres', `REVOKE staff FROM ${user}`);
-        expect(new Set(await read())).toEqual(new Set(['false7MB']));
-      };
-      await succeeds('upgrade', '18', '--group=2');
-      await sharesRoles('shop', 'postgres@3');
-      await succeeds('upgrade', '18');
-      await sharesRoles('shop', 'postgres@3');
-      await succeeds('move', 'blog');
-      await cluster.restart(node);
-      await sharesRoles('shop', 'postgres@3', 'blog');
-    },
-  );
+  test.for([
+    [['copying', 'holding', 'cleaning'], 'old'],
+    [['splitting'], 'new'],
+    [['opening'], 'new'],
+    [['cleaning'], 'new'],
+  ] as const)('%s: the node of the %s primary is killed', async ([phases, which], { annotate }) => {
+    const database = `shop_${phases[0]}`;
+    const load = await startLoad(database);
+    const kills = phases.map((phase): Kill => [phase, which]);
+    await annotate((await moveWithKills(database, load, kills)).join('; '));
+    await load.more(20);
+    expect(await load.stop()).toEqual([]);
+  });
+});
 
-  test.skipIf(NEWEST_POSTGRES_BIN === '')(
+describe.skipIf(!hasPostgres)(`several groups on one node${needsPostgres}`, { timeout: 2 * SETTLE_MS }, () => {
+  const hasNewest = NEWEST_POSTGRES_BIN !== '';
+  let cluster: Cluster;
+  let node: ClusterNode;
+
+  const succeeds = async (...words: string[]) =>
+    expect(await commandAt(node, 'pg', ...words)).toMatchObject({ code: 0 });
+
+  beforeAll(async () => {
+    const old = dirname(postgresProgram('postgres'));
+    cluster = await startCluster(1, hasNewest ? { 'postgres-bin': `${old}:${NEWEST_POSTGRES_BIN}` } : {});
+    node = cluster.nodes[0] as ClusterNode;
+    await untilAllWhole(cluster);
+    await valueIn(node, 'postgres', "CREATE ROLE anna LOGIN PASSWORD 'anna' IN ROLE pg_read_all_data");
+    await valueIn(node, 'postgres', 'CREATE ROLE staff');
+    await valueIn(node, 'postgres', 'CREATE DATABASE shop');
+    await succeeds('move', 'shop');
+  }, SETTLE_MS);
+
+  afterAll(() => cluster?.close(), SETTLE_MS);
+
+  test('a backup has one moment for all groups, and a restore makes the groups', async () => {
+    const target = await mkdtemp(join(tmpdir(), 'folkmoot-groups-'));
+    onTestFinished(() => rm(target, { recursive: true, force: true }));
+    const clients = [await connectTo(node, 'postgres'), await connectTo(node, 'shop')];
+    for (const client of clients) await client.query('CREATE TABLE counter AS SELECT 0 AS n');
+    let isCounting = true;
+    const counting = (async () => {
+      while (isCounting) for (const client of clients) await client.query('UPDATE counter SET n = n + 1');
+    })();
+    expect(await commandAt(node, 'backup', target, '--copy-percent=100')).toMatchObject({ code: 0 });
+    isCounting = false;
+    await counting;
+    await Promise.all(clients.map((client) => client.end()));
+
+    const empty = await startCluster(1);
+    onTestFinished(() => empty.close(), SETTLE_MS);
+    await untilAllWhole(empty);
+    const other = empty.nodes[0] as ClusterNode;
+    expect(await commandAt(other, 'restore', target)).toMatchObject({ code: 0 });
+    const read = async (database: string) =>
+      Number(await valueIn(other, database, 'SELECT n FROM counter', { user: 'anna', password: 'anna' }));
+    const [earlier, later] = [await read('postgres'), await read('shop')];
+    expect(later).toBeGreaterThan(0);
+    expect([0, 1]).toContain(earlier - later);
+    expect((await commandAt(other, 'pg', 'groups')).stdout).toMatch(/2 +serving.*shop/);
+    expect(await commandAt(other, 'restore', target, '--database=shop', '--as=again')).toMatchObject({ code: 0 });
+    expect(await read('again')).toBe(later);
+  });
+
+  test.skipIf(!hasNewest)(
     'what a function does to roles right after an upgrade holds in all groups (needs NEWEST_POSTGRES_BIN)',
     async () => {
-      const old = dirname(postgresProgram('postgres'));
-      const [, node] = await startCluster(1, { 'postgres-bin': `${old}:${NEWEST_POSTGRES_BIN}` });
-      expect(await commandAt(node, 'pg', 'groups', 'add')).toMatchObject({ code: 0 });
-      await valueIn(node, 'postgres', 'CREATE ROLE anna');
       const run = 'CREATE FUNCTION run(sql text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE sql; END$$';
       await valueIn(node, 'postgres@2', run);
       // No copy of the roles can be made meanwhile.
@@ -175,33 +234,33 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, { timeout: 2 * S
     },
   );
 
-  test('a backup has one moment for all groups, and a restore makes the groups', async () => {
-    const target = await mkdtemp(join(tmpdir(), 'folkmoot-groups-'));
-    onTestFinished(() => rm(target, { recursive: true, force: true }));
-    const [cluster, source] = await startCluster(1);
-    await valueIn(source, 'postgres', "CREATE ROLE anna LOGIN PASSWORD 'anna' IN ROLE pg_read_all_data");
-    await valueIn(source, 'postgres', 'CREATE DATABASE shop');
-    expect(await commandAt(source, 'pg', 'move', 'shop')).toMatchObject({ code: 0 });
-    const clients = [await connectTo(source, 'postgres'), await connectTo(source, 'shop')];
-    for (const client of clients) await client.query('CREATE TABLE counter AS SELECT 0 AS n');
-    let isCounting = true;
-    const counting = (async () => {
-      while (isCounting) for (const client of clients) await client.query('UPDATE counter SET n = n + 1');
-    })();
-    expect(await commandAt(source, 'backup', target, '--copy-percent=100')).toMatchObject({ code: 0 });
-    isCounting = false;
-    await counting;
-    await cluster.close();
-
-    const [, node] = await startCluster(1);
-    expect(await commandAt(node, 'restore', target)).toMatchObject({ code: 0 });
-    const read = async (database: string) =>
-      Number(await valueIn(node, database, 'SELECT n FROM counter', { user: 'anna', password: 'anna' }));
-    const [earlier, later] = [await read('postgres'), await read('shop')];
-    expect(later).toBeGreaterThan(0);
-    expect([0, 1]).toContain(earlier - later);
-    expect((await commandAt(node, 'pg', 'groups')).stdout).toMatch(/2 +serving.*shop/);
-    expect(await commandAt(node, 'restore', target, '--database=shop', '--as=again')).toMatchObject({ code: 0 });
-    expect(await read('again')).toBe(later);
-  });
+  test.skipIf(!hasNewest)(
+    'groups are upgraded one by one and share their roles meanwhile (needs NEWEST_POSTGRES_BIN)',
+    async () => {
+      await valueIn(node, 'postgres', 'CREATE DATABASE blog');
+      await succeeds('groups', 'add');
+      let count = 0;
+      const sharesRoles = async (...databases: string[]): Promise<void> => {
+        const user = `user${count++}`;
+        const sql = "SELECT pg_has_role('staff', 'usage') || current_setting('work_mem')";
+        const read = () =>
+          Promise.all(databases.map((database) => valueIn(node, database, sql, { user, password: 'a' })));
+        await valueIn(
+          node,
+          'postgres',
+          `CREATE USER ${user} PASSWORD 'a' IN ROLE staff; ALTER ROLE ${user} SET work_mem = '7MB'`,
+        );
+        expect(new Set(await read())).toEqual(new Set(['true7MB']));
+        await valueIn(node, 'postgres', `REVOKE staff FROM ${user}`);
+        expect(new Set(await read())).toEqual(new Set(['false7MB']));
+      };
+      // The second group has been upgraded by the test before.
+      await sharesRoles('shop', 'postgres@3');
+      await succeeds('upgrade', '18');
+      await sharesRoles('shop', 'postgres@3');
+      await succeeds('move', 'blog');
+      await cluster.restart(node);
+      await sharesRoles('shop', 'postgres@3', 'blog');
+    },
+  );
 });
