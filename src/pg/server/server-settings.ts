@@ -11,6 +11,11 @@ import { wantedBySlots } from './user-settings.ts';
 
 /** Every process reads the configuration at a reload, which the first commits after a failover should not wait for. */
 const TIMERS_DELAY_MS = 200;
+/**
+ * PostgreSQL starts its worker that copies slots at most every ten seconds, and only when something wakes the postmaster,
+ * which otherwise sleeps for a minute.
+ */
+const SLOT_WORKER_DELAY_MS = 11_000;
 
 /** Opens another server with the same programs, for a trial. */
 type OpenTrial = (folder: string) => Promise<LocalServer>;
@@ -97,7 +102,9 @@ export class ServerSettings {
     await operations.run(async () => {
       if (this.#life.state !== 'standby' || this.#life.running === null || configuration.conninfo === '') return;
       await configuration.setSlotName(through);
-      await this.#life.signalReload();
+      const { sessions } = await this.#life.signalReload();
+      if (through === '') return;
+      setTimeout(() => sessions.workAnew('').catch(() => undefined), SLOT_WORKER_DELAY_MS).unref();
     });
   }
 
