@@ -35,22 +35,22 @@ describe('a group of simulated servers with faults', () => {
 
 /** Rules broken on purpose, each with the first seed that shows it. Some rules are guarded by another one: then both are broken. */
 const BROKEN: readonly [readonly Sabotage[], number, RegExp][] = [
-  [['too-few-pledges'], 2, /opens without \d+ acknowledged/],
+  [['too-few-pledges'], 4, /opens without \d+ acknowledged/],
   [['no-wait-for-lease'], 417, /two primaries serve/],
   [['notes-only-the-first-generation'], 417, /two primaries serve/],
-  [['restart-in-place'], 27, /does not serve|entries that were read/],
+  [['restart-in-place'], 28, /does not serve|entries that were read/],
   [['diverged-follows'], 1, /another history/],
-  [['forgets-choices'], 313, /another history/],
-  [['opens-alone'], 14, /entries that were read/],
+  [['forgets-choices'], 356, /another history/],
+  [['opens-alone'], 81, /entries that were read/],
   [['connects-before-verified', 'no-epoch-in-names'], 9, /opens without \d+ acknowledged/],
   [['takes-over-without-the-last-record'], 163, /opens without \d+ acknowledged/],
-  [['pledges-after-a-restart'], 44, /two primaries serve|entries that were read/],
+  [['pledges-after-a-restart'], 57, /two primaries serve|entries that were read/],
   [['ends-long-replays'], 1, /does not serve/],
-  [['waits-for-log-that-is-gone'], 13, /does not serve/],
-  [['keeps-silent-without-the-rest-of-a-copy'], 22, /does not serve/],
-  [['is-read-while-it-replays'], 1, /an old read/],
+  [['waits-for-log-that-is-gone'], 34, /does not serve/],
+  [['keeps-silent-without-the-rest-of-a-copy'], 35, /does not serve/],
+  [['is-read-while-it-replays'], 7, /an old read/],
   [['waits-for-a-process-that-stands-still'], 80, /does not serve/],
-  [['tells-before-it-has-replayed'], 128, /opens without \d+ acknowledged/],
+  [['tells-before-it-has-replayed'], 183, /opens without \d+ acknowledged/],
 ];
 /** Every change of what is done when moves the seeds: others are tried before somebody has to look for one. */
 const SEEDS_MAX = 300;
@@ -124,12 +124,12 @@ describe('with operators who add, remove and lose machines, load in bulk and res
   });
 
   test.each<[Sabotage, number, RegExp]>([
-    ['changes-voters-at-once', 1, /an election could miss/],
-    ['completes-without-the-barrier', 7, /an election could miss/],
+    ['changes-voters-at-once', 2, /an election could miss/],
+    ['completes-without-the-barrier', 11, /an election could miss/],
     ['completes-under-the-old-rule', 2, /an election could miss/],
-    ['keeps-the-lease-of-the-old-voters', 183, /serves without the support/],
+    ['keeps-the-lease-of-the-old-voters', 264, /serves without the support/],
     ['takes-late-changes', 686, /an election could miss|does not serve/],
-    ['leaves-as-a-voter', 4, /does not serve/],
+    ['leaves-as-a-voter', 5, /does not serve/],
     ['removes-any-node', 1, /does not serve/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
@@ -163,7 +163,7 @@ describe('with readers', () => {
 
   test.each<[Sabotage, number]>([
     ['sends-readers-everything', 1],
-    ['reads-a-fresh-copy', 54],
+    ['reads-a-fresh-copy', 56],
   ])('the mistake %s is noticed', (sabotage, first) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), /entries that were read/)).toBe(true);
   });
@@ -185,17 +185,17 @@ describe('with operators who also change settings and upgrade', () => {
 
   test.each<[Sabotage, number, RegExp]>([
     ['sets-without-a-trial', 3, /no server starts/],
-    ['sets-without-a-primary', 3, /no server starts/],
+    ['sets-without-a-primary', 4, /no server starts/],
     ['resets-only-with-a-primary', 1, /cannot be reset/],
     ['keeps-bad-settings', 86, /keeps failing/],
     ['ignores-the-control-file', 3, /keeps failing/],
     ['forgets-what-the-failed-start-had', 471, /keeps failing/],
-    ['never-lowers', 1, /more than users have set/],
+    ['never-lowers', 2, /more than users have set/],
     ['lowers-again-and-again', 87, /keeps failing/],
-    ['upgrades-without-asking', 65, /keeps failing/],
-    ['upgrades-in-every-epoch', 1, /tried twice/],
-    ['keeps-the-history-of-old-data', 4, /rewound to another system/],
-    ['takes-the-new-identifier', 3, /does not serve/],
+    ['upgrades-without-asking', 135, /keeps failing/],
+    ['upgrades-in-every-epoch', 5, /tried twice/],
+    ['keeps-the-history-of-old-data', 70, /rewound to another system/],
+    ['takes-the-new-identifier', 4, /does not serve/],
     ['drops-old-data-before-the-clone', 85, /an election could miss/],
   ])('the mistake %s is noticed', (sabotage, first, violation) => {
     expect(isNoticed(first, (seed) => run(seed, [sabotage]), violation)).toBe(true);
