@@ -52,6 +52,8 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
   const doctor = async () => (await commandAt(late, 'doctor')).stdout;
   const findings = async () =>
     (JSON.parse((await commandAt(late, 'doctor', '--json')).stdout) as DoctorReport).findings.map(({ code }) => code);
+  /** Side by side, since each may wait for a server. */
+  const bothReports = () => Promise.all([doctor(), findings()]);
   const ticks = async () => Number(await valueIn(late, 'shop', 'SELECT count(*) FROM ticks'));
 
   beforeAll(async () => {
@@ -76,8 +78,9 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     const page = new Page('docs/operations/extensions.md');
     for (const line of page.next('Add an extension').trim().split(/\n */)) await succeeds(...line.split(' ').slice(1));
     await succeeds('pg', 'set', 'wal_level', 'logical');
-    expect.soft(await doctor()).toContain('has not loaded pg_cron, pg_stat_statements');
-    expect.soft(await findings()).toContain('postgres-library-unloaded');
+    const [text, codes] = await bothReports();
+    expect.soft(text).toContain('has not loaded pg_cron, pg_stat_statements');
+    expect.soft(codes).toContain('postgres-library-unloaded');
     const first = await primary();
     for (const node of cluster.nodes) if (node !== first) await restart(node);
     expect(await succeeds('pg', 'switchover')).not.toContain(late.name);
@@ -107,8 +110,9 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
 
   test('doctor and a switchover name that server, until it has them', async () => {
     const lack = new RegExp(`on ${late.name} lacks the library pg_cron .*postgis-3 \\(for database shop\\)`);
-    expect.soft(await doctor()).toMatch(lack);
-    expect.soft(await findings()).toContain('postgres-extension-missing');
+    const [text, codes] = await bothReports();
+    expect.soft(text).toMatch(lack);
+    expect.soft(codes).toContain('postgres-extension-missing');
     expect
       .soft(await commandAt(late, 'pg', 'switchover', late.name))
       .toMatchObject({ code: 1, stderr: expect.stringMatching(lack) });
@@ -122,8 +126,9 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     const alter = (how: string) =>
       valueIn(late, 'shop', `ALTER EVENT TRIGGER folkmoot_synchronous_subscriptions ${how}`);
     await alter('DISABLE');
-    expect(await doctor()).toContain('is disabled in shop');
-    expect(await findings()).toContain('postgres-trigger-disabled');
+    const [text, codes] = await bothReports();
+    expect(text).toContain('is disabled in shop');
+    expect(codes).toContain('postgres-trigger-disabled');
     await alter('ENABLE ALWAYS');
     expect(await doctor()).not.toContain('is disabled');
   });
@@ -132,8 +137,9 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     const client = await connectTo(late, 'shop');
     try {
       await client.query('BEGIN; LOCK pg_extension');
-      expect(await doctor()).toContain('no answer in time from shop');
-      expect(await findings()).toContain('postgres-unchecked');
+      const [text, codes] = await bothReports();
+      expect(text).toContain('no answer in time from shop');
+      expect(codes).toContain('postgres-unchecked');
     } finally {
       await client.end();
     }
