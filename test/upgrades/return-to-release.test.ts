@@ -28,6 +28,10 @@ const read = (at = address) =>
   withDoors(at, 'admin', async (redis, cql) => [await readKeys(redis), await readRows(cql)]);
 const command = (script: string | undefined, { host, ports }: NodeAddress, ...args: string[]) =>
   new RunningCommand([...args, `--host=${host}:${ports.admin}`], {}, undefined, script).ended;
+/** On a crowded machine the node looks busy, and a copy would rest nine tenths of the time. */
+const FULL_SPEED = '--copy-percent=100';
+const backUpBy = async (release: '0.3' | '0.4') =>
+  command(await buildRelease(release), address, 'backup', join(dirname(nodes.dataOf(0)), release), FULL_SPEED);
 const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
 
 /** A release, or this build with the cluster version that it holds. */
@@ -161,7 +165,10 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
 
   test('gives a backup at version 3 that 0.3 restores, and 0.2 refuses', async () => {
     const target = join(dirname(nodes.dataOf(0)), 'backups');
-    const [backup] = await Promise.all([command(undefined, address, 'backup', target), start('0.3', 1, spare)]);
+    const [backup] = await Promise.all([
+      command(undefined, address, 'backup', target, FULL_SPEED),
+      start('0.3', 1, spare),
+    ]);
     expect(backup).toMatchObject({ code: 0 });
     expect(await command(await buildRelease('0.2'), spare, 'restore', target)).toMatchObject(refusal(/newer version/));
     expect(await command(await buildRelease('0.3'), spare, 'restore', target)).toMatchObject({ code: 0 });
@@ -180,13 +187,7 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
     expect(await preferNone()).toMatchObject({ code: 0 });
     expect(await setDocument()).toBe('OK');
     await atDoors((redis) => redis.call('FT.CREATE', 'counts', 'PREFIX', 1, 'hash:', 'SCHEMA', 'count', 'NUMERIC'));
-    const olderBackup = await command(
-      await buildRelease('0.3'),
-      address,
-      'backup',
-      join(dirname(nodes.dataOf(0)), 'no'),
-    );
-    expect(olderBackup).toMatchObject(refusal(/command is older than the cluster/));
+    expect(await backUpBy('0.3')).toMatchObject(refusal(/command is older than the cluster/));
   });
 
   test('goes from this build at version 4 to release 0.4, and back', async () => {
@@ -201,5 +202,9 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
     await nodes.stop(0);
     await start(3);
     expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 5 });
+  });
+
+  test('is not backed up by 0.4 at version 5', async () => {
+    expect(await backUpBy('0.4')).toMatchObject(refusal(/command is older than the cluster/));
   });
 });
