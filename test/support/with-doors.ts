@@ -25,6 +25,8 @@ export async function withDoors<T>(
     protocolOptions: { port: ports.cql },
     ...(ca && { sslOptions: { ca } }),
     socketOptions: { connectTimeout: 60_000, readTimeout: 60_000 },
+    // Otherwise the driver reads all schema tables and builds a ring of tokens at each connect.
+    isMetadataSyncEnabled: false,
     credentials: { username, password },
     policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
   });

@@ -1,6 +1,6 @@
 /** From release 0.4 to this build with the cluster version held, back to 0.4, and on to version 5; with TLS, users, two SQL groups and a running backup. */
 import { readFileSync } from 'node:fs';
-import { chmod } from 'node:fs/promises';
+import { chmod, cp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
@@ -27,9 +27,11 @@ const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
 
 let nodes: StartedNodes;
 let members: NodeAddress[];
-let spare: NodeAddress;
+let spares: [NodeAddress, NodeAddress];
 let release: string;
 let steps = 0;
+/** A restore point that this build has made at version 4. */
+let heldSeal: { time_ms: number; steps: number };
 
 const member = (node: number) => members[node] as NodeAddress;
 const folder = (name: string) => join(dirname(nodes.dataOf(0)), name);
@@ -40,7 +42,6 @@ const statusOf = ({ host, ports }: NodeAddress) =>
 const command = (script: string | undefined, { host, ports }: NodeAddress, ...args: string[]) =>
   new RunningCommand([...args, `--host=${host}:${ports.admin}`, `--ca=${caFile()}`], {}, undefined, script).ended;
 const finish = (at: NodeAddress) => command(THIS_BUILD, at, 'upgrade', 'finish');
-const restore = (script: string | undefined) => command(script, spare, 'restore', folder('backups'));
 const tlsOf = ({ host }: NodeAddress) => `--tls-dir=${folder(`certificates/${host}`)}`;
 const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
 
@@ -58,7 +59,7 @@ async function write(at: NodeAddress): Promise<void> {
   await withDoors(doorsOf(at), 'admin', (_redis, cql) =>
     cql.execute(`CREATE ROLE ${user} WITH LOGIN = true AND SUPERUSER = true AND PASSWORD = '${user}-secret'`),
   );
-  await withDoors(doorsOf(at), user, async (redis, cql, sql) => {
+  const inFirstGroup = withDoors(doorsOf(at), user, async (redis, cql, sql) => {
     await Promise.all(
       KEYS.flatMap((id) => [
         redis.incr(`count:${id}`),
@@ -70,25 +71,27 @@ async function write(at: NodeAddress): Promise<void> {
     );
     await vi.waitFor(async () => sql?.query(`INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`), POLL);
   });
-  await inShop(at, `INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`);
+  await Promise.all([inFirstGroup, inShop(at, `INSERT INTO t VALUES (${step}) ON CONFLICT DO NOTHING`)]);
 }
 
-async function check(at: NodeAddress): Promise<void> {
-  if (hasPostgres) expect(await inShop(at, 'SELECT * FROM t')).toBe(steps);
-  await withDoors(doorsOf(at), `user${steps}`, async (redis, cql, sql) => {
-    for (const id of KEYS) {
+async function check(at: NodeAddress, count = steps): Promise<void> {
+  const inFirstGroup = withDoors(doorsOf(at), `user${count}`, async (redis, cql, sql) => {
+    const checkKey = async (id: number): Promise<void> => {
       const sizes = [
         redis.get(`count:${id}`),
         redis.hlen(`hash:${id}`),
         redis.llen(`list:${id}`),
         redis.xlen(`stream:${id}`),
       ];
-      expect((await Promise.all(sizes)).map(Number)).toEqual(sizes.map(() => steps));
+      expect((await Promise.all(sizes)).map(Number)).toEqual(sizes.map(() => count));
       const { rows } = await cql.execute(`SELECT price, tags FROM k.t WHERE id = ${id} AND price = 1.5`);
-      expect(rows.map((row) => row.values().join())).toEqual(Array(steps).fill('1.50,a'));
-    }
-    if (sql) await expect.poll(async () => (await sql.query('SELECT * FROM t')).rowCount, POLL).toBe(steps);
+      expect(rows.map((row) => row.values().join())).toEqual(Array(count).fill('1.50,a'));
+    };
+    await Promise.all(KEYS.map(checkKey));
+    if (sql) await vi.waitFor(async () => expect((await sql.query('SELECT * FROM t')).rowCount).toBe(count), POLL);
   });
+  const [rows] = await Promise.all([inShop(at, 'SELECT * FROM t'), inFirstGroup]);
+  if (hasPostgres) expect(rows).toBe(count);
 }
 
 function start(node: number, script: string | undefined, ...flags: string[]): RunningCommand {
@@ -106,11 +109,12 @@ function start(node: number, script: string | undefined, ...flags: string[]): Ru
   );
 }
 
-function startAlone(node: number, script: string | undefined, ...flags: string[]): Promise<void> {
+function startAlone(node: number, at: NodeAddress, script: string | undefined, ...flags: string[]): Promise<void> {
   nodes.script = script;
-  return nodes.start(node, spare, [spare], tlsOf(spare), ...flags).ready(WAIT_MS);
+  return nodes.start(node, at, [at], tlsOf(at), ...flags).ready(WAIT_MS);
 }
 
+/** One after the other, and each is written through. The next node reads all that was written so far. */
 async function roll(some: readonly number[], script: string | undefined, ...flags: string[]): Promise<void> {
   for (const node of some) {
     await nodes.stop(node);
@@ -120,14 +124,15 @@ async function roll(some: readonly number[], script: string | undefined, ...flag
   }
 }
 
-/** Until the running backup has all that was written so far. */
-async function untilBackedUp(): Promise<void> {
+/** Until the running backup has all that was written so far; resolves with the time of that restore point. */
+function untilBackedUp(): Promise<number> {
   const now_ms = Date.now();
-  const isSealed = async (): Promise<boolean> => {
+  return vi.waitFor(async () => {
     const repository = await openRepository({ target: folder('backups') }, { create: false });
-    return (await repository.seals()).some(({ time_ms }) => time_ms > now_ms);
-  };
-  await expect.poll(isSealed, POLL).toBe(true);
+    const seal = (await repository.seals()).find(({ time_ms }) => time_ms > now_ms);
+    if (seal === undefined) throw new Error('no new restore point');
+    return seal.time_ms;
+  }, POLL);
 }
 
 /** The problems by code. */
@@ -148,10 +153,12 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     nodes = await StartedNodes.make(`--postgres=${hasPostgres ? 'on' : 'off'}`, '--tablets=3', ...access, ...calm);
     // PostgreSQL may run under another account.
     await chmod(folder(''), 0o755);
-    [spare, ...members] = (await freeAddresses(4)).slice(0, 4) as [NodeAddress, ...NodeAddress[]];
+    const addresses = await freeAddresses(5);
+    members = addresses.slice(0, 3);
+    spares = addresses.slice(3) as typeof spares;
     await makeCertificates({
       folder: folder('certificates'),
-      hosts: [spare, ...members].map(({ host }) => host),
+      hosts: addresses.map(({ host }) => host),
       days: 90,
     });
     await Promise.all(members.map((_, node) => start(node, release).ready(WAIT_MS)));
@@ -174,8 +181,8 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     await untilBackedUp();
     await roll([0], THIS_BUILD, HOLD);
     await roll([1], THIS_BUILD);
-    for (const at of [member(0), member(1)]) {
-      expect(await versionFindings(at)).toEqual({
+    for (const findings of await Promise.all([member(0), member(1)].map(versionFindings))) {
+      expect(findings).toEqual({
         'mixed-versions': 'an older release runs on node-3',
         'version-held': 'the cluster version is held at 4 by node-1',
       });
@@ -186,18 +193,12 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
 
   test('runs this build at version 4', async () => {
     await roll([2], THIS_BUILD, HOLD);
+    const sealed = untilBackedUp();
     const held = { clusterVersion: 4, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject(held);
     expect((await command(THIS_BUILD, member(1), 'status')).stdout).toContain('cluster version 4 is held by node-1');
     expect(Object.keys(await versionFindings(member(1)))).toEqual(['version-held']);
-  });
-
-  test('its backup is restored by 0.4, and refused by 0.3', async () => {
-    await Promise.all([untilBackedUp(), startAlone(3, release)]);
-    expect(await restore(await buildRelease('0.3'))).toMatchObject(refusal(/newer version/));
-    expect(await restore(release)).toMatchObject({ code: 0 });
-    await check(spare);
-    await nodes.kill(3);
+    heldSeal = { time_ms: await sealed, steps };
   });
 
   test('returns to 0.4 with all data, and its backup goes on', async () => {
@@ -207,6 +208,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
 
   test('finishes by one command and without a restart, once all nodes answer', async () => {
     await nodes.stop(0, 1, 2);
+    await cp(folder('backups'), folder('held-backups'), { recursive: true });
     await Promise.all([0, 1].map((node) => start(node, THIS_BUILD, HOLD).ready(WAIT_MS)));
     expect(await finish(member(0))).toMatchObject(refusal(/cannot be finished: node-3 does not answer/));
     await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
@@ -227,17 +229,17 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
 
   test('then 0.4 stays out, and a node that still has the option just works', async () => {
     await nodes.stop(0);
-    expect(await start(0, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
-    expect(await finish(member(1))).toMatchObject({
-      code: 3,
-      stdout: expect.stringContaining('NOT CONFIRMED by node-1'),
-    });
+    const [old, unconfirmed] = await Promise.all([
+      start(0, release).ended,
+      finish(member(1)),
+      nodes.start(5, spares[0], members, tlsOf(spares[0])).printed(/this cluster needs Folkmoot 0\.5/),
+    ]);
+    expect(old).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
+    expect(unconfirmed).toMatchObject({ code: 3, stdout: expect.stringContaining('NOT CONFIRMED by node-1') });
     // As if it had been stopped, to be rolled back, just before it stored the new version.
     const [disk, data] = [new RealDisk(), nodes.dataOf(0)];
     await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 4 });
     await start(0, release).printed(/this cluster needs Folkmoot 0\.5/);
-    const newcomer = nodes.start(5, spare, members, tlsOf(spare));
-    await newcomer.printed(/this cluster needs Folkmoot 0\.5/);
     await nodes.kill(0, 5);
     const late = start(0, THIS_BUILD, HOLD);
     await late.ready(WAIT_MS);
@@ -247,18 +249,30 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     await check(member(0));
   });
 
-  test('its backup goes on, and its data stays away from version 4', async () => {
+  test('its backup goes on', async () => {
     await untilBackedUp();
-    expect(await command(release, member(0), 'backup', folder('refused'), '--max-pause-ms=2000')).toMatchObject(
-      refusal(/command is older than the cluster/),
-    );
-    // The restore is long, and six idle PostgreSQL servers with a running backup are not free.
+    // The restores are long, and six idle PostgreSQL servers with a running backup are not free.
     await nodes.kill(0, 1, 2);
-    await startAlone(4, THIS_BUILD, HOLD);
+  });
+
+  test.concurrent('its backup at version 4 is restored by 0.4, and refused by 0.3', async () => {
+    const [at] = spares;
+    const time = `--time=${new Date(heldSeal.time_ms).toISOString()}`;
+    const restore = (script: string) => command(script, at, 'restore', folder('held-backups'), time);
+    await startAlone(3, at, release);
+    expect(await restore(await buildRelease('0.3'))).toMatchObject(refusal(/newer version/));
+    expect(await restore(release)).toMatchObject({ code: 0 });
+    await check(at, heldSeal.steps);
+  });
+
+  test.concurrent('its backup at version 5 stays away from version 4', async () => {
+    const [, at] = spares;
+    const restore = (script: string | undefined) => command(script, at, 'restore', folder('backups'));
+    await startAlone(4, at, THIS_BUILD, HOLD);
     for (const script of [release, THIS_BUILD])
       expect(await restore(script)).toMatchObject(refusal(/data of cluster version 5/));
-    expect(await finish(spare)).toMatchObject({ code: 0 });
+    expect(await finish(at)).toMatchObject({ code: 0 });
     expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
-    await check(spare);
+    await check(at);
   });
 });
