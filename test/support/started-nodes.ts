@@ -14,6 +14,7 @@ export class StartedNodes {
   readonly #flags: readonly string[];
   /** By number of the node, from 0. */
   readonly #running: RunningCommand[] = [];
+  readonly #started: RunningCommand[] = [];
 
   private constructor(folder: string, flags: readonly string[]) {
     this.#folder = folder;
@@ -48,6 +49,7 @@ export class StartedNodes {
     ];
     const command = new RunningCommand(args, {}, undefined, this.script);
     this.#running[node] = command;
+    this.#started.push(command);
     return command;
   }
 
@@ -73,6 +75,14 @@ export class StartedNodes {
 
   async close(): Promise<void> {
     await killCommands();
+    await this.closeAlone();
+  }
+
+  /** Leaves other commands running, for tests that run side by side. */
+  async closeAlone(): Promise<void> {
+    const left = this.#started.filter(({ process }) => process.exitCode === null && process.signalCode === null);
+    for (const command of left) command.killGroup();
+    await Promise.all(left.map((command) => command.ended));
     await rm(this.#folder, { recursive: true, force: true });
   }
 }
