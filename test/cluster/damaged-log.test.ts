@@ -28,7 +28,8 @@ const METADATA = 1;
 const SLOW = { timeout: 180_000 };
 
 describe('a node is rebuilt, and nothing is lost, when', () => {
-  // One cluster for all: each test ends with one that is whole again, and has looked for what it wrote.
+  // One cluster for all: each test ends with one that is whole again, and has looked for what it wrote. A test damages another
+  // node than the one before it, and writes meanwhile, which takes the vote of the node that was rebuilt last.
   beforeAll(start);
   afterAll(close);
 

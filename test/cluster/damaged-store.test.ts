@@ -11,7 +11,8 @@ import { checkMajorities, count, rebuild, untilRebuilt, written } from '../suppo
 
 let cluster: Cluster;
 
-// One for all tests: each ends with a cluster that is whole again, and has looked for what it wrote.
+// One for all tests: each ends with a cluster that is whole again, and has looked for what it wrote. A test damages another
+// node than the one before it, and writes meanwhile, which takes the vote of the node that was rebuilt last.
 beforeAll(async () => {
   cluster = await createCluster({ nodes: 3, tablets: 6 });
 });
@@ -36,11 +37,11 @@ test('a node whose store lists pages as free that do not exist keeps its replica
 
 describe('a node is rebuilt, and nothing is lost, when', () => {
   test('one value in its store is damaged: only that tablet is rebuilt', SLOW, async () => {
-    const [, second] = nodes();
+    const [first] = nodes();
     const writes = await written(cluster);
-    await cluster.stop(second);
-    expect(flipIn(storeOf(second), writes[50]?.value ?? '')).toBeGreaterThan(0);
-    expect(await rebuild(cluster, second, writes, /the value of key [0-9a-f]+ is damaged/)).toBe(1);
+    await cluster.stop(first);
+    expect(flipIn(storeOf(first), writes[50]?.value ?? '')).toBeGreaterThan(0);
+    expect(await rebuild(cluster, first, writes, /the value of key [0-9a-f]+ is damaged/)).toBe(1);
   });
 
   test('a value in its store is damaged while it runs and leads: the reader gets what was written', SLOW, async () => {

@@ -1,6 +1,7 @@
 /** What a node with damaged files must do: be rebuilt from its peers, under load, and hold everything that was acknowledged. */
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { expect } from 'vitest';
+import { connectRedis } from './connect-redis.ts';
 import { Load, print, untilReplicated, verify, type Write } from './load.ts';
 
 /** Writes for a while, and until the stores of all nodes hold some of it. */
@@ -40,14 +41,9 @@ export async function untilRebuilt(cluster: Cluster): Promise<void> {
   print(`rebuilt after ${(performance.now() - begin_ms).toFixed(0)} ms`);
 }
 
-/** Reads everything back from each majority that the rebuilt node is part of, or from the first `count` of them. */
-export async function checkMajorities(
-  cluster: Cluster,
-  rebuilt: ClusterNode,
-  writes: readonly Write[],
-  count = 2,
-): Promise<void> {
-  for (const other of cluster.nodes.filter((node) => node !== rebuilt).slice(0, count)) {
+/** Reads everything back from each majority that the rebuilt node is part of. */
+export async function checkMajorities(cluster: Cluster, rebuilt: ClusterNode, writes: readonly Write[]): Promise<void> {
+  for (const other of cluster.nodes.filter((node) => node !== rebuilt)) {
     await cluster.kill(other);
     const { acknowledged, lost, undead } = await verify(cluster, writes);
     expect(acknowledged).toBeGreaterThan(100);
@@ -58,6 +54,26 @@ export async function checkMajorities(
   }
 }
 
+/** Reads everything back from the node's own replicas, whoever leads. */
+export async function checkReplicas({ host, ports }: ClusterNode, writes: readonly Write[]): Promise<void> {
+  const known = writes.filter(({ outcome }) => outcome !== 'unknown');
+  expect(known.filter(({ outcome }) => outcome === 'acknowledged').length).toBeGreaterThan(100);
+  const client = connectRedis({ host, port: ports.redis }, 30_000);
+  const wrong = async (): Promise<string[]> => {
+    const values = await Promise.all(known.map(({ key }) => client.send('GET', key)));
+    return known.flatMap(({ key, value, outcome }, at) =>
+      values[at] === (outcome === 'acknowledged' ? value : null) ? [] : [`${key}, ${outcome}: ${values[at]}`],
+    );
+  };
+  try {
+    await client.send('READONLY');
+    // A follower applies the last writes a moment after its leader.
+    await expect.poll(wrong, { interval: 200 }).toEqual([]);
+  } finally {
+    client.close();
+  }
+}
+
 /** Starts the damaged node again while the cluster is written to, and looks at what has become of it. */
 export async function rebuild(
   cluster: Cluster,
@@ -65,7 +81,7 @@ export async function rebuild(
   before: readonly Write[],
   said = /./,
 ): Promise<number> {
-  const load = await Load.start(cluster, { lanes: 1 });
+  const load = await Load.start(cluster, { lanes: 1, pace_ms: 150 });
   await cluster.start(node);
   expect(node.logTail(200)).toMatch(said);
   await cluster.waitFor(async () => (await count(node, 'rebuilt')) === (await count(node, 'lost')), {
@@ -76,7 +92,6 @@ export async function rebuild(
   await load.stop();
   await untilReplicated(cluster);
   const lost = await count(node, 'lost');
-  // Both are read where a test is about what was read or killed meanwhile; they take as long as all the rest.
-  await checkMajorities(cluster, node, [...before, ...load.writes], 1);
+  await checkReplicas(node, [...before, ...load.writes]);
   return lost;
 }
