@@ -22,6 +22,15 @@ const at = ({ host, ports }: ClusterNode): string => `--host=${host}:${ports.adm
 const isAtRest = ({ tablets }: ClusterStatus): boolean =>
   tablets.every(({ leader, rebuilding, leaving }) => leader !== 0 && !rebuilding?.length && !leaving);
 
+/** A split or a merge mostly waits, for a leader or for replicas to move. */
+async function severalAtOnce<Item>(items: readonly Item[], work: (item: Item) => Promise<unknown>): Promise<void> {
+  const left = items.values();
+  const takeTurns = async (): Promise<void> => {
+    for (const item of left) await work(item);
+  };
+  await Promise.all(Array.from({ length: 4 }, takeTurns));
+}
+
 /** Logs the step. If it fails or takes too long, the error names it and shows the cluster. */
 async function runStep(cluster: Cluster, name: string, work: () => Promise<unknown>): Promise<void> {
   const begin_ms = performance.now();
@@ -70,30 +79,32 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
     step(name, () => work().then(() => load.progress()));
 
   await underLoad('to 9 nodes', async () => {
-    while (cluster.nodes.length < 9) await cluster.addNode();
+    while (cluster.nodes.length < 9) await Promise.all([cluster.addNode(), cluster.addNode()]);
   });
   const isSpread = (status: ClusterStatus): boolean => new Set(status.tablets.map(({ leader }) => leader)).size === 9;
   await underLoad('a leader on every node', () => cluster.waitFor((now) => isAtRest(now) && isSpread(now), wait));
   await underLoad('to 3 nodes', async () => {
-    while (cluster.nodes.length > 3) await cluster.removeNode(cluster.nodes.at(-1) as ClusterNode, wait);
+    while (cluster.nodes.length > 3)
+      await Promise.all(cluster.nodes.slice(-2).map((node) => cluster.removeNode(node, wait)));
   });
   for (let all = await tablets(); all.length < 200; all = await tablets()) {
     await underLoad(`splits of ${all.length} tablets`, async () => {
-      for (const { id } of all.slice(0, 200 - all.length)) await cluster.split(id, undefined, wait);
+      await severalAtOnce(all.slice(0, 200 - all.length), ({ id }) => cluster.split(id, undefined, wait));
     });
   }
   for (let all = await tablets(); all.length > 1; all = await tablets()) {
     await underLoad(`merges of ${all.length} tablets`, async () => {
-      for (const { id } of all.filter((_, i) => i % 2 === 0 && i + 1 < all.length)) await cluster.merge(id, wait);
+      const lefts = all.filter((_, i) => i % 2 === 0 && i + 1 < all.length);
+      await severalAtOnce(lefts, ({ id }) => cluster.merge(id, wait));
     });
   }
   await step('the clients end', () => load.stop());
   await step('nothing is lost', () => load.check(first));
 
   const before = seals();
-  await step('a seal after the last write', () => until('a seal', () => seals() > before + 1, TIMEOUT_MS));
   const target = await createCluster({ nodes: 1, options: OPTIONS });
   onTestFinished(() => target.close());
+  await step('a seal after the last write', () => until('a seal', () => seals() > before + 1, TIMEOUT_MS));
   await runStep(target, 'the restore', async () => {
     expect(await folkmoot('restore', backups, at(target.nodes[0] as ClusterNode))).toMatchObject({ code: 0 });
     await load.check(target.nodes[0] as ClusterNode);
