@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
-import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 import type { ClusterLink } from '../../src/backup/cluster-link.ts';
 import { openRepository } from '../../src/backup/repository/repository.ts';
 import { restore } from '../../src/backup/restore.ts';
@@ -15,6 +15,7 @@ import { slotKey } from '../../src/cluster/routing/key-spaces.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { type BackupNode, startBackupNode } from '../support/backup-node.ts';
 import { folkmoot, killCommands } from '../support/command.ts';
+import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 
 const WAIT = { timeout: 60_000, interval: 100 };
 const BROKEN = 'broken off';
@@ -28,7 +29,7 @@ afterAll(async () => {
 
 /** Resolves with the target. */
 async function backUp(node: BackupNode, target = mkdtempSync(join(folder, 't')), ...flags: string[]): Promise<string> {
-  const result = await folkmoot('backup', target, node.hostFlag, '--max-pause-ms=1000', ...flags);
+  const result = await folkmoot('backup', target, node.hostFlag, '--max-pause-ms=1000', '--copy-percent=100', ...flags);
   expect(result).toMatchObject({ code: 0, stderr: '' });
   return target;
 }
@@ -64,168 +65,178 @@ async function sqlSession(node: BackupNode): Promise<pg.Client> {
   return client;
 }
 
-test('each full backup begins a chain, --keep deletes the oldest, and --time chooses among the rest', async () => {
-  const node = await startBackupNode();
-  const target = join(folder, 'chains');
-  for (const value of ['first', 'second', 'third']) {
-    await node.redis.set('key', value);
-    await backUp(node, target, '--keep=within=0,last=2');
-  }
-  const seals = await (await openRepository({ target })).seals();
-  expect(seals.map(({ number }) => number)).toEqual([1, 1]);
-  expect(readdirSync(join(target, 'data')).sort()).toEqual(seals.map(({ chain }) => chain).sort());
-  const valueAt = async (time_ms: number) => {
-    const time = `--time=${new Date(time_ms).toISOString()}`;
-    const { code, stderr } = await folkmoot('restore', target, node.hostFlag, '--keys=*', '--replace', time);
-    return code === 0 ? node.redis.get('key') : stderr;
-  };
-  const [second, third] = seals.map(({ time_ms }) => time_ms) as [number, number];
-  expect(await valueAt(second - 1)).toContain('the oldest moment');
-  expect(await valueAt(third - 1)).toBe('second');
-  expect(await valueAt(third)).toBe('third');
-});
+let sharedBackup: Promise<{ node: BackupNode; target: string }> | undefined;
 
-test('half a collection is completed if its restore resumes, and removed if that is given up', async () => {
-  const node = await startBackupNode();
-  const members = Array.from({ length: 3_000 }, (_, n) => `member ${n}`);
-  await node.redis.sadd('set', members);
-  // In the other tablet.
-  await node.redis.set('a', 'value');
-  const target = await backUp(node);
-  const records = await storedRecords(node);
-  const keys = async (pattern: string, batches = Number.POSITIVE_INFINITY) => {
-    let sent = 0;
-    const link = await node.link({ load: () => sent++ < batches || breakOff() });
-    return restoreFrom(target, link, { kind: 'keys', pattern, replaces: true });
-  };
-  await expect(keys('set', 1)).rejects.toThrow(BROKEN);
-  await keys('set');
-  await expect(keys('set', 1)).rejects.toThrow(BROKEN);
-  await keys('a');
-  await expect.poll(() => storedRecords(node), WAIT).toBe(records);
-  expect((await node.redis.smembers('set')).sort()).toEqual(members.sort());
-});
-
-test('a keyspace that was dropped before its restore had finished is loaded again', async () => {
-  const node = await startBackupNode();
-  const cql = node.cql();
-  await cql.change("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
-  await cql.change('CREATE TABLE shop.t (k int PRIMARY KEY)');
-  await cql.change('INSERT INTO shop.t (k) VALUES (1)');
-  const target = await backUp(node);
-  const selection = { kind: 'keyspace', name: 'shop', as: 'copy' } as const;
-  const breaking = await node.link({ 'restore-finish': breakOff });
-  await expect(restoreFrom(target, breaking, selection)).rejects.toThrow(BROKEN);
-  await cql.change('DROP KEYSPACE copy');
-  await expect(restoreFrom(target, breaking, selection)).rejects.toThrow(BROKEN);
-  expect(await restoreFrom(target, await node.link(), selection)).toContain('resuming');
-  expect(await cql.json('k FROM copy.t')).toEqual([{ k: 1 }]);
-});
-
-test('a command that meant to resume leaves the cluster alone if another has finished that restore', async () => {
-  const node = await startBackupNode();
-  await node.redis.set('key', 'old');
-  const target = await backUp(node);
-  await node.redis.del('key');
-  node.redis.disconnect();
-  await expect(restoreFrom(target, await node.link({ load: breakOff }))).rejects.toThrow(BROKEN);
-  const slow = await node.link({
-    async 'restore-begin'() {
-      await restoreFrom(target, await node.link());
-      await node.redis.connect();
-      await node.redis.set('key', 'new');
-    },
+/** Of a local cluster with a key and a table. It is made once, and its node ends with the first test that asks. */
+function sqlBackup() {
+  sharedBackup ??= startBackupNode('on').then(async (node) => {
+    await node.redis.set('key', 'value');
+    const session = await vi.waitFor(() => sqlSession(node), WAIT);
+    await session.query(`CREATE SCHEMA "my tools"; ALTER DATABASE postgres SET search_path = public, "my tools";
+      SET search_path = public, "my tools";
+      CREATE FUNCTION "my tools".shout(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT upper($1)';
+      CREATE FUNCTION plain(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT shout($1)';
+      CREATE TABLE names (name text CHECK (plain(name) <> '')); INSERT INTO names VALUES ('ada')`);
+    return { node, target: await backUp(node) };
   });
-  const outcome = await restoreFrom(target, slow).catch(String);
-  expect(await node.redis.get('key')).toBe('new');
-  expect(outcome).toContain('another restore');
-});
+  return sharedBackup;
+}
 
-test.skipIf(!hasPostgres)(`a restore ends SQL sessions, and replaces what slipped in${needsPostgres}`, async () => {
-  const [source, node] = await Promise.all([startBackupNode('on'), startBackupNode('on')]);
-  await (await vi.waitFor(() => sqlSession(source), WAIT)).query('CREATE TABLE saved ()');
-  const target = await backUp(source);
-  const session = await vi.waitFor(() => sqlSession(node), WAIT);
-  await session.query('CREATE TABLE precious ()');
-  await expect(restoreFrom(target, await node.link())).rejects.toThrow('SQL has the relation precious');
-  await session.query('DROP TABLE precious');
-
-  const errors: string[] = [];
-  session.on('error', ({ message }) => errors.push(message));
-  const link = await node.link({
-    'restore-begin': () => session.query('CREATE TABLE slipped ()'),
-    'restore-publish': () => expect.poll(() => errors.join(), WAIT).toContain('being restored'),
-  });
-  await restoreFrom(target, link);
-  const later = await vi.waitFor(() => sqlSession(node), WAIT);
-  const { rows } = await later.query("SELECT tablename FROM pg_tables WHERE schemaname = 'public'");
-  expect(rows).toEqual([{ tablename: 'saved' }]);
-});
-
-test.skipIf(!hasPostgres)(`a backup of a local cluster does not open a protected one${needsPostgres}`, async () => {
-  const local = await startBackupNode('on');
-  await local.redis.set('key', 'value');
-  await sqlSession(local);
-  const target = await backUp(local);
-  const node = await startBackupNode('on', { superuser: 'folkmoot', 'superuser-password': 'a-real-secret' });
-  expect(await restoreFrom(target, await node.link())).toContain('left out: folkmoot, cassandra, postgres, default');
-  await expect(node.redis.get('key')).rejects.toThrow('NOAUTH');
-  await sqlSession({
-    ...node,
-    sql: { ...node.sql, user: 'folkmoot', password: 'a-real-secret' },
-  });
-  await expect(sqlSession(node)).rejects.toThrow('password authentication failed');
-  const readAs = (username: string, password: string) => {
-    const redis = node.redis.duplicate({ username, password }).on('error', () => undefined);
-    return redis.get('key').finally(() => redis.disconnect());
-  };
-  for (const name of ['folkmoot', 'cassandra']) await expect(readAs(name, name)).rejects.toThrow('WRONGPASS');
-  expect(await readAs('folkmoot', 'a-real-secret')).toBe('value');
-});
-
-test.skipIf(!hasPostgres)(`a database is restored whose constraint needs its search_path${needsPostgres}`, async () => {
-  const node = await startBackupNode('on');
-  const session = await vi.waitFor(() => sqlSession(node), WAIT);
-  await session.query(`CREATE SCHEMA "my tools"; ALTER DATABASE postgres SET search_path = public, "my tools";
-    SET search_path = public, "my tools";
-    CREATE FUNCTION "my tools".shout(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT upper($1)';
-    CREATE FUNCTION plain(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT shout($1)';
-    CREATE TABLE names (name text CHECK (plain(name) <> '')); INSERT INTO names VALUES ('ada')`);
-  const target = await backUp(node);
-  // The first node that is named is down.
-  const hosts = node.hostFlag.replace('=', `=${node.sql.host}:1,`);
-  expect(await folkmoot('restore', target, '--database=postgres', '--as=copy', hosts)).toMatchObject({
-    code: 0,
-    stderr: '',
-  });
-  const copy = await sqlSession({ ...node, sql: { ...node.sql, database: 'copy' } });
-  expect((await copy.query('SELECT plain(name) FROM names')).rows).toEqual([{ plain: 'ADA' }]);
-});
-
-test.skipIf(!hasPostgres)(
-  `SQL that cannot be recovered closes no door, and can be left out${needsPostgres}`,
-  async () => {
-    const [source, node] = await Promise.all([startBackupNode('on'), startBackupNode('on')]);
-    await source.redis.set('key', 'value');
-    const target = await backUp(source);
-    const link = await node.link({ 'sql-recover': breakOff });
-    const common = {
-      link,
-      repository: await openRepository({ target }),
-      report: () => undefined,
-      signal: new AbortController().signal,
+lane('keys and rows', () => {
+  test('each full backup begins a chain, --keep deletes the oldest, and --time chooses among the rest', async () => {
+    const node = await startBackupNode();
+    const target = join(folder, 'chains');
+    for (const value of ['first', 'second', 'third']) {
+      await node.redis.set('key', value);
+      await backUp(node, target, '--keep=within=0,last=2');
+    }
+    const seals = await (await openRepository({ target })).seals();
+    expect(seals.map(({ number }) => number)).toEqual([1, 1]);
+    expect(readdirSync(join(target, 'data')).sort()).toEqual(seals.map(({ chain }) => chain).sort());
+    const valueAt = async (time_ms: number) => {
+      const time = `--time=${new Date(time_ms).toISOString()}`;
+      const { code, stderr } = await folkmoot('restore', target, node.hostFlag, '--keys=*', '--replace', time);
+      return code === 0 ? node.redis.get('key') : stderr;
     };
-    await expect(
-      restore({ ...common, selection: { kind: 'whole' }, sql: new PostgresRestore(common) }),
-    ).rejects.toThrow(BROKEN);
-    expect((await link.ask('restore-state', null, { leaderOf: METADATA_TABLET })).result).toBeNull();
+    const [second, third] = seals.map(({ time_ms }) => time_ms) as [number, number];
+    expect(await valueAt(second - 1)).toContain('the oldest moment');
+    expect(await valueAt(third - 1)).toBe('second');
+    expect(await valueAt(third)).toBe('third');
+  });
 
-    const plain = await startBackupNode();
-    expect(await folkmoot('restore', target, plain.hostFlag)).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining('--without-sql'),
+  test('half a collection is completed if its restore resumes, and removed if that is given up', async () => {
+    const node = await startBackupNode();
+    const members = Array.from({ length: 3_000 }, (_, n) => `member ${n}`);
+    await node.redis.sadd('set', members);
+    // In the other tablet.
+    await node.redis.set('a', 'value');
+    const target = await backUp(node);
+    const records = await storedRecords(node);
+    const keys = async (pattern: string, batches = Number.POSITIVE_INFINITY) => {
+      let sent = 0;
+      const link = await node.link({ load: () => sent++ < batches || breakOff() });
+      return restoreFrom(target, link, { kind: 'keys', pattern, replaces: true });
+    };
+    await expect(keys('set', 1)).rejects.toThrow(BROKEN);
+    await keys('set');
+    await expect(keys('set', 1)).rejects.toThrow(BROKEN);
+    await keys('a');
+    await poll(() => storedRecords(node), WAIT).toBe(records);
+    expect((await node.redis.smembers('set')).sort()).toEqual(members.sort());
+  });
+
+  test('a keyspace that was dropped before its restore had finished is loaded again', async () => {
+    const node = await startBackupNode();
+    const cql = node.cql();
+    await cql.change("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+    await cql.change('CREATE TABLE shop.t (k int PRIMARY KEY)');
+    await cql.change('INSERT INTO shop.t (k) VALUES (1)');
+    const target = await backUp(node);
+    const selection = { kind: 'keyspace', name: 'shop', as: 'copy' } as const;
+    const breaking = await node.link({ 'restore-finish': breakOff });
+    await expect(restoreFrom(target, breaking, selection)).rejects.toThrow(BROKEN);
+    await cql.change('DROP KEYSPACE copy');
+    await expect(restoreFrom(target, breaking, selection)).rejects.toThrow(BROKEN);
+    expect(await restoreFrom(target, await node.link(), selection)).toContain('resuming');
+    expect(await cql.json('k FROM copy.t')).toEqual([{ k: 1 }]);
+  });
+
+  test('a command that meant to resume leaves the cluster alone if another has finished that restore', async () => {
+    const node = await startBackupNode();
+    await node.redis.set('key', 'old');
+    const target = await backUp(node);
+    await node.redis.del('key');
+    node.redis.disconnect();
+    await expect(restoreFrom(target, await node.link({ load: breakOff }))).rejects.toThrow(BROKEN);
+    const slow = await node.link({
+      async 'restore-begin'() {
+        await restoreFrom(target, await node.link());
+        await node.redis.connect();
+        await node.redis.set('key', 'new');
+      },
     });
-    expect(await folkmoot('restore', target, plain.hostFlag, '--without-sql')).toMatchObject({ code: 0 });
-    await expect.poll(() => plain.redis.get('key').catch(String), WAIT).toBe('value');
-  },
-);
+    const outcome = await restoreFrom(target, slow).catch(String);
+    expect(await node.redis.get('key')).toBe('new');
+    expect(outcome).toContain('another restore');
+  });
+});
+
+lane('SQL', () => {
+  test.skipIf(!hasPostgres)(
+    `a database is restored whose constraint needs its search_path${needsPostgres}`,
+    async () => {
+      const { node, target } = await sqlBackup();
+      // The first node that is named is down.
+      const hosts = node.hostFlag.replace('=', `=${node.sql.host}:1,`);
+      expect(await folkmoot('restore', target, '--database=postgres', '--as=copy', hosts)).toMatchObject({
+        code: 0,
+        stderr: '',
+      });
+      const copy = await sqlSession({ ...node, sql: { ...node.sql, database: 'copy' } });
+      expect((await copy.query('SELECT plain(name) FROM names')).rows).toEqual([{ plain: 'ADA' }]);
+    },
+  );
+
+  test.skipIf(!hasPostgres)(`a restore ends SQL sessions, and replaces what slipped in${needsPostgres}`, async () => {
+    const [{ target }, node] = await Promise.all([sqlBackup(), startBackupNode('on')]);
+    const session = await vi.waitFor(() => sqlSession(node), WAIT);
+    await session.query('CREATE TABLE precious ()');
+    await expect(restoreFrom(target, await node.link())).rejects.toThrow('SQL has the relation precious');
+    await session.query('DROP TABLE precious');
+
+    const errors: string[] = [];
+    session.on('error', ({ message }) => errors.push(message));
+    const link = await node.link({
+      'restore-begin': () => session.query('CREATE TABLE slipped ()'),
+      'restore-publish': () => poll(() => errors.join(), WAIT).toContain('being restored'),
+    });
+    await restoreFrom(target, link);
+    const later = await vi.waitFor(() => sqlSession(node), WAIT);
+    const { rows } = await later.query("SELECT tablename FROM pg_tables WHERE schemaname = 'public'");
+    expect(rows).toEqual([{ tablename: 'names' }]);
+  });
+
+  test.skipIf(!hasPostgres)(`a backup of a local cluster does not open a protected one${needsPostgres}`, async () => {
+    const { target } = await sqlBackup();
+    const node = await startBackupNode('on', { superuser: 'folkmoot', 'superuser-password': 'a-real-secret' });
+    expect(await restoreFrom(target, await node.link())).toContain('left out: folkmoot, cassandra, postgres, default');
+    await expect(node.redis.get('key')).rejects.toThrow('NOAUTH');
+    await sqlSession({
+      ...node,
+      sql: { ...node.sql, user: 'folkmoot', password: 'a-real-secret' },
+    });
+    await expect(sqlSession(node)).rejects.toThrow('password authentication failed');
+    const readAs = (username: string, password: string) => {
+      const redis = node.redis.duplicate({ username, password }).on('error', () => undefined);
+      return redis.get('key').finally(() => redis.disconnect());
+    };
+    for (const name of ['folkmoot', 'cassandra']) await expect(readAs(name, name)).rejects.toThrow('WRONGPASS');
+    expect(await readAs('folkmoot', 'a-real-secret')).toBe('value');
+  });
+
+  test.skipIf(!hasPostgres)(
+    `SQL that cannot be recovered closes no door, and can be left out${needsPostgres}`,
+    async () => {
+      const [{ target }, node] = await Promise.all([sqlBackup(), startBackupNode('on')]);
+      const link = await node.link({ 'sql-recover': breakOff });
+      const common = {
+        link,
+        repository: await openRepository({ target }),
+        report: () => undefined,
+        signal: new AbortController().signal,
+      };
+      await expect(
+        restore({ ...common, selection: { kind: 'whole' }, sql: new PostgresRestore(common) }),
+      ).rejects.toThrow(BROKEN);
+      expect((await link.ask('restore-state', null, { leaderOf: METADATA_TABLET })).result).toBeNull();
+
+      const plain = await startBackupNode();
+      expect(await folkmoot('restore', target, plain.hostFlag)).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('--without-sql'),
+      });
+      expect(await folkmoot('restore', target, plain.hostFlag, '--without-sql')).toMatchObject({ code: 0 });
+      await poll(() => plain.redis.get('key').catch(String), WAIT).toBe('value');
+    },
+  );
+});

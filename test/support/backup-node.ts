@@ -1,10 +1,10 @@
 /** A cluster of one node that lasts for one test, with clients for it. */
 import { Redis } from 'ioredis';
-import { onTestFinished } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { ClusterLink } from '../../src/backup/cluster-link.ts';
 import { type ClusterNode, createCluster } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
+import { onTestFinished } from './side-by-side.ts';
 
 export async function startBackupNode(postgres: 'on' | 'off' = 'off', more: object = {}) {
   const options = { postgres, 'request-timeout-ms': 30_000, ...more };
