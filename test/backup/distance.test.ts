@@ -49,11 +49,13 @@ test('three backups at once get seals with default options, and one with a low c
   const backups = [a, b, c].map((node) => follow(node, node.name));
   await Promise.all(backups.map((backup) => backup.printed(/restore point 4 of/, WAIT_MS)));
   await killCommands();
+  // It tries for ten seconds before it says anything.
+  const low = follow(a, 'low', '--max-pause-ms=1');
   expect(await folkmoot('backup', join(folder, 'single'), '--copy-percent=100', hostFlag(a))).toMatchObject({
     code: 0,
   });
 
-  await follow(a, 'low', '--max-pause-ms=1').printed(/within --max-pause-ms; trying again/, WAIT_MS);
+  await low.printed(/within --max-pause-ms; trying again/, WAIT_MS);
   const status = async () => JSON.parse((await folkmoot('backup', 'status', '--json', hostFlag(a))).stdout).schedules;
   const failure = expect.objectContaining({ cure: expect.stringContaining('Raise --max-pause-ms') });
   await expect
