@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill, free } from '../support/ballast.ts';
@@ -17,6 +17,7 @@ import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from '../support/load.ts';
 import { works } from '../support/probes.ts';
+import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 
 const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
@@ -42,28 +43,21 @@ function makeDisk(image: string, bytes = DISK_BYTES): void {
   if (spawnSync('mkfs.ext4', ['-q', '-F', '-m', '0', image]).status !== 0) throw new Error('mkfs.ext4 failed');
 }
 
-let cluster: Cluster | undefined;
-let folder = '';
-
-afterEach(async () => {
-  await cluster?.close();
-  rmSync(folder, { recursive: true, force: true });
-});
-
 async function clusterOnSmallDisks(
   nodes: number,
   flushInterval_ms = 200,
   disk_bytes: readonly number[] = [],
   options: Record<string, number> = {},
 ): Promise<Cluster> {
-  folder = mkdtempSync(join(IMAGES, 'folkmoot-full-'));
+  const folder = mkdtempSync(join(IMAGES, 'folkmoot-full-'));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const addresses = (await freeAddresses(nodes, 0)).map((address, index) => {
     const image = join(folder, `disk-${index + 1}`);
     makeDisk(image, disk_bytes[index]);
     const at = join(folder, `node-${index + 1}`);
     return { ...address, launcher: ['unshare', '-m', 'sh', '-c', MOUNT, image, at] };
   });
-  return await createCluster({
+  const cluster = await createCluster({
     nodes,
     tablets: 6,
     addresses,
@@ -75,272 +69,258 @@ async function clusterOnSmallDisks(
       ...options,
     },
   });
+  onTestFinished(() => cluster.close());
+  return cluster;
 }
 
 async function untilWritten(load: Load, count: number): Promise<void> {
   while (load.count('acknowledged') < count) await new Promise((resolve) => setTimeout(resolve, 50));
 }
 
-const isFull = (node: ClusterNode) => async (): Promise<boolean> =>
-  (await cluster?.status(node))?.nodes.find(({ id }) => id === node.id)?.diskFull === true;
+const isFull = (cluster: Cluster, node: ClusterNode) => async (): Promise<boolean> =>
+  (await cluster.status(node)).nodes.find(({ id }) => id === node.id)?.diskFull === true;
 
-test.runIf(canMount)(
-  'full disks of all nodes under load: writes are refused, reads go on, nothing is lost',
-  async () => {
-    cluster = await clusterOnSmallDisks(3);
-    const running = cluster;
-    const load = await Load.start(running, { pace_ms: 0 });
-    const tablets = (await running.status()).tablets.map(({ id }) => id);
-    await untilWritten(load, 300);
-    await Promise.all(running.nodes.map(fill));
-    for (const node of running.nodes) await running.waitFor(isFull(node), { timeout_ms: 60_000, what: 'a full disk' });
-    const [first] = running.nodes;
-    if (first === undefined) throw new Error('three nodes');
-    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 30_000);
-    const refusal = await client.send('SET', 'x', 'y');
-    expect(refusal instanceof RespError ? refusal.text : refusal).toMatch(/^MISCONF the disk is full/);
-    expect(
-      (
-        await verify(
-          running,
-          load.writes.slice(0, 200).filter(({ ended_ms }) => ended_ms > 0),
-        )
-      ).lost,
-    ).toEqual([]);
-    const ready = await fetch(`http://${first.host}:${first.ports.admin}/readyz`);
-    expect([ready.status, await ready.text()]).toEqual([200, expect.stringContaining('the disk is full on node-1')]);
+lane('disks that fill up', () => {
+  test.runIf(canMount)(
+    'under load, others take over from one full disk; with all full, writes are refused, reads go on, and nothing is lost',
+    async () => {
+      const running = await clusterOnSmallDisks(3);
+      const load = await Load.start(running, { pace_ms: 0 });
+      const tablets = (await running.status()).tablets.map(({ id }) => id);
+      await untilWritten(load, 300);
+      const victim = running.nodes[1] as ClusterNode;
+      await fill(victim);
+      await running.waitFor(isFull(running, victim), { timeout_ms: 60_000, what: 'a full disk' });
+      await running.waitFor((status) => status.tablets.every(({ leader }) => leader !== 0 && leader !== victim.id), {
+        timeout_ms: 30_000,
+        what: 'other leaders',
+      });
+      await load.untilAcknowledged(tablets, performance.now());
 
-    for (const node of running.nodes) free(node);
-    await load.untilAcknowledged(tablets, performance.now());
-    await load.stop();
-    client.close();
-    await untilReplicated(running);
-    const verdict = await verify(running, load.writes);
-    print(
-      `${verdict.acknowledged} acknowledged, ${verdict.refused} refused, ${verdict.unknown} unknown; ${load.reasons()}`,
-    );
-    expect([verdict.lost, verdict.undead]).toEqual([[], []]);
-    expect(verdict.refused).toBeGreaterThan(0);
-    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
-    for (const node of running.nodes) await running.stop(node);
-  },
-);
+      await Promise.all(running.nodes.filter((node) => node !== victim).map(fill));
+      for (const node of running.nodes)
+        await running.waitFor(isFull(running, node), { timeout_ms: 60_000, what: 'a full disk' });
+      const [first] = running.nodes;
+      if (first === undefined) throw new Error('three nodes');
+      const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 30_000);
+      const refusal = await client.send('SET', 'x', 'y');
+      expect(refusal instanceof RespError ? refusal.text : refusal).toMatch(/^MISCONF the disk is full/);
+      expect(
+        (
+          await verify(
+            running,
+            load.writes.slice(0, 200).filter(({ ended_ms }) => ended_ms > 0),
+          )
+        ).lost,
+      ).toEqual([]);
+      const ready = await fetch(`http://${first.host}:${first.ports.admin}/readyz`);
+      expect([ready.status, await ready.text()]).toEqual([200, expect.stringContaining('the disk is full on node-1')]);
 
-test.runIf(canMount)(
-  'a full disk of one node: others lead, writes go on, and it catches up',
-  async () => {
-    cluster = await clusterOnSmallDisks(3);
-    const running = cluster;
-    const load = await Load.start(running, { pace_ms: 0 });
-    const tablets = (await running.status()).tablets.map(({ id }) => id);
-    const [, victim] = running.nodes;
-    if (victim === undefined) throw new Error('three nodes');
-    await untilWritten(load, 300);
-    await fill(victim);
-    await running.waitFor(isFull(victim), { timeout_ms: 60_000, what: 'a full disk' });
-    await running.waitFor((status) => status.tablets.every(({ leader }) => leader !== 0 && leader !== victim.id), {
-      timeout_ms: 30_000,
-      what: 'other leaders',
-    });
-    await load.untilAcknowledged(tablets, performance.now());
-    free(victim);
-    await load.stop();
-    await untilReplicated(running, 60_000);
-    const verdict = await verify(running, load.writes);
-    print(
-      `${verdict.acknowledged} acknowledged, ${verdict.refused} refused, ${verdict.unknown} unknown; ${load.reasons()}`,
-    );
-    expect([verdict.lost, verdict.undead]).toEqual([[], []]);
-    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
-  },
-  180_000,
-);
+      for (const node of running.nodes) free(node);
+      await load.untilAcknowledged(tablets, performance.now());
+      await load.stop();
+      client.close();
+      await untilReplicated(running);
+      const verdict = await verify(running, load.writes);
+      print(
+        `${verdict.acknowledged} acknowledged, ${verdict.refused} refused, ${verdict.unknown} unknown; ${load.reasons()}`,
+      );
+      expect([verdict.lost, verdict.undead]).toEqual([[], []]);
+      expect(verdict.refused).toBeGreaterThan(0);
+      for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+      for (const node of running.nodes) await running.stop(node);
+    },
+  );
 
-test.runIf(canMount)(
-  'a volume that data has filled is emptied, also after a restart, and takes writes again',
-  async () => {
-    cluster = await clusterOnSmallDisks(1);
-    const running = cluster;
-    const node = running.nodes[0] as ClusterNode;
-    const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
-    let client = connect();
-    onTestFinished(() => client.close());
-    const send = (...command: string[]): Promise<string> =>
-      client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
-    const value = 'v'.repeat(20_000);
-    /** Returns how many were written before the disk stayed full for a while: a store that is only behind catches up. */
-    const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
-      let count = 0;
-      for (let refusals = 0; refusals < 15; ) {
-        const replies = await Promise.all(Array.from({ length: 50 }, (_, at) => write(count + at)));
-        if (replies.includes('OK')) count += 50;
-        refusals = replies.some((reply) => reply.includes('disk is full')) ? refusals + 1 : 0;
-        if (refusals > 0) await new Promise((resolve) => setTimeout(resolve, 100));
+  test.runIf(canMount)(
+    'removals pass what waits for room in the stores of three nodes',
+    async () => {
+      const running = await clusterOnSmallDisks(3, 5_000);
+      const [first] = running.nodes as [ClusterNode];
+      const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+      onTestFinished(() => client.close());
+      const value = 'v'.repeat(50_000);
+      const set = (from: number, count: number) =>
+        Promise.all(Array.from({ length: count }, (_, at) => client.send('SET', `k${from + at}`, value)));
+      await set(0, 500);
+      await running.waitFor(
+        () =>
+          running.nodes.every(
+            ({ pid, dataFolder }) => statSync(`/proc/${pid}/root${dataFolder}/store/data.mdb`).size > 32e6,
+          ),
+        { timeout_ms: 60_000, what: 'stored values' },
+      );
+      // More than the stores' files have room for.
+      await set(500, 500);
+      await Promise.all(running.nodes.map(fill));
+      const refusal = () =>
+        client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
+      await poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
+      for (const { host, ports } of running.nodes) {
+        const metrics = async () => (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
+        await poll(metrics, { timeout: 60_000 }).toMatch(/^folkmoot_store_flushes_aborted_total\S* [1-9]/m);
       }
-      return count;
-    };
-    const fillWithKeys = () => fillWith((number) => send('SET', `k${number}`, value));
-    const untilWritable = () => expect.poll(() => send('SET', 'x', 'y'), { timeout: 60_000 }).toBe('OK');
+      expect(String(await client.send('FLUSHALL'))).toBe('OK');
+      await poll(refusal, { timeout: 90_000 }).toBe('');
+      expect(await client.send('DBSIZE')).toBe(1);
+      for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+    },
+    300_000,
+  );
 
-    const moving = "redis.call('del', KEYS[1]); redis.pcall('set', KEYS[1], 'x')";
-    let count = 0;
-    for (;;) {
-      await send('HSET', 'hash', 'a', '1', 'b', '2', 'c', '3');
-      count = await fillWithKeys();
-      expect(await send('DEL', 'k0')).toBe('1');
-      expect(await send('HDEL', 'hash', 'a')).toBe('1');
-      expect(await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3')).toBe('1');
-      const moved = await send('EVAL', moving, '1', 'k1');
-      await send('MULTI');
-      await send('HDEL', 'hash', 'b');
-      expect(await send('EXEC')).toBe('1');
-      if (moved.startsWith('MISCONF')) break;
-      // The script may write only if the store has caught up, and there is room again. Then the disk is filled anew.
-      expect(await send('SET', 'x', 'y')).toBe('OK');
+  test.runIf(canMount)(
+    'a full node gives replicas to others that have room, and serves again without a restart',
+    async () => {
+      // Sparse, and with more room than a node must have left to be given a replica.
+      const large = 4 * DISK_BYTES;
+      const running = await clusterOnSmallDisks(4, 200, [large, large, large, DISK_BYTES / 2], {
+        'balance-after-ms': 2_000,
+      });
+      const [first, , , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
+      const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+      onTestFinished(() => client.close());
+      const value = 'v'.repeat(50_000);
+      const metrics = async (): Promise<string> =>
+        (await fetch(`http://${small.host}:${small.ports.admin}/metrics`)).text();
+      for (let count = 0; !/^folkmoot_store_flushes_aborted_total\S* [1-9]/m.test(await metrics()); ) {
+        await Promise.all(Array.from({ length: 20 }, () => client.send('SET', `k${count++}`, value)));
+      }
+      await running.waitFor(isFull(running, small), { timeout_ms: 60_000, what: 'a full disk' });
+      await poll(isFull(running, small), { timeout: 60_000 }).toBe(false);
+      await untilReplicated(running, 60_000);
+      const { tablets } = await running.status();
+      expect(tablets.some(({ replicas }) => replicas.includes(small.id))).toBe(true);
+      for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+    },
+    180_000,
+  );
+});
+
+lane('data that is deleted', () => {
+  test.runIf(canMount)(
+    'a volume that data has filled is emptied, also after a restart, and takes writes again',
+    async () => {
+      const running = await clusterOnSmallDisks(1, 200, [DISK_BYTES / 2]);
+      const node = running.nodes[0] as ClusterNode;
+      const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
+      let client = connect();
+      onTestFinished(() => client.close());
+      const send = (...command: string[]): Promise<string> =>
+        client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
+      const value = 'v'.repeat(20_000);
+      /** Returns how many were written before the disk stayed full for a while: a store that is only behind catches up. */
+      const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
+        let count = 0;
+        for (let refusals = 0; refusals < 15; ) {
+          const replies = await Promise.all(Array.from({ length: 50 }, (_, at) => write(count + at)));
+          if (replies.includes('OK')) count += 50;
+          refusals = replies.some((reply) => reply.includes('disk is full')) ? refusals + 1 : 0;
+          if (refusals > 0) await new Promise((resolve) => setTimeout(resolve, 100));
+        }
+        return count;
+      };
+      const fillWithKeys = () => fillWith((number) => send('SET', `k${number}`, value));
+      const untilWritable = () => poll(() => send('SET', 'x', 'y'), { timeout: 60_000 }).toBe('OK');
+
+      const moving = "redis.call('del', KEYS[1]); redis.pcall('set', KEYS[1], 'x')";
+      let count = 0;
+      for (;;) {
+        await send('HSET', 'hash', 'a', '1', 'b', '2', 'c', '3');
+        count = await fillWithKeys();
+        expect(await send('DEL', 'k0')).toBe('1');
+        expect(await send('HDEL', 'hash', 'a')).toBe('1');
+        expect(await send('EVAL', "return redis.call('del', KEYS[1])", '1', 'k3')).toBe('1');
+        const moved = await send('EVAL', moving, '1', 'k1');
+        await send('MULTI');
+        await send('HDEL', 'hash', 'b');
+        expect(await send('EXEC')).toBe('1');
+        if (moved.startsWith('MISCONF')) break;
+        // The script may write only if the store has caught up, and there is room again. Then the disk is filled anew.
+        expect(await send('SET', 'x', 'y')).toBe('OK');
+        expect(await send('FLUSHALL')).toBe('OK');
+        await untilWritable();
+      }
+      await running.kill(node);
+      await running.start(node);
+      client = connect();
+      expect([await send('EXISTS', 'k0'), await send('HKEYS', 'hash'), await send('GET', 'k1')]).toEqual([
+        '0',
+        'c',
+        value,
+      ]);
+      const removed = await send('UNLINK', ...Array.from({ length: count / 2 }, (_, at) => `k${2 * at}`));
+      expect(Number(removed)).toBeGreaterThan(count / 4);
+      await untilWritable();
+
+      await fillWithKeys();
       expect(await send('FLUSHALL')).toBe('OK');
       await untilWritable();
-    }
-    await running.kill(node);
-    await running.start(node);
-    client = connect();
-    expect([await send('EXISTS', 'k0'), await send('HKEYS', 'hash'), await send('GET', 'k1')]).toEqual([
-      '0',
-      'c',
-      value,
-    ]);
-    const removed = await send('UNLINK', ...Array.from({ length: count / 2 }, (_, at) => `k${2 * at}`));
-    expect(Number(removed)).toBeGreaterThan(count / 4);
-    await untilWritable();
 
-    await fillWithKeys();
-    expect(await send('FLUSHALL')).toBe('OK');
-    await untilWritable();
-
-    const driver = new cassandra.Client({
-      contactPoints: [`${node.host}:${node.ports.cql}`],
-      localDataCenter: 'datacenter1',
-      credentials: { username: 'cassandra', password: 'cassandra' },
-      socketOptions: { readTimeout: 60_000 },
-    });
-    onTestFinished(() => driver.shutdown());
-    await driver.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
-    await driver.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v text)');
-    const insert = (number: number): Promise<string> =>
-      driver
-        .execute('INSERT INTO ks.t (k, v) VALUES (?, ?)', [number, value], { prepare: true })
-        .then(() => 'OK', String);
-    for (const statement of ['TRUNCATE ks.t', 'DROP TABLE ks.t']) {
-      expect(await fillWith(insert)).toBeGreaterThan(100);
-      await driver.execute('DELETE FROM ks.t WHERE k = 1');
-      await driver.execute(statement);
-      await untilWritable();
-    }
-    expect(node.crashes).toEqual([]);
-  },
-  300_000,
-);
-
-test.runIf(canMount)(
-  'removals pass what waits for room in the stores of three nodes',
-  async () => {
-    cluster = await clusterOnSmallDisks(3, 5_000);
-    const running = cluster;
-    const [first] = running.nodes as [ClusterNode];
-    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
-    onTestFinished(() => client.close());
-    const value = 'v'.repeat(50_000);
-    const set = (from: number, count: number) =>
-      Promise.all(Array.from({ length: count }, (_, at) => client.send('SET', `k${from + at}`, value)));
-    await set(0, 500);
-    await running.waitFor(
-      () =>
-        running.nodes.every(
-          ({ pid, dataFolder }) => statSync(`/proc/${pid}/root${dataFolder}/store/data.mdb`).size > 32e6,
-        ),
-      { timeout_ms: 60_000, what: 'stored values' },
-    );
-    // More than the stores' files have room for.
-    await set(500, 500);
-    await Promise.all(running.nodes.map(fill));
-    const refusal = () => client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
-    await expect.poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
-    for (const { host, ports } of running.nodes) {
-      const metrics = async () => (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
-      await expect.poll(metrics, { timeout: 60_000 }).toMatch(/^folkmoot_store_flushes_aborted_total\S* [1-9]/m);
-    }
-    expect(String(await client.send('FLUSHALL'))).toBe('OK');
-    await expect.poll(refusal, { timeout: 90_000 }).toBe('');
-    expect(await client.send('DBSIZE')).toBe(1);
-    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
-  },
-  300_000,
-);
-
-test.runIf(canMount)(
-  'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart',
-  async () => {
-    cluster = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2]);
-    const running = cluster;
-    const [first, second, small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode];
-    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
-    onTestFinished(() => client.close());
-    const send = (...command: string[]): Promise<string> =>
-      client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
-    const fullNodes = async () =>
-      (await running.status(first)).nodes.filter(({ diskFull }) => diskFull).map(({ id }) => id);
-    const value = 'v'.repeat(50_000);
-    let count = 0;
-    const writeUntilFull = async (nodes: number): Promise<void> => {
-      while ((await fullNodes()).length < nodes) {
-        await Promise.all(Array.from({ length: 20 }, () => send('SET', `k${count++}`, value)));
+      const driver = new cassandra.Client({
+        contactPoints: [`${node.host}:${node.ports.cql}`],
+        localDataCenter: 'datacenter1',
+        credentials: { username: 'cassandra', password: 'cassandra' },
+        socketOptions: { readTimeout: 60_000 },
+      });
+      onTestFinished(() => driver.shutdown());
+      await driver.execute(
+        "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+      );
+      await driver.execute('CREATE TABLE ks.t (k int PRIMARY KEY, v text)');
+      const insert = (number: number): Promise<string> =>
+        driver
+          .execute('INSERT INTO ks.t (k, v) VALUES (?, ?)', [number, value], { prepare: true })
+          .then(() => 'OK', String);
+      for (const statement of ['TRUNCATE ks.t', 'DROP TABLE ks.t']) {
+        expect(await fillWith(insert)).toBeGreaterThan(100);
+        await driver.execute('DELETE FROM ks.t WHERE k = 1');
+        await driver.execute(statement);
+        await untilWritable();
       }
-    };
+      expect(node.crashes).toEqual([]);
+    },
+    300_000,
+  );
 
-    await writeUntilFull(1);
-    expect(await fullNodes()).toEqual([small.id]);
-    await writeUntilFull(2);
-    // The last one would have room for good, now that nothing is written.
-    await Promise.all([first, second].map(fill));
-    await expect.poll(fullNodes, { timeout: 60_000 }).toHaveLength(3);
-    expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
-    const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
-    expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
+  test.runIf(canMount)(
+    'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart',
+    async () => {
+      const running = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2]);
+      const [first, second, small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode];
+      const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+      onTestFinished(() => client.close());
+      const send = (...command: string[]): Promise<string> =>
+        client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
+      const fullNodes = async () =>
+        (await running.status(first)).nodes.filter(({ diskFull }) => diskFull).map(({ id }) => id);
+      const value = 'v'.repeat(50_000);
+      let count = 0;
+      const writeUntilFull = async (nodes: number): Promise<void> => {
+        while ((await fullNodes()).length < nodes) {
+          await Promise.all(Array.from({ length: 20 }, () => send('SET', `k${count++}`, value)));
+        }
+      };
 
-    expect(await send('FLUSHALL')).toBe('OK');
-    await expect.poll(fullNodes, { timeout: 60_000 }).toEqual([]);
-    await untilReplicated(running);
-    // From here on no write commits without the node that was full first.
-    await running.stop(second);
-    for (let key = 0; key < 50; key++)
-      await expect.poll(() => send('SET', `after${key}`, value), { timeout: 30_000 }).toBe('OK');
-    expect(await send('DBSIZE')).toBe('50');
-    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
-  },
-  180_000,
-);
+      await writeUntilFull(1);
+      expect(await fullNodes()).toEqual([small.id]);
+      await writeUntilFull(2);
+      // The last one would have room for good, now that nothing is written.
+      await Promise.all([first, second].map(fill));
+      await poll(fullNodes, { timeout: 60_000 }).toHaveLength(3);
+      expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
+      const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
+      expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
 
-test.runIf(canMount)(
-  'a full node gives replicas to others that have room, and serves again without a restart',
-  async () => {
-    // Sparse, and with more room than a node must have left to be given a replica.
-    const large = 4 * DISK_BYTES;
-    cluster = await clusterOnSmallDisks(4, 200, [large, large, large, DISK_BYTES / 2], { 'balance-after-ms': 2_000 });
-    const running = cluster;
-    const [first, , , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
-    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
-    onTestFinished(() => client.close());
-    const value = 'v'.repeat(50_000);
-    const metrics = async (): Promise<string> =>
-      (await fetch(`http://${small.host}:${small.ports.admin}/metrics`)).text();
-    for (let count = 0; !/^folkmoot_store_flushes_aborted_total\S* [1-9]/m.test(await metrics()); ) {
-      await Promise.all(Array.from({ length: 20 }, () => client.send('SET', `k${count++}`, value)));
-    }
-    await running.waitFor(isFull(small), { timeout_ms: 60_000, what: 'a full disk' });
-    await expect.poll(isFull(small), { timeout: 60_000 }).toBe(false);
-    await untilReplicated(running, 60_000);
-    const { tablets } = await running.status();
-    expect(tablets.some(({ replicas }) => replicas.includes(small.id))).toBe(true);
-    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
-  },
-  180_000,
-);
+      expect(await send('FLUSHALL')).toBe('OK');
+      await poll(fullNodes, { timeout: 60_000 }).toEqual([]);
+      await untilReplicated(running);
+      // From here on no write commits without the node that was full first.
+      await running.stop(second);
+      for (let key = 0; key < 50; key++)
+        await poll(() => send('SET', `after${key}`, value), { timeout: 30_000 }).toBe('OK');
+      expect(await send('DBSIZE')).toBe('50');
+      for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+    },
+    180_000,
+  );
+});
