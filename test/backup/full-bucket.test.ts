@@ -56,7 +56,14 @@ test.skipIf(!hasS3())(
     for (let key = 0; key < 24; key += 1) await node.redis.set(`key:${key}`, randomBytes(1_000_000));
     const command = (...words: string[]) => new RunningCommand(words, environment).ended;
     const backUp = () =>
-      command('backup', 's3://backups', node.hostFlag, '--max-pause-ms=1000', '--keep=within=0,last=1');
+      command(
+        'backup',
+        's3://backups',
+        node.hostFlag,
+        '--max-pause-ms=1000',
+        '--copy-percent=100',
+        '--keep=within=0,last=1',
+      );
     expect(await backUp()).toMatchObject({ code: 0 });
     const one = used();
     quota = 1.6 * one;
