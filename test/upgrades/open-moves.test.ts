@@ -3,7 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { adminOf, command, warningsOf } from '../support/asking.ts';
 import { leaveFree } from '../support/ballast.ts';
@@ -11,6 +11,7 @@ import { connectRedis } from '../support/connect-redis.ts';
 import { untilReplicated } from '../support/load.ts';
 import { works } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
+import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
 const WAIT_MS = 90_000;
@@ -54,141 +55,144 @@ async function snapshotsInstalled(nodes: readonly ClusterNode[]): Promise<string
   return (await Promise.all(texts)).flatMap((text) => text.match(/^folkmoot_snapshots_installed_total.*$/gm) ?? []);
 }
 
-test('a newcomer that dies while it is copied to is removed, and nothing is copied again', {
-  timeout: 3 * WAIT_MS,
-}, async () => {
-  const options = {
-    postgres: 'off',
-    'balance-after-ms': 200,
-    'split-bytes': 0,
-    'flush-interval-ms': 200,
-    'snapshot-bytes-per-second': MB,
-  };
-  const cluster = await createCluster({ tablets: 4, options });
-  onTestFinished(() => cluster.close());
-  const old = [...cluster.nodes] as Three;
-  const [first, , third] = old;
-  await write(first, SLOW_BYTES);
-  const newcomer = await cluster.addNode();
-  await cluster.waitFor((status) => moving(status).length > 0, { what: 'a move', timeout_ms: WAIT_MS });
-  await cluster.kill(newcomer);
-  const before = await snapshotsInstalled(old);
-  const isOpenAndSound = (status: ClusterStatus): boolean =>
-    status.nodes.some(({ alive }) => !alive) && moving(status).length > 0 && status.underReplicated === 0;
-  await cluster.waitFor(isOpenAndSound, { what: 'open moves of tablets that are not under-replicated' });
+lane('slow copies', () => {
+  test('a newcomer that dies while it is copied to is removed, and nothing is copied again', {
+    timeout: 3 * WAIT_MS,
+  }, async () => {
+    const options = {
+      postgres: 'off',
+      'balance-after-ms': 200,
+      'split-bytes': 0,
+      'flush-interval-ms': 200,
+      'snapshot-bytes-per-second': MB,
+    };
+    const cluster = await createCluster({ tablets: 4, options });
+    onTestFinished(() => cluster.close());
+    const old = [...cluster.nodes] as Three;
+    const [first, , third] = old;
+    await write(first, SLOW_BYTES);
+    const newcomer = await cluster.addNode();
+    await cluster.waitFor((status) => moving(status).length > 0, { what: 'a move', timeout_ms: WAIT_MS });
+    await cluster.kill(newcomer);
+    const before = await snapshotsInstalled(old);
+    const isOpenAndSound = (status: ClusterStatus): boolean =>
+      status.nodes.some(({ alive }) => !alive) && moving(status).length > 0 && status.underReplicated === 0;
+    await cluster.waitFor(isOpenAndSound, { what: 'open moves of tablets that are not under-replicated' });
 
-  expect((await command(first, 'remove', newcomer.name, '--dry-run')).stdout).not.toMatch(/^tablet .* [KM]B$/m);
-  expect(await command(first, 'remove', newcomer.name)).toMatchObject({ code: 0 });
-  expect(moving(await cluster.status(first))).toEqual([]);
-  expect(before).not.toEqual([]);
-  expect(await snapshotsInstalled(old)).toEqual(before);
-  await cluster.kill(third);
-  await expect.poll(() => missing(first, SLOW_BYTES), POLL).toEqual([]);
+    expect((await command(first, 'remove', newcomer.name, '--dry-run')).stdout).not.toMatch(/^tablet .* [KM]B$/m);
+    expect(await command(first, 'remove', newcomer.name)).toMatchObject({ code: 0 });
+    expect(moving(await cluster.status(first))).toEqual([]);
+    expect(before).not.toEqual([]);
+    expect(await snapshotsInstalled(old)).toEqual(before);
+    await cluster.kill(third);
+    await poll(() => missing(first, SLOW_BYTES), POLL).toEqual([]);
+  });
+
+  test.skipIf(!hasRelease)(
+    `moves that 0.3 has begun are finished after an upgrade${needsRelease}`,
+    { timeout: 5 * WAIT_MS },
+    async () => {
+      const nodes = await StartedNodes.make(
+        '--postgres=off',
+        '--tablets=4',
+        '--split-bytes=0',
+        '--balance-after-ms=1000',
+        '--flush-interval-ms=200',
+      );
+      onTestFinished(() => nodes.closeAlone());
+      const addresses = await freeAddresses(4, 0);
+      const members = addresses.slice(0, 3);
+      const [first] = addresses as [NodeAddress];
+      const start = (node: number, ...flags: string[]) =>
+        nodes.start(node, addresses[node] as NodeAddress, members, ...flags).ready(WAIT_MS);
+      const slowly = '--snapshot-bytes-per-second=1mb';
+      const status = () => adminOf(first).status();
+      nodes.script = await buildRelease('0.3');
+      await Promise.all(members.map((_, node) => start(node, slowly)));
+      await write(first, SLOW_BYTES);
+      await start(3, slowly);
+      await poll(async () => moving(await status()).length, POLL).toBeGreaterThan(0);
+
+      const changes = [
+        ['remove', 'node-4'],
+        ['drain', 'node-1'],
+        ['replication-factor', '1'],
+      ];
+      for (const result of await Promise.all(changes.map((args) => command(first, ...args, '--dry-run'))))
+        expect(result).toMatchObject({ code: 1, stderr: expect.stringContaining('a release without dry runs') });
+      const untouched = await status();
+      expect([
+        untouched.replicationFactor,
+        untouched.nodes.filter(({ leaving, drained }) => leaving || drained),
+      ]).toEqual([3, []]);
+      expect(moving(untouched)).not.toEqual([]);
+
+      nodes.script = undefined;
+      for (const node of [3, 0, 1, 2]) {
+        await nodes.stop(node);
+        await start(node);
+      }
+      const outcome = async () => {
+        const now = await status();
+        const shares = now.nodes.map(({ id }) => now.tablets.filter(({ replicas }) => replicas.includes(id)).length);
+        return { version: now.clusterVersion, shares, moving: moving(now), underReplicated: now.underReplicated };
+      };
+      await poll(outcome, POLL).toEqual({ version: 5, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
+      expect(await missing(first, SLOW_BYTES)).toEqual([]);
+    },
+  );
 });
 
-test.runIf(canMount)(
-  'a dead node whose replicas fit nowhere is removed only after data is deleted',
-  { timeout: 3 * WAIT_MS },
-  async () => {
-    const folder = await mkdtemp(join(tmpdir(), 'folkmoot-small-'));
-    onTestFinished(() => rm(folder, { recursive: true, force: true }));
-    const addresses = (await freeAddresses(4, 0)).map((address, at) => ({
-      ...address,
-      launcher: ['unshare', '-m', 'sh', '-c', MOUNT, join(folder, `node-${at + 1}`)],
-    }));
-    const options = { postgres: 'off', 'wal-segment-bytes': 4 * MB, 'flush-interval-ms': 200, 'balance-after-ms': 0 };
-    const cluster = await createCluster({ nodes: 4, tablets: 4, addresses, dataFolder: folder, options });
-    onTestFinished(() => cluster.close());
-    const [dead, ...others] = cluster.nodes as [ClusterNode, ...Three];
-    const [first] = others;
-    await write(first, 48 * MB);
-    await untilReplicated(cluster);
-    const copied = async (): Promise<number> => {
-      const { tablets } = await adminOf(first).plan({ type: 'setReplicationFactor', factor: 4 });
-      return tablets.reduce((sum, { bytes }) => sum + bytes, 0);
-    };
-    await expect.poll(copied, POLL).toBeGreaterThan(40 * MB);
-    expect((await command(first, 'replication-factor', '4', '--dry-run')).stdout).toMatch(
-      /about \d+ MB would be copied/,
-    );
-    expect((await command(first, 'replication-factor', '2', '--dry-run')).stdout).toContain(
-      'AFTERWARDS the loss of any one of',
-    );
-    expect(await cluster.status()).toMatchObject({ replicationFactor: 3 });
+lane('small disks', () => {
+  test.runIf(canMount)(
+    'a dead node whose replicas fit nowhere is removed only after data is deleted',
+    { timeout: 3 * WAIT_MS },
+    async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'folkmoot-small-'));
+      onTestFinished(() => rm(folder, { recursive: true, force: true }));
+      const addresses = (await freeAddresses(4, 0)).map((address, at) => ({
+        ...address,
+        launcher: ['unshare', '-m', 'sh', '-c', MOUNT, join(folder, `node-${at + 1}`)],
+      }));
+      const options = { postgres: 'off', 'wal-segment-bytes': 4 * MB, 'flush-interval-ms': 200, 'balance-after-ms': 0 };
+      const cluster = await createCluster({ nodes: 4, tablets: 4, addresses, dataFolder: folder, options });
+      onTestFinished(() => cluster.close());
+      const [dead, ...others] = cluster.nodes as [ClusterNode, ...Three];
+      const [first] = others;
+      await write(first, 48 * MB);
+      await untilReplicated(cluster);
+      const copied = async (): Promise<number> => {
+        const { tablets } = await adminOf(first).plan({ type: 'setReplicationFactor', factor: 4 });
+        return tablets.reduce((sum, { bytes }) => sum + bytes, 0);
+      };
+      await poll(copied, POLL).toBeGreaterThan(40 * MB);
+      expect((await command(first, 'replication-factor', '4', '--dry-run')).stdout).toMatch(
+        /about \d+ MB would be copied/,
+      );
+      expect((await command(first, 'replication-factor', '2', '--dry-run')).stdout).toContain(
+        'AFTERWARDS the loss of any one of',
+      );
+      expect(await cluster.status()).toMatchObject({ replicationFactor: 3 });
 
-    for (const node of others) leaveFree(node, 56 * MB);
-    await cluster.kill(dead);
-    await expect.poll(() => warningsOf(first), POLL).toHaveProperty('node-dead');
-    const refusal =
-      /without node 1 (tablet \d+ needs|\d tablets need) a new replica, for which there is no room on node-/;
-    const ask = () => adminOf(first).plan({ type: 'removeNode', node: dead.id, isForced: false }).catch(String);
-    await expect.poll(ask, POLL).toMatch(refusal);
-    for (const flags of [['--dry-run'], []])
-      expect(await command(first, 'remove', dead.name, ...flags)).toMatchObject({
-        code: 1,
-        stderr: expect.stringMatching(refusal),
-      });
-    const client = redisAt(first);
-    expect(String(await client.send('SET', 'still', 'written'))).toBe('OK');
+      for (const node of others) leaveFree(node, 56 * MB);
+      await cluster.kill(dead);
+      await poll(() => warningsOf(first), POLL).toHaveProperty('node-dead');
+      const refusal =
+        /without node 1 (tablet \d+ needs|\d tablets need) a new replica, for which there is no room on node-/;
+      const ask = () => adminOf(first).plan({ type: 'removeNode', node: dead.id, isForced: false }).catch(String);
+      await poll(ask, POLL).toMatch(refusal);
+      for (const flags of [['--dry-run'], []])
+        expect(await command(first, 'remove', dead.name, ...flags)).toMatchObject({
+          code: 1,
+          stderr: expect.stringMatching(refusal),
+        });
+      const client = redisAt(first);
+      expect(String(await client.send('SET', 'still', 'written'))).toBe('OK');
 
-    expect(String(await client.send('FLUSHALL'))).toBe('OK');
-    await expect.poll(ask, POLL).toMatchObject({ waits: [] });
-    expect(await command(first, 'remove', dead.name, `--timeout-ms=${WAIT_MS}`)).toMatchObject({ code: 0 });
-    await untilReplicated(cluster);
-  },
-);
-
-test.skipIf(!hasRelease)(
-  `moves that 0.3 has begun are finished after an upgrade${needsRelease}`,
-  { timeout: 5 * WAIT_MS },
-  async () => {
-    const nodes = await StartedNodes.make(
-      '--postgres=off',
-      '--tablets=4',
-      '--split-bytes=0',
-      '--balance-after-ms=1000',
-      '--flush-interval-ms=200',
-    );
-    onTestFinished(() => nodes.close());
-    const addresses = await freeAddresses(4, 0);
-    const members = addresses.slice(0, 3);
-    const [first] = addresses as [NodeAddress];
-    const start = (node: number, ...flags: string[]) =>
-      nodes.start(node, addresses[node] as NodeAddress, members, ...flags).ready(WAIT_MS);
-    const slowly = '--snapshot-bytes-per-second=1mb';
-    const status = () => adminOf(first).status();
-    nodes.script = await buildRelease('0.3');
-    await Promise.all(members.map((_, node) => start(node, slowly)));
-    await write(first, SLOW_BYTES);
-    await start(3, slowly);
-    await expect.poll(async () => moving(await status()).length, POLL).toBeGreaterThan(0);
-
-    for (const args of [
-      ['remove', 'node-4'],
-      ['drain', 'node-1'],
-      ['replication-factor', '1'],
-    ])
-      expect(await command(first, ...args, '--dry-run')).toMatchObject({
-        code: 1,
-        stderr: expect.stringContaining('a release without dry runs'),
-      });
-    const untouched = await status();
-    expect([untouched.replicationFactor, untouched.nodes.filter(({ leaving, drained }) => leaving || drained)]).toEqual(
-      [3, []],
-    );
-    expect(moving(untouched)).not.toEqual([]);
-
-    nodes.script = undefined;
-    for (const node of [3, 0, 1, 2]) {
-      await nodes.stop(node);
-      await start(node);
-    }
-    const outcome = async () => {
-      const now = await status();
-      const shares = now.nodes.map(({ id }) => now.tablets.filter(({ replicas }) => replicas.includes(id)).length);
-      return { version: now.clusterVersion, shares, moving: moving(now), underReplicated: now.underReplicated };
-    };
-    await expect.poll(outcome, POLL).toEqual({ version: 5, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
-    expect(await missing(first, SLOW_BYTES)).toEqual([]);
-  },
-);
+      expect(String(await client.send('FLUSHALL'))).toBe('OK');
+      await poll(ask, POLL).toMatchObject({ waits: [] });
+      expect(await command(first, 'remove', dead.name, `--timeout-ms=${WAIT_MS}`)).toMatchObject({ code: 0 });
+      await untilReplicated(cluster);
+    },
+  );
+});
