@@ -25,6 +25,9 @@ const sightings = new WeakMap<
   { readonly claim: string; readonly read_ms: number; readonly changed_ms: number }
 >();
 
+/** Claims that this process has given up and has not removed: their target may have been away, and come back with them. */
+const givenUp = new Set<string>();
+
 export class WriterLease {
   /** How often the claim was found gone or another's. */
   breaks = 0;
@@ -54,7 +57,8 @@ export class WriterLease {
     const claim = await this.#read();
     if (claim?.id !== this.#id) this.breaks += 1;
     const isRenewed = this.#isSeenToChange(claim);
-    if (claim === null || claim.id === this.#id || !isAlive(claim, isRenewed)) return;
+    if (claim === null || claim.id === this.#id || givenUp.has(claim.id)) return;
+    if (!isAlive(claim, isRenewed)) return;
     throw new FolkmootError(
       'BACKUP_IN_USE',
       `another backup is writing to ${this.#files.target.location}: process ${claim.pid} on ${claim.host}`,
@@ -74,7 +78,10 @@ export class WriterLease {
   async release(): Promise<void> {
     clearInterval(this.#timer);
     await this.#renewing;
-    if ((await this.#read())?.id === this.#id) await this.#files.target.remove(NAME);
+    givenUp.add(this.#id);
+    if ((await this.#read())?.id !== this.#id) return;
+    await this.#files.target.remove(NAME);
+    givenUp.delete(this.#id);
   }
 
   async #renew(): Promise<void> {

@@ -1,5 +1,5 @@
 /** A writer that stalls for longer than its lease, while another one takes over. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -190,6 +190,17 @@ test('one whose successor has come and gone leaves no seal that looks like a wro
   const late = old.writer.commit({ ...full, parent, time_ms: 600_000 });
   await expect(late).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
   expect(wrongTimes(await old.files.seals(), Date.now())).toEqual([]);
+});
+
+test('one that has ended while its folder was away does not keep its own process out', async () => {
+  const folder = newFolder();
+  const { files, writer } = await takeOver(new FolderTarget(folder));
+  renameSync(folder, `${folder}.away`);
+  await writer.close();
+  renameSync(`${folder}.away`, folder);
+  const next = await Writer.open(new Files(new FolderTarget(folder), new Envelope(undefined)), 'one');
+  await expect(Writer.open(files, 'one')).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+  await next.close();
 });
 
 test('keys that may not delete are not tried on the epoch of every backup so far', async () => {
