@@ -1,6 +1,7 @@
 /**
- * A cluster's life over three sites that are 20 to 60 ms apart, by the manual's own commands and with default options. A client writes
- * through all doors from the first step to the loss of everything. At each step `doctor` has to say what is true, and no more.
+ * A cluster's life over three sites that are 20 to 60 ms apart, by the manual's own commands and with default options but for
+ * `SOONER`. A client writes through all doors from the first step to the loss of everything. At each step `doctor` has to say what is
+ * true, and no more.
  */
 import { chmod, cp, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -17,9 +18,11 @@ import { needs } from '../support/programs.ts';
 import { buildRelease, hasRelease } from '../support/released-build.ts';
 import { hasSites, SiteNetwork } from '../support/sites/site-network.ts';
 
-const WAIT = { timeout: 150_000, interval: 1_000 };
-/** For a wait of about ten seconds, in which each look starts a command. */
-const SEAL_WAIT = { ...WAIT, interval: 3_000 };
+const WAIT = { timeout: 150_000, interval: 400 };
+/** Each look starts a command. */
+const SEAL_WAIT = { ...WAIT, interval: 1_200 };
+/** Pauses that the steps would only sit out. Timeouts, which have to suit the distances, stay as they are. */
+const SOONER = { 'seal-every-ms': 2_000, 'copy-percent': 100, 'balance-after-ms': 5_000 };
 const LEDGER = fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url));
 const DOORS = ['redis', 'cql', 'sql'];
 const SITES: Record<number, string> = { 1: 'north', 2: 'east', 3: 'south', 4: 'north', 9: 'elsewhere' };
@@ -54,7 +57,7 @@ async function start(machine: number, changes: object = {}): Promise<RunningComm
   const etc = shell.localized('/etc/folkmoot', machine);
   await cp(join(folder, 'certs', `10.0.0.${machine}`), join(etc, 'tls'), { recursive: true });
   const own = { name: `db-${machine}`, listen: `10.0.0.${machine}`, zone: SITES[machine], 'backup-to': '/mnt/backups' };
-  const config = { ...JSON.parse(listing('cluster', 'Set up three machines', 1)), ...own, ...changes };
+  const config = { ...JSON.parse(listing('cluster', 'Set up three machines', 1)), ...SOONER, ...own, ...changes };
   await writeFile(join(etc, 'node.json'), shell.localized(JSON.stringify(config), machine));
   const launcher = [...network.on(`10.0.0.${machine}`), process.execPath] as const;
   const node = new RunningCommand(['start', `--config=${join(etc, 'node.json')}`], {}, launcher, shell.script);
@@ -71,19 +74,24 @@ function untilWhole(machine: number): Promise<void> {
   return vi.waitFor(async () => {
     const status = await peek<ClusterStatus>(machine, '/api/status');
     if (status?.postgres) expect(status.postgres.servers.filter(({ role }) => role === 'standby')).toHaveLength(2);
+    if (status?.tablets) expect(status.underReplicated).toBe(0);
     expect(await on(machine, 'folkmoot status; folkmoot pg status')).toMatch(
       /all replicas in place.*standby.*standby/s,
     );
   }, WAIT);
 }
 
+async function restart(machines: readonly number[], changes: object): Promise<void> {
+  for (const machine of machines) nodes.get(machine)?.signal('SIGTERM');
+  for (const machine of machines) expect(await nodes.get(machine)?.ended).toMatchObject({ code: 0 });
+  await Promise.all(machines.map(async (machine) => (await start(machine, changes)).ready(WAIT.timeout)));
+}
+
 /** "Rolling restart or upgrade" of the manual. */
 async function roll(script: string, changes: object, afterFirst = async (): Promise<unknown> => null): Promise<void> {
   shell.script = script;
   for (const machine of [1, 2, 3]) {
-    nodes.get(machine)?.signal('SIGTERM');
-    expect(await nodes.get(machine)?.ended).toMatchObject({ code: 0 });
-    await (await start(machine, changes)).ready(WAIT.timeout);
+    await restart([machine], changes);
     await untilWhole(machine);
     if (machine === 1) await afterFirst();
   }
@@ -188,8 +196,11 @@ describe.skipIf(!canRun)(`the drill${needs(canRun, 'root, /dev/net/tun, Python, 
     await expectWritesOn(1);
   });
 
-  test('upgrades again, and finishes without a restart', async () => {
-    await roll(releases.current, HOLD);
+  test('upgrades again, all at once, and finishes without a restart', async () => {
+    shell.script = releases.current;
+    await restart([1, 2, 3], HOLD);
+    await untilWhole(1);
+    await untilWritten();
     await shell.run(listing('upgrading', 'Finish'));
     expect(await statusOn(3)).toMatchObject({ clusterVersion: 5 });
     await untilSealed();

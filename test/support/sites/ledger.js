@@ -14,6 +14,8 @@ const timeout = action === 'write' ? 5_000 : 60_000;
 const tls = { ca: readFileSync(process.env.FOLKMOOT_CA) };
 const [username, password] = ['admin', process.env.FOLKMOOT_PASSWORD];
 const nothing = () => undefined;
+const { AllowListPolicy, RoundRobinPolicy } = cassandra.policies.loadBalancing;
+const onlyAt = (host) => new AllowListPolicy(new RoundRobinPolicy(), [`${host}:9042`]);
 
 const DOORS = {
   redis(host) {
@@ -32,6 +34,8 @@ const DOORS = {
       localDataCenter: 'datacenter1',
       credentials: { username, password },
       sslOptions: tls,
+      // A reader asks one node, and would otherwise wait for its connection to a node that is cut off.
+      ...(action === 'read' && { policies: { loadBalancing: onlyAt(host) } }),
       socketOptions: { connectTimeout: timeout, readTimeout: timeout },
     });
     return {
