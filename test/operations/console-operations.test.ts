@@ -43,7 +43,9 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   }
 
   test('with TLS and without users: every failure under load, a node that comes and goes, and data without a log-in', async () => {
-    const { command, url } = await up('--tls', '--auth=off', '--postgres=off', `--data=${join(folder, 'tls')}`);
+    // A node that has come back leads nothing until it has been up for that long.
+    const sooner = '--balance-after-ms=2000';
+    const { command, url } = await up('--tls', '--auth=off', '--postgres=off', sooner, `--data=${join(folder, 'tls')}`);
     ui = await ConsolePage.open(browser, `${url}#/try`);
     await ui.button('Start a load').click();
     for (const [fault, cure] of [
@@ -74,13 +76,16 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   });
 
   test('a node that starts without a quorum lets a user in, and has its history; no other cluster offers failures', async () => {
-    const cluster = await createCluster({ nodes: 3, tablets: 3, options: { 'admin-trust': 'owner' } });
+    const cluster = await createCluster({ nodes: 3, tablets: 3, options: { 'admin-trust': 'owner', postgres: 'off' } });
     try {
       const [first, second, third] = cluster.nodes;
       if (!first || !second || !third) throw new Error('three nodes');
       const url = `http://${first.host}:${first.ports.admin}/`;
-      ui = await ConsolePage.open(browser, `${url}#/history`);
       await cluster.kill(third);
+      // The page asks for the history only every ten seconds.
+      const history = async () => (await fetch(`${url}api/console/history?minutes=15`)).text();
+      await expect.poll(history, { ...SLOW, interval: 250 }).toContain('"node-down"');
+      ui = await ConsolePage.open(browser, `${url}#/history`);
       await ui.shows('Events', 'node-3 stopped answering');
       expect(await ui.page.getByRole('link', { name: 'Try a failure' }).count()).toBe(0);
       expect((await fetch(`${url}api/console/lab`, { method: 'POST', body: '{"do": "add"}' })).status).toBe(404);
