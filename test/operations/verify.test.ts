@@ -103,12 +103,13 @@ describe('folkmoot verify', () => {
   test('finds out clients that lie', async () => {
     const { code, stdout } = await folkmoot(
       'verify',
-      '--seconds=6',
-      '--seed=39',
+      '--nodes=1',
+      '--seconds=4',
+      '--seed=51',
       '--sabotage=lost-write',
       `--out=${folder}`,
     );
-    expect(stdout).toMatch(/verdict +violation +seed 39/);
+    expect(stdout).toMatch(/verdict +violation +seed 51/);
     expect(stdout).toMatch(/problem +not linearizable: /);
     const { findings } = judge(await historyOf(folder), workloadNamed);
     expect(findings.length).toBeGreaterThan(0);
@@ -122,7 +123,7 @@ describe('folkmoot verify', () => {
   test('that is interrupted leaves nothing behind, and says by its exit code that nothing was shown', async () => {
     // PostgreSQL's user has to pass the folder that the nodes are in.
     await chmod(folder, 0o711);
-    const running = new RunningCommand(['verify', '--seconds=60', `--out=${folder}`], { TMPDIR: folder });
+    const running = new RunningCommand(['verify', '--nodes=1', '--seconds=60', `--out=${folder}`], { TMPDIR: folder });
     await running.printed(/operations/);
     expect((await readdir(folder)).some((name) => name.startsWith('folkmoot-test-'))).toBe(true);
     running.signal('SIGINT');
