@@ -88,7 +88,7 @@ describe('folkmoot up', () => {
   });
 
   test('all nodes end with the process group, and what was acknowledged is there afterwards', async () => {
-    const first = up();
+    const first = up('--tablets=3');
     await first.ready();
     const children = await childrenOf(first.pid);
     expect(children).toHaveLength(3);
@@ -99,7 +99,7 @@ describe('folkmoot up', () => {
     await until('all nodes are gone', () => !children.some(isAlive));
     await first.ended;
 
-    const second = up();
+    const second = up('--tablets=3');
     await second.ready();
     await withRedis(async (redis) => {
       for (let i = 0; i < 200; i++) expect(await redis.get(`key:${i}`)).toBe(`value:${i}`);
@@ -124,7 +124,7 @@ describe('folkmoot up', () => {
   });
 
   test('goes on undisturbed when a second one on the same folder is refused, and goes on when one node is killed', async () => {
-    const cluster = up();
+    const cluster = up('--tablets=3');
     await cluster.ready();
     const second = await up().ended;
     expect(second).toMatchObject({ code: 1, stdout: '' });
@@ -140,7 +140,7 @@ describe('folkmoot up', () => {
   });
 
   test('a signal to the whole group, heard twice, ends all nodes in order; a hang-up without a terminal ends none', async () => {
-    const cluster = up();
+    const cluster = up('--tablets=3');
     await cluster.ready();
     const children = await childrenOf(cluster.pid);
     cluster.signalGroup('SIGHUP');
@@ -239,7 +239,7 @@ describe('folkmoot start', () => {
 });
 
 test('folkmoot demo loses nothing', async () => {
-  const { code, stdout, stderr } = await folkmoot('demo', '--seconds=3');
+  const { code, stdout, stderr } = await folkmoot('demo', '--seconds=3', '--writers=3');
   expect(stderr).toBe('');
   expect(stdout).toMatch(/redis +[\d,]+ +0 +\d+/);
   expect(stdout).toMatch(/cql +[\d,]+ +0 +\d+/);
