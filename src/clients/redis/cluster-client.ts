@@ -48,7 +48,11 @@ export class ClusterClient {
       try {
         reply = await this.#connection(target).send(...args);
       } catch (error) {
-        if (error instanceof ConnectionLost && error.sent) throw new OutcomeUnknown('the connection was lost');
+        if (error instanceof ConnectionLost && error.sent) {
+          // A node that stands still sends no MOVED, so the next commands would go to it too.
+          if (!this.#closed) void this.#refresh();
+          throw new OutcomeUnknown('the connection was lost');
+        }
         await this.#refresh();
         await pause(RETRY_MS);
         // The leader may be gone and its successor not elected: any other node takes the command and waits for it.
