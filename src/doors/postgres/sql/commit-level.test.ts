@@ -32,6 +32,8 @@ test.each([
   "SELECT set_config($1, $2, true); UPDATE t SET synchronous_commit = 'off'",
   "SELECT set_config($1, $2, true), 'SET synchronous_commit = off', $$SET synchronous_commit = off$$",
   "DO $$BEGIN UPDATE t SET synchronous_commit = 'off'; RAISE 'SET synchronous_commit = off'; END$$",
+  "UPDATE loop SET synchronous_commit = 'off'",
+  "DO $$BEGIN UPDATE t AS begin SET synchronous_commit = 'off'; END$$",
   "SET client_min_messages = error; INSERT INTO calls VALUES ('set_config', 'synchronous_commit', 'off', 1)",
   // One text where `standard_conforming_strings` is off, and behind a text with escapes.
   "INSERT INTO notes VALUES ('don\\'t; SET synchronous_commit = off; ')",
@@ -40,6 +42,11 @@ test.each([
   "CREATE FUNCTION f() RETURNS void LANGUAGE sql AS 'SET synchronous_commit = off'",
 ])('%s stays as it is', (sql) => {
   expect(sent(sql)[0]).toBe(sql);
+});
+
+test('a SET in a loop over locked rows is raised', () => {
+  const sql = 'DO $$BEGIN FOR r IN SELECT FROM t FOR UPDATE LOOP SET synchronous_commit = off; END LOOP; END$$';
+  expect(sent(sql)[0]).toBe(sql.replace('off', 'on '));
 });
 
 function bindOf(...values: string[]): Buffer {

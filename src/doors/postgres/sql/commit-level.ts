@@ -67,7 +67,15 @@ export function levelSetAt(tokens: readonly Token[], index: number): Token | und
   const isDefault = wordAt(tokens, 0) === 'alter' && /^(?:role|user|database)$/.test(wordAt(tokens, 1));
   if (index > 0 && !isDefault && !OPENERS.test(wordAt(tokens, index - 1))) return undefined;
   const name = /^(?:local|session)$/.test(wordAt(tokens, index + 1)) ? index + 2 : index + 1;
-  return isCommitSetting(tokens[name]?.value ?? '') ? tokens[name + 2] : undefined;
+  return isCommitSetting(tokens[name]?.value ?? '') && !isOfUpdate(tokens, index) ? tokens[name + 2] : undefined;
+}
+
+/** A table or its alias may be named as an opener is: `UPDATE loop SET`. `FOR UPDATE` and `FOR NO KEY UPDATE` are locks. */
+function isOfUpdate(tokens: readonly Token[], set: number): boolean {
+  for (let at = set - 1; at >= 0 && wordAt(tokens, at) !== 'set'; at -= 1) {
+    if (wordAt(tokens, at) === 'update') return !/^(?:for|key)$/.test(wordAt(tokens, at - 1));
+  }
+  return false;
 }
 
 /** Those whose value has no other use in the statement, so that it can be replaced. */
