@@ -9,6 +9,8 @@ import ts from 'typescript';
 import { ENTRIES } from './type-facts.js';
 
 const OPTIONS = { strict: true, exactOptionalPropertyTypes: true, module: ts.ModuleKind.NodeNext, types: ['node'] };
+/** The declarations of the language and of Node.js are most of every program, and are parsed once. */
+const parsed = new Map();
 
 /**
  * @param {string} released The folder of the built release.
@@ -67,7 +69,12 @@ function isTable(checker, type) {
 /** A program in which the declarations below `roots` have only what users can rely on. `texts`: files that are not on disk. */
 function publicProgram(roots, files, texts = {}) {
   const host = ts.createCompilerHost(OPTIONS);
-  const { readFile } = host;
+  const { readFile, getSourceFile } = host;
+  host.getSourceFile = (path, ...rest) => {
+    if (!path.includes('/node_modules/')) return getSourceFile(path, ...rest);
+    if (!parsed.has(path)) parsed.set(path, getSourceFile(path, ...rest));
+    return parsed.get(path);
+  };
   host.readFile = (path) => {
     const text = texts[path] ?? readFile(path);
     const isOurs = path.endsWith('.d.ts') && roots.some((root) => path.startsWith(`${root}/dist/`));
