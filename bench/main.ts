@@ -10,6 +10,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   cutover: 'how long clients wait for import --follow, into the cluster and back',
   search: 'FT.SEARCH as an index grows, and vector search',
   sustained: 'writes that last long enough to reach the store',
+  store: 'rates, device bytes and disk space with ten million keys, beside Redis Cluster and Kvrocks',
   'small-memory': 'a store larger than the memory of its node',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',

@@ -4,6 +4,7 @@ import { CqlSession } from '../cql/session.ts';
 import { FolkmootCluster } from '../servers/folkmoot.ts';
 import type { Figures, Setup } from './row.ts';
 
+export const TABLE = 'CREATE TABLE t (k int, c int, s text, v int, PRIMARY KEY (k, c))';
 const BATCH_ROWS = 250;
 const WRITERS = 4;
 
@@ -14,7 +15,7 @@ export async function withTable(
   const cluster = await FolkmootCluster.create({ root, folder, nodeCount: 3 });
   try {
     const session = await CqlSession.open(cluster.cqlNodes);
-    await session.query('CREATE TABLE t (k int, c int, s text, v int, PRIMARY KEY (k, c))');
+    await session.query(TABLE);
     return await measure(session, cluster);
   } finally {
     await cluster.kill();

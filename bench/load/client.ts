@@ -221,6 +221,7 @@ export class LoadClient {
   #put(index: number, key: number, member = this.#below(this.#setup.shape.members), score = this.#below(SCORES)): void {
     this.#current.setKey(index, key);
     this.#current.setMember(index, member, score);
+    this.#current.setDocument(index);
     this.#keys[index] = key;
   }
 

@@ -16,6 +16,8 @@ export interface LoadPlan {
   readonly keyCount: number;
   /** Every member of every key once, in order, instead of random ones for as long as it runs. */
   readonly fill: boolean;
+  /** A fill leaves out the keys below this one. */
+  readonly firstKey?: number;
   readonly nodes: readonly Endpoint[];
   readonly slots: readonly SlotRange[];
   readonly seed: number;

@@ -8,6 +8,9 @@ import { DIGITS, keyText, writeDigits } from './keys.ts';
 export const KEY = keyText(0);
 export const MEMBER = `mem:${'0'.repeat(DIGITS)}`;
 export const SCORE = '9'.repeat(DIGITS);
+/** Stands for one of many texts of its length, which compress about as JSON documents do. */
+export const DOCUMENT = 'document'.padEnd(200, '.');
+const DOCUMENT_COUNT = 65_536;
 
 export interface RequestShape {
   /** The arguments; `KEY` may also be a part of one, such as a hash tag. */
@@ -36,6 +39,7 @@ export class RequestBatch {
   readonly #keyEnds: readonly (readonly number[])[];
   readonly #memberEnds: readonly (readonly number[])[];
   readonly #scoreEnds: readonly (readonly number[])[];
+  readonly #documentEnds: readonly (readonly number[])[];
 
   constructor(shape: RequestShape, operations: number) {
     const command = commandText(...shape.command);
@@ -52,6 +56,7 @@ export class RequestBatch {
     this.#keyEnds = Array.from({ length: operations }, (_, index) => shifted(keys, index));
     this.#memberEnds = Array.from({ length: operations }, (_, index) => shifted(members, index));
     this.#scoreEnds = Array.from({ length: operations }, (_, index) => shifted(scores, index));
+    this.#documentEnds = Array.from({ length: operations }, (_, index) => shifted(endsOf(command, DOCUMENT), index));
   }
 
   setKey(index: number, key: number): void {
@@ -62,6 +67,22 @@ export class RequestBatch {
     for (const end of this.#memberEnds[index] ?? []) writeDigits(this.bytes, end, member);
     for (const end of this.#scoreEnds[index] ?? []) writeDigits(this.bytes, end, score);
   }
+
+  setDocument(index: number): void {
+    for (const end of this.#documentEnds[index] ?? []) {
+      documents ??= Array.from({ length: DOCUMENT_COUNT }, randomDocument);
+      this.bytes.set(documents[Math.floor(Math.random() * DOCUMENT_COUNT)] as Buffer, end - DOCUMENT.length);
+    }
+  }
+}
+
+let documents: readonly Buffer[] | undefined;
+
+function randomDocument(): Buffer {
+  const word = (): string => Math.random().toString(36).slice(2, 10);
+  const record = (): string =>
+    JSON.stringify({ id: word(), state: 'active', amount: Math.floor(Math.random() * 100_000), name: word() });
+  return Buffer.from(Array.from({ length: 4 }, record).join().slice(0, DOCUMENT.length));
 }
 
 /** Where the digits of each occurrence end. */

@@ -57,7 +57,10 @@ class LoadProcess {
     const keys = new KeySpace(plan.keyCount, plan.nodes.length, plan.slots);
     // A fill goes through the lists as they were.
     if (!plan.fill) setInterval(() => keys.refresh(), 500).unref();
-    const filled = plan.nodes.map(() => 0);
+    const { firstKey = 0, shape } = plan;
+    const filled = plan.nodes.map(
+      (_, node) => keys.keysOf(node).filter((key) => key < firstKey).length * shape.members,
+    );
     this.#rate = plan.rate;
     const onFree = plan.rate === undefined ? undefined : (client: LoadClient) => this.#onFree(client);
     const shared = { ...plan, onFree, keys, tally: this.#tally, filled, onIdle: () => this.#onIdle() };

@@ -1,9 +1,11 @@
 /** The clusters that take turns. */
 import type { Endpoint } from '../load/client.ts';
+import { SLOT_COUNT } from '../load/slots.ts';
 import { output } from '../measure/machine.ts';
 import type { Routes } from '../measure/points.ts';
 import { settle } from '../measure/processes.ts';
 import { FolkmootCluster, type FolkmootSetup } from '../servers/folkmoot.ts';
+import { KVROCKS_PROGRAM, startKvrocksServers } from '../servers/kvrocks.ts';
 import { REDIS_SERVER } from '../servers/redis.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
 import { Profiler } from './profiler.ts';
@@ -14,7 +16,7 @@ const QUIET_CORES = 0.25;
 const QUIET_FOR_MS = 300;
 
 export interface Subject extends Routes {
-  readonly kind: 'tree' | 'commit' | 'redis';
+  readonly kind: 'tree' | 'commit' | 'redis' | 'kvrocks';
   readonly name: string;
   readonly pids: readonly number[];
   /** Where clients that know of no cluster connect, in the order of `nodes`. */
@@ -97,6 +99,22 @@ export async function startRedis(folder: string): Promise<Subject> {
     slots: async () => ranges.map((range, node) => ({ ...range, node })),
     untilQuiet: () => untilIdle(pids),
     kill: () => cluster.kill(),
+  };
+}
+
+export async function startKvrocks(folder: string): Promise<Subject> {
+  const { primary, processes } = await startKvrocksServers(folder);
+  const pids = processes.map(({ pid }) => pid);
+  return {
+    kind: 'kvrocks',
+    name: `Kvrocks ${/\d+\.\d+\.\d+/.exec(output(KVROCKS_PROGRAM, '--version'))?.[0] ?? ''}`,
+    nodes: [primary],
+    pids,
+    waitReplicas: 1,
+    singleNodes: [primary],
+    slots: async () => [{ first: 0, last: SLOT_COUNT - 1, node: 0 }],
+    untilQuiet: () => untilIdle(pids),
+    kill: async () => void (await Promise.all(processes.map((each) => each.kill()))),
   };
 }
 

@@ -1,0 +1,72 @@
+/** What the store costs with much data: `npm run bench -- store [PART...]`. The parts and their methods are in store/. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
+import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { Flags } from './options.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
+import { redisVersion, startCommit, startKvrocks, startRedis, startTree } from './speed/subjects.ts';
+import { manyKeys } from './store/many-keys.ts';
+import type { Part, Side } from './store/part.ts';
+import { seeks } from './store/seeks.ts';
+import { timeSeries } from './store/time-series.ts';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const PARTS: Readonly<Record<string, Part>> = { keys: manyKeys, seeks, series: timeSeries };
+
+const flags = Flags.parse(
+  `Measures the built working tree beside an earlier commit, Redis Cluster (REDIS_8_BIN) and Kvrocks (KVROCKS_BIN).
+Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
+  {
+    commit: { default: 'f191d625', help: 'the earlier commit' },
+    peers: { default: 'redis,kvrocks', help: 'which of them take part' },
+    keys: { default: '10000000', help: 'keys of 16 + 200 bytes; the other parts have a tenth as many elements' },
+    rounds: { default: '7', help: 'turns of each side in a row of reads' },
+    seconds: { default: '65', help: 'a turn of overwrites' },
+    turns: { default: '7', help: 'how many of those each side has' },
+    out: { default: RESULTS, help: 'where to write store-PART.json and store-PART.md' },
+  },
+  Object.keys(PARTS),
+);
+
+const folder = makeWorkFolder(ROOT, undefined);
+const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
+endServersWithThisProcess(removeData);
+const machine = describeMachine(ROOT, folder);
+const settings = Object.fromEntries(['keys', 'rounds', 'seconds', 'turns'].map((name) => [name, flags.number(name)]));
+
+async function startSides({ hasPeers }: Part, data: string): Promise<Side[]> {
+  const peers = hasPeers ? flags.list('peers') : [];
+  const starts = {
+    tree: (own: string) => startTree(ROOT, own, ''),
+    commit: (own: string) => startCommit(flags.text('commit'), own),
+    ...(peers.includes('redis') && { redis: startRedis }),
+    ...(peers.includes('kvrocks') && { kvrocks: startKvrocks }),
+  };
+  const sides: Side[] = [];
+  for (const [name, start] of Object.entries(starts))
+    sides.push({ subject: await start(join(data, name)), folder: join(data, name) });
+  return sides;
+}
+
+for (const [name, part] of Object.entries(PARTS)) {
+  if (flags.words.length > 0 && !flags.words.includes(name)) continue;
+  const sides = await startSides(part, join(folder, name));
+  const rows: ComparedRow[] = [];
+  for await (const row of part.measure(sides, settings as Parameters<Part['measure']>[1])) {
+    console.log(
+      `${row.title}: ${JSON.stringify(row.rounds.map((figures) => figures.map((each) => Number(each.toPrecision(3)))))}`,
+    );
+    rows.push(row);
+  }
+  saveComparison(flags.text('out'), `store-${name}`, {
+    machine: { ...machine, redis: sides.some(({ subject }) => subject.kind === 'redis') ? redisVersion() : 'none' },
+    settings: { ...settings, 'store of the tree': process.env['TEST_FOLKMOOT_STORE'] ?? 'default' },
+    sides: sides.map(({ subject }) => subject.name),
+    rows,
+  });
+  await Promise.all(sides.map(({ subject }) => subject.kill()));
+  rmSync(join(folder, name), { recursive: true, force: true, maxRetries: 5 });
+}
+process.exit();

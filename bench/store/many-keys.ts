@@ -1,0 +1,101 @@
+/** Strings of 200 bytes that compress as JSON does: loaded, read at random, and overwritten at random by 50 clients. */
+import { KEY_BYTES } from '../load/keys.ts';
+import { DOCUMENT, KEY } from '../load/requests.ts';
+import { fillKeys, type LoadResult, runLoad } from '../load/run.ts';
+import { deviceBytesWritten } from '../measure/device.ts';
+import { type Point, planFor } from '../measure/points.ts';
+import { cpuOf_ms } from '../measure/processes.ts';
+import { CLIENTS } from '../speed/work.ts';
+import { sum } from '../statistics.ts';
+import { COPIES, freshSeed, inTurns, type Part, type Side, storeBytes } from './part.ts';
+
+const PIPELINE = 16;
+const FILL_TIMEOUT_MS = 3_600_000;
+const READ_TIMES = { warmup_ms: 1_000, window_ms: 3_000 };
+
+const pointOf = (isWrite: boolean, pipeline: number): Point => ({
+  name: '',
+  title: '',
+  shape: { command: isWrite ? ['SET', KEY, DOCUMENT] : ['GET', KEY], expects: isWrite ? '+' : '$', members: 1 },
+  isWrite,
+  clients: CLIENTS,
+  pipeline,
+});
+
+export const manyKeys: Part = {
+  hasPeers: true,
+  async *measure(sides, { keys, rounds, seconds, turns }) {
+    const space = (name: string, when: string) => ({
+      name,
+      title: `files / keys and values, ${when}`,
+      rounds: sides.map((side) => [storeBytes(side) / (keys * (KEY_BYTES + DOCUMENT.length))]),
+    });
+    const lastTenth = Math.floor(keys * 0.9);
+    await inTurns(sides, 1, (side) => load(side, 0, lastTenth));
+    const loading = await inTurns(sides, 1, (side) => load(side, lastTenth, keys));
+    yield { name: 'load', title: 'loading the last tenth, keys a second', rounds: loading };
+    await Promise.all(sides.map(({ subject }) => subject.untilQuiet()));
+    yield space('loaded', 'after loading');
+    for (const pipeline of [1, PIPELINE]) {
+      const rates = await inTurns(sides, rounds, async ({ subject }) => {
+        return checked(
+          await runLoad({ ...(await planFor(subject, pointOf(false, pipeline), keys)), seed: freshSeed() }, READ_TIMES),
+        ).opsPerSecond;
+      });
+      yield { name: `get-p${pipeline}`, title: `GET, pipeline ${pipeline}, a second`, rounds: rates };
+    }
+    if (turns === 0) return;
+    // Merges reach their steady state only when about every key has been written again.
+    await inTurns(sides, 1, async (side) => {
+      for (let left = keys; left > 0; ) left -= (await overwrite(side, keys, seconds)).operations;
+    });
+    const writes = await inTurns(sides, turns, (side) => overwrite(side, keys, seconds));
+    for (const [name, title] of Object.entries(WRITE_FIGURES))
+      yield { name, title, rounds: writes.map((figures) => figures.map((each) => each[name as WriteFigure])) };
+    yield space('overwritten', 'after lasting overwrites');
+  },
+};
+
+const WRITE_FIGURES = {
+  rate: 'overwrites a second',
+  device_bytes: 'device bytes of one copy for an overwrite',
+  cpu_us: 'CPU of all servers for an overwrite, µs',
+  p99_ms: '99th percentile of a pipeline of overwrites, ms',
+} as const;
+type WriteFigure = keyof typeof WRITE_FIGURES;
+
+async function load({ subject }: Side, firstKey: number, end: number): Promise<number> {
+  const plan = await planFor(subject, pointOf(true, PIPELINE), end);
+  const { seconds, errors } = await fillKeys({ ...plan, firstKey }, FILL_TIMEOUT_MS);
+  if (errors > 0) throw new Error(`${subject.name} refused ${errors} writes`);
+  return (end - firstKey) / seconds;
+}
+
+/** Bytes and CPU include the flushes and merges that follow. */
+async function overwrite(
+  { subject, folder }: Side,
+  keys: number,
+  seconds: number,
+): Promise<Record<WriteFigure | 'operations', number>> {
+  const used = () => ({ bytes: deviceBytesWritten(folder), cpu_ms: sum(subject.pids.map(cpuOf_ms)) });
+  const plan = await planFor(subject, pointOf(true, PIPELINE), keys);
+  const before = used();
+  const { operations, opsPerSecond, p99_us } = checked(
+    await runLoad({ ...plan, seed: freshSeed() }, { warmup_ms: 0, window_ms: seconds * 1_000 }),
+  );
+  await subject.untilQuiet();
+  const after = used();
+  return {
+    operations,
+    rate: opsPerSecond,
+    device_bytes: (after.bytes - before.bytes) / operations / COPIES,
+    cpu_us: ((after.cpu_ms - before.cpu_ms) * 1_000) / operations,
+    p99_ms: p99_us / 1_000,
+  };
+}
+
+function checked(result: LoadResult): LoadResult {
+  const { errors, misses, waitShort, errorSamples } = result;
+  if (errors + misses + waitShort === 0) return result;
+  throw new Error([`${errors} errors, ${misses} misses, ${waitShort} short WAITs`, ...errorSamples].join('\n'));
+}

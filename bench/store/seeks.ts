@@ -1,0 +1,67 @@
+/** Ten elements from a random place in sorted sets of 10,000 members, and ten rows from a random place in one CQL partition. */
+import { intValue } from '../cql/client.ts';
+import { CqlSession, rowCountOf } from '../cql/session.ts';
+import { fillPartition, TABLE } from '../latency/cql-table.ts';
+import { KEY, MEMBER, type RequestShape } from '../load/requests.ts';
+import { runLoad } from '../load/run.ts';
+import { fillWith, type Point, planFor } from '../measure/points.ts';
+import { CLIENTS } from '../speed/work.ts';
+import { freshSeed, inTurns, type Part } from './part.ts';
+
+const MEMBERS = 10_000;
+const READ = 10;
+const TIMES = { warmup_ms: 1_000, window_ms: 3_000 };
+
+const pointOf = (expects: RequestShape['expects'], isWrite: boolean, ...command: string[]): Point => ({
+  name: '',
+  title: '',
+  shape: { command, expects, members: MEMBERS },
+  isWrite,
+  clients: CLIENTS,
+  pipeline: 16,
+});
+
+export const seeks: Part = {
+  hasPeers: false,
+  async *measure(sides, { keys, rounds }) {
+    const elements = Math.ceil(keys / 10);
+    const sets = Math.ceil(elements / MEMBERS);
+    await inTurns(sides, 1, ({ subject }) => fillWith(subject, pointOf(':', true, 'ZADD', KEY, '0', MEMBER), sets));
+    const range = pointOf('*', false, 'ZRANGEBYLEX', KEY, `[${MEMBER}`, '+', 'LIMIT', '0', `${READ}`);
+    const inSets = await inTurns(sides, rounds, async ({ subject }) => {
+      const { opsPerSecond, errors } = await runLoad(
+        { ...(await planFor(subject, range, sets)), seed: freshSeed() },
+        TIMES,
+      );
+      if (errors > 0) throw new Error(`${subject.name} refused ${errors} reads`);
+      return opsPerSecond;
+    });
+    yield { name: 'sorted-sets', title: 'ZRANGEBYLEX, pipeline 16, a second', rounds: inSets };
+    const opened = await inTurns(sides, 1, async ({ subject }) => {
+      const session = await CqlSession.open(subject.cql?.nodes ?? []);
+      await session.query(TABLE);
+      await fillPartition(session, elements);
+      return session;
+    });
+    const sessions = opened.flat();
+    const inPartition = await inTurns(sides, rounds, (side) =>
+      selectRate(sessions[sides.indexOf(side)] as CqlSession, elements),
+    );
+    yield { name: 'partition', title: 'CQL SELECT, a second', rounds: inPartition };
+  },
+};
+
+async function selectRate(session: CqlSession, rows: number): Promise<number> {
+  const select = await session.prepare(`SELECT * FROM t WHERE k = 0 AND c >= ? LIMIT ${READ}`);
+  const begin_ms = performance.now() + TIMES.warmup_ms;
+  let count = 0;
+  const read = async (): Promise<void> => {
+    while (performance.now() < begin_ms + TIMES.window_ms) {
+      const answer = await session.execute(select, intValue(Math.floor(Math.random() * (rows - READ))));
+      if (rowCountOf(answer) !== READ) throw new Error('rows are missing');
+      if (performance.now() >= begin_ms) count += 1;
+    }
+  };
+  await Promise.all(Array.from({ length: CLIENTS }, read));
+  return (count * 1_000) / TIMES.window_ms;
+}
