@@ -55,11 +55,11 @@ it('a recovery checks a large store, and so does the start that follows damage',
   await expect(surveyFolder(root, 1)).rejects.toThrow('the metadata in the folder');
   const { store } = await openStore(join(root, 'store'), false, silentLogger);
   await store.close();
-  expect(store.damagedKeys).toEqual(['large']);
+  expect(store.damaged).toEqual([{ lo: 'large', hi: 'large\0' }]);
 }, 60_000);
 
 it('spare replicas are checked however large they are', async () => {
   const spares = await sparesIn(await damagedLargeStore('store.spare'), silentLogger).open(false);
   await spares?.close();
-  expect(spares?.damagedKeys).toEqual(['large']);
+  expect(spares?.damaged).toEqual([{ lo: 'large', hi: 'large\0' }]);
 }, 60_000);

@@ -6,7 +6,7 @@ export class MemoryStore implements OrderedStore {
   readonly entries = new Map<ByteKey, Buffer>();
   /** Values that are not what was written any more: reading one throws. */
   readonly rotten = new Set<ByteKey>();
-  damagedKeys: readonly ByteKey[] = [];
+  damaged: readonly KeyRange[] = [];
   /** For tests that count what is read. */
   scanned = 0;
   /** For the bytes of values. Removals and trailers always fit. */

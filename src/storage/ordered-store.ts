@@ -38,18 +38,20 @@ export type Visitor = (key: ByteKey, value: Buffer) => boolean;
 
 /** Finds keys without reading values, damaged ones included. */
 export interface KeyFinder {
-  /** The first key with lo <= key < hi. It may be one that was deleted a short while ago. */
+  /** The first key with lo <= key < hi. It may be one that was deleted a short while ago, or the first that damage hides. */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined;
 }
 
 export interface OrderedStore extends KeyFinder {
-  /** Keys that were found damaged when the store was opened. Reading one of them throws `DamagedError`. */
-  readonly damagedKeys: readonly ByteKey[];
+  /** What was found damaged when the store was opened. Reading a key of it throws `DamagedError`. */
+  readonly damaged: readonly KeyRange[];
+  /** Set when removing a range costs the same however many keys it has. */
+  readonly deletesRanges?: boolean;
   /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. */
   get(key: ByteKey): Buffer | undefined;
   /** Visits the entries with lo <= key < hi, ascending, or descending from hi when `reverse`. Throws `DamagedError`. */
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void;
-  /** The number of keys with lo <= key < hi. Values are not read, damaged ones count. */
+  /** The number of keys with lo <= key < hi. A damaged one counts, or this throws `DamagedError`. */
   count(lo: ByteKey, hi: ByteKey): number;
   /** The key of lo <= key < hi that has `index` others of them before it; undefined when there are not so many. */
   keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined;
@@ -90,8 +92,8 @@ export interface ScrubbedPart {
   /** Where the next part begins; null after the last one. */
   readonly next: ByteKey | null;
   readonly bytes: number;
-  /** Keys whose checksum is wrong. */
-  readonly damagedKeys: readonly ByteKey[];
+  /** Where a checksum is wrong. */
+  readonly damaged: readonly KeyRange[];
 }
 
 /** Asked between the parts of a large `write`, with the changes written so far: whether it may pause for the sake of clients. */
@@ -102,4 +104,26 @@ export interface KeyRange {
   readonly lo: ByteKey;
   /** Exclusive. */
   readonly hi: ByteKey;
+}
+
+export function rangeOfKey(key: ByteKey): KeyRange {
+  return { lo: key, hi: `${key}\0` };
+}
+
+/** Null when they have no key in common. */
+export function common(a: KeyRange, b: KeyRange): KeyRange | null {
+  const { lo } = a.lo > b.lo ? a : b;
+  const { hi } = a.hi < b.hi ? a : b;
+  return lo < hi ? { lo, hi } : null;
+}
+
+/** A key that lies both in one of `some` and in one of `others`. */
+export function commonKey(some: readonly KeyRange[], others: readonly KeyRange[]): ByteKey | undefined {
+  for (const range of some) {
+    for (const other of others) {
+      const both = common(range, other);
+      if (both !== null) return both.lo;
+    }
+  }
+  return undefined;
 }

@@ -5,7 +5,7 @@ import { type ByteKey, KEY_BYTES_MAX, type KeyRange, type OrderedStore, type Vis
 const CHUNK_KEYS_MAX = 256;
 
 export class SortedStore implements OrderedStore {
-  readonly damagedKeys = [];
+  readonly damaged = [];
   /** Entries that scans have visited. */
   scanned = 0;
   readonly #values = new Map<ByteKey, Buffer>();

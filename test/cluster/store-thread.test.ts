@@ -9,8 +9,8 @@ import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses
 import type { MayRest } from '../../src/storage/ordered-store.ts';
 import { FlushSet } from '../../src/storage/overlay/flush-set.ts';
 import { Overlay, type PendingBatch } from '../../src/storage/overlay/overlay.ts';
-import { StoreThreadCode } from '../../src/storage/store/lmdb-thread.ts';
 import { NodeStore } from '../../src/storage/store/node-store.ts';
+import { StoreThreadCode } from '../../src/storage/store/thread-code.ts';
 import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 

@@ -227,7 +227,7 @@ export class Rebuild {
 /** A node that is a cluster alone has nobody to be rebuilt from: nothing is changed, and it does not start. */
 export function refuseAlone(host: TabletHost, store: OrderedStore): void {
   const [lost] = host.lost.values();
-  const [key] = store.damagedKeys;
+  const key = store.damaged[0]?.lo;
   if (lost === undefined && key === undefined) return;
   const what = lost?.reason ?? `the value of key ${Buffer.from(key ?? '', 'latin1').toString('hex')} is damaged`;
   throw unrecoverable(`the data of this node is damaged, and it knows of no other that has it: ${what}`);

@@ -45,7 +45,7 @@ async function contentsOf(name: string, bytes: Buffer): Promise<string | null> {
   let store: LmdbStore | null = null;
   try {
     store = LmdbStore.open({ path });
-    if (store.damagedKeys.length > 0) return null;
+    if (store.damaged.length > 0) return null;
     const seen: string[] = [];
     store.scan('', '\xff\xff', false, (found, value) => seen.push(`${found}=${value.toString('latin1')}`) > 0);
     // What a scan sees, single reads must see too: they find their way by the separators.

@@ -8,7 +8,7 @@
  */
 import { statSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
-import type { ByteKey, ScrubbedPart } from '../ordered-store.ts';
+import { type ByteKey, rangeOfKey, type ScrubbedPart } from '../ordered-store.ts';
 import { type FreeList, isSound } from './lmdb-free-lists.ts';
 import { damaged, type LargeValue, type Page, Pages, type Reading, readNow, type Tree } from './lmdb-pages.ts';
 
@@ -64,7 +64,7 @@ export function* checkPart(from: ByteKey, bytes: number): Reading<ScrubbedPart> 
   const walk = new Walk(pages, { isData: true, from: Buffer.from(from, 'latin1'), pages_max: bytes / pages.pageBytes });
   if (pages.data !== null) yield* walk.below(pages.data.root, pages.data.depth, null, null);
   const next = walk.stoppedAt?.toString('latin1') ?? null;
-  return { next, bytes: walk.pageCount * pages.pageBytes, damagedKeys: walk.damagedKeys };
+  return { next, bytes: walk.pageCount * pages.pageBytes, damaged: walk.damagedKeys.map(rangeOfKey) };
 }
 
 interface WalkOptions {

@@ -22,6 +22,7 @@ import {
   type ByteKey,
   type KeyRange,
   type OrderedStore,
+  rangeOfKey,
   type ScrubbedPart,
   type StoreChange,
   storeChange,
@@ -43,8 +44,9 @@ import { type Reading, readInBackground } from './lmdb-pages.ts';
 import { checkPart, checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
 import { RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
 import { estimateRanges } from './lmdb-store-size.ts';
-import { StoreThread, type StoreThreadCode } from './lmdb-thread.ts';
+import { StoreThread } from './lmdb-thread.ts';
 import { LmdbWrite } from './lmdb-write.ts';
+import type { StoreThreadCode } from './thread-code.ts';
 import { TransactionSize } from './transaction-size.ts';
 import { checksumOf } from './value-checksum.ts';
 
@@ -98,7 +100,7 @@ export class LmdbStore implements OrderedStore {
   #database: LmdbDatabase;
   #readsAhead: boolean;
   readonly #nextTurn: () => Promise<void>;
-  readonly damagedKeys: readonly ByteKey[];
+  readonly damaged: readonly KeyRange[];
   readonly isUnchecked: boolean;
   #room: StoreRoom;
   #thread: StoreThread | undefined;
@@ -133,7 +135,7 @@ export class LmdbStore implements OrderedStore {
     this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
     this.#thread = threadCode && new StoreThread(threadCode, path, database);
     this.#suspectDamage = suspectDamage;
-    this.damagedKeys = check?.damagedKeys ?? [];
+    this.damaged = check?.damagedKeys.map(rangeOfKey) ?? [];
     this.isUnchecked = check === null;
   }
 

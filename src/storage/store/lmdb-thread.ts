@@ -5,24 +5,19 @@
  * Only one of the two threads writes at a time: `write` settles only when the store thread has answered or is gone.
  */
 
-import { statSync } from 'node:fs';
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { threshold } from '../../base/thresholds.ts';
 import type { KeyRange, MayRest, StoreChange } from '../ordered-store.ts';
 import type { KeyTable } from '../overlay/key-table.ts';
 import { TableChanges } from '../overlay/table-changes.ts';
 import { inodesAt, type LmdbDatabase, LOWEST_KEY } from './lmdb-database.ts';
+import { Rests } from './rests.ts';
+import type { StoreThreadCode } from './thread-code.ts';
 
 /** A write of so many changes starts the thread. Once it runs, it gets those of a tenth, too. */
 const LARGE_CHANGES = threshold('storage.thread-changes', 1_000, 4);
 /** More is made of large values, which cost as much to hand over as to write. */
 const COPY_BYTES_MAX = 128 * 1024 * 1024;
-/** Beside clients that keep the serving thread at least half busy, work is followed by a rest of so many times its length. */
-const REST_FACTOR = 10;
-const REST_MS_MAX = 200;
-/** Without rests, the tables are copied for so long in a turn of the event loop. */
-const HURRIED_TURN_MS = 2;
 /** The thread ends after so long without work, if the serving thread has been less busy than this meanwhile. */
 const UNUSED_MS = 5_000;
 const QUIET_UTILIZATION = 0.05;
@@ -43,34 +38,6 @@ export interface StoreJob extends StoreWrite {
 export type ToStoreThread = StoreJob | 'continue' | 'stop';
 /** A number is that of the changes in a transaction that has ended. */
 export type FromStoreThread = 'ready' | 'done' | 'full' | number;
-
-/** What the threads of a node's stores run: the code that was installed when the node started. */
-export class StoreThreadCode {
-  readonly file: URL;
-  readonly #identity: string;
-  #warn: ((error: unknown) => void) | undefined;
-
-  /** `file` is the built lmdb-worker.ts. `warn` is told of the first thread that cannot start. */
-  constructor(file: URL, warn?: (error: unknown) => void) {
-    this.file = file;
-    this.#identity = this.#identityNow();
-    this.#warn = warn;
-  }
-
-  get isReplaced(): boolean {
-    return this.#identityNow() !== this.#identity;
-  }
-
-  failedToStart(error: unknown): void {
-    this.#warn?.(error);
-    this.#warn = undefined;
-  }
-
-  #identityNow(): string {
-    const stats = statSync(this.file, { throwIfNoEntry: false });
-    return [stats?.ino, stats?.mtimeMs, stats?.size].join();
-  }
-}
 
 export class StoreThread {
   readonly #code: StoreThreadCode;
@@ -215,38 +182,5 @@ class RunningThread {
   stop(): Promise<void> {
     this.#worker.postMessage('stop');
     return this.#ended;
-  }
-}
-
-/** The pauses of one write. They leave processors and disk to clients, so a node without clients makes next to none. */
-class Rests {
-  readonly #mayRest: MayRest | undefined;
-  #written = 0;
-  #since_ms = performance.now();
-  #load = performance.eventLoopUtilization();
-
-  constructor(mayRest: MayRest | undefined) {
-    this.#mayRest = mayRest;
-  }
-
-  async afterCopying(): Promise<void> {
-    const took_ms = performance.now() - this.#since_ms;
-    if (this.#mayRest?.(0)) await sleep(Math.min(took_ms, HURRIED_TURN_MS) * REST_FACTOR);
-    else if (took_ms >= HURRIED_TURN_MS) await nextTurn();
-    else return;
-    this.#resume();
-  }
-
-  async afterWriting(changes: number): Promise<void> {
-    this.#written += changes;
-    const busy = Math.min(1, 2 * performance.eventLoopUtilization(this.#load).utilization);
-    const rest_ms = Math.min(REST_MS_MAX, (performance.now() - this.#since_ms) * REST_FACTOR * busy);
-    if (this.#mayRest?.(this.#written) && rest_ms >= 1) await sleep(rest_ms);
-    this.#resume();
-  }
-
-  #resume(): void {
-    this.#since_ms = performance.now();
-    this.#load = performance.eventLoopUtilization();
   }
 }

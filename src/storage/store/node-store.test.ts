@@ -44,7 +44,7 @@ async function scrubAll(store: NodeStore): Promise<{ parts: number; damagedKeys:
   let parts = 0;
   for (let from: string | null = ''; from !== null; parts++) {
     const part = await store.scrub(from, 256 * 1024);
-    for (const damaged of part.damagedKeys) damagedKeys.add(damaged);
+    for (const { lo } of part.damaged) damagedKeys.add(lo);
     from = part.next;
   }
   return { parts, damagedKeys: [...damagedKeys] };
@@ -161,7 +161,7 @@ it('a large store opens unchecked, and the scrub finds its damaged values beside
     }
   });
   const store = open(path);
-  expect([store.isUnchecked, store.damagedKeys]).toEqual([true, []]);
+  expect([store.isUnchecked, store.damaged]).toEqual([true, []]);
   let isDone = false;
   const scrub = scrubAll(store).finally(() => {
     isDone = true;

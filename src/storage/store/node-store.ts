@@ -40,7 +40,7 @@ const READ_AHEAD_BYTES = threshold(
 const MAKE_ROOM = 'The store is as it was. Free some space on that volume, or enlarge it.';
 
 export class NodeStore implements OrderedStore {
-  readonly damagedKeys: readonly ByteKey[];
+  readonly damaged: readonly KeyRange[];
   readonly isUnchecked: boolean;
   readonly #options: LmdbStoreOptions;
   readonly #starts: UncheckedStarts;
@@ -65,10 +65,10 @@ export class NodeStore implements OrderedStore {
     };
     rmSync(this.#copyFolder, { recursive: true, force: true });
     this.#current = LmdbStore.open({ checkedBytesMax: starts.checkedBytesMax, ...this.#options });
-    this.damagedKeys = this.#current.damagedKeys;
+    this.damaged = this.#current.damaged;
     this.isUnchecked = this.#current.isUnchecked;
     if (this.isUnchecked) starts.started();
-    else if (this.damagedKeys.length > 0) starts.suspectDamage();
+    else if (this.damaged.length > 0) starts.suspectDamage();
     else starts.reset();
   }
 

@@ -17,7 +17,9 @@ async function restartedWith(scrub: OrderedStore['scrub'], meanwhile = (_rig: Ri
 }
 
 const findsKey: OrderedStore['scrub'] = async (from) =>
-  from === '' ? { next: 'k', bytes: 1e6, damagedKeys: [] } : { next: null, bytes: 1e6, damagedKeys: ['key'] };
+  from === ''
+    ? { next: 'k', bytes: 1e6, damaged: [] }
+    : { next: null, bytes: 1e6, damaged: [{ lo: 'key', hi: 'key\0' }] };
 
 it('a replica with a damaged value is given up, but not while one of its peers is down', async () => {
   const rig = await restartedWith(findsKey, (stopped) => void stopped.crash(2));

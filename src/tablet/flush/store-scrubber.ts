@@ -9,7 +9,13 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Job, Scheduler } from '../../base/scheduler.ts';
 import { DamagedError } from '../../storage/errors.ts';
-import type { ByteKey, OrderedStore, ScrubbedPart } from '../../storage/ordered-store.ts';
+import {
+  type ByteKey,
+  commonKey,
+  type KeyRange,
+  type OrderedStore,
+  type ScrubbedPart,
+} from '../../storage/ordered-store.ts';
 import type { SupportSource } from '../peers/peer-link.ts';
 import { nodeOf } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
@@ -83,19 +89,27 @@ export class StoreScrubber {
   /** Finding the owner of a damaged key reads the store, too. */
   async #checkPart(from: ByteKey): Promise<ScrubbedPart | undefined> {
     const part = await this.#options.store.scrub?.(from, PART_BYTES);
-    if (!this.#isStopped) for (const key of part?.damagedKeys ?? []) this.#note(key);
+    if (!this.#isStopped) for (const range of part?.damaged ?? []) this.#note(range);
     return part;
   }
 
-  #note(key: ByteKey): void {
+  #note(range: KeyRange): void {
     const { store, tablets, counters, logger } = this.#options;
     counters.damagedValues += 1;
-    const owns = (tablet: Tablet): boolean =>
-      tablet.ranges(store)?.some(({ lo, hi }) => lo <= key && key < hi) === true;
-    if ([...this.#found.keys()].some(owns)) return;
-    const tablet = [...tablets.values()].find(owns);
-    logger.error({ key: Buffer.from(key, 'latin1').toString('hex'), tablet: tablet?.id }, 'a stored value is damaged');
-    if (tablet !== undefined) this.#found.set(tablet, key);
+    const report = (key: ByteKey, tablet?: Tablet): void =>
+      logger.error(
+        { key: Buffer.from(key, 'latin1').toString('hex'), tablet: tablet?.id },
+        'a stored value is damaged',
+      );
+    let hasOwner = false;
+    for (const tablet of tablets.values()) {
+      const key = commonKey([range], tablet.ranges(store) ?? []);
+      hasOwner ||= key !== undefined;
+      if (key === undefined || this.#found.has(tablet)) continue;
+      report(key, tablet);
+      this.#found.set(tablet, key);
+    }
+    if (!hasOwner) report(range.lo);
   }
 
   #giveUpReplicas(): void {

@@ -167,7 +167,7 @@ describe('a value that is not what was written', () => {
   it('found when the store is opened costs the replica that holds it', async () => {
     const rig = await threeNodes();
     rig.crash(2);
-    rig.station(2).store.damagedKeys = ['k3'];
+    rig.station(2).store.damaged = [{ lo: 'k3', hi: 'k4' }];
     await rig.start(rig.station(2));
     expect(rig.station(2).host.lost.get(TABLET)?.reason).toBe('the value of key 6b33 is damaged');
   });

@@ -6,7 +6,7 @@
 import type { Logger } from '../../base/log.ts';
 import type { Entry, LogIndex } from '../../raft/types.ts';
 import { type DamagedError, isNoRoom } from '../../storage/errors.ts';
-import type { ByteKey, OrderedStore } from '../../storage/ordered-store.ts';
+import { type ByteKey, commonKey, type OrderedStore } from '../../storage/ordered-store.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import type { StoreQueue } from '../flush/store-queue.ts';
 import { entriesAfter } from '../log/stuck-tails.ts';
@@ -148,11 +148,9 @@ export class LostReplicas {
 
   #damagedKeyIn(tablet: Tablet): ByteKey | undefined {
     const { store } = this.#options;
-    const { damagedKeys } = store;
-    if (damagedKeys.length === 0) return undefined;
-    const ranges = tablet.ranges(store);
-    // Which keys are whose is not known: any of them may be this replica's.
-    if (ranges === null) return damagedKeys[0];
-    return damagedKeys.find((key) => ranges.some(({ lo, hi }) => lo <= key && key < hi));
+    const { damaged } = store;
+    if (damaged.length === 0) return undefined;
+    // Where it is not known which keys are whose, any of them may be this replica's.
+    return commonKey(damaged, tablet.ranges(store) ?? damaged);
   }
 }

@@ -91,6 +91,7 @@ export class ReplicaSweeper {
 
   async #sweep(ranges: readonly KeyRange[], isOver: () => boolean, afterPart?: AfterPart): Promise<void> {
     const { store, queue } = this.#options;
+    if (store.deletesRanges) return queue.runWhenRoom(async () => (isOver() ? undefined : store.write(ranges, [], [])));
     for (const { lo, hi } of ranges) {
       for (let from = lo; from < hi; ) {
         from = await queue.runWhenRoom(async () => {

@@ -1,7 +1,7 @@
 /** What a surviving folder holds. It is taken by `folkmoot recover` and stored, so that every survivor plans by the same facts. */
 import { FolkmootError } from '../../../base/errors.ts';
 import { count, listOf, optional, orNull, recordOf, type TypeOf, text } from '../../../base/shape.ts';
-import type { KeyFinder, KeyRange, OrderedStore } from '../../../storage/ordered-store.ts';
+import { commonKey, type KeyFinder, type KeyRange, type OrderedStore } from '../../../storage/ordered-store.ts';
 import { OfflineReplica, type OfflineStorage } from '../../../tablet/replicas/offline-replicas.ts';
 import { readSpares } from '../../../tablet/replicas/spare-replicas.ts';
 import { readFence } from '../../catalog/tablet-fences.ts';
@@ -54,7 +54,7 @@ export function replicaFinder(storage: OfflineStorage, spareStore: OrderedStore 
   const spares = spareStore === null ? undefined : readSpares(spareStore);
   return (tablet: number, slots?: Slots): OfflineReplica | undefined => {
     const isSound = ({ store }: OfflineReplica): boolean =>
-      !rangesOf(slots, store).some(({ lo, hi }) => store.damagedKeys.some((key) => lo <= key && key < hi));
+      commonKey(store.damaged, rangesOf(slots, store)) === undefined;
     return [inUse.get(tablet), spares?.get(tablet)].find((each) => each && isSound(each)) ?? undefined;
   };
 }

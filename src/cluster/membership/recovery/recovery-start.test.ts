@@ -223,7 +223,7 @@ test('a source that was damaged after its inventory stops the start, and a new p
   const pair = await markedPair();
   const [sound, damaged] = pair;
   await sound.start(answersOf(damaged));
-  damaged.store.damagedKeys = [keyOf(3)];
+  damaged.store.damaged = [{ lo: keyOf(3), hi: `${keyOf(3)}\0` }];
   const before = new Map(damaged.store.entries);
   await expect(damaged.start(answersOf(sound))).rejects.toThrow('tablet 3 was damaged');
   await damaged.mark(1, 2);
@@ -242,7 +242,7 @@ test('a survivor that waits for a third goes by the newest inventory of the seco
   let isLateUp = false;
   await waiting.start(async (node) => {
     if (node === damaged.node || isLateUp) return answersOf(...all)(node);
-    damaged.store.damagedKeys = [keyOf(3)];
+    damaged.store.damaged = [{ lo: keyOf(3), hi: `${keyOf(3)}\0` }];
     await damaged.mark(1, 2, 3);
     isLateUp = true;
     return null;
