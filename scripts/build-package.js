@@ -34,6 +34,7 @@ for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && 
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
 await bundle({ 'lmdb-worker': join(dist, 'storage/store/lmdb-worker.js') }, 'storage/store', 'esm', 'js');
 await bundle({ 'relay-worker': join(dist, 'node/relay-worker.js') }, 'node', 'esm', 'js');
+await bundle({ 'store-worker': join(dist, 'node/store-worker.js') }, 'node', 'esm', 'js');
 await import('./build-console.js');
 copyTypes(['index.d.ts', 'testing/index.d.ts']);
 chmodSync(join(root, 'bin/folkmoot.js'), 0o755);

@@ -61,7 +61,7 @@ const rooms = {
     ],
   },
   'src/tablet': { levels: [['snapshots'], ['replicas'], ['flush'], ['log'], ['room'], ['peers']] },
-  'src/storage': { levels: [['store'], ['overlay'], ['wal']] },
+  'src/storage': { levels: [['store'], ['lsm'], ['overlay'], ['wal']] },
   'src/pg/group': { levels: [['members'], ['failover'], ['standbys'], ['slots']] },
   sim: {
     above: '(?!swarm|focus)[^/]+\\.ts',

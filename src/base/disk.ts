@@ -14,6 +14,10 @@ export interface Disk {
    * allows it, that is spread in time, so that other writes do not wait behind it.
    */
   create(path: string, size: number, mayRest?: (filledBytes: number) => boolean): Promise<DiskFile>;
+  /** Creates a file (it must not exist) with these contents, durable when this resolves. Until then a crash may leave any part of it. */
+  writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void>;
+  /** Opens a file that nobody changes any more, without waiting for a turn of the event loop. */
+  openToRead(path: string): ReadOnlyFile;
   /** Whole contents of a small file. */
   readFile(path: string): Promise<Buffer>;
   /** Replaces a small file atomically and durably (write aside, sync, rename, sync the folder). */
@@ -22,6 +26,15 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   /** Removes a file or a whole folder; a missing one is fine. */
   remove(path: string): Promise<void>;
+}
+
+/** Both reads give up to `length` bytes, which the caller owns; fewer at the end of the file. */
+export interface ReadOnlyFile {
+  /** Stops the caller's thread for as long as the disk takes. */
+  readNow(position: number, length: number): Buffer;
+  read(position: number, length: number): Promise<Buffer>;
+  /** Not during a `read`. */
+  close(): void;
 }
 
 export interface DiskFile {

@@ -42,7 +42,7 @@ import {
   registerNodeMetrics,
   registerPostgresMetrics,
 } from './node-metrics.ts';
-import { openStore, sparesIn, storeThreadCode } from './open-store.ts';
+import { openStore, sparesIn } from './open-store.ts';
 import { LocalServers } from './postgres.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -275,9 +275,7 @@ async function openStorage(
     segmentBytes: walSegment_bytes,
   });
   try {
-    const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, {
-      threadCode: storeThreadCode(logger),
-    });
+    const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, { hasThread: true });
     return { wal, recovery, ...store };
   } catch (error) {
     await wal.close();

@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir, rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
@@ -12,19 +12,20 @@ import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
+import { isLsmFolder } from '../storage/lsm/store-state.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
-import type { LmdbStoreOptions } from '../storage/store/lmdb-store.ts';
-import { StoreThreadCode } from '../storage/store/lmdb-thread.ts';
+import { FILE_NAME } from '../storage/store/lmdb-database.ts';
 import { NodeStore } from '../storage/store/node-store.ts';
+import { StoreThreadCode } from '../storage/store/thread-code.ts';
+import { openLsmStore } from './open-lsm-store.ts';
 
-/** From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of. */
-const STORE_WORKER = new URL(
-  `../storage/store/lmdb-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`,
-  import.meta.url,
-);
+/** For this project's own tests and benchmarks: with `lsm`, a new store is one of sorted files. No release could open it. */
+const NEW_STORE_VARIABLE = 'TEST_FOLKMOOT_STORE';
 
-export function storeThreadCode(logger: Logger): StoreThreadCode {
-  return new StoreThreadCode(STORE_WORKER, (error) =>
+/** `program` is its path below src/ (with a Node that strips types) or dist/, whatever this file has become part of. */
+function threadCodeOf(program: string, logger: Logger): StoreThreadCode {
+  const file = new URL(`../${program}.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
+  return new StoreThreadCode(file, (error) =>
     logger.warn({ error: String(error) }, 'the store thread cannot start, so flushes delay clients; restart the node'),
   );
 }
@@ -42,23 +43,24 @@ export async function openCheckedStore(folder: string, logger: Logger): Promise<
   return (await openStore(folder, false, logger, { checkedBytesMax: Number.POSITIVE_INFINITY })).store;
 }
 
+interface Opening {
+  /** A larger store is not checked as it is opened. */
+  readonly checkedBytesMax?: number;
+  /** Large writes are made by a thread of their own. */
+  readonly hasThread?: boolean;
+}
+
 export async function openStore(
   folder: string,
   canRebuild: boolean,
   logger: Logger,
-  more: Pick<LmdbStoreOptions, 'checkedBytesMax' | 'threadCode'> = {},
+  opening: Opening = {},
 ): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
-  const emptiedFreeLists = (lists: number): void =>
-    logger.warn(
-      { path: folder, lists },
-      'wrong lists of free pages in the store were emptied; `folkmoot compact` gives their space back',
-    );
-  const options = { path: folder, nextTurn, now_ms: () => performance.now(), emptiedFreeLists, ...more };
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
   await mkdir(folder, { recursive: true, mode: 0o700 });
   try {
-    return { store: new NodeStore(options), discardDamaged };
+    return { store: await openAsItIs(folder, logger, opening), discardDamaged };
   } catch (error) {
     if (!(error instanceof StoreOpenError && error.cause instanceof DamagedError)) throw error;
     const what = `the store ${error.path} is damaged: ${error.cause.message}`;
@@ -75,6 +77,27 @@ export async function openStore(
     if (existsSync(aside)) await rm(folder, { recursive: true, force: true });
     else await rename(folder, aside);
     await mkdir(folder, { recursive: true, mode: 0o700 });
-    return { store: new NodeStore(options), discardDamaged };
+    return { store: await openAsItIs(folder, logger, opening), discardDamaged };
   }
+}
+
+async function openAsItIs(folder: string, logger: Logger, { hasThread, ...more }: Opening): Promise<OrderedStore> {
+  const thread = (program: string) => (hasThread ? { threadCode: threadCodeOf(program, logger) } : {});
+  const names = await readdir(folder);
+  if (!names.includes(FILE_NAME) && (isLsmFolder(names) || process.env[NEW_STORE_VARIABLE] === 'lsm'))
+    return openLsmStore(folder, { ...more, ...thread('node/store-worker') });
+  const emptiedFreeLists = (lists: number): void =>
+    logger.warn(
+      { path: folder, lists },
+      'wrong lists of free pages in the store were emptied; `folkmoot compact` gives their space back',
+    );
+  const now_ms = (): number => performance.now();
+  return new NodeStore({
+    path: folder,
+    nextTurn,
+    now_ms,
+    emptiedFreeLists,
+    ...more,
+    ...thread('storage/store/lmdb-worker'),
+  });
 }

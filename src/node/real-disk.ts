@@ -14,8 +14,9 @@
 import fs from 'node:fs';
 import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
 import { assert } from '../base/assert.ts';
-import type { Disk, DiskFile } from '../base/disk.ts';
+import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
 import { bytesIn } from '../base/insertions.ts';
 import { freeSpace, noSpace } from '../storage/free-space.ts';
 
@@ -28,6 +29,8 @@ const RESTING_FILL_WRITES = 4;
 const REST_MS = 10;
 /** With less on the disk, the room is taken at once. */
 const RESTING_FREE_BYTES_MIN = 1024 ** 3;
+/** A whole file is synced in such steps, for the same reason. */
+const SYNCED_STEP_BYTES = 2 * 1024 * 1024;
 
 export interface RealDiskOptions {
   /** Default: on Linux. */
@@ -101,6 +104,33 @@ export class RealDisk implements Disk {
     return await this.open(path);
   }
 
+  async writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void> {
+    const size = bytesIn(pieces);
+    if ((await freeSpace(dirname(path))).bytes < size) throw noSpace(path, size);
+    const handle = await fs.promises.open(path, 'wx', PRIVATE);
+    try {
+      let unsynced = 0;
+      for (const piece of pieces) {
+        for (let at = 0; at < piece.length; ) {
+          const { bytesWritten } = await handle.write(piece, at, Math.min(piece.length - at, SYNCED_STEP_BYTES));
+          at += bytesWritten;
+          unsynced += bytesWritten;
+          if (unsynced < SYNCED_STEP_BYTES) continue;
+          await handle.datasync();
+          unsynced = 0;
+        }
+      }
+      await handle.sync();
+    } finally {
+      await handle.close();
+    }
+    await syncFolder(dirname(path));
+  }
+
+  openToRead(path: string): ReadOnlyFile {
+    return new RealReadOnlyFile(fs.openSync(path, 'r'));
+  }
+
   async readFile(path: string): Promise<Buffer> {
     return await fs.promises.readFile(path);
   }
@@ -136,6 +166,40 @@ export class RealDisk implements Disk {
 
 async function fill(handle: fs.promises.FileHandle, zeros: Buffer, from: number, to: number): Promise<void> {
   for (let at = from; at < to; ) at += (await handle.write(zeros, 0, to - at, at)).bytesWritten;
+}
+
+const readLater = promisify(fs.read);
+
+class RealReadOnlyFile implements ReadOnlyFile {
+  readonly #descriptor: number;
+
+  constructor(descriptor: number) {
+    this.#descriptor = descriptor;
+  }
+
+  readNow(position: number, length: number): Buffer {
+    const buffer = Buffer.allocUnsafe(length);
+    for (let filled = 0; filled < length; ) {
+      const bytes = fs.readSync(this.#descriptor, buffer, filled, length - filled, position + filled);
+      if (bytes === 0) return buffer.subarray(0, filled);
+      filled += bytes;
+    }
+    return buffer;
+  }
+
+  async read(position: number, length: number): Promise<Buffer> {
+    const buffer = Buffer.allocUnsafe(length);
+    for (let filled = 0; filled < length; ) {
+      const { bytesRead } = await readLater(this.#descriptor, buffer, filled, length - filled, position + filled);
+      if (bytesRead === 0) return buffer.subarray(0, filled);
+      filled += bytesRead;
+    }
+    return buffer;
+  }
+
+  close(): void {
+    fs.closeSync(this.#descriptor);
+  }
 }
 
 const NOTHING: readonly Uint8Array[] = [];

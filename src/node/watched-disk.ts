@@ -1,5 +1,5 @@
 /** A disk that tells liveness how long its durable writes take: a node whose disk hangs must not look alive. */
-import type { Disk, DiskFile } from '../base/disk.ts';
+import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
 
 export interface SyncWatcher {
   syncStarted(): void;
@@ -32,6 +32,14 @@ export class WatchedDisk implements Disk {
 
   async create(path: string, size: number, mayRest?: (filledBytes: number) => boolean): Promise<DiskFile> {
     return new WatchedFile(await this.#disk.create(path, size, mayRest), this.#watcher, this.#delay_ms);
+  }
+
+  writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void> {
+    return this.#disk.writeFile(path, pieces);
+  }
+
+  openToRead(path: string): ReadOnlyFile {
+    return this.#disk.openToRead(path);
   }
 
   readFile(path: string): Promise<Buffer> {

@@ -2,7 +2,7 @@
  * A disk in memory for tests. Every file has what a reader sees and what would survive a loss of power; `crash` throws the
  * difference away, or keeps some sectors of it, or garbles them.
  */
-import type { Disk, DiskFile } from '../base/disk.ts';
+import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
 import type { Prng } from '../base/prng.ts';
 
 const SECTOR = 512;
@@ -58,11 +58,34 @@ export class MemoryDisk implements Disk {
       this.failNextCreate = null;
       throw failure(code);
     }
-    let used = 0;
-    for (const contents of this.files.values()) used += contents.visible.length;
-    if (used + size > this.capacity) throw failure('ENOSPC');
+    if (size > this.freeBytes) throw failure('ENOSPC');
     this.files.set(path, { visible: Buffer.alloc(size), inFlight: null, handles: 0 });
     return await this.open(path);
+  }
+
+  async writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void> {
+    const visible = Buffer.concat(pieces);
+    if (this.files.has(path)) throw failure('EEXIST');
+    if (visible.length > this.freeBytes) throw failure('ENOSPC');
+    this.files.set(path, { visible, inFlight: null, handles: 0 });
+  }
+
+  openToRead(path: string): ReadOnlyFile {
+    const contents = this.files.get(path);
+    if (contents === undefined) throw failure('ENOENT');
+    contents.handles += 1;
+    const readNow = (position: number, length: number): Buffer => {
+      if (this.failReads !== null && path.includes(this.failReads)) throw failure('EIO');
+      return Buffer.from(contents.visible.subarray(position, position + length));
+    };
+    const close = (): void => {
+      contents.handles -= 1;
+    };
+    return { readNow, read: async (position, length) => readNow(position, length), close };
+  }
+
+  get freeBytes(): number {
+    return [...this.files.values()].reduce((free, { visible }) => free - visible.length, this.capacity);
   }
 
   async readFile(path: string): Promise<Buffer> {

@@ -1,0 +1,41 @@
+/** The store of sorted files on the real disk, with its share of the node's memory and descriptors. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
+import { freeSpace } from '../storage/free-space.ts';
+import { LocalRunner } from '../storage/lsm/local-runner.ts';
+import { LsmStore, STORE_SIZES } from '../storage/lsm/lsm-store.ts';
+import type { StoreSizes } from '../storage/lsm/merger.ts';
+import type { StoreThreadCode } from '../storage/store/thread-code.ts';
+import { RealClock } from './real-clock.ts';
+import { RealDisk } from './real-disk.ts';
+import { StoreThread } from './store-thread.ts';
+
+/** Indexes and filters take about a fortieth of the files, so this serves files of five times the memory. */
+const INDEX_BYTES_MAX = PROCESS_MEMORY_BYTES / 8;
+/** Half of those that a node keeps for itself (machine-limits.ts). */
+const DESCRIPTORS_MAX = 256;
+const CHECKED_BYTES_MAX = 32 * 1024 * 1024;
+
+export interface LsmOpening {
+  readonly checkedBytesMax?: number;
+  /** Without it, everything is written by the caller's thread. */
+  readonly threadCode?: StoreThreadCode;
+  readonly sizes?: StoreSizes;
+}
+
+export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
+  const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES } = opening;
+  const disk = new RealDisk();
+  const local = new LocalRunner(disk, nextTurn);
+  return LsmStore.open({
+    disk,
+    folder,
+    clock: new RealClock(),
+    runner: threadCode === undefined ? local : new StoreThread(threadCode, local),
+    sizes,
+    freeBytes: async () => (await freeSpace(folder)).bytes,
+    indexBytesMax: INDEX_BYTES_MAX,
+    descriptorsMax: DESCRIPTORS_MAX,
+    checkedBytesMax,
+  });
+}

@@ -1,0 +1,55 @@
+/** The store thread (store-thread.ts). A flush and a merge take turns on it, step by step. */
+import { type MessagePort, parentPort } from 'node:worker_threads';
+import { StoreDamagedError } from '../storage/errors.ts';
+import { ascending } from '../storage/lsm/changes.ts';
+import { type FlushJob, type Pause, runFlush, runMerge } from '../storage/lsm/jobs.ts';
+import { setOf } from '../storage/lsm/key-ranges.ts';
+import { CellOrder } from '../storage/overlay/cell-order.ts';
+import { KeyTable } from '../storage/overlay/key-table.ts';
+import { TableChanges } from '../storage/overlay/table-changes.ts';
+import { RealDisk } from './real-disk.ts';
+import type { FromWorker, JobFailure, SharedTables, ToWorker } from './store-thread.ts';
+
+const port = parentPort as MessagePort;
+const disk = new RealDisk();
+const paused = new Map<number, (goesOn: boolean) => void>();
+const say = (message: FromWorker): void => port.postMessage(message);
+
+function pauseOf(job: number): Pause {
+  return (entries) =>
+    new Promise((resolve, reject) => {
+      paused.set(job, (goesOn) => (goesOn ? resolve() : reject(new Error('the job was ended'))));
+      say({ job, entries });
+    });
+}
+
+function changesOf({ deleted }: FlushJob, { memory, places }: SharedTables): TableChanges {
+  const ranges = deleted.length === 0 ? null : setOf(deleted);
+  const tables = places.map(({ at, end }) => KeyTable.ofCopy(memory, at, end));
+  return new TableChanges(tables.map((table) => ({ table, order: new CellOrder(table), ranges })));
+}
+
+function failureOf(error: Error): JobFailure {
+  const failure = { message: error.message, code: (error as NodeJS.ErrnoException).code };
+  return error instanceof StoreDamagedError
+    ? { ...failure, damage: { path: error.path, lo: error.lo, hi: error.hi } }
+    : failure;
+}
+
+port.on('message', (message: ToWorker) => {
+  const { job } = message;
+  if ('goesOn' in message) {
+    paused.get(job)?.(message.goesOn);
+    paused.delete(job);
+    return;
+  }
+  const work =
+    'merge' in message
+      ? runMerge(disk, message.merge, pauseOf(job))
+      : runFlush(disk, message.flush, ascending(changesOf(message.flush, message.tables)), pauseOf(job));
+  work.then(
+    (files) => say({ job, files }),
+    (error: Error) => say({ job, failure: failureOf(error) }),
+  );
+});
+say({ job: 0, files: [] });

@@ -1,0 +1,139 @@
+/** Makes the bytes of one file from entries that ascend: blocks, and then their index. */
+import { assert } from '../../base/assert.ts';
+import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from '../ordered-store.ts';
+import { ENTRY_HEADER_BYTES_MAX, putEntry, saltOf, sealBlock } from './block.ts';
+import { IndexBuilder } from './file-index.ts';
+import { KeyBytes, PREFIX_BYTES } from './key-bytes.ts';
+import { setOf } from './key-ranges.ts';
+import { RECORDS_FIRST, type StoredFile, weightOf } from './layout.ts';
+
+/** No block has keys of two spaces. Between them lie the keys of other tablets, which its damage would put in doubt. */
+const SPACE_BYTES = 4;
+const CHUNK_BYTES_MIN = 4 * 1024;
+const CHUNK_BYTES_MAX = 256 * 1024;
+
+export class FileBuilder {
+  readonly #name: string;
+  readonly #salt: number;
+  readonly #blockBytes: number;
+  readonly #index = new IndexBuilder();
+  readonly #totals = { bytes: 0, rawBytes: 0, entries: 0, tombstones: 0 };
+  readonly #extents: { lo: ByteKey; hi: ByteKey }[] = [];
+  #largestBytes = 0;
+  #key = new KeyBytes();
+  #keyBefore = new KeyBytes();
+  #last: ByteKey = '';
+  /** The open block. While it has one entry, `#lone` is that entry's value. */
+  readonly #block: Buffer;
+  #blockEnd = 0;
+  #blockFirst: ByteKey = '';
+  #lone: Buffer | null = null;
+  /** The file so far, and the piece that is being filled. */
+  readonly #pieces: Uint8Array[] = [];
+  #chunk: Buffer = Buffer.alloc(0);
+  #chunkEnd = 0;
+
+  constructor(name: string, blockBytes: number) {
+    this.#name = name;
+    this.#salt = saltOf(name);
+    this.#blockBytes = blockBytes;
+    this.#block = Buffer.allocUnsafe(2 * blockBytes + KEY_BYTES_MAX + ENTRY_HEADER_BYTES_MAX);
+  }
+
+  get weight(): number {
+    const { bytes, rawBytes } = this.#totals;
+    return weightOf({ bytes: bytes + this.#index.bytes, rawBytes });
+  }
+
+  /** Null deletes the key. Nobody may change the value until the file is written. */
+  add(text: ByteKey, value: Buffer | null): void {
+    const totals = this.#totals;
+    assert(text > this.#last || totals.entries === 0, 'the keys of a file ascend');
+    assert(text.length <= KEY_BYTES_MAX && text < RECORDS_FIRST, 'a key fits into a file');
+    const before = this.#key;
+    const key = this.#keyBefore.of(text).hashed();
+    this.#key = key;
+    this.#keyBefore = before;
+    const shared = key.sharedWith(before);
+    const isLarge = value !== null && value.length >= this.#blockBytes;
+    if (isLarge || shared < SPACE_BYTES || this.#blockEnd >= this.#blockBytes) this.#endBlock();
+    if (shared < SPACE_BYTES) this.#extents.push({ lo: text, hi: text });
+    this.#index.hashes.push(key.hash);
+    if (shared < PREFIX_BYTES && key.length > PREFIX_BYTES) this.#index.hashes.push(key.prefixHash);
+    const isFirst = this.#blockEnd === 0;
+    if (isFirst) this.#blockFirst = text;
+    this.#lone = isFirst ? value : null;
+    this.#last = text;
+    totals.entries += 1;
+    if (value === null) totals.tombstones += 1;
+    else totals.rawBytes += text.length + value.length;
+    if (isLarge) this.#addBlock(value);
+    else this.#blockEnd = putEntry(this.#block, this.#blockEnd, key, isFirst ? 0 : shared, value);
+  }
+
+  /** `deleted` ascend. They hide the keys of older files, not those of this one. */
+  finish(deleted: readonly KeyRange[]): { file: StoredFile; pieces: readonly Uint8Array[] } {
+    this.#endBlock();
+    const indexAt = this.#totals.bytes;
+    const bytes = indexAt + this.#append(this.#index.finish(deleted), false);
+    this.#endChunk();
+    const extents = bySpace(setOf([...this.#extents, ...deleted]).toArray());
+    assert(extents.length > 0, 'no file is empty');
+    return {
+      file: { name: this.#name, bytes, indexAt, largestBytes: this.#largestBytes, extents },
+      pieces: this.#pieces,
+    };
+  }
+
+  #endBlock(): void {
+    if (this.#blockEnd > 0) this.#addBlock(this.#lone ?? this.#block.subarray(0, this.#blockEnd));
+    this.#blockEnd = 0;
+  }
+
+  #addBlock(contents: Buffer): void {
+    const bytes = this.#append(contents, true);
+    this.#totals.bytes += bytes;
+    this.#largestBytes = Math.max(this.#largestBytes, bytes);
+    this.#index.addBlock(this.#blockFirst, this.#last, this.#totals);
+    (this.#extents.at(-1) as { hi: ByteKey }).hi = `${this.#last}\0`;
+  }
+
+  #append(contents: Buffer, mayCompress: boolean): number {
+    const [body, trailer] = sealBlock(contents, this.#salt, this.#totals.bytes, mayCompress);
+    // The open block is used again, and anything else can stay where it is.
+    if (body.length >= Math.max(CHUNK_BYTES_MAX, this.#block.length + 1)) {
+      this.#endChunk();
+      this.#pieces.push(body);
+    } else this.#copy(body);
+    this.#copy(trailer);
+    return body.length + trailer.length;
+  }
+
+  #copy(bytes: Buffer): void {
+    if (this.#chunkEnd + bytes.length > this.#chunk.length) {
+      this.#endChunk();
+      this.#chunk = Buffer.allocUnsafe(
+        Math.max(bytes.length, CHUNK_BYTES_MIN, Math.min(CHUNK_BYTES_MAX, this.#totals.bytes)),
+      );
+    }
+    this.#chunk.set(bytes, this.#chunkEnd);
+    this.#chunkEnd += bytes.length;
+  }
+
+  #endChunk(): void {
+    if (this.#chunkEnd > 0) this.#pieces.push(this.#chunk.subarray(0, this.#chunkEnd));
+    this.#chunk = this.#chunk.subarray(this.#chunkEnd);
+    this.#chunkEnd = 0;
+  }
+}
+
+/** One range for those that begin in the same space. */
+function bySpace(ranges: readonly KeyRange[]): KeyRange[] {
+  const extents: KeyRange[] = [];
+  for (const { lo, hi } of ranges) {
+    const last = extents.at(-1);
+    if (last?.lo.slice(0, SPACE_BYTES) === lo.slice(0, SPACE_BYTES)) extents.splice(-1, 1, { lo: last.lo, hi });
+    else extents.push({ lo, hi });
+  }
+  return extents;
+}

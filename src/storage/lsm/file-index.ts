@@ -1,0 +1,150 @@
+/**
+ * The last block of a file: where its other blocks are and what they hold, its filter, and its deleted ranges
+ * (docs/internals/store-format.md). It is searched as it was read, so the garbage collector sees a few objects for a whole file.
+ */
+import type { ByteKey, KeyRange } from '../ordered-store.ts';
+import { FieldReader, FieldWriter } from './fields.ts';
+import { buildFilter, mayContain } from './filter.ts';
+import { KeyBytes } from './key-bytes.ts';
+import type { Amount } from './layout.ts';
+
+/** A row for each block. Every column is a sum over the blocks up to this one, so the row before says where a block begins. */
+const Column = { bytes: 0, rawBytes: 1, entries: 2, tombstones: 3, firstKey: 4, lastKey: 5 } as const;
+const COLUMNS = 6;
+const CELL_BYTES = 4;
+/** Only the raw bytes can reach it, and they are an estimate. */
+const CELL_MAX = 2 ** 32 - 1;
+
+export interface Totals extends Amount {
+  readonly tombstones: number;
+}
+
+export class IndexBuilder {
+  readonly #cells: number[] = [];
+  readonly #keys = new FieldWriter();
+  /** Of keys, and of their prefixes. */
+  readonly hashes: number[] = [];
+
+  /** Without the filter. */
+  get bytes(): number {
+    return this.#cells.length * CELL_BYTES + this.#keys.length;
+  }
+
+  /** `totals` include this block. */
+  addBlock(first: ByteKey, last: ByteKey, totals: Totals): void {
+    const keys = this.#keys;
+    keys.raw(Buffer.from(first + last, 'latin1'));
+    const { bytes, rawBytes, entries, tombstones } = totals;
+    this.#cells.push(bytes, Math.min(rawBytes, CELL_MAX), entries, tombstones, keys.length - last.length, keys.length);
+  }
+
+  finish(deleted: readonly KeyRange[]): Buffer {
+    const rows = Buffer.allocUnsafe(this.#cells.length * CELL_BYTES);
+    for (const [at, cell] of this.#cells.entries()) rows.writeUInt32LE(cell, at * CELL_BYTES);
+    const out = new FieldWriter();
+    out.bytes(rows);
+    out.bytes(this.#keys.finish());
+    out.bytes(buildFilter(this.hashes));
+    out.list(deleted, (range) => out.range(range));
+    return out.finish();
+  }
+}
+
+const bound = new KeyBytes();
+
+export class FileIndex {
+  readonly blocks: number;
+  readonly deleted: readonly KeyRange[];
+  readonly #rows: DataView;
+  readonly #keys: Buffer;
+  readonly #filter: Buffer;
+
+  constructor(contents: Buffer) {
+    const fields = new FieldReader(contents);
+    const rows = fields.bytes();
+    this.#rows = new DataView(rows.buffer, rows.byteOffset, rows.length);
+    this.blocks = rows.length / (COLUMNS * CELL_BYTES);
+    this.#keys = fields.bytes();
+    this.#filter = fields.bytes();
+    this.deleted = fields.list(() => fields.range());
+  }
+
+  mayHave(hash: number): boolean {
+    return mayContain(this.#filter, hash);
+  }
+
+  /** The first block whose last key is not before `key`, or `blocks`. */
+  blockFrom(key: KeyBytes): number {
+    let low = 0;
+    let high = this.blocks;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      const order = key.compare(this.#keys, this.#sum(middle, Column.firstKey), this.#sum(middle, Column.lastKey));
+      if (order > 0) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  compareWithFirst(key: KeyBytes, block: number): number {
+    return key.compare(this.#keys, this.#sum(block - 1, Column.lastKey), this.#sum(block, Column.firstKey));
+  }
+
+  /** The blocks first <= block < end are those that may have a key of the range. */
+  blocksOf({ lo, hi }: KeyRange): [first: number, end: number] {
+    const first = this.blockFrom(bound.of(lo));
+    const last = this.blockFrom(bound.of(hi));
+    return [first, last < this.blocks && this.compareWithFirst(bound, last) > 0 ? last + 1 : last];
+  }
+
+  firstKey(block: number): ByteKey {
+    return this.#keys.latin1Slice(this.#sum(block - 1, Column.lastKey), this.#sum(block, Column.firstKey));
+  }
+
+  rangeOf(block: number): KeyRange {
+    const last = this.#keys.latin1Slice(this.#sum(block, Column.firstKey), this.#sum(block, Column.lastKey));
+    return { lo: this.firstKey(block), hi: `${last}\0` };
+  }
+
+  /** Where the block begins in the file; for `blocks`, where the last one ends. */
+  positionOf(block: number): number {
+    return this.#sum(block - 1, Column.bytes);
+  }
+
+  /** Such a block holds nothing but the value, so nobody reads a large one to pass its key. */
+  isOneValue(block: number): boolean {
+    return (
+      this.#between(block, block + 1, Column.entries) === 1 && this.#between(block, block + 1, Column.tombstones) === 0
+    );
+  }
+
+  totalsOf(first: number, end: number): Totals {
+    const indexBytes = (end - first) * COLUMNS * CELL_BYTES + this.#between(first, end, Column.lastKey);
+    return {
+      bytes: this.#between(first, end, Column.bytes) + indexBytes,
+      rawBytes: this.#between(first, end, Column.rawBytes),
+      entries: this.#between(first, end, Column.entries),
+      tombstones: this.#between(first, end, Column.tombstones),
+    };
+  }
+
+  /** The block in which `column` has grown by `amount` since the start of block `first`; before `end` in any case. */
+  blockAfter(first: number, end: number, column: 'bytes' | 'rawBytes', amount: number): number {
+    let low = first;
+    let high = end - 1;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#between(first, middle + 1, Column[column]) <= amount) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #between(first: number, end: number, column: number): number {
+    return this.#sum(end - 1, column) - this.#sum(first - 1, column);
+  }
+
+  #sum(block: number, column: number): number {
+    return block < 0 ? 0 : this.#rows.getUint32((block * COLUMNS + column) * CELL_BYTES, true);
+  }
+}

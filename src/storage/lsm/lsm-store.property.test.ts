@@ -1,0 +1,165 @@
+import fc from 'fast-check';
+import { afterEach, expect, test } from 'vitest';
+import { Prng } from '../../base/prng.ts';
+import { shrinkThresholds } from '../../base/thresholds.ts';
+import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError } from '../errors.ts';
+import type { MemoryDisk } from '../memory-disk.test-support.ts';
+import { commonKey, rangeOfKey } from '../ordered-store.ts';
+import { filesOf } from './layout.ts';
+import {
+  ALL,
+  after,
+  type Contents,
+  expectReads,
+  randomRange,
+  randomWrite,
+  StoreRig,
+  scanned,
+  sorted,
+} from './store-rig.test-support.ts';
+
+afterEach(() => shrinkThresholds(null));
+
+/** `STORE_RUNS=100` runs a hundred times as many. */
+function forSeeds(runs: number, run: (rig: StoreRig, prng: Prng) => Promise<void>): Promise<void> {
+  const property = fc.asyncProperty(fc.noShrink(fc.integer()), async (seed) => {
+    shrinkThresholds(seed);
+    const prng = new Prng(seed);
+    const sizes = {
+      blockBytes: prng.pick([16, 128, 1_024]),
+      fileBytes: prng.pick([300, 2_048, 16_384]),
+      runsMax: prng.pick([1, 2, 5]),
+      quiet_ms: 1_000,
+    };
+    await run(await new StoreRig(sizes).open(), prng);
+  });
+  return fc.assert(property, { numRuns: runs * Number(process.env['STORE_RUNS'] ?? 1) });
+}
+
+/** Lets writes and merges overtake each other. */
+async function dawdle(prng: Prng): Promise<void> {
+  for (let turns = prng.pick([0, 0, 5, 200]); turns > 0; turns -= 1) await null;
+}
+
+test('it answers as a plain map does, through merges, compactions and restarts', () =>
+  forSeeds(25, async (rig, prng) => {
+    rig.onChange = () => dawdle(prng);
+    for (let step = 0; step < 40; step += 1) {
+      await rig.write(randomWrite(prng));
+      if (prng.chance(0.1)) await rig.quiet();
+      if (prng.chance(0.03)) await rig.store.compact();
+      if (prng.chance(0.05)) await rig.store.close().then(() => rig.open());
+      expectReads(rig.store, rig.expected, prng);
+    }
+    expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+    await rig.quiet();
+    expect(Math.max(...rig.store.stripes.map(({ runs }) => runs.length))).toBeLessThanOrEqual(rig.sizes.runsMax);
+    await rig.store.close();
+    expect(rig.runFiles).toHaveLength(filesOf(rig.store.stripes).size);
+    expect([...rig.disk.files.values()].filter(({ handles }) => handles > 0)).toEqual([]);
+  }));
+
+test('a power cut at any change of the disk leaves each write whole or undone', () =>
+  forSeeds(8, async (rig, prng) => {
+    const cuts: { disk: MemoryDisk; allowed: Contents[] }[] = [];
+    let allowed = [rig.expected];
+    rig.onChange = (call, isDone, path) => {
+      const disk = rig.disk.clone();
+      if (call === 'writeFile' && !isDone)
+        disk.files.set(path, { visible: Buffer.alloc(prng.below(500), 7), inFlight: null, handles: 0 });
+      cuts.push({ disk, allowed });
+      return dawdle(prng);
+    };
+    for (let step = 0; step < 12; step += 1) {
+      const write = randomWrite(prng);
+      allowed = [rig.expected, after(rig.expected, write)];
+      await rig.write(write);
+      allowed = [rig.expected];
+    }
+    await rig.quiet();
+    for (const { disk, allowed } of cuts) {
+      // Without room, so that each start is quick and merges nothing.
+      const { store } = await new StoreRig(rig.sizes, disk).open({ freeBytes: async () => 0, checkedBytesMax: 0 });
+      expect(allowed.map((contents) => JSON.stringify(sorted(contents)))).toContain(JSON.stringify(scanned(store)));
+      await store.close();
+      expect(disk.files.size).toBe(filesOf(store.stripes).size + 1);
+    }
+  }));
+
+test('a flipped bit, a short file or a missing one gives an error or the right answer, and is found at the start', () =>
+  forSeeds(12, async (sound, prng) => {
+    for (let step = 0; step < 10; step += 1) await sound.write(randomWrite(prng));
+    await sound.store.close();
+    for (let round = 0; round < 10; round += 1) {
+      const rig = new StoreRig(sound.sizes, sound.disk.clone());
+      const [path, contents] = prng.pick([...rig.disk.files]);
+      const at = prng.below(contents.visible.length);
+      if (round === 0 && rig.disk.files.size > 1) rig.disk.files.delete(path);
+      else if (round === 1) contents.visible = contents.visible.subarray(0, at);
+      else rig.disk.flipBit(path, at, prng.below(8));
+      if (path.endsWith('manifest')) {
+        await expect(rig.open()).rejects.toSatisfy(
+          (error) => error instanceof StoreOpenError && error.cause instanceof DamagedError,
+        );
+        continue;
+      }
+      rig.expected = sound.expected;
+      const { damaged } = (await rig.open()).store;
+      for (let step = 0; step < 3; step += 1) {
+        expectNoWrongAnswer(rig, prng);
+        await rig.write(randomWrite(prng));
+        await rig.merged();
+      }
+      // As for a replica that is rebuilt.
+      await rig.write({ ranges: damaged });
+      await rig.store.compact();
+      expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+    }
+  }));
+
+function expectNoWrongAnswer({ store, expected }: StoreRig, prng: Prng): void {
+  const ranges = [ALL, ...Array.from({ length: 8 }, () => randomRange(prng))];
+  const reads = [
+    ...[...expected].map(([key, value]) => ({
+      range: rangeOfKey(key),
+      read: () => store.get(key)?.latin1Slice(),
+      right: value,
+    })),
+    ...ranges.map((range) => ({
+      range,
+      read: () => scanned(store, range, true).reverse(),
+      right: sorted(expected, range),
+    })),
+  ];
+  for (const { range, read, right } of reads) {
+    let answer: unknown;
+    try {
+      answer = read();
+    } catch (error) {
+      if (!(error instanceof StoreDamagedError)) throw error;
+      expect(commonKey(store.damaged, [range])).toBeDefined();
+      continue;
+    }
+    if (answer !== right) expect(answer).toEqual(right);
+  }
+  for (const range of ranges) {
+    const [first] = sorted(expected, range);
+    if (first !== undefined) expect((store.firstKey(range.lo, range.hi) ?? ALL.hi) <= first[0]).toBe(true);
+  }
+}
+
+test('a write that finds no room changes nothing, wherever the disk fills up', () =>
+  forSeeds(15, async (rig, prng) => {
+    rig.onChange = (call, isDone) => {
+      if (call !== 'remove' && !isDone && prng.chance(0.1))
+        throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+      return dawdle(prng);
+    };
+    for (let step = 0; step < 20; step += 1) {
+      await rig.write(randomWrite(prng)).catch((error) => expect(error).toBeInstanceOf(StoreFullError));
+      expectReads(rig.store, rig.expected, prng);
+    }
+    await rig.store.close();
+    expect(rig.runFiles).toHaveLength(filesOf(rig.store.stripes).size);
+    expect(scanned((await rig.open()).store)).toEqual(sorted(rig.expected));
+  }));

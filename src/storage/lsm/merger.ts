@@ -1,0 +1,230 @@
+/** Runs merges in the background, one at a time, for as long as the policy wants any (merge-policy.ts). */
+import { AssertionError } from '../../base/assert.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import { isDiskFull, StoreDamagedError } from '../errors.ts';
+import type { JobRunner } from './jobs.ts';
+import { overlapping } from './key-ranges.ts';
+import { filesOf, type MergeInput, type Run, type Stripe, withMerged } from './layout.ts';
+import { depthOf, isCompact, type MergeFacts, planMerge } from './merge-policy.ts';
+import { mergedRuns } from './new-runs.ts';
+import type { OpenFiles } from './open-files.ts';
+import { damagedFrom } from './sorted-file.ts';
+import type { StoreState } from './store-state.ts';
+
+/** In multiples of `runsMax`: from here on merges do not rest, and from here on writes wait for them. */
+const HURRY_DEPTH = 1.5;
+const STALL_DEPTH = 3;
+/** Neighbours that hold less than this part of a file become one stripe. */
+const JOINED_PART = 1 / 4;
+/** With room for fewer files than this, garbage does not wait until its stripe is quiet. */
+const PRESSED_FILES = 8;
+const DAMAGED_QUIETS = 4;
+const RETRY_MS = 1_000;
+
+export interface StoreSizes {
+  readonly blockBytes: number;
+  /** Files are cut here, and so are stripes. */
+  readonly fileBytes: number;
+  /** A stripe with more runs is merged. */
+  readonly runsMax: number;
+  /** A stripe that was not written for so long is cleaned of less garbage. */
+  readonly quiet_ms: number;
+}
+
+export interface MergerOptions {
+  readonly folder: string;
+  readonly sizes: StoreSizes;
+  readonly clock: Pick<Clock, 'monotonic_ms' | 'after'>;
+  readonly state: StoreState;
+  readonly files: OpenFiles;
+  readonly runner: JobRunner;
+  readonly freeBytes: () => Promise<number>;
+}
+
+export class Merger {
+  merges = 0;
+  readonly #options: MergerOptions;
+  /** When a merge could not read the run. The error may pass, or a deleted range hide the damage, so it is tried again later. */
+  #damagedAt_ms = new WeakMap<Run, number>();
+  readonly #damaged = {
+    has: (run: Run): boolean => {
+      const { clock, sizes } = this.#options;
+      const at_ms = this.#damagedAt_ms.get(run);
+      return at_ms !== undefined && clock.monotonic_ms() - at_ms < DAMAGED_QUIETS * sizes.quiet_ms;
+    },
+  };
+  readonly #failures = new WeakMap<Run, number>();
+  readonly #wanted = new WeakSet<Run>();
+  /** The merge under way, or the look for one. It resolves with whether there was one. */
+  #turn: Promise<boolean> | null = null;
+  /** Something has changed since that look began. */
+  #isStale = false;
+  #timer: Timer | undefined;
+  #isStopped = false;
+  #compactions = 0;
+
+  constructor(options: MergerOptions) {
+    this.#options = options;
+  }
+
+  /** Looks for work. Resolves after one merge with true, or with false when there is none that can be done. */
+  wake(): Promise<boolean> {
+    this.#isStale = true;
+    this.#turn ??= this.#takeTurn();
+    return this.#turn;
+  }
+
+  /** Scans of the stripe pass too many deletions. */
+  wantClean({ runs }: Stripe): void {
+    const oldest = runs.at(-1);
+    if (oldest === undefined || this.#wanted.has(oldest)) return;
+    this.#wanted.add(oldest);
+    void this.wake();
+  }
+
+  /** Holds a writer back while merges are far behind, and get on. */
+  async untilCaughtUp(): Promise<void> {
+    while (this.#isDeeperThan(STALL_DEPTH) && (await this.wake()));
+  }
+
+  /** Resolves when all garbage that is there now has gone. */
+  async compact(): Promise<void> {
+    const { state, sizes } = this.#options;
+    const left = (isMarked: (run: Run) => boolean): Stripe[] => {
+      const used = filesOf(state.stripes);
+      return state.stripes.filter((stripe) => stripe.runs.some(isMarked) && !isCompact(stripe, used, sizes.fileBytes));
+    };
+    const before = new Set(state.stripes.flatMap(({ runs }) => runs));
+    this.#compactions += 1;
+    try {
+      // A turn that is under way was planned without them.
+      await this.#turn;
+      this.#damagedAt_ms = new WeakMap();
+      for (let stripes = left((run) => before.has(run)); stripes.length > 0; stripes = left((run) => before.has(run))) {
+        for (const { runs } of stripes) this.#wanted.add(runs.at(-1) as Run);
+        if (!(await this.wake()) && !(await this.wake())) throw this.#whyNot(stripes);
+      }
+    } finally {
+      this.#compactions -= 1;
+    }
+  }
+
+  #whyNot(stripes: readonly Stripe[]): Error {
+    if (this.#options.state.failure !== null) return this.#options.state.failure;
+    if (this.#isStopped) return new FolkmootError('UNAVAILABLE', 'the node stops', 'Compact it when it runs again.');
+    if (stripes.some(({ runs }) => runs.some((run) => this.#damaged.has(run))))
+      return new FolkmootError(
+        'DATA_DAMAGED',
+        'a file of the store is damaged',
+        'Restart the node: it checks the store, and is rebuilt from its peers.',
+      );
+    return new FolkmootError(
+      'CONFLICT',
+      'the disk has no room for a merge',
+      'Free some space on that volume, or enlarge it.',
+    );
+  }
+
+  /** Ends the merge under way at its next step. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#turn;
+    this.#timer?.cancel();
+  }
+
+  async #takeTurn(): Promise<boolean> {
+    const { state, sizes, freeBytes } = this.#options;
+    this.#timer?.cancel();
+    const free = await freeBytes();
+    await state.joinStripes(JOINED_PART * sizes.fileBytes);
+    this.#isStale = false;
+    const inputs = this.#isStopped || state.failure !== null ? [] : planMerge(state.stripes, this.#facts(free));
+    const hasMerged = inputs.length > 0 && (await this.#merge(inputs));
+    this.#turn = null;
+    if (this.#isStopped || state.failure !== null) return false;
+    if (hasMerged || (this.#isStale && inputs.length === 0)) void this.wake();
+    else this.#sleep();
+    return hasMerged;
+  }
+
+  /** Until a stripe has become quiet, damage is tried again, or the disk may have room for what did not fit. */
+  #sleep(): void {
+    const { state, clock, sizes } = this.#options;
+    const facts = this.#facts(Number.POSITIVE_INFINITY);
+    const isWantedBy = (quietBefore_ms: number): boolean =>
+      planMerge(state.stripes, { ...facts, quietBefore_ms }).length > 0;
+    const hasDamage = state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
+    if (!hasDamage && !isWantedBy(Number.POSITIVE_INFINITY)) return;
+    this.#timer = clock.after(isWantedBy(facts.quietBefore_ms) ? RETRY_MS : sizes.quiet_ms / 2, () => void this.wake());
+  }
+
+  #facts(freeBytes: number): MergeFacts {
+    const { clock, sizes } = this.#options;
+    const isPressed = freeBytes < PRESSED_FILES * sizes.fileBytes;
+    const quietBefore_ms = isPressed ? Number.POSITIVE_INFINITY : clock.monotonic_ms() - sizes.quiet_ms;
+    return {
+      ...sizes,
+      freeBytes,
+      quietBefore_ms,
+      damaged: this.#damaged,
+      wanted: this.#wanted,
+      failures: this.#failures,
+    };
+  }
+
+  /** False when it is no use to go on at once. */
+  async #merge(inputs: readonly MergeInput[]): Promise<boolean> {
+    const { folder, sizes, state, files, runner } = this.#options;
+    const mayRest = (): boolean => {
+      if (this.#isStopped) throw new Error('the store is closed');
+      return this.#compactions === 0 && !this.#isDeeperThan(HURRY_DEPTH);
+    };
+    try {
+      await state.update(
+        (job) => runner.merge({ ...sizes, folder, number: job(), inputs }, mayRest),
+        (made) => ({
+          stripes: inputs.reduce(
+            (stripes, input) => withMerged(stripes, input, mergedRuns(files, made, input)),
+            state.stripes,
+          ),
+        }),
+      );
+      this.merges += 1;
+      return true;
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      if (error instanceof StoreDamagedError && this.#markDamaged(inputs, error)) return true;
+      if (isDiskFull(error)) this.#countFailure(inputs);
+      else if (!this.#isStopped && !isOutOfDescriptors(error)) state.fail(error);
+      return false;
+    }
+  }
+
+  #countFailure(inputs: readonly MergeInput[]): void {
+    for (const input of inputs) {
+      const oldest = overlapping(this.#options.state.stripes, input)[0]?.runs.at(-1);
+      if (oldest !== undefined) this.#failures.set(oldest, (this.#failures.get(oldest) ?? 0) + 1);
+    }
+  }
+
+  /** False when the damage is in no input: a file that has just been written cannot be read. */
+  #markDamaged(inputs: readonly MergeInput[], error: StoreDamagedError): boolean {
+    const key = damagedFrom(error);
+    const isHit = (run: Run): boolean =>
+      this.#options.files.pathOf(run.file) === error.path && run.lo <= key && key < run.hi;
+    const hit = inputs.flatMap(({ runs }) => runs).filter(isHit);
+    for (const run of hit) this.#damagedAt_ms.set(run, this.#options.clock.monotonic_ms());
+    return hit.length > 0;
+  }
+
+  #isDeeperThan(factor: number): boolean {
+    const { state, sizes } = this.#options;
+    return depthOf(state.stripes, { fileBytes: sizes.fileBytes, damaged: this.#damaged }) > factor * sizes.runsMax;
+  }
+}
+
+function isOutOfDescriptors(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'EMFILE' || code === 'ENFILE';
+}

@@ -1,0 +1,73 @@
+/** The runs that a new file gives to stripes. */
+import { StoreDamagedError } from '../errors.ts';
+import { common, type KeyRange } from '../ordered-store.ts';
+import { clipped, hullOf } from './key-ranges.ts';
+import { bytesOf, concerns, type MergeInput, type Run, type StoredFile, type Stripe } from './layout.ts';
+import type { OpenFiles } from './open-files.ts';
+
+/** What a deletion takes itself, about. */
+const TOMBSTONE_BYTES = 16;
+
+/** Null when the file of a flush has no entry for the stripe, and deletes nothing of it. */
+export function flushedRun(files: OpenFiles, stored: StoredFile, stripe: Stripe): Run | null {
+  const found = contentsOf(files, stored, stripe);
+  if (found === null) return null;
+  const { run, tombstones, deleted } = found;
+  const { runs: older } = stripe;
+  const deletes = deleted.some((range) => older.some((each) => concerns(each, range)));
+  if (run.entries === 0 && !deletes) return null;
+  const entryBytes =
+    bytesOf(older) /
+    Math.max(
+      1,
+      older.reduce((sum, { entries }) => sum + entries, 0),
+    );
+  const inRanges = older.reduce((sum, each) => sum + bytesWithin(files, each, deleted), 0);
+  return { ...run, hiddenBytes: Math.ceil(tombstones * (TOMBSTONE_BYTES + entryBytes) + inRanges) };
+}
+
+/** The runs that take the place of the input's. */
+export function mergedRuns(files: OpenFiles, outputs: readonly StoredFile[], input: MergeInput): Run[] {
+  const runs = outputs.flatMap((stored) => contentsOf(files, stored, input) ?? []);
+  const hiddenBytes = input.isFull ? 0 : input.runs.reduce((sum, run) => sum + run.hiddenBytes, 0);
+  return runs
+    .filter(({ run, deleted }) => run.entries + deleted.length > 0)
+    .map(({ run }, at) => ({ ...run, hiddenBytes: at === 0 ? hiddenBytes : 0 }));
+}
+
+interface Contents {
+  readonly run: Run;
+  readonly tombstones: number;
+  readonly deleted: readonly KeyRange[];
+}
+
+function contentsOf(files: OpenFiles, stored: StoredFile, bounds: KeyRange): Contents | null {
+  const hull = hullOf(clipped(stored.extents, bounds));
+  if (hull === null) return null;
+  const file = files.open(stored, hull);
+  const [first, end] = file.index.blocksOf(hull);
+  // One block may reach across a stripe for which it has nothing.
+  const isAcross = end === first + 1 && file.entriesOf(first, hull).keys.length === 0;
+  const { tombstones, ...amount } = file.index.totalsOf(first, isAcross ? first : end);
+  const deleted = clipped(file.index.deleted, hull);
+  const bytes = deleted.reduce((sum, { lo, hi }) => sum + lo.length + hi.length, amount.bytes);
+  return { run: { ...hull, file: stored, ...amount, bytes, hiddenBytes: 0 }, tombstones, deleted };
+}
+
+/** A range within one block counts as nothing, since there may be thousands of them. */
+function bytesWithin(files: OpenFiles, run: Run, ranges: readonly KeyRange[]): number {
+  let bytes = 0;
+  try {
+    for (const range of ranges) {
+      const within = common(run, range);
+      if (within === null) continue;
+      const { index } = files.open(run.file, within);
+      const [first, end] = index.blocksOf(within);
+      if (end > first + 1 || (end > first && index.isOneValue(first))) bytes += index.totalsOf(first, end).bytes;
+    }
+  } catch (error) {
+    if (!(error instanceof StoreDamagedError)) throw error;
+    return run.bytes;
+  }
+  return Math.min(bytes, run.bytes);
+}

@@ -1,0 +1,146 @@
+/** Answers reads from the store's state as it is at that moment. Nothing here waits, so no file is removed under a read. */
+import { threshold } from '../../base/thresholds.ts';
+import { StoreDamagedError } from '../errors.ts';
+import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
+import { RangeSet } from '../overlay/range-set.ts';
+import { KeyBytes } from './key-bytes.ts';
+import { firstAfter, touches } from './key-ranges.ts';
+import { RECORDS_FIRST, type Stripe } from './layout.ts';
+import type { Manifest } from './manifest.ts';
+import { MergedRuns, type RunCursor } from './merged-runs.ts';
+import type { OpenFiles } from './open-files.ts';
+import { damagedFrom } from './sorted-file.ts';
+
+/** So many deletions in a row are remembered as an empty stretch, so that the head of a queue is cheap to read. */
+const REMEMBERED_MIN = threshold('storage.remembered-deletions', 32, 2);
+/** Each flush of the stripe forgets that, so more of them in a row are merged away. */
+const MERGED_MIN = threshold('storage.merged-deletions', 20_000, 4);
+/** Passing a deleted range takes about as long as passing so many deletions. */
+const GAP_COST = 16;
+
+/** `entry` has the value, for who wants it. Returns false to end the walk. */
+export type EntryVisitor = (key: ByteKey, entry: Pick<RunCursor, 'value'>) => boolean;
+
+const sought = new KeyBytes();
+
+export class StoreReader {
+  readonly #state: Pick<Manifest, 'stripes' | 'records'>;
+  readonly #files: OpenFiles;
+  readonly #wantClean: (stripe: Stripe) => void;
+  /** A stripe that changes is another object. */
+  readonly #empty = new WeakMap<Stripe, RangeSet>();
+  /** Walks that are under way, one within the other, and the stretches that they have found empty. */
+  #walks = 0;
+  readonly #found: [Stripe, KeyRange][] = [];
+
+  constructor(state: Pick<Manifest, 'stripes' | 'records'>, files: OpenFiles, wantClean: (stripe: Stripe) => void) {
+    this.#state = state;
+    this.#files = files;
+    this.#wantClean = wantClean;
+  }
+
+  get(key: ByteKey): Buffer | undefined {
+    const { stripes, records } = this.#state;
+    const stripe = stripes[firstAfter(stripes, key)];
+    if (stripe === undefined) {
+      const record = records.get(key);
+      return record === undefined ? undefined : Buffer.from(record);
+    }
+    sought.of(key).hashed();
+    for (const run of stripe.runs) {
+      if (key < run.lo || key >= run.hi) continue;
+      let file = this.#files.loaded(run.file);
+      if (file === undefined) {
+        const wanted = { lo: key, hi: `${key}\0` };
+        if (!touches(run.file.extents, wanted)) continue;
+        file = this.#files.open(run.file, wanted);
+      }
+      const value = file.get(key, sought);
+      if (value !== undefined) return value ?? undefined;
+      if (file.deletedIn(run)?.has(key) === true) return undefined;
+    }
+    return undefined;
+  }
+
+  walk(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: EntryVisitor): void {
+    if (lo >= hi) return;
+    this.#walks += 1;
+    try {
+      this.#walk(lo, hi, reverse, visit);
+    } finally {
+      this.#walks -= 1;
+      // Not under the cursors of an outer walk: some would pass over the stretch, and others not.
+      if (this.#walks === 0 && this.#found.length > 0)
+        for (const [stripe, range] of this.#found.splice(0)) this.#noteEmpty(stripe, range);
+    }
+  }
+
+  #walk(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: EntryVisitor): void {
+    const { stripes } = this.#state;
+    const range = { lo, hi };
+    const hasRecords = hi > RECORDS_FIRST;
+    if (reverse && hasRecords && !this.#walkRecords(range, true, visit)) return;
+    let place = Math.min(firstAfter(stripes, reverse ? hi : lo), stripes.length - 1);
+    for (let stripe = stripes[place]; stripe !== undefined; stripe = stripes[place]) {
+      const within = common(stripe, range);
+      if (within !== null && !this.#walkStripe(stripe, within, reverse, visit)) return;
+      if (reverse ? stripe.lo <= lo : stripe.hi >= hi) break;
+      place += reverse ? -1 : 1;
+    }
+    if (!reverse && hasRecords) this.#walkRecords(range, false, visit);
+  }
+
+  /** Where keys cannot be read, the first of those that there may be. */
+  firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
+    let first: ByteKey | undefined;
+    try {
+      this.walk(lo, hi, false, (key) => {
+        first = key;
+        return false;
+      });
+      return first;
+    } catch (error) {
+      if (!(error instanceof StoreDamagedError)) throw error;
+      const damaged = damagedFrom(error);
+      return this.firstKey(lo, damaged) ?? damaged;
+    }
+  }
+
+  #walkStripe(stripe: Stripe, range: KeyRange, reverse: boolean, visit: EntryVisitor): boolean {
+    const merged = new MergedRuns(this.#files, stripe.runs, range, reverse, this.#empty.get(stripe));
+    let found: ByteKey | null = null;
+    let passed = 0;
+    let gaps = 0;
+    for (let entry = merged.next(); ; entry = merged.next()) {
+      if (entry?.isDeleted) {
+        passed += 1;
+        continue;
+      }
+      const key = entry?.key ?? null;
+      passed += GAP_COST * (merged.gaps - gaps);
+      gaps = merged.gaps;
+      if (passed >= REMEMBERED_MIN.value) {
+        const [below, above] = reverse ? [key, found] : [found, key];
+        this.#found.push([stripe, { lo: below === null ? range.lo : `${below}\0`, hi: above ?? range.hi }]);
+        if (passed >= MERGED_MIN.value) this.#wantClean(stripe);
+      }
+      if (entry === null) return true;
+      if (!visit(key as ByteKey, entry)) return false;
+      found = key;
+      passed = 0;
+    }
+  }
+
+  #noteEmpty(stripe: Stripe, { lo, hi }: KeyRange): void {
+    const empty = this.#empty.get(stripe) ?? new RangeSet();
+    empty.add(lo, hi);
+    this.#empty.set(stripe, empty);
+  }
+
+  #walkRecords({ lo, hi }: KeyRange, reverse: boolean, visit: EntryVisitor): boolean {
+    const { records } = this.#state;
+    const keys = [...records.keys()].filter((key) => lo <= key && key < hi).sort();
+    if (reverse) keys.reverse();
+    return keys.every((key) => visit(key, { value: () => Buffer.from(records.get(key) as Buffer) }));
+  }
+}
