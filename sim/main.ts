@@ -14,7 +14,7 @@ interface PinnedSeed {
   readonly why: string;
 }
 
-const SEED_BOUND = 2 ** 31;
+const SEED_BOUND = 2 ** 32;
 /** A line of progress for each so many seeds. */
 const PROGRESS_SEEDS = 500;
 
@@ -25,7 +25,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (options.seed !== null) return await one(options, options.seed);
-  const from = options.from ?? randomInt(SEED_BOUND);
+  const from = options.from ?? randomInt(SEED_BOUND / 2);
   const fresh = Array.from({ length: options.seeds }, (_, i) => (from + i) % SEED_BOUND);
   const pinned = options.pinned || options.from === null ? pinnedSeeds().map(({ seed }) => seed) : [];
   const isWanted = (seed: number): boolean => options.focus === undefined || focusNameOf(seed) === options.focus;

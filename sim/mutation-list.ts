@@ -5,6 +5,7 @@ import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
+import { STORE_MUTATIONS } from './store-mutations.ts';
 
 const TURN = 'src/tablet/turn-driver.ts';
 const RECOVERED = 'src/tablet/replicas/recovered-state.ts';
@@ -18,6 +19,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ORDER_MUTATIONS,
   ...DISK_MUTATIONS,
   ...RESHAPE_MUTATIONS,
+  ...STORE_MUTATIONS,
   {
     name: 'cache-keeps-a-written-key',
     focus: 'disks',

@@ -13,5 +13,7 @@ export interface Mutation {
   readonly focus?: FocusName;
   /** In place of seeds: the tests of `lasting-faults.slow.test.ts` whose names match, for a mistake that costs only time, or that seeds rarely meet. */
   readonly lasting?: string;
+  /** In place of seeds: all tests of this file. */
+  readonly testFile?: string;
   readonly edits: readonly Edit[];
 }

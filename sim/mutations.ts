@@ -55,11 +55,12 @@ async function firstFailure({ edits, focus }: Mutation, lastSeed: number): Promi
 }
 
 /** The name of the first test that fails. */
-async function firstFailingTest(edits: readonly Edit[], testNamePattern: string): Promise<string | undefined> {
+async function firstFailingTest(mutation: Mutation): Promise<string | undefined> {
+  const { edits, lasting = '', testFile = 'sim/lasting-faults.slow.test.ts' } = mutation;
   const options = { config: false, root: ROOT, watch: false, testTimeout: 300_000 } as const;
   const vitest = await createVitest(
     'test',
-    { ...options, reporters: [{}], include: ['sim/lasting-faults.slow.test.ts'], testNamePattern },
+    { ...options, reporters: [{}], include: [testFile], testNamePattern: lasting, bail: 1 },
     { plugins: [pluginOf(edits)] },
   );
   const { exitCode } = process;
@@ -76,8 +77,8 @@ const unknown = positionals.find((wanted) => !MUTATIONS.some(({ name }) => name 
 if (unknown !== undefined) throw new Error(`sim/mutation-list.ts has no mutation ${unknown}`);
 for (const mutation of MUTATIONS) {
   if (positionals.length > 0 && !positionals.includes(mutation.name)) continue;
-  if (mutation.lasting !== undefined) {
-    const test = await firstFailingTest(mutation.edits, mutation.lasting);
+  if (mutation.lasting !== undefined || mutation.testFile !== undefined) {
+    const test = await firstFailingTest(mutation);
     if (test === undefined) process.exitCode = 1;
     console.log(`| \`${mutation.name}\` | | ${test ?? 'NOT CAUGHT'} |`);
     continue;

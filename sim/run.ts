@@ -16,7 +16,7 @@ import { Client } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
-import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
+import { applySizes, drawStoreSizes, drawSwarm, LSM_SEED_FIRST, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
 import { EventKind } from './world/scheduler.ts';
 import { withSeededCrypto } from './world/seeded-crypto.ts';
@@ -90,7 +90,8 @@ class Run {
     this.#options = options;
     const prng = new Prng(options.seed);
     const focus = focusOf(options.seed);
-    const swarm = drawSwarm(prng.fork(), focus.shape);
+    const storeSizes = options.seed >= LSM_SEED_FIRST ? drawStoreSizes(prng.fork()) : null;
+    const swarm = { ...drawSwarm(prng.fork(), focus.shape), storeSizes };
     const drawn = drawSchedule(prng.fork(), swarm, focus);
     applySizes(swarm);
     this.#schedule = options.schedule ?? drawn;

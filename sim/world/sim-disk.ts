@@ -4,7 +4,7 @@
  * as it was, as it should be, or (without power) garbled, and each other call done or not done. The kernel writes whole blocks, so
  * the other sectors of a write's first block may be garbled, too.
  */
-import type { Disk, DiskFile } from '../../src/base/disk.ts';
+import type { Disk, DiskFile, ReadOnlyFile } from '../../src/base/disk.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { EventKind, type Lane, type Scheduler, type SimEvent } from './scheduler.ts';
 
@@ -40,6 +40,7 @@ export class SimDisk {
   observer: DiskObserver | null = null;
   /** Called before each call that changes something: crash points. */
   onChange: (() => void) | null = null;
+  onReplaced: ((path: string, contents: Buffer) => void) | null = null;
   /** Another program has taken all that is free. */
   isFull = false;
   /** An operator may enlarge it. */
@@ -62,7 +63,11 @@ export class SimDisk {
   /** A write that has failed can be read all the same, from the cache. This takes it away again. */
   #dropCache: (() => void) | null = null;
 
-  constructor(scheduler: Scheduler, prng: Prng, shape: DiskShape) {
+  readonly #volume: SimDisk | null;
+
+  /** `volume`: the disk whose space it uses, and which counts it in `storeBytes`. */
+  constructor(scheduler: Scheduler, prng: Prng, shape: DiskShape, volume: SimDisk | null = null) {
+    this.#volume = volume;
     this.#scheduler = scheduler;
     this.#prng = prng;
     this.#shape = shape;
@@ -75,6 +80,7 @@ export class SimDisk {
   }
 
   get freeBytes(): number {
+    if (this.#volume !== null) return this.#volume.freeBytes;
     return this.isFull ? 0 : Math.max(0, this.size_bytes - this.usedBytes);
   }
 
@@ -90,17 +96,27 @@ export class SimDisk {
         await this.#change(lane, () => this.#create(path, size));
         return this.#handle(lane, path);
       },
+      writeFile: async (path, pieces) => {
+        const data = Buffer.concat(pieces);
+        // In two steps, between which a crash leaves a file of zeros.
+        await this.#change(lane, () => this.#create(path, data.length));
+        await this.#change(lane, () => data.copy(this.#file(path).data));
+        this.#scheduler.hash.bytes(data);
+      },
+      openToRead: (path) => this.reader(lane, path),
       readFile: (path) => this.#read(lane, () => Buffer.from(this.#file(path).data)),
       replaceFile: (path, contents) => {
         const copy = Buffer.from(contents);
         return this.#change(lane, () => {
+          if (this.#volume?.isFull) throw failure('ENOSPC');
           this.files.set(path, { data: copy, writing: null });
+          this.onReplaced?.(path, copy);
         });
       },
       rename: (from, to) =>
         this.#change(lane, () => {
           this.files.set(to, this.#file(from));
-          this.files.delete(from);
+          if (from !== to) this.files.delete(from);
         }),
       remove: (path) =>
         this.#change(lane, () => {
@@ -266,6 +282,18 @@ export class SimDisk {
     if (this.files.has(path)) throw failure('EEXIST');
     if (this.isFull || size > this.freeBytes) throw failure('ENOSPC');
     this.files.set(path, { data: Buffer.alloc(size), writing: null });
+  }
+
+  /** Without a lane it is for oracles, which only read at once. */
+  reader(lane: Lane | null, path: string): ReadOnlyFile {
+    const file = this.#file(path);
+    const readNow = (position: number, length: number): Buffer =>
+      Buffer.from(file.data.subarray(position, position + length));
+    return {
+      readNow,
+      read: (position, length) => this.#read(lane as Lane, () => readNow(position, length)),
+      close: () => undefined,
+    };
   }
 
   #handle(lane: Lane, path: string): DiskFile {

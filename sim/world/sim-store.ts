@@ -6,9 +6,17 @@
  * Its file grows into the machine's disk and never shrinks: what deletions free is used again by later puts. Deletions and the
  * records of replicas live on a reserve, and fail only while another program has filled the disk.
  */
+import type { Clock } from '../../src/base/clock.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { StoreDamagedError, StoreFullError } from '../../src/storage/errors.ts';
-import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from '../../src/storage/ordered-store.ts';
+import {
+  type ByteKey,
+  type KeyRange,
+  type OrderedStore,
+  rangeOfKey,
+  type StoreChange,
+  type Visitor,
+} from '../../src/storage/ordered-store.ts';
 import { EventKind, type Lane, type Scheduler } from './scheduler.ts';
 import type { SimDisk } from './sim-disk.ts';
 import { SortedKeys } from './sorted-keys.ts';
@@ -23,7 +31,24 @@ export interface StoreShape {
   readonly changes_max: number;
 }
 
-export class SimStore {
+/** What machines, faults and oracles know of a store. */
+export interface MachineStore {
+  readonly fileBytes: number;
+  /** Called before each change: crash points. */
+  onChange: (() => void) | null;
+  /** A value may outlast a crash from now on. */
+  onPut: (key: ByteKey, value: Buffer) => void;
+  stalledUntil_ms: number;
+  readonly isRotten: boolean;
+  rot(count: number): void;
+  lose(): void;
+  snapshot(): Map<string, Buffer>;
+  restore(snapshot: ReadonlyMap<string, Buffer>): void;
+  crash(): void;
+  open(lane: Lane, clock: Clock): OrderedStore | Promise<OrderedStore>;
+}
+
+export class SimStore implements MachineStore {
   fileBytes = 0;
   onChange: (() => void) | null = null;
   /** A value has become visible. */
@@ -85,11 +110,11 @@ export class SimStore {
     this.crash();
   }
 
-  forProcess(lane: Lane): OrderedStore {
+  open(lane: Lane): OrderedStore {
     return {
       freeBytes: () => Promise.resolve(this.#disk.freeBytes),
       reusableBytes: () => (this.#disk.isFull ? 0 : this.fileBytes - this.#usedBytes),
-      damagedKeys: [...this.#unreadable],
+      damaged: [...this.#unreadable].map(rangeOfKey),
       get: (key) => {
         this.#check(key);
         const value = this.#visible.get(key);

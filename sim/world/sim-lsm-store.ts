@@ -1,0 +1,123 @@
+/**
+ * The real store of sorted files on a simulated machine. Its files are on a disk of their own that shares the machine's space, so that
+ * faults can aim at the store or at the log.
+ */
+import type { Clock } from '../../src/base/clock.ts';
+import type { Prng } from '../../src/base/prng.ts';
+import { LocalRunner } from '../../src/storage/lsm/local-runner.ts';
+import { LsmStore } from '../../src/storage/lsm/lsm-store.ts';
+import { decodeManifest, MANIFEST_NAME } from '../../src/storage/lsm/manifest.ts';
+import type { StoreSizes } from '../../src/storage/lsm/merger.ts';
+import { OpenFiles } from '../../src/storage/lsm/open-files.ts';
+import { StoreReader } from '../../src/storage/lsm/store-reader.ts';
+import type { ByteKey, OrderedStore } from '../../src/storage/ordered-store.ts';
+import type { Lane, Scheduler } from './scheduler.ts';
+import { type DiskShape, SimDisk } from './sim-disk.ts';
+import type { MachineStore } from './sim-store.ts';
+
+const FOLDER = '/store';
+const MANIFEST = `${FOLDER}/${MANIFEST_NAME}`;
+
+export class SimLsmStore implements MachineStore {
+  onPut: (key: ByteKey, value: Buffer) => void = () => undefined;
+  readonly #prng: Prng;
+  readonly #sizes: StoreSizes;
+  readonly #disk: SimDisk;
+  /** A key of each block whose bits were flipped, for as long as its owner has not met that. */
+  #rotten: ByteKey[] = [];
+
+  constructor(scheduler: Scheduler, prng: Prng, shape: DiskShape, sizes: StoreSizes, volume: SimDisk) {
+    this.#prng = prng;
+    this.#sizes = sizes;
+    this.#disk = new SimDisk(scheduler, prng.fork(), shape, volume);
+    this.#disk.onReplaced = (_, contents) => {
+      for (const [key, value] of decodeManifest(contents, 0).records) this.onPut(key, value);
+    };
+  }
+
+  get fileBytes(): number {
+    return this.#disk.usedBytes;
+  }
+
+  set onChange(listener: (() => void) | null) {
+    this.#disk.onChange = listener;
+  }
+
+  set stalledUntil_ms(until_ms: number) {
+    this.#disk.stalledUntil_ms = until_ms;
+  }
+
+  get isRotten(): boolean {
+    if (this.#rotten.length === 0) return false;
+    const { reader } = this.#durable();
+    this.#rotten = this.#rotten.filter((key) => isUnreadable(reader, key));
+    return this.#rotten.length > 0;
+  }
+
+  /** Flips a bit in up to `count` blocks. */
+  rot(count: number): void {
+    for (let left = count; left > 0 && this.#disk.files.has(MANIFEST); left -= 1) {
+      const { stripes, files } = this.#durable();
+      const runs = stripes.flatMap((stripe) => stripe.runs).filter(({ entries }) => entries > 0);
+      if (runs.length === 0) return;
+      const run = this.#prng.pick(runs);
+      const { index } = files.open(run.file, run);
+      const [first, end] = index.blocksOf(run);
+      if (first === end) continue;
+      const block = first + this.#prng.below(end - first);
+      const { data } = this.#disk.files.get(files.pathOf(run.file)) as { data: Buffer };
+      const { lo, hi } = index.rangeOf(block);
+      data.writeUInt8(data.readUInt8(index.positionOf(block)) ^ (1 << left), index.positionOf(block));
+      this.#rotten.push(lo, hi.slice(0, -1));
+    }
+  }
+
+  /** As a process would find it that started now. */
+  #durable() {
+    const manifest = decodeManifest((this.#disk.files.get(MANIFEST) as { data: Buffer }).data, 0);
+    const disk = { openToRead: (path: string) => this.#disk.reader(null, path) };
+    const files = new OpenFiles({ disk, folder: FOLDER, indexBytesMax: Infinity, descriptorsMax: Infinity });
+    return { stripes: manifest.stripes, files, reader: new StoreReader(manifest, files, () => undefined) };
+  }
+
+  lose(): void {
+    this.restore(new Map());
+  }
+
+  snapshot(): Map<string, Buffer> {
+    return this.#disk.snapshot();
+  }
+
+  restore(snapshot: ReadonlyMap<string, Buffer>): void {
+    this.#rotten = [];
+    this.#disk.restore(snapshot);
+  }
+
+  crash(): void {
+    this.#disk.crash(false);
+  }
+
+  open(lane: Lane, clock: Clock): Promise<OrderedStore> {
+    const disk = this.#disk.forProcess(lane);
+    return LsmStore.open({
+      disk,
+      folder: FOLDER,
+      clock,
+      runner: new LocalRunner(disk, () => new Promise<void>((resolve) => clock.after(0, resolve))),
+      sizes: this.#sizes,
+      freeBytes: () => Promise.resolve(this.#disk.freeBytes),
+      indexBytesMax: this.#sizes.fileBytes,
+      descriptorsMax: 4,
+      checkedBytesMax: Number.POSITIVE_INFINITY,
+    });
+  }
+}
+
+function isUnreadable(reader: StoreReader, key: ByteKey): boolean {
+  try {
+    reader.walk(key, `${key}\0`, false, (_, entry) => entry.value(false).length < 0);
+    return false;
+  } catch {
+    return true;
+  }
+}
