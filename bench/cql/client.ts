@@ -140,7 +140,10 @@ function timestamp(): Buffer {
 }
 
 export function textValue(text: string): Buffer {
-  const bytes = Buffer.from(text);
+  return bytesValue(Buffer.from(text));
+}
+
+export function bytesValue(bytes: Buffer): Buffer {
   return Buffer.concat([int(bytes.length), bytes]);
 }
 

@@ -1,5 +1,5 @@
 /** The disk space of a CQL time series with a TTL: 60 partitions that are written in turn, 50 rows to a batch, 41 bytes of values a row. */
-import { intValue, textValue } from '../cql/client.ts';
+import { bytesValue, intValue, textValue } from '../cql/client.ts';
 import { CqlSession } from '../cql/session.ts';
 import { inTurns, type Part, storeBytes } from './part.ts';
 
@@ -49,5 +49,5 @@ function rowOf(sensor: number, second: number): Buffer[] {
   temp.writeDoubleBE(Math.round(150 + Math.random() * 100) / 10);
   hum.writeFloatBE(Math.round(300 + Math.random() * 400) / 10);
   const ticket = intValue(Math.floor(Math.random() * 100_000));
-  return [textValue(`sensor-${sensor}`), intValue(1), at, temp, hum, textValue('ok'), ticket];
+  return [textValue(`sensor-${sensor}`), intValue(1), ...[at, temp, hum].map(bytesValue), textValue('ok'), ticket];
 }
