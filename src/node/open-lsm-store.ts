@@ -21,10 +21,12 @@ export interface LsmOpening {
   /** Without it, everything is written by the caller's thread. */
   readonly threadCode?: StoreThreadCode;
   readonly sizes?: StoreSizes;
+  /** Nothing on the disk changes. The folder must be there. */
+  readonly isReadOnly?: boolean;
 }
 
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
-  const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES } = opening;
+  const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES, isReadOnly = false } = opening;
   const disk = new RealDisk();
   const local = new LocalRunner(disk, nextTurn);
   return LsmStore.open({
@@ -37,5 +39,6 @@ export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<
     indexBytesMax: INDEX_BYTES_MAX,
     descriptorsMax: DESCRIPTORS_MAX,
     checkedBytesMax,
+    isReadOnly,
   });
 }

@@ -310,3 +310,17 @@ test('the store of a later version is left alone', async () => {
   await expect(rig.open()).rejects.toThrow(StorageVersionError);
   expect(rig.runFiles).toHaveLength(1);
 });
+
+test('a store that is opened for reading stays as it is, with its garbage and what a crash has left', async () => {
+  const rig = await loaded(200);
+  await rig.store.close();
+  await rig.open({ freeBytes: async () => 0 });
+  await rig.write({ entries: deletions(numbers(0, 150)) });
+  await rig.store.close();
+  await rig.disk.writeFile(`${FOLDER}/99-0.run`, [Buffer.alloc(9)]);
+  rig.onChange = vi.fn();
+  const { store } = await rig.open({ isReadOnly: true });
+  await rig.quiet();
+  expect(scanned(store)).toEqual(sorted(rig.expected));
+  expect(rig.onChange).not.toHaveBeenCalled();
+});

@@ -54,6 +54,8 @@ export interface LsmStoreOptions {
   readonly descriptorsMax: number;
   /** A larger store is not checked when it is opened. */
   readonly checkedBytesMax: number;
+  /** Nothing on the disk changes: there is no merge, what a crash has left stays, and nobody may write. */
+  readonly isReadOnly?: boolean;
 }
 
 /** What one write does. The files of each list of changes lie above those of the list before. */
@@ -91,7 +93,10 @@ export class LsmStore implements OrderedStore {
     const { disk, folder, clock } = options;
     const files = new OpenFiles(options);
     try {
-      const store = new LsmStore(options, await StoreState.open(disk, folder, files, clock.monotonic_ms()), files);
+      if (!options.isReadOnly) await StoreState.prepare(disk, folder);
+      const state = await StoreState.read(disk, folder, files, clock.monotonic_ms());
+      const store = new LsmStore(options, state, files);
+      await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers());
       if (!store.isUnchecked) await store.#check();
       void store.#merger.wake();
       return store;
@@ -161,6 +166,7 @@ export class LsmStore implements OrderedStore {
     mayRest: MayRest = () => false,
   ): Promise<void> {
     assert(!this.#isClosed && this.#writing === null, 'one write at a time, on an open store');
+    assert(!this.#options.isReadOnly, 'a store that was opened for reading is not written');
     const changes = entries instanceof TableChanges ? entries : [...entries];
     const last = trailer.map(([key, value]) => storeChange(key, value));
     const isRecord = ({ key }: StoreChange): boolean => key >= RECORDS_FIRST;

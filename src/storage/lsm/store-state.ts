@@ -51,22 +51,30 @@ export class StoreState {
     this.#measure();
   }
 
-  /** Makes an empty store where there is none, and removes what a crash has left. Throws `DamagedError` for its manifest. */
-  static async open(disk: Disk, folder: string, files: OpenFiles, now_ms: number): Promise<StoreState> {
+  /** Makes an empty store where there is none, and makes durable the manifest of one that is there. */
+  static async prepare(disk: Disk, folder: string): Promise<void> {
     await disk.makeFolder(folder);
     const names = await disk.list(folder);
-    const runs = names.filter((name) => RUN_NAME.test(name));
     const path = `${folder}/${MANIFEST_NAME}`;
-    if (!names.includes(MANIFEST_NAME)) {
-      if (runs.length > 0) throw new DamagedError('its manifest is missing');
-      await disk.replaceFile(path, encodeManifest({ nextJob: 1, stripes: EMPTY_STRIPES, records: new Map() }));
-    }
     // The last process may have ended between renaming the manifest and syncing its folder.
-    await disk.rename(path, path);
-    const state = new StoreState(disk, folder, files, await disk.readFile(path), now_ms);
-    const named = new Set([...filesOf(state.stripes).keys()].map(({ name }) => name));
-    for (const name of runs) if (!named.has(name)) await disk.remove(`${folder}/${name}`);
-    return state;
+    if (names.includes(MANIFEST_NAME)) await disk.rename(path, path);
+    else if (!isLsmFolder(names)) await disk.replaceFile(path, emptyManifest());
+  }
+
+  /** Changes nothing on the disk. Throws `DamagedError` for its manifest. */
+  static async read(disk: Disk, folder: string, files: OpenFiles, now_ms: number): Promise<StoreState> {
+    const names = await disk.list(folder);
+    const hasManifest = names.includes(MANIFEST_NAME);
+    if (!hasManifest && isLsmFolder(names)) throw new DamagedError('its manifest is missing');
+    const stored = hasManifest ? await disk.readFile(`${folder}/${MANIFEST_NAME}`) : emptyManifest();
+    return new StoreState(disk, folder, files, stored, now_ms);
+  }
+
+  /** Removes what a crash has left. Before the first job. */
+  async removeLeftovers(): Promise<void> {
+    const named = new Set([...filesOf(this.stripes).keys()].map(({ name }) => name));
+    for (const name of await this.#disk.list(this.#folder))
+      if (RUN_NAME.test(name) && !named.has(name)) await this.#disk.remove(`${this.#folder}/${name}`);
   }
 
   /**
@@ -142,4 +150,8 @@ export class StoreState {
   #measure(): void {
     this.bytes = [...filesOf(this.stripes).keys()].reduce((sum, { bytes }) => sum + bytes, this.#stored.length);
   }
+}
+
+function emptyManifest(): Buffer {
+  return encodeManifest({ nextJob: 1, stripes: EMPTY_STRIPES, records: new Map() });
 }
