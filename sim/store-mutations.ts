@@ -27,7 +27,10 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake(
     'damaged-block-counts-as-empty',
     'sorted-file.ts',
-    'this.#contentsOf(block) ?? this.#fail(block, range)',
-    'this.#contentsOf(block) ?? Buffer.alloc(0)',
+    'this.#fail(block, rangeOfKey(text));',
+    'return undefined;',
   ),
+  mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),
+  mistake('skip-counts-deletions', 'file-index.ts', ' - this.#between(first, end, Column.tombstones);', ';'),
+  mistake('skip-passes-newer-entries', 'merged-runs.ts', 'current.skip(end, most)', 'current.skip(this.#hi, most)'),
 ];

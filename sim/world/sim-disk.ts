@@ -287,11 +287,11 @@ export class SimDisk {
   /** Without a lane it is for oracles, which only read at once. */
   reader(lane: Lane | null, path: string): ReadOnlyFile {
     const file = this.#file(path);
-    const readNow = (position: number, length: number): Buffer =>
+    const read = (position: number, length: number): Buffer =>
       Buffer.from(file.data.subarray(position, position + length));
     return {
-      readNow,
-      read: (position, length) => this.#read(lane as Lane, () => readNow(position, length)),
+      readNow: (position, into) => read(position, into.length).copy(into),
+      read: (position, length) => this.#read(lane as Lane, () => read(position, length)),
       close: () => undefined,
     };
   }

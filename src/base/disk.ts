@@ -28,10 +28,10 @@ export interface Disk {
   remove(path: string): Promise<void>;
 }
 
-/** Both reads give up to `length` bytes, which the caller owns; fewer at the end of the file. */
+/** Both reads give fewer bytes at the end of the file. */
 export interface ReadOnlyFile {
-  /** Stops the caller's thread for as long as the disk takes. */
-  readNow(position: number, length: number): Buffer;
+  /** Fills `into`, and returns how many bytes that were. It stops the caller's thread for as long as the disk takes. */
+  readNow(position: number, into: Buffer): number;
   read(position: number, length: number): Promise<Buffer>;
   /** Not during a `read`. */
   close(): void;

@@ -177,14 +177,11 @@ class RealReadOnlyFile implements ReadOnlyFile {
     this.#descriptor = descriptor;
   }
 
-  readNow(position: number, length: number): Buffer {
-    const buffer = Buffer.allocUnsafe(length);
-    for (let filled = 0; filled < length; ) {
-      const bytes = fs.readSync(this.#descriptor, buffer, filled, length - filled, position + filled);
-      if (bytes === 0) return buffer.subarray(0, filled);
-      filled += bytes;
-    }
-    return buffer;
+  readNow(position: number, into: Buffer): number {
+    let filled = 0;
+    for (let bytes = -1; bytes !== 0 && filled < into.length; filled += bytes)
+      bytes = fs.readSync(this.#descriptor, into, filled, into.length - filled, position + filled);
+    return filled;
   }
 
   async read(position: number, length: number): Promise<Buffer> {

@@ -74,14 +74,18 @@ export class MemoryDisk implements Disk {
     const contents = this.files.get(path);
     if (contents === undefined) throw failure('ENOENT');
     contents.handles += 1;
-    const readNow = (position: number, length: number): Buffer => {
+    const read = (position: number, length: number): Buffer => {
       if (this.failReads !== null && path.includes(this.failReads)) throw failure('EIO');
       return Buffer.from(contents.visible.subarray(position, position + length));
     };
     const close = (): void => {
       contents.handles -= 1;
     };
-    return { readNow, read: async (position, length) => readNow(position, length), close };
+    return {
+      readNow: (position, into) => read(position, into.length).copy(into),
+      read: async (position, length) => read(position, length),
+      close,
+    };
   }
 
   get freeBytes(): number {

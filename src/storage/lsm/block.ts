@@ -7,12 +7,14 @@
 import { crc32 } from 'node:zlib';
 import { copyBytes } from '../../base/copy-bytes.ts';
 import { lazyPackage } from '../../base/lazy-package.ts';
-import { getVarint, putVarint } from '../varint.ts';
-import { KeyBytes } from './key-bytes.ts';
+import { putVarint } from '../varint.ts';
+import type { KeyBytes } from './key-bytes.ts';
 
-const TRAILER_BYTES = 5;
+export const TRAILER_BYTES = 5;
 const PLAIN = 0;
 const LZ4 = 1;
+/** The plain length. */
+export const LZ4_HEADER_BYTES = 4;
 const COMPRESSED_BYTES_MIN = 128;
 /** A larger value would stop the serving thread at each read. */
 export const COMPRESSED_BYTES_MAX = 1024 * 1024;
@@ -45,13 +47,22 @@ export function checkedBody(stored: Buffer, salt: number, position: number): Buf
   const end = stored.length - TRAILER_BYTES;
   if (end < 0) return null;
   const body = stored.subarray(0, end);
-  return checksumOf(body, stored[end] as number, salt, position) === stored.readUInt32LE(end + 1) ? body : null;
+  return hasChecksum(stored, body, salt, position) ? body : null;
+}
+
+/** `body` is `stored` without its trailer. */
+export function hasChecksum(stored: Buffer, body: Buffer, salt: number, position: number): boolean {
+  return checksumOf(body, stored[body.length] as number, salt, position) === stored.readUInt32LE(body.length + 1);
+}
+
+export function isCompressed(stored: Buffer): boolean {
+  return stored[stored.length - TRAILER_BYTES] === LZ4;
 }
 
 /** The contents, which may be a view of `stored`; null when it is damaged. */
 export function openBlock(stored: Buffer, salt: number, position: number): Buffer | null {
   const body = checkedBody(stored, salt, position);
-  return body === null || stored[body.length] === PLAIN ? body : lz4().uncompressSync(body);
+  return body !== null && isCompressed(stored) ? lz4().uncompressSync(body) : body;
 }
 
 function checksumOf(body: Buffer, kind: number, salt: number, position: number): number {
@@ -73,47 +84,4 @@ export function putEntry(
   at = putVarint(out, at, value === null ? 0 : value.length + 1);
   for (let from = shared; from < key.length; from += 1, at += 1) out[at] = key.bytes[from] as number;
   return value === null ? at : copyBytes(value, 0, value.length, out, at);
-}
-
-/** Walks through the entries of a block whose checksum was right. */
-export class EntryReader {
-  readonly key = new KeyBytes();
-  /** The value is contents[valueAt, at); -1 for a deletion. */
-  valueAt = -1;
-  at = 0;
-  #contents: Buffer = this.key.bytes;
-
-  open(contents: Buffer): this {
-    this.#contents = contents;
-    this.at = 0;
-    return this;
-  }
-
-  /** False at the end. */
-  next(): boolean {
-    const contents = this.#contents;
-    if (this.at === contents.length) return false;
-    const { key } = this;
-    const shared = this.#number();
-    key.length = shared + this.#number();
-    const valueCode = this.#number();
-    let { at } = this;
-    for (let to = shared; to < key.length; to += 1, at += 1) key.bytes[to] = contents[at] as number;
-    this.valueAt = valueCode === 0 ? -1 : at;
-    this.at = valueCode === 0 ? at : at + valueCode - 1;
-    return true;
-  }
-
-  /** Goes on to the first entry that is not before `sought`. False when there is none. */
-  seek(sought: KeyBytes): boolean {
-    while (this.next()) if (sought.compare(this.key.bytes, 0, this.key.length) <= 0) return true;
-    return false;
-  }
-
-  #number(): number {
-    const first = this.#contents[this.at] as number;
-    if (first >= 0x80) return getVarint(this.#contents, this, this.#contents.length);
-    this.at += 1;
-    return first;
-  }
 }

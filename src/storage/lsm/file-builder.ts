@@ -23,11 +23,11 @@ export class FileBuilder {
   #key = new KeyBytes();
   #keyBefore = new KeyBytes();
   #last: ByteKey = '';
-  /** The open block. While it has one entry, `#lone` is that entry's value. */
+  /** The open block. While it is one value, `#loneBytes` is the length of that, and otherwise -1. */
   readonly #block: Buffer;
   #blockEnd = 0;
   #blockFirst: ByteKey = '';
-  #lone: Buffer | null = null;
+  #loneBytes = -1;
   /** The file so far, and the piece that is being filled. */
   readonly #pieces: Uint8Array[] = [];
   #chunk: Buffer = Buffer.alloc(0);
@@ -45,7 +45,7 @@ export class FileBuilder {
     return weightOf({ bytes: bytes + this.#index.bytes, rawBytes });
   }
 
-  /** Null deletes the key. Nobody may change the value until the file is written. */
+  /** Null deletes the key. Nobody may change a value of 256 KiB or more until the file is written; smaller ones are copied. */
   add(text: ByteKey, value: Buffer | null): void {
     const totals = this.#totals;
     assert(text > this.#last || totals.entries === 0, 'the keys of a file ascend');
@@ -62,7 +62,7 @@ export class FileBuilder {
     if (shared < PREFIX_BYTES && key.length > PREFIX_BYTES) this.#index.hashes.push(key.prefixHash);
     const isFirst = this.#blockEnd === 0;
     if (isFirst) this.#blockFirst = text;
-    this.#lone = isFirst ? value : null;
+    this.#loneBytes = isFirst && value !== null ? value.length : -1;
     this.#last = text;
     totals.entries += 1;
     if (value === null) totals.tombstones += 1;
@@ -86,7 +86,8 @@ export class FileBuilder {
   }
 
   #endBlock(): void {
-    if (this.#blockEnd > 0) this.#addBlock(this.#lone ?? this.#block.subarray(0, this.#blockEnd));
+    const end = this.#blockEnd;
+    if (end > 0) this.#addBlock(this.#block.subarray(this.#loneBytes < 0 ? 0 : end - this.#loneBytes, end));
     this.#blockEnd = 0;
   }
 

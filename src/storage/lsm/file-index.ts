@@ -79,11 +79,20 @@ export class FileIndex {
     let high = this.blocks;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const order = key.compare(this.#keys, this.#sum(middle, Column.firstKey), this.#sum(middle, Column.lastKey));
-      if (order > 0) low = middle + 1;
+      if (this.compareWithLast(key, middle) > 0) low = middle + 1;
       else high = middle;
     }
     return low;
+  }
+
+  /** How many blocks have a key before `key`. */
+  blocksBefore(key: KeyBytes): number {
+    const block = this.blockFrom(key);
+    return block < this.blocks && this.compareWithFirst(key, block) > 0 ? block + 1 : block;
+  }
+
+  compareWithLast(key: KeyBytes, block: number): number {
+    return key.compare(this.#keys, this.#sum(block, Column.firstKey), this.#sum(block, Column.lastKey));
   }
 
   compareWithFirst(key: KeyBytes, block: number): number {
@@ -92,9 +101,7 @@ export class FileIndex {
 
   /** The blocks first <= block < end are those that may have a key of the range. */
   blocksOf({ lo, hi }: KeyRange): [first: number, end: number] {
-    const first = this.blockFrom(bound.of(lo));
-    const last = this.blockFrom(bound.of(hi));
-    return [first, last < this.blocks && this.compareWithFirst(bound, last) > 0 ? last + 1 : last];
+    return [this.blockFrom(bound.of(lo)), this.blocksBefore(bound.of(hi))];
   }
 
   firstKey(block: number): ByteKey {
@@ -128,16 +135,19 @@ export class FileIndex {
     };
   }
 
+  /** The entries that are no deletions. */
+  valuesOf(first: number, end: number): number {
+    return this.#between(first, end, Column.entries) - this.#between(first, end, Column.tombstones);
+  }
+
   /** The block in which `column` has grown by `amount` since the start of block `first`; before `end` in any case. */
   blockAfter(first: number, end: number, column: 'bytes' | 'rawBytes', amount: number): number {
-    let low = first;
-    let high = end - 1;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#between(first, middle + 1, Column[column]) <= amount) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstOrLast(first, end, (block) => this.#between(first, block + 1, Column[column]) > amount);
+  }
+
+  /** The block that has value number `count`, from 1 and from the start of block `first`; before `end` in any case. */
+  blockWithValue(first: number, end: number, count: number): number {
+    return firstOrLast(first, end, (block) => this.valuesOf(first, block + 1) >= count);
   }
 
   #between(first: number, end: number, column: number): number {
@@ -147,4 +157,16 @@ export class FileIndex {
   #sum(block: number, column: number): number {
     return block < 0 ? 0 : this.#rows.getUint32((block * COLUMNS + column) * CELL_BYTES, true);
   }
+}
+
+/** The first block from which on `isReached` holds, or the last one before `end`. */
+function firstOrLast(first: number, end: number, isReached: (block: number) => boolean): number {
+  let low = first;
+  let high = end - 1;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (isReached(middle)) high = middle;
+    else low = middle + 1;
+  }
+  return low;
 }

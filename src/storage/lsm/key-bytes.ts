@@ -1,5 +1,5 @@
 /** A key as bytes, which is how blocks, indexes and filters compare it. */
-import { type ByteKey, KEY_BYTES_MAX } from '../ordered-store.ts';
+import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from '../ordered-store.ts';
 
 /**
  * Filters know the first bytes of each key too, so that a seek passes over the files that lack a collection or a partition. They are
@@ -60,7 +60,12 @@ function mixed(hash: number): number {
   return twice ^ (twice >>> 16);
 }
 
-/** Whether all keys of [lo, hi) begin with the same `PREFIX_BYTES`. */
-export function hasOnePrefix(lo: ByteKey, hi: ByteKey): boolean {
-  return lo.length >= PREFIX_BYTES && hi.startsWith(lo.slice(0, PREFIX_BYTES));
+const first = new KeyBytes();
+
+/** What the filter of a file with a key of the range has: the hash of its only key, or of the prefix of all. Null for a wider range. */
+export function filterHashOf({ lo, hi }: KeyRange): number | null {
+  if (hi.length === lo.length + 1 && hi === `${lo}\0`) return first.of(lo).hashed().hash;
+  if (lo.length < PREFIX_BYTES || hi.length < PREFIX_BYTES) return null;
+  for (let at = 0; at < PREFIX_BYTES; at += 1) if (lo.charCodeAt(at) !== hi.charCodeAt(at)) return null;
+  return first.of(lo).hashed().prefixHash;
 }

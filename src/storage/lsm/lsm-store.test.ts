@@ -35,9 +35,9 @@ function readsOf({ disk }: StoreRig): (read: () => unknown) => number {
     const file = open(path);
     return {
       ...file,
-      readNow(position, length) {
+      readNow(position, into) {
         count += 1;
-        return file.readNow(position, length);
+        return file.readNow(position, into);
       },
     };
   });

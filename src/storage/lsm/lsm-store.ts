@@ -137,19 +137,11 @@ export class LsmStore implements OrderedStore {
   }
 
   count(lo: ByteKey, hi: ByteKey): number {
-    let count = 0;
-    this.#open().walk(lo, hi, false, () => ++count > 0);
-    return count;
+    return this.#open().count(lo, hi);
   }
 
   keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
-    let found: ByteKey | undefined;
-    let left = index;
-    this.#open().walk(lo, hi, false, (key) => {
-      if (left-- === 0) found = key;
-      return found === undefined;
-    });
-    return found;
+    return this.#open().keyAt(lo, hi, index);
   }
 
   #open(): StoreReader {

@@ -4,6 +4,7 @@ import { common, type KeyRange } from '../ordered-store.ts';
 import { clipped, hullOf } from './key-ranges.ts';
 import { bytesOf, concerns, type MergeInput, type Run, type StoredFile, type Stripe } from './layout.ts';
 import type { OpenFiles } from './open-files.ts';
+import { RunCursor } from './run-cursor.ts';
 
 /** What a deletion takes itself, about. */
 const TOMBSTONE_BYTES = 16;
@@ -47,7 +48,7 @@ function contentsOf(files: OpenFiles, stored: StoredFile, bounds: KeyRange): Con
   const file = files.open(stored, hull);
   const [first, end] = file.index.blocksOf(hull);
   // One block may reach across a stripe for which it has nothing.
-  const isAcross = end === first + 1 && file.entriesOf(first, hull).keys.length === 0;
+  const isAcross = end === first + 1 && new RunCursor(file, hull, [], false).key === null;
   const { tombstones, ...amount } = file.index.totalsOf(first, isAcross ? first : end);
   const deleted = clipped(file.index.deleted, hull);
   const bytes = deleted.reduce((sum, { lo, hi }) => sum + lo.length + hi.length, amount.bytes);

@@ -1,8 +1,15 @@
-/** The indexes and descriptors of the files that are read. Both are bounded, and come back when they are needed again. */
+/** The indexes, descriptors and blocks of the files that are read. All are bounded, and come back when they are needed again. */
 import type { Disk, ReadOnlyFile } from '../../base/disk.ts';
 import type { KeyRange } from '../ordered-store.ts';
+import { BlockCache } from './block-cache.ts';
 import type { StoredFile } from './layout.ts';
 import { type FileSource, SortedFile } from './sorted-file.ts';
+
+/** The blocks of scans take this part of the memory for indexes besides. The kernel has more of them, compressed, a system call away. */
+const SCANNED_PART = 1 / 16;
+const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
+/** Single keys have the read cache above the store. Their blocks go to memory so small that it stays in the processor's cache. */
+const PROBED_BYTES = 16 * 1024;
 
 export interface OpenFilesOptions {
   readonly disk: Pick<Disk, 'openToRead'>;
@@ -18,6 +25,8 @@ interface Loaded {
 }
 
 export class OpenFiles implements FileSource {
+  readonly scanned: BlockCache;
+  readonly probed = new BlockCache(PROBED_BYTES);
   readonly #options: OpenFilesOptions;
   /** Both by name, and oldest first. */
   readonly #loaded = new Map<string, Loaded>();
@@ -26,6 +35,7 @@ export class OpenFiles implements FileSource {
 
   constructor(options: OpenFilesOptions) {
     this.#options = options;
+    this.scanned = new BlockCache(Math.min(SCANNED_BYTES_MAX, SCANNED_PART * options.indexBytesMax));
   }
 
   loaded(stored: StoredFile): SortedFile | undefined {
@@ -59,12 +69,11 @@ export class OpenFiles implements FileSource {
     return `${this.#options.folder}/${name}`;
   }
 
-  read(file: StoredFile, position: number, length: number): Buffer | null {
+  read(file: StoredFile, position: number, into: Buffer): boolean {
     try {
-      const bytes = (this.#descriptors.get(file.name) ?? this.#openDescriptor(file)).readNow(position, length);
-      return bytes.length === length ? bytes : null;
+      return (this.#descriptors.get(file.name) ?? this.#openDescriptor(file)).readNow(position, into) === into.length;
     } catch (error) {
-      if (isUnreadable(error)) return null;
+      if (isUnreadable(error)) return false;
       throw error;
     }
   }

@@ -1,31 +1,25 @@
 /** Reads one file. Every block is checked as it is read, and one that is wrong is an error for the keys that the index gives it. */
-import { copyBytes } from '../../base/copy-bytes.ts';
 import { StoreDamagedError } from '../errors.ts';
-import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
+import { type ByteKey, common, type KeyRange, rangeOfKey } from '../ordered-store.ts';
 import type { RangeSet } from '../overlay/range-set.ts';
-import { EntryReader, openBlock, saltOf } from './block.ts';
+import { openBlock, saltOf } from './block.ts';
+import { type BlockCache, NOT_CACHED, stage } from './block-cache.ts';
+import { EntryReader } from './entry-reader.ts';
 import { FileIndex } from './file-index.ts';
-import { KeyBytes } from './key-bytes.ts';
+import type { KeyBytes } from './key-bytes.ts';
 import { clipped, setOf } from './key-ranges.ts';
 import type { Run, StoredFile } from './layout.ts';
 
 export interface FileSource {
+  /** For the blocks of scans, and for those of single keys. */
+  readonly scanned: BlockCache;
+  readonly probed: BlockCache;
   pathOf(file: StoredFile): string;
-  /** Null when the file is gone or shorter, or the disk cannot read it. */
-  read(file: StoredFile, position: number, length: number): Buffer | null;
+  /** Fills `into`. False when the file is gone or shorter, or the disk cannot read it. */
+  read(file: StoredFile, position: number, into: Buffer): boolean;
 }
 
-/** Entries of one block. The value of entry n is contents[places[2n], places[2n + 1]), or deleted when that begins at -1. */
-export interface BlockEntries {
-  readonly keys: readonly ByteKey[];
-  readonly places: readonly number[];
-  /** Null for a block that is one value, and has not been read. */
-  readonly contents: Buffer | null;
-}
-
-const NO_PLACES = [0, 0];
 const reader = new EntryReader();
-const bound = new KeyBytes();
 
 export class SortedFile {
   readonly index: FileIndex;
@@ -33,9 +27,11 @@ export class SortedFile {
   readonly #source: FileSource;
   readonly #salt: number;
   readonly #deletedIn = new WeakMap<Run, RangeSet | null>();
-  /** Reads that follow each other are often of one block: a collection's record and its elements, or the pieces of a scan. */
-  #lastBlock = -1;
-  #lastContents: Buffer | null = null;
+  /** For each block, where the cache of scans has or had it. */
+  readonly #scannedAt: Float64Array;
+  /** Keys that are read one after the other are often neighbours. */
+  #probedBlock = -1;
+  #probedAt = NOT_CACHED;
 
   /** `wanted` are the keys for which it is opened, and for which an error is thrown when its index is damaged. */
   constructor(file: StoredFile, source: FileSource, wanted: KeyRange) {
@@ -45,6 +41,7 @@ export class SortedFile {
     const contents = this.#read(file.indexAt, file.bytes);
     if (contents === null) throw this.#damaged(wanted, 'its index cannot be read');
     this.index = new FileIndex(contents);
+    this.#scannedAt = new Float64Array(this.index.blocks);
   }
 
   /** The deleted ranges that count for a run of this file; null for none. */
@@ -66,46 +63,45 @@ export class SortedFile {
     const block = index.blockFrom(key);
     if (block === index.blocks || index.compareWithFirst(key, block) < 0) return undefined;
     if (index.isOneValue(block)) return this.valueOf(block);
-    const contents = this.#contentsOf(block) ?? this.#fail(block, { lo: text, hi: `${text}\0` });
-    if (!reader.open(contents).seek(key) || key.compare(reader.key.bytes, 0, reader.key.length) !== 0) return undefined;
-    return reader.valueAt < 0 ? null : copyOf(contents, reader.valueAt, reader.at);
+    const cache = this.#source.probed;
+    if (block !== this.#probedBlock || !cache.has(this.#probedAt)) {
+      this.#probedAt = this.#load(cache, block);
+      this.#probedBlock = block;
+      if (this.#probedAt === NOT_CACHED) this.#fail(block, rangeOfKey(text));
+    }
+    if (!reader.open(cache, this.#probedAt).seek(key)) return undefined;
+    reader.read();
+    return reader.isDeleted ? null : reader.copy(reader.valueAt, reader.at);
   }
 
   /** Of a block that is one value. The caller owns it. */
   valueOf(block: number): Buffer {
-    return this.#readBlock(block) ?? this.#fail(block, this.index.rangeOf(block));
+    const { index } = this;
+    return this.#read(index.positionOf(block), index.positionOf(block + 1)) ?? this.#fail(block, index.rangeOf(block));
   }
 
-  /** Those within `range`, of a block that `blocksOf` gives for it. */
-  entriesOf(block: number, range: KeyRange): BlockEntries {
-    if (this.index.isOneValue(block)) return { keys: [this.index.firstKey(block)], places: NO_PLACES, contents: null };
-    const contents = this.#contentsOf(block) ?? this.#fail(block, range);
-    const keys: ByteKey[] = [];
-    const places: number[] = [];
-    for (let isThere = reader.open(contents).seek(bound.of(range.lo)); isThere; isThere = reader.next()) {
-      const key = reader.key.bytes.latin1Slice(0, reader.key.length);
-      if (key >= range.hi) break;
-      keys.push(key);
-      places.push(reader.valueAt, reader.at);
+  /** Of a block that is not one value, and until any file is read again. An error is for the `wanted` keys of the block. */
+  entriesOf(block: number, wanted: KeyRange): EntryReader {
+    const cache = this.#source.scanned;
+    let position = this.#scannedAt[block] as number;
+    if (!cache.has(position)) {
+      position = this.#load(cache, block);
+      if (position === NOT_CACHED) this.#fail(block, wanted);
+      this.#scannedAt[block] = position;
     }
-    return { keys, places, contents };
+    return reader.open(cache, position);
   }
 
-  #contentsOf(block: number): Buffer | null {
-    if (block !== this.#lastBlock || this.#lastContents === null) {
-      this.#lastContents = this.#readBlock(block);
-      this.#lastBlock = block;
-    }
-    return this.#lastContents;
-  }
-
-  #readBlock(block: number): Buffer | null {
-    return this.#read(this.index.positionOf(block), this.index.positionOf(block + 1));
+  /** `NOT_CACHED` when it is damaged. */
+  #load(cache: BlockCache, block: number): number {
+    const from = this.index.positionOf(block);
+    const stored = stage(this.index.positionOf(block + 1) - from);
+    return this.#source.read(this.#file, from, stored) ? cache.add(stored, this.#salt, from) : NOT_CACHED;
   }
 
   #read(from: number, to: number): Buffer | null {
-    const stored = this.#source.read(this.#file, from, to - from);
-    return stored === null ? null : openBlock(stored, this.#salt, from);
+    const stored = Buffer.allocUnsafe(to - from);
+    return this.#source.read(this.#file, from, stored) ? openBlock(stored, this.#salt, from) : null;
   }
 
   #fail(block: number, wanted: KeyRange): never {
@@ -121,10 +117,4 @@ export class SortedFile {
 /** The first key that the error is about. */
 export function damagedFrom({ lo }: StoreDamagedError): ByteKey {
   return Buffer.from(lo, 'hex').latin1Slice();
-}
-
-export function copyOf(contents: Buffer, from: number, to: number): Buffer {
-  const value = Buffer.allocUnsafe(to - from);
-  copyBytes(contents, from, to, value, 0);
-  return value;
 }

@@ -7,7 +7,7 @@ import { KeyBytes } from './key-bytes.ts';
 import { firstAfter, touches } from './key-ranges.ts';
 import { RECORDS_FIRST, type Stripe } from './layout.ts';
 import type { Manifest } from './manifest.ts';
-import { MergedRuns, type RunCursor } from './merged-runs.ts';
+import { MergedRuns } from './merged-runs.ts';
 import type { OpenFiles } from './open-files.ts';
 import { damagedFrom } from './sorted-file.ts';
 
@@ -17,9 +17,11 @@ const REMEMBERED_MIN = threshold('storage.remembered-deletions', 32, 2);
 const MERGED_MIN = threshold('storage.merged-deletions', 20_000, 4);
 /** Passing a deleted range takes about as long as passing so many deletions. */
 const GAP_COST = 16;
+/** More than any file has, and still a small integer for V8. */
+const SKIPPED_MAX = 2 ** 30 - 1;
 
 /** `entry` has the value, for who wants it. Returns false to end the walk. */
-export type EntryVisitor = (key: ByteKey, entry: Pick<RunCursor, 'value'>) => boolean;
+export type EntryVisitor = (key: ByteKey, entry: Pick<MergedRuns, 'value' | 'skip'>) => boolean;
 
 const sought = new KeyBytes();
 
@@ -90,6 +92,26 @@ export class StoreReader {
     if (!reverse && hasRecords) this.#walkRecords(range, false, visit);
   }
 
+  count(lo: ByteKey, hi: ByteKey): number {
+    let count = 0;
+    this.walk(lo, hi, false, (_, entry) => {
+      count += 1 + entry.skip(SKIPPED_MAX);
+      return true;
+    });
+    return count;
+  }
+
+  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
+    let found: ByteKey | undefined;
+    let left = index;
+    this.walk(lo, hi, false, (key, entry) => {
+      if (left === 0) found = key;
+      else left -= 1 + entry.skip(left - 1);
+      return found === undefined;
+    });
+    return found;
+  }
+
   /** Where keys cannot be read, the first of those that there may be. */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     let first: ByteKey | undefined;
@@ -125,8 +147,9 @@ export class StoreReader {
         if (passed >= MERGED_MIN.value) this.#wantClean(stripe);
       }
       if (entry === null) return true;
-      if (!visit(key as ByteKey, entry)) return false;
-      found = key;
+      if (!visit(key as ByteKey, merged)) return false;
+      // The visitor may have skipped some.
+      found = entry.key;
       passed = 0;
     }
   }
@@ -141,6 +164,6 @@ export class StoreReader {
     const { records } = this.#state;
     const keys = [...records.keys()].filter((key) => lo <= key && key < hi).sort();
     if (reverse) keys.reverse();
-    return keys.every((key) => visit(key, { value: () => Buffer.from(records.get(key) as Buffer) }));
+    return keys.every((key) => visit(key, { value: () => Buffer.from(records.get(key) as Buffer), skip: () => 0 }));
   }
 }

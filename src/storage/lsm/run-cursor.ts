@@ -1,0 +1,201 @@
+/** Goes through the entries of one run: through the gaps between the hidden ranges, the blocks of each gap, and the entries of each block. */
+import { assert } from '../../base/assert.ts';
+import type { ByteKey, KeyRange } from '../ordered-store.ts';
+import { firstGapOf, type RangeSet } from '../overlay/range-set.ts';
+import type { EntryReader } from './entry-reader.ts';
+import { KeyBytes } from './key-bytes.ts';
+import type { SortedFile } from './sorted-file.ts';
+
+const bound = new KeyBytes();
+/** Where all cursors put their keys together, and which of them did last. A buffer for each would cost more than a seek. */
+const scratch = new KeyBytes();
+let scratchUser = 0;
+let cursors = 0;
+
+export class RunCursor {
+  /** Null at the end. */
+  key: ByteKey | null = null;
+  isDeleted = false;
+  /** Beyond the first. */
+  gaps = -1;
+  readonly #id = ++cursors;
+  readonly #file: SortedFile;
+  readonly #range: KeyRange;
+  readonly #hidden: readonly RangeSet[];
+  readonly #reverse: boolean;
+  #gap: KeyRange;
+  #block = 0;
+  #isOneValue = false;
+  /** The value, as offsets in the block. The entry after it begins where it ends. */
+  #valueAt = 0;
+  #valueEnd = 0;
+  /** Descending: the offsets of the entries before this one, and what its key shares with the last of them. */
+  #before: number[] | undefined;
+  #shared = 0;
+
+  constructor(file: SortedFile, range: KeyRange, hidden: readonly RangeSet[], reverse: boolean) {
+    this.#file = file;
+    this.#range = range;
+    this.#hidden = hidden;
+    this.#reverse = reverse;
+    this.#gap = range;
+    this.#enterGap(range.lo, range.hi);
+  }
+
+  /** `isOwned`: the caller may keep and change it. Otherwise it is a view, which the next read of these files may overwrite. */
+  value(isOwned: boolean): Buffer {
+    if (this.#isOneValue) return this.#file.valueOf(this.#block);
+    const reader = this.#open();
+    const from = reader.start + this.#valueAt;
+    const to = reader.start + this.#valueEnd;
+    return isOwned ? reader.copy(from, to) : reader.view(from, to);
+  }
+
+  advance(): void {
+    const { lo, hi } = this.#gap;
+    if (this.#reverse) {
+      if (!(this.#stepBack() || this.#enterFromEnd(this.#block - 1)) || (this.key as ByteKey) < lo)
+        this.#enterGap(this.#range.lo, lo);
+    } else if (!(this.#step() || this.#enterFromStart(this.#block + 1)) || (this.key as ByteKey) >= hi)
+      this.#enterGap(hi, this.#range.hi);
+  }
+
+  /**
+   * Ascending, passes up to `most` further values whose keys are before `end`, and returns how many. It then stands at the last entry that it
+   * has passed. The blocks in between are counted by the index, and not read.
+   */
+  skip(end: ByteKey, most: number): number {
+    assert(!this.#reverse && most > 0, 'only an ascending cursor skips');
+    const { index } = this.#file;
+    bound.of(end < this.#gap.hi ? end : this.#gap.hi);
+    let passed = this.#isOneValue ? 0 : this.#skipInBlock(most);
+    const next = this.#block + 1;
+    if (passed === most || next === index.blocks || index.compareWithFirst(bound, next) <= 0) return passed;
+    const last = index.blockWithValue(next, index.blocksBefore(bound), most - passed);
+    passed += index.valuesOf(next, last);
+    this.#valueEnd = 0;
+    return passed + (this.#enter(last) ? 1 : this.#skipInBlock(most - passed));
+  }
+
+  #skipInBlock(most: number): number {
+    const reader = this.#open();
+    const isWhole = this.#file.index.compareWithLast(bound, this.#block) > 0;
+    if (!isWhole) reader.seek(bound);
+    const end = isWhole ? reader.end : reader.at;
+    reader.at = reader.start + this.#valueEnd;
+    if (reader.at >= end) return 0;
+    const key = this.#keyBytes();
+    let passed = 0;
+    while (reader.at < end && passed < most) {
+      reader.read();
+      reader.copyKey(key);
+      if (!reader.isDeleted) passed += 1;
+    }
+    this.#standAt(reader);
+    return passed;
+  }
+
+  /** Stands at the first entry of the first gap in [lo, hi) that has one. */
+  #enterGap(lo: ByteKey, hi: ByteKey): void {
+    const { index } = this.#file;
+    const reverse = this.#reverse;
+    let gap = lo < hi ? firstGapOf(this.#hidden, lo, hi, reverse) : null;
+    for (; gap !== null; gap = firstGapOf(this.#hidden, reverse ? lo : gap.hi, reverse ? gap.lo : hi, reverse)) {
+      this.gaps += 1;
+      this.#gap = gap;
+      if (reverse) {
+        if (this.#enterFromEnd(index.blocksBefore(bound.of(gap.hi)) - 1) && (this.key as ByteKey) >= gap.lo) return;
+      } else if (this.#enterFromStart(index.blockFrom(bound.of(gap.lo)), bound) && (this.key as ByteKey) < gap.hi)
+        return;
+    }
+    this.key = null;
+  }
+
+  /** Stands at the block's first entry, or its first from `lo` on. False, and nothing is read, when the block lies after the gap. */
+  #enterFromStart(block: number, lo?: KeyBytes): boolean {
+    const { index } = this.#file;
+    scratchUser = 0;
+    if (block === index.blocks || index.compareWithFirst(scratch.of(this.#gap.hi), block) <= 0) return false;
+    if (this.#enter(block)) return true;
+    const reader = this.#open();
+    if (lo !== undefined) reader.seek(lo);
+    this.key = this.#gap.lo;
+    this.#valueEnd = reader.at - reader.start;
+    return this.#step();
+  }
+
+  /** Stands at the block's last entry before the end of the gap. False, and nothing is read, when the block lies before the gap. */
+  #enterFromEnd(block: number): boolean {
+    if (block < 0 || this.#file.index.compareWithLast(bound.of(this.#gap.lo), block) > 0) return false;
+    this.#before = [];
+    this.#shared = 0;
+    if (this.#enter(block)) return true;
+    this.#open().seek(bound.of(this.#gap.hi), this.#before);
+    return this.#stepBack();
+  }
+
+  /** True when the block is one value, at which the cursor then stands. */
+  #enter(block: number): boolean {
+    const { index } = this.#file;
+    this.#block = block;
+    this.#isOneValue = index.isOneValue(block);
+    if (!this.#isOneValue) return false;
+    this.key = index.firstKey(block);
+    this.isDeleted = false;
+    return true;
+  }
+
+  /** False at the end of the block. */
+  #step(): boolean {
+    if (this.#isOneValue) return false;
+    const reader = this.#open();
+    reader.at += this.#valueEnd;
+    if (reader.at === reader.end) return false;
+    reader.read();
+    reader.copyKey(this.#keyBytes());
+    this.#standAt(reader);
+    return true;
+  }
+
+  /** False at the start of the block. Each byte of the key comes from the last entry up to this one that has it as its own. */
+  #stepBack(): boolean {
+    const before = this.#before as number[];
+    const offset = before.pop();
+    if (offset === undefined) return false;
+    const reader = this.#open();
+    const key = this.#keyBytes();
+    reader.at += offset;
+    reader.read();
+    reader.copyKey(key);
+    let missing = reader.shared;
+    for (let earlier = before.length - 1; missing > this.#shared; earlier -= 1) {
+      reader.at = reader.start + (before[earlier] as number);
+      reader.read();
+      reader.copyKey(key, missing);
+      missing = Math.min(missing, reader.shared);
+    }
+    reader.at = reader.start + offset;
+    reader.read();
+    this.#shared = reader.shared;
+    this.#standAt(reader);
+    return true;
+  }
+
+  /** They begin with `key`, unless a block is being entered, whose first entry shares nothing. */
+  #keyBytes(): Buffer {
+    if (scratchUser !== this.#id) scratch.of(this.key ?? '');
+    scratchUser = this.#id;
+    return scratch.bytes;
+  }
+
+  #standAt(reader: EntryReader): void {
+    this.key = scratch.bytes.latin1Slice(0, reader.keyLength);
+    this.isDeleted = reader.isDeleted;
+    this.#valueAt = reader.valueAt - reader.start;
+    this.#valueEnd = reader.at - reader.start;
+  }
+
+  #open(): EntryReader {
+    return this.#file.entriesOf(this.#block, this.#gap);
+  }
+}
