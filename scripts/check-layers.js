@@ -61,7 +61,7 @@ const rooms = {
     ],
   },
   'src/tablet': { levels: [['snapshots'], ['replicas'], ['flush'], ['log'], ['room'], ['peers']] },
-  'src/storage': { levels: [['store'], ['lsm'], ['overlay'], ['wal']] },
+  'src/storage': { levels: [['store'], ['migration'], ['lsm', 'thread'], ['overlay'], ['wal']] },
   'src/pg/group': { levels: [['members'], ['failover'], ['standbys'], ['slots']] },
   sim: {
     above: '(?!swarm|focus)[^/]+\\.ts',
@@ -100,7 +100,7 @@ const forbidden = [
     severity: 'error',
     from: {
       path: '^src/(raft|tablet|storage|cluster)/',
-      pathNot: '(\\.test|test-support|liveness/(worker|udp-network)|storage/(store/|free-space|volume-space))',
+      pathNot: '(\\.test|test-support|liveness/(worker|udp-network)|storage/(store/|thread/|free-space|volume-space))',
     },
     to: { path: '^(node:)?(fs|net|dgram|child_process|timers|worker_threads)' },
   },

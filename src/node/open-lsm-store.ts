@@ -5,7 +5,7 @@ import { freeSpace } from '../storage/free-space.ts';
 import { LocalRunner } from '../storage/lsm/local-runner.ts';
 import { LsmStore, STORE_SIZES } from '../storage/lsm/lsm-store.ts';
 import type { StoreSizes } from '../storage/lsm/merger.ts';
-import type { StoreThreadCode } from '../storage/store/thread-code.ts';
+import type { StoreThreadCode } from '../storage/thread/thread-code.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { StoreThread } from './store-thread.ts';

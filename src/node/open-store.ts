@@ -16,7 +16,7 @@ import { isLsmFolder } from '../storage/lsm/store-state.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import { FILE_NAME } from '../storage/store/lmdb-database.ts';
 import { NodeStore } from '../storage/store/node-store.ts';
-import { StoreThreadCode } from '../storage/store/thread-code.ts';
+import { StoreThreadCode } from '../storage/thread/thread-code.ts';
 import { openLsmStore } from './open-lsm-store.ts';
 
 /** For this project's own tests and benchmarks: with `lsm`, a new store is one of sorted files. No release could open it. */

@@ -10,8 +10,8 @@ import type { FlushJob, JobRunner, MergeJob } from '../storage/lsm/jobs.ts';
 import { bytesOf, type StoredFile } from '../storage/lsm/layout.ts';
 import type { MayRest, StoreChange } from '../storage/ordered-store.ts';
 import { TableChanges } from '../storage/overlay/table-changes.ts';
-import { Rests } from '../storage/store/rests.ts';
-import type { StoreThreadCode } from '../storage/store/thread-code.ts';
+import { Rests } from '../storage/thread/rests.ts';
+import type { StoreThreadCode } from '../storage/thread/thread-code.ts';
 
 /** Smaller jobs take less time than it takes to hand them over. */
 const LARGE_CHANGES = threshold('storage.flush-thread-changes', 1_000, 4);

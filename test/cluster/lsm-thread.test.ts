@@ -9,7 +9,7 @@ import type { LsmStore } from '../../src/storage/lsm/lsm-store.ts';
 import type { MayRest } from '../../src/storage/ordered-store.ts';
 import { FlushSet } from '../../src/storage/overlay/flush-set.ts';
 import { Overlay } from '../../src/storage/overlay/overlay.ts';
-import { StoreThreadCode } from '../../src/storage/store/thread-code.ts';
+import { StoreThreadCode } from '../../src/storage/thread/thread-code.ts';
 
 const WORKER = new URL('../../dist/node/store-worker.js', import.meta.url);
 const SIZES = { blockBytes: 512, fileBytes: 512 * 1024, runsMax: 5, quiet_ms: 60_000 };

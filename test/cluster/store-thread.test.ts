@@ -10,7 +10,7 @@ import type { MayRest } from '../../src/storage/ordered-store.ts';
 import { FlushSet } from '../../src/storage/overlay/flush-set.ts';
 import { Overlay, type PendingBatch } from '../../src/storage/overlay/overlay.ts';
 import { NodeStore } from '../../src/storage/store/node-store.ts';
-import { StoreThreadCode } from '../../src/storage/store/thread-code.ts';
+import { StoreThreadCode } from '../../src/storage/thread/thread-code.ts';
 import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 

@@ -46,7 +46,7 @@ import { RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
 import { estimateRanges } from './lmdb-store-size.ts';
 import { StoreThread } from './lmdb-thread.ts';
 import { LmdbWrite } from './lmdb-write.ts';
-import type { StoreThreadCode } from './thread-code.ts';
+import type { StoreThreadCode } from '../thread/thread-code.ts';
 import { TransactionSize } from './transaction-size.ts';
 import { checksumOf } from './value-checksum.ts';
 
