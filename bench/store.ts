@@ -62,7 +62,7 @@ for (const [name, part] of Object.entries(PARTS)) {
   }
   saveComparison(flags.text('out'), `store-${name}`, {
     machine: { ...machine, redis: sides.some(({ subject }) => subject.kind === 'redis') ? redisVersion() : 'none' },
-    settings: { ...settings, 'store of the tree': process.env['TEST_FOLKMOOT_STORE'] ?? 'default' },
+    settings,
     sides: sides.map(({ subject }) => subject.name),
     rows,
   });

@@ -2,7 +2,7 @@
  * The JSON that `/api/status` and `folkmoot status --json` answer with. Scripts rely on these fields: new ones may be
  * added, none is renamed or removed.
  */
-import type { NodeId, NodePorts, Slot, TabletId } from '../cluster/view.ts';
+import type { LackOfRoom, NodeId, NodePorts, Slot, TabletId } from '../cluster/view.ts';
 
 export interface ClusterStatus {
   /** Empty while the cluster is not formed. */
@@ -49,6 +49,8 @@ export interface ClusterStatus {
   readonly olderNodes?: readonly string[];
   /** During an upgrade: names of the members that run older software or cannot be reached. */
   readonly upgradeWaitsFor?: readonly string[];
+  /** During an upgrade: the members that lack the disk space to migrate their stores. */
+  readonly upgradeLacksRoom?: readonly LackOfRoom[];
   /** Goes up with every change of nodes, tablets, leaders or liveness. */
   readonly viewVersion: number;
 }
@@ -169,6 +171,14 @@ export interface NodeStatus {
   readonly epoch?: number;
   /** Given for the node that answered only. */
   readonly uptime_s?: number;
+  /** While its store is migrated to sorted files. Given for the node that answered only. */
+  readonly migration?: StoreMigration;
+}
+
+export interface StoreMigration {
+  readonly percent: number;
+  /** Why it waits; left out while it gets on. */
+  readonly problem?: string | undefined;
 }
 
 export interface TabletStatus {

@@ -1,12 +1,15 @@
 /** `folkmoot status`: the cluster as one of its nodes sees it. */
+
 import { type ClusterStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import { CUT_OFF_CURE, CUT_OFF_EFFECT, cutOffProblem, isCutOff } from '../admin/cut-off.ts';
+import { migrationText } from '../admin/doctor/version-findings.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
 import { ledElsewhere } from '../admin/preferred-zone.ts';
 import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../admin/risks.ts';
 import { count } from '../base/count.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
 import { portList } from '../base/ports.ts';
+import { lackOfRoom, MAKE_ROOM_TO_MIGRATE } from '../cluster/cluster-version.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
 import { left, right, table } from './table.ts';
@@ -89,7 +92,7 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is DEGRADED: ${sick}`);
-  return [...summary, ...upgradeLines(status), ...recoveryLines(status)];
+  return [...summary, ...upgradeLines(status), ...migrationLines(status), ...recoveryLines(status)];
 }
 
 function postgresLines(status: ClusterStatus): string[] {
@@ -112,6 +115,12 @@ function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgrad
     `cluster version ${clusterVersion} is held by ${clusterVersionHeldBy.join(', ')} until "folkmoot upgrade finish"`,
     ...(olderNodes ? [`on an older release: ${olderNodes.join(', ')}`] : []),
   ];
+}
+
+function migrationLines({ upgradeLacksRoom, nodes }: ClusterStatus): string[] {
+  const lines = nodes.flatMap(({ name, migration }) => (migration ? [migrationText(name, migration)] : []));
+  if (upgradeLacksRoom) lines.push(`THE UPGRADE WAITS: ${lackOfRoom(upgradeLacksRoom)}. ${MAKE_ROOM_TO_MIGRATE}`);
+  return lines;
 }
 
 function zoneLine(status: ClusterStatus): string {

@@ -14,7 +14,9 @@
  *     to others. Its folder keeps the old version, and the old release can have it back.
  * What older releases have stored is still read (docs/internals/old-formats.md).
  */
-import type { ClusterView } from './view.ts';
+import { bytesText } from '../base/count.ts';
+import { listed } from '../base/listed.ts';
+import type { ClusterView, LackOfRoom } from './view.ts';
 
 /** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
 export const ClusterVersion = { v0_3: 3, v0_4: 4, v0_5: 5 } as const;
@@ -43,11 +45,21 @@ export function versionObstacle({ upgrade }: ClusterView, needed: ClusterVersion
   if (upgrade === undefined || upgrade.from >= needed) return null;
   if (upgrade.heldBy?.length)
     return `${feature} cannot be used while the cluster version is held at ${upgrade.from}: "folkmoot upgrade finish" ends the hold, and with it the way back`;
+  if (upgrade.lackingRoom !== undefined && upgrade.waitsFor.length === 0)
+    return `${feature} cannot be used until the upgrade is finished: ${lackOfRoom(upgrade.lackingRoom)}`;
   const cure =
     upgrade.waitsFor.length === 0
       ? 'that is being confirmed, try again shortly'
       : `upgrade, start or remove ${upgrade.waitsFor.join(', ')}`;
   return `${feature} cannot be used until all nodes run Folkmoot ${releaseOf(needed)} or newer: ${cure}`;
+}
+
+export const MAKE_ROOM_TO_MIGRATE = 'Free some space on that volume, enlarge it, or delete data.';
+
+/** Why the version does not rise to 5. */
+export function lackOfRoom(nodes: readonly LackOfRoom[]): string {
+  const needs = nodes.map(({ name, missing_bytes }) => `${name} needs ${bytesText(missing_bytes)} more`);
+  return `there is too little free disk space to migrate the stores (${listed(needs)})`;
 }
 
 /** What a node is told whose software is older than its cluster. */

@@ -9,9 +9,7 @@
 import type { Timer } from '../base/clock.ts';
 import type { Connection } from '../base/network.ts';
 import { Scheduler } from '../base/scheduler.ts';
-import type { OrderedStore } from '../storage/ordered-store.ts';
 import { FILLER_GROUP } from '../storage/wal/format.ts';
-import type { Wal } from '../storage/wal/wal.ts';
 import { Outcome, type TabletOperation, type TabletRead } from '../tablet/operation.ts';
 import type { Tablet } from '../tablet/tablet.ts';
 import type { TabletHost } from '../tablet/tablet-host.ts';
@@ -25,7 +23,7 @@ import { ClusterClock } from './cluster-clock.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Administration } from './membership/administration.ts';
 import { ClusterMembership } from './membership/cluster-membership.ts';
-import type { ClusterOptions, Self } from './membership/cluster-options.ts';
+import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
 import type { Identity } from './membership/identity.ts';
 import type { PeerLineages } from './membership/lineage.ts';
 import { LocalNode } from './membership/local-node.ts';
@@ -280,7 +278,7 @@ export class Cluster implements Router, Tunnels {
     return this.#routing.slots;
   }
 
-  get storage(): { wal: Wal; store: OrderedStore } | null {
+  get storage(): Pick<OpenedStorage, 'wal' | 'store' | 'format'> | null {
     return this.#node.storage;
   }
 
@@ -466,6 +464,8 @@ export class Cluster implements Router, Tunnels {
   // Entering.
 
   async #enter(): Promise<void> {
+    await this.#node.useStoredVersion();
+    if (this.#node.isStopped) return;
     const host = await this.#replicas.enter();
     if (host === null) return;
     const { clock, logger } = this.#node.options;

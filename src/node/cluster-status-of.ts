@@ -16,6 +16,9 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
   const view = cluster.view();
   const alive = new Set(view.nodes.filter((node) => node.alive).map((node) => node.id));
   const { metadata } = cluster;
+  const migration = cluster.storage?.format?.migration();
+  // The view is not made anew for each change of the numbers.
+  const upgradeLacksRoom = cluster.version.pending?.lackingRoom;
   let underReplicated = 0;
   const tablets = view.tablets.map((tablet) => {
     const leadership = cluster.leaders.get(tablet.id);
@@ -55,7 +58,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
       ...(node.alive && cluster.isBehind(node.id) ? { catalogBehind: true } : {}),
       ...(node.alive && cluster.health.sicknessOf(node.id) !== '' ? { sick: cluster.health.sicknessOf(node.id) } : {}),
       ...(node.id === view.self
-        ? { uptime_s: Math.round(uptime_s), epoch: cluster.identity.epoch }
+        ? { uptime_s: Math.round(uptime_s), epoch: cluster.identity.epoch, ...(migration && { migration }) }
         : { epoch: cluster.epochOf(node.id) }),
     })),
     tablets,
@@ -70,6 +73,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     ...(view.upgrade?.waitsFor.length ? { upgradeWaitsFor: view.upgrade.waitsFor } : {}),
     ...(view.upgrade?.older?.length ? { olderNodes: view.upgrade.older } : {}),
     ...(view.upgrade?.heldBy?.length ? { clusterVersionHeld: true, clusterVersionHeldBy: view.upgrade.heldBy } : {}),
+    ...(upgradeLacksRoom && { upgradeLacksRoom }),
     restoring: openRestore(cluster.catalog)?.plan.what,
     recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,

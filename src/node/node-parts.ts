@@ -42,7 +42,7 @@ import {
   registerNodeMetrics,
   registerPostgresMetrics,
 } from './node-metrics.ts';
-import { openStore, sparesIn } from './open-store.ts';
+import { openStore, type StoreOpening, sparesIn } from './open-store.ts';
 import { LocalServers } from './postgres.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -199,12 +199,13 @@ function makeCluster(ground: Ground, life: LifeCallbacks): Cluster {
     prng: prng.fork(),
     logger,
     liveness,
-    openStorage: (canRebuild) =>
+    openStorage: (canRebuild, isChecked = false) =>
       openStorage(
         options,
         new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms),
         prng.fork(),
         canRebuild,
+        { isChecked, hasThread: true, failed: life.failed },
       ),
     recoverSections,
     divideOffline,
@@ -265,6 +266,7 @@ async function openStorage(
   disk: WatchedDisk,
   prng: Prng,
   canRebuild: boolean,
+  opening: StoreOpening,
 ): Promise<OpenedStorage> {
   const { dataFolder, walSegment_bytes, logger } = options;
   const { wal, recovery } = await Wal.open({
@@ -275,7 +277,7 @@ async function openStorage(
     segmentBytes: walSegment_bytes,
   });
   try {
-    const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, { hasThread: true });
+    const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, opening);
     return { wal, recovery, ...store };
   } catch (error) {
     await wal.close();

@@ -1,8 +1,20 @@
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, readSync, rmSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { silentLogger } from '../base/log.ts';
+import { storeChange } from '../storage/ordered-store.ts';
 import { openStore, sparesIn } from './open-store.ts';
 import { surveyFolder } from './survey-folder.ts';
 
@@ -18,48 +30,80 @@ function failNextRead(): void {
   });
 }
 
-it('a store with an unreadable sector is put aside if there are peers to rebuild it from', async () => {
+function newFolder(): string {
   const root = mkdtempSync(join(tmpdir(), 'folkmoot-store-'));
   onTestFinished(() => rmSync(root, { recursive: true, force: true }));
-  const folder = join(root, 'store');
-  const first = await openStore(folder, true, silentLogger);
-  await first.store.write([], [], [['key', Buffer.from('value')]]);
-  await first.store.close();
-
-  failNextRead();
-  await expect(openStore(folder, false, silentLogger)).rejects.toMatchObject({ code: 'UNRECOVERABLE' });
-  failNextRead();
-  const { store } = await openStore(folder, true, silentLogger);
-  expect([store.get('key'), existsSync(`${folder}.damaged/data.mdb`)]).toEqual([undefined, true]);
-  await store.close();
-});
-
-/** A data folder with a store in `name` that is too large to be checked at a start, and has one damaged value. */
-async function damagedLargeStore(name: string): Promise<string> {
-  const root = mkdtempSync(join(tmpdir(), 'folkmoot-store-'));
-  onTestFinished(() => rmSync(root, { recursive: true, force: true }));
-  mkdirSync(join(root, 'wal'));
-  const { store } = await openStore(join(root, name), false, silentLogger);
-  await store.write([], [], [['large', Buffer.alloc(40_000_000, 'value')]]);
-  // The size that counts is that of the last two transactions.
-  await store.write([], [], [['small', Buffer.from('1')]]);
-  await store.close();
-  const file = readFileSync(join(root, name, 'data.mdb'));
-  file[file.indexOf('valuevalue')] = 0;
-  writeFileSync(join(root, name, 'data.mdb'), file);
   return root;
 }
 
-it('a recovery checks a large store, and so does the start that follows damage', async () => {
-  const root = await damagedLargeStore('store');
+async function openAt(version: number, folder: string, canRebuild = false, failed?: (error: Error) => void) {
+  const { store, format } = await openStore(folder, canRebuild, silentLogger, failed && { failed });
+  await format.useVersion(version);
+  return store;
+}
+
+it('a store with an unreadable sector is put aside if there are peers to rebuild it from', async () => {
+  const folder = join(newFolder(), 'store');
+  const first = await openAt(4, folder);
+  await first.write([], [], [['key', Buffer.from('value')]]);
+  await first.close();
+
+  failNextRead();
+  await expect(openAt(4, folder)).rejects.toMatchObject({ code: 'UNRECOVERABLE' });
+  failNextRead();
+  const store = await openAt(4, folder, true);
+  expect([store.get('key'), existsSync(`${folder}.damaged/data.mdb`)]).toEqual([undefined, true]);
+  expect(readdirSync(folder)).toEqual(['data.mdb', 'lock.mdb']);
+  await store.close();
+});
+
+it.each([
+  [4, ['data.mdb', 'lock.mdb']],
+])('spare replicas get the store of cluster version %i', async (version, names) => {
+  const root = newFolder();
+  await (await sparesIn(root, silentLogger).open(true, version))?.close();
+  expect(readdirSync(join(root, 'store.spare'))).toEqual(names);
+});
+
+const MARK = 'the value that is damaged';
+
+function damage(folder: string, change: (file: Buffer, at: number) => void): void {
+  for (const path of readdirSync(folder).map((name) => join(folder, name))) {
+    const file = readFileSync(path);
+    for (let at = file.indexOf(MARK); at >= 0; at = file.indexOf(MARK, at + 1)) change(file, at);
+    writeFileSync(path, file);
+  }
+}
+
+/** A data folder with a store in `name` that is too large to be checked at a start, and has one damaged value. */
+async function damagedLargeStore(version: number, name: string): Promise<string> {
+  const root = newFolder();
+  mkdirSync(join(root, 'wal'));
+  const store = await openAt(version, join(root, name));
+  await store.write([], [], [['large', Buffer.concat([Buffer.from(MARK), randomBytes(34 << 20)])]]);
+  // The size that counts is that of the last two transactions.
+  await store.write([], [], [['small', Buffer.from('1')]]);
+  await store.close();
+  damage(join(root, name), (file, at) => file.fill(0, at, at + 1));
+  return root;
+}
+
+it.each([4])('a survey checks a large store of version %i, and changes nothing', async (version) => {
+  const root = await damagedLargeStore(version, 'store');
+  const folder = join(root, 'store');
+  writeFileSync(join(folder, version === 4 ? 'unchecked-starts' : '99-0.run'), '1');
+  const names = () => readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((name) => !/lock/.test(name));
+  const files = () => names().map((name) => [name, statSync(join(root, name)).mtimeMs]);
+  const before = files();
   await expect(surveyFolder(root, 1)).rejects.toThrow('the metadata in the folder');
-  const { store } = await openStore(join(root, 'store'), false, silentLogger);
+  expect(files()).toEqual(before);
+  const { store } = await openStore(folder, false, silentLogger, { isChecked: true, isReadOnly: true });
   await store.close();
   expect(store.damaged).toEqual([{ lo: 'large', hi: 'large\0' }]);
-}, 60_000);
+});
 
 it('spare replicas are checked however large they are', async () => {
-  const spares = await sparesIn(await damagedLargeStore('store.spare'), silentLogger).open(false);
+  const spares = await sparesIn(await damagedLargeStore(4, 'store.spare'), silentLogger).open(false, 4);
   await spares?.close();
   expect(spares?.damaged).toEqual([{ lo: 'large', hi: 'large\0' }]);
-}, 60_000);
+});

@@ -4,63 +4,59 @@
  */
 
 import { existsSync } from 'node:fs';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
+import type { OpenedStorage, StoreFormat } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
-import { isLsmFolder } from '../storage/lsm/store-state.ts';
-import type { OrderedStore } from '../storage/ordered-store.ts';
-import { FILE_NAME } from '../storage/store/lmdb-database.ts';
-import { NodeStore } from '../storage/store/node-store.ts';
-import { StoreThreadCode } from '../storage/thread/thread-code.ts';
-import { openLsmStore } from './open-lsm-store.ts';
+import { VersionedStore } from '../storage/migration/versioned-store.ts';
+import { RealClock } from './real-clock.ts';
+import { type Opening, storeFolder } from './store-folder.ts';
 
-/** For this project's own tests and benchmarks: with `lsm`, a new store is one of sorted files. No release could open it. */
-const NEW_STORE_VARIABLE = 'TEST_FOLKMOOT_STORE';
+export const SPARE_FOLDER = 'store.spare';
 
-/** `program` is its path below src/ (with a Node that strips types) or dist/, whatever this file has become part of. */
-function threadCodeOf(program: string, logger: Logger): StoreThreadCode {
-  const file = new URL(`../${program}.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
-  return new StoreThreadCode(file, (error) =>
-    logger.warn({ error: String(error) }, 'the store thread cannot start, so flushes delay clients; restart the node'),
-  );
-}
+/** The first cluster version whose nodes keep sorted files: none yet. */
+const SORTED_FILES_VERSION = Number.POSITIVE_INFINITY;
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
-  const folder = join(dataFolder, 'store.spare');
+  const folder = join(dataFolder, SPARE_FOLDER);
   return {
-    open: async (mayCreate) => (mayCreate || existsSync(folder) ? await openCheckedStore(folder, logger) : null),
+    open: async (mayCreate, clusterVersion) => {
+      if (!mayCreate && !existsSync(folder)) return null;
+      const { store, format } = await openStore(folder, false, logger, { isChecked: true });
+      await format.useVersion(clusterVersion);
+      return store;
+    },
     discard: () => rm(folder, { recursive: true, force: true }),
   };
 }
 
-/** For a store that no scrub will look at, and whose replicas may become the only ones: checked whole, however large. */
-export async function openCheckedStore(folder: string, logger: Logger): Promise<OrderedStore> {
-  return (await openStore(folder, false, logger, { checkedBytesMax: Number.POSITIVE_INFINITY })).store;
+export interface StoreOpening extends Opening {
+  /** Told when a migration finds that the node must end. Otherwise the next write or start finds the same. */
+  readonly failed?: (error: Error) => void;
 }
 
-interface Opening {
-  /** A larger store is not checked as it is opened. */
-  readonly checkedBytesMax?: number;
-  /** Large writes are made by a thread of their own. */
-  readonly hasThread?: boolean;
-}
-
+/** Where there is no store, `format.useVersion` makes one. */
 export async function openStore(
   folder: string,
   canRebuild: boolean,
   logger: Logger,
-  opening: Opening = {},
-): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
+  opening: StoreOpening = {},
+): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'> & { readonly format: StoreFormat }> {
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
-  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const openAsItIs = async () => {
+    const { failed = () => undefined, isReadOnly } = opening;
+    if (!isReadOnly) await mkdir(folder, { recursive: true, mode: 0o700 });
+    const files = storeFolder(folder, logger, opening);
+    const store = await VersionedStore.open({ folder: files, clock: new RealClock(), nextTurn, logger, failed });
+    return { store, format: formatOf(store), discardDamaged };
+  };
   try {
-    return { store: await openAsItIs(folder, logger, opening), discardDamaged };
+    return await openAsItIs();
   } catch (error) {
     if (!(error instanceof StoreOpenError && error.cause instanceof DamagedError)) throw error;
     const what = `the store ${error.path} is damaged: ${error.cause.message}`;
@@ -76,28 +72,14 @@ export async function openStore(
     // The first one that was put aside has more in it than what was rebuilt since.
     if (existsSync(aside)) await rm(folder, { recursive: true, force: true });
     else await rename(folder, aside);
-    await mkdir(folder, { recursive: true, mode: 0o700 });
-    return { store: await openAsItIs(folder, logger, opening), discardDamaged };
+    return await openAsItIs();
   }
 }
 
-async function openAsItIs(folder: string, logger: Logger, { hasThread, ...more }: Opening): Promise<OrderedStore> {
-  const thread = (program: string) => (hasThread ? { threadCode: threadCodeOf(program, logger) } : {});
-  const names = await readdir(folder);
-  if (!names.includes(FILE_NAME) && (isLsmFolder(names) || process.env[NEW_STORE_VARIABLE] === 'lsm'))
-    return openLsmStore(folder, { ...more, ...thread('node/store-worker') });
-  const emptiedFreeLists = (lists: number): void =>
-    logger.warn(
-      { path: folder, lists },
-      'wrong lists of free pages in the store were emptied; `folkmoot compact` gives their space back',
-    );
-  const now_ms = (): number => performance.now();
-  return new NodeStore({
-    path: folder,
-    nextTurn,
-    now_ms,
-    emptiedFreeLists,
-    ...more,
-    ...thread('storage/store/lmdb-worker'),
-  });
+function formatOf(store: VersionedStore): StoreFormat {
+  return {
+    useVersion: (clusterVersion) => store.useFormat(clusterVersion >= SORTED_FILES_VERSION),
+    missingBytes: async () => 0,
+    migration: () => store.migration,
+  };
 }

@@ -7,7 +7,7 @@ import type { NodeId } from '../cluster/view.ts';
 import { readGroups } from '../pg/databases/directory.ts';
 import { GROUP_SECTION, type GroupId, type GroupRecord } from '../pg/group/group-record.ts';
 import { recoverLog } from '../storage/wal/recovery.ts';
-import { openCheckedStore, sparesIn } from './open-store.ts';
+import { openStore, SPARE_FOLDER } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';
 import { RealDisk } from './real-disk.ts';
 
@@ -19,8 +19,10 @@ export async function surveyFolder(folder: string, node: NodeId): Promise<Folder
   const log = await recoverLog(new RealDisk(), join(folder, 'wal'));
   for (const { file } of [...log.segments, ...log.prepared]) await file.close();
   const recovery = { groups: log.replay.groups, damage: log.damage, tornTail: log.tornTail };
-  const store = await openCheckedStore(join(folder, 'store'), silentLogger);
-  const spares = await sparesIn(folder, silentLogger).open(false);
+  const open = (name: string) =>
+    openStore(join(folder, name), false, silentLogger, { isChecked: true, isReadOnly: true });
+  const { store } = await open('store');
+  const { store: spares } = await open(SPARE_FOLDER);
   try {
     const { metadataReplica, ...survey } = surveyStorage(
       { store, recovery, lastBatch: log.nextSequence - 1 },
@@ -30,7 +32,7 @@ export async function surveyFolder(folder: string, node: NodeId): Promise<Folder
     const inventory = { ...survey.inventory, lastGroup: await lastGroupIn(folder) };
     return { ...survey, inventory, postgres: readGroups(new TransactionRecords(metadataReplica.state, GROUP_SECTION)) };
   } finally {
-    await spares?.close();
+    await spares.close();
     await store.close();
   }
 }

@@ -1,5 +1,5 @@
 /**
- * A node's ordered key-value store below the overlay: LMDB for real (`lmdb-store.ts`), a simulated one in `sim/`. It is
+ * A node's ordered key-value store below the overlay: sorted files (`lsm/`), or LMDB below cluster version 5 (`store/`). It is
  * never the point of durability (that is the WAL) and may fall back to an earlier flush after a crash.
  */
 
@@ -79,6 +79,8 @@ export interface OrderedStore extends KeyFinder {
   readonly isUnchecked?: boolean;
   /** Checks about `bytes` of the store from key `from` on; '' begins. Rejects with `DamagedError` when its structure is damaged. */
   scrub?(from: ByteKey, bytes: number): Promise<ScrubbedPart>;
+  /** `listener` hears of ranges that the store's own background work could not read. Only `scrub` says whether they are damaged. */
+  watchDamage?(listener: (range: KeyRange) => void): void;
   /** Gives free room in the store back to the disk, while it is in use. Resolves when that is done. */
   compact?(): Promise<void>;
   /** About the bytes of the keys and values in `ranges`, from a sample of bounded size. Never rejects. */

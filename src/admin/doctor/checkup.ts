@@ -1,7 +1,7 @@
 /** What `folkmoot doctor` goes by, and what it finds. The JSON of `/api/doctor`: fields may be added, none is renamed or removed. */
 import type { BackupHealth } from '../../cluster/backup/backup-health.ts';
 import type { NodeId, Slot } from '../../cluster/view.ts';
-import type { ClusterStatus } from '../cluster-status.ts';
+import type { ClusterStatus, StoreMigration } from '../cluster-status.ts';
 import type { WaitReport } from '../plan-report.ts';
 
 /** The cluster as one node has gathered it. That needs no quorum. */
@@ -63,6 +63,8 @@ export interface NodeVitals {
   readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
   /** To nodes that it reaches over TCP. Left out before 0.4. */
   readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
+  /** While its store is migrated to sorted files. */
+  readonly migration?: StoreMigration | undefined;
 }
 
 export interface UnsentHeartbeat {
@@ -99,6 +101,8 @@ export type FindingCode =
   | 'certificate-expiry'
   | 'mixed-versions'
   | 'version-held'
+  | 'upgrade-lacks-room'
+  | 'store-migrating'
   | 'postgres-unavailable'
   | 'postgres-standby'
   | 'postgres-copied-again'

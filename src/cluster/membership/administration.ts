@@ -399,7 +399,8 @@ export class Administration {
     });
     logger.info({ member: node, host: request.host, name: request.name }, 'a node has joined');
     const { clusterId, isStrict = false } = identity();
-    return reply({ clusterId, node, seeds: seeds(), isStrict });
+    const clusterVersion = metadata.state.cluster?.version ?? FIRST_VERSION;
+    return reply({ clusterId, node, seeds: seeds(), isStrict, clusterVersion });
   }
 
   /** A member has come back under another address or with other ports. */

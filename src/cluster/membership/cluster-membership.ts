@@ -88,6 +88,7 @@ export class ClusterMembership {
       metadata: group,
       identity: current,
       heldVersion: options.heldVersion,
+      missingBytes: async () => (await node.storage?.format?.missingBytes()) ?? 0,
       versionOf: (peer) => transport.versionOf(peer),
       epochOf: (peer) => transport.link(peer)?.epoch ?? 0,
       rpc: peers.rpc,
@@ -206,10 +207,9 @@ export class ClusterMembership {
     const { node, metadata, routing } = this.#options;
     const group = node.host?.get(METADATA_TABLET);
     if (group === undefined || !group.serving) return;
-    if (node.id === FIRST_NODE && metadata.state.cluster === null) {
-      const { clusterId, firstAccess } = node.identity.current;
-      this.#firstRecords.write(clusterId, node.self, firstAccess);
-    } else this.#controller.step(group, routing.isAlive);
+    if (node.id === FIRST_NODE && metadata.state.cluster === null)
+      this.#firstRecords.write(node.identity.current, node.self);
+    else this.#controller.step(group, routing.isAlive);
   }
 
   /** To be called a few times a second. */
@@ -218,6 +218,7 @@ export class ClusterMembership {
     const record = metadata.state.nodes.get(node.id);
     if (record !== undefined && !routing.news.draining) this.administration.move(record, node.self);
     this.version.step();
+    node.identity.saveVersionAgain();
     this.#spares.step(node.identity.current, metadata.state);
     if (node.identity.current.cloning !== undefined && node.host?.needsAllVotes === false)
       node.identity.finishCloning();

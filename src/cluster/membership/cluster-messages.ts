@@ -194,6 +194,8 @@ export interface ClusterReply {
   readonly damaged: boolean;
   /** join: the cluster refuses who does not know its secret. */
   readonly isStrict: boolean;
+  /** join; left out before 0.5. */
+  readonly clusterVersion?: number;
   /** identify. */
   readonly seen?: TypeOf<typeof seen>;
   /** identify. */
@@ -317,6 +319,7 @@ export function decodeReply(bytes: Buffer): ClusterReply | null {
   if (typeof value['error'] !== 'string' || !isText(value, ['clusterId'])) return null;
   if (typeof value['again'] !== 'boolean') return null;
   if (!Number.isSafeInteger(value['node']) || !Array.isArray(value['seeds'])) return null;
+  if (!isId(value['clusterVersion'] ?? 1)) return null;
   if (value['seen'] !== undefined && !seen(value['seen'])) return null;
   if (value['remembered'] !== undefined && !peerLineages(value['remembered'])) return null;
   if (value['logEnds'] !== undefined && !logEnds(value['logEnds'])) return null;

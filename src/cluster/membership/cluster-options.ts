@@ -5,6 +5,7 @@ import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Network } from '../../base/network.ts';
 import type { Prng } from '../../base/prng.ts';
+import type { MigrationStatus } from '../../storage/migration/versioned-store.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
 import type { WalRecovery } from '../../storage/wal/types.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
@@ -29,8 +30,11 @@ export interface ClusterOptions {
   readonly otherSealKeys?: readonly string[];
   readonly hasCertificates?: boolean;
   readonly secretSource?: SecretSource | undefined;
-  /** `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. */
-  readonly openStorage: (canRebuild: boolean) => Promise<OpenedStorage>;
+  /**
+   * `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. `isChecked`: all its damage
+   * is found at once, however large it is.
+   */
+  readonly openStorage: (canRebuild: boolean, isChecked?: boolean) => Promise<OpenedStorage>;
   readonly recoverSections?: RecoverSections;
   readonly divideOffline?: DivideOffline;
   readonly spares?: Spares;
@@ -86,8 +90,19 @@ export interface OpenedStorage {
   readonly wal: Wal;
   readonly recovery: WalRecovery;
   readonly store: OrderedStore;
+  /** Left out where the store is the same at every cluster version. */
+  readonly format?: StoreFormat;
   /** Removes a store that was put aside, if there is one: nothing of it is needed any more. */
   readonly discardDamaged: () => Promise<void>;
+}
+
+/** How the store follows the cluster version (docs/internals/migration.md). */
+export interface StoreFormat {
+  /** With the version that `node.json` durably has: before the first write, and whenever it may have risen. */
+  readonly useVersion: (clusterVersion: number) => Promise<void>;
+  /** How much more free space the node needs for the newest version. */
+  readonly missingBytes: () => Promise<number>;
+  readonly migration: () => MigrationStatus | null;
 }
 
 /** What a node tells others about itself. The peer port may be 0 until it is bound. */

@@ -1,12 +1,13 @@
 /** What the node that forms a cluster writes into the metadata first: the cluster's record, its own, and the users. */
 import type { Logger } from '../../base/log.ts';
-import { ACCESS_SECTION, type InitialAccess, putInitialAccess } from '../access/access-records.ts';
+import { ACCESS_SECTION, putInitialAccess } from '../access/access-records.ts';
 import { TransactionRecords } from '../catalog/catalog-store.ts';
 import { NEWEST_VERSION } from '../cluster-version.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { FIRST_NODE, METADATA_TABLET, putCluster, putNode } from '../metadata/metadata.ts';
 import { defaultTabletCount } from '../placement/spread.ts';
 import type { ClusterOptions, Self } from './cluster-options.ts';
+import type { Identity } from './identity.ts';
 
 export class FirstRecords {
   readonly #options: ClusterOptions;
@@ -21,10 +22,12 @@ export class FirstRecords {
   }
 
   /** Does nothing while an earlier attempt is under way, or when the records are there. */
-  write(clusterId: string, self: Self, access: InitialAccess | undefined): void {
+  write({ clusterId, firstAccess: access, clusterVersion = 0 }: Identity, self: Self): void {
     if (this.#writing) return;
     this.#writing = true;
-    const { join, replicationFactor, tablets, heldVersion: version = NEWEST_VERSION } = this.#options;
+    const { join, replicationFactor, tablets, heldVersion = NEWEST_VERSION } = this.#options;
+    // The node may have been started with a hold only after it had formed the cluster, and made its store.
+    const version = Math.max(heldVersion, clusterVersion);
     const initialNodes = Math.max(1, join.length);
     this.#metadata
       .write((transaction, state) => {

@@ -1,16 +1,21 @@
 /** This node's identity while it runs: what is known, and that every change of it reaches the disk, one after the other. */
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
+import { FIRST_VERSION } from '../cluster-version.ts';
 import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
 import { beginLife, type Identity, NOBODY_YET, saveIdentity } from './identity.ts';
 
 export class IdentityKeeper {
+  /** Called when `storedVersion` has risen. */
+  onVersionStored: () => void = () => undefined;
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #log: Logger;
   #identity: Identity = NOBODY_YET;
+  #storedVersion = FIRST_VERSION;
   #saving: Promise<void> = Promise.resolve();
+  #hasFailed = false;
 
   constructor(options: { disk: Disk; folder: string; logger: Logger }) {
     this.#disk = options.disk;
@@ -22,16 +27,42 @@ export class IdentityKeeper {
     return this.#identity;
   }
 
+  /** The cluster version that is durable, so that older software does not open the folder. */
+  get storedVersion(): number {
+    return this.#storedVersion;
+  }
+
   async beginLife(token: string): Promise<void> {
     this.#identity = await beginLife(this.#disk, this.#folder, token);
+    this.#storedVersion = this.#identity.clusterVersion ?? FIRST_VERSION;
   }
 
   /** Resolves when the change is durable. */
   change(change: Partial<Identity>): Promise<void> {
     this.#identity = { ...this.#identity, ...change };
     // One that failed, as on a full disk, must not fail all that follow.
-    this.#saving = this.settled().then(() => saveIdentity(this.#disk, this.#folder, this.#identity));
+    this.#saving = this.settled().then(() => this.#save(this.#identity));
     return this.#saving;
+  }
+
+  async #save(identity: Identity): Promise<void> {
+    try {
+      await saveIdentity(this.#disk, this.#folder, identity);
+    } catch (error) {
+      this.#hasFailed = true;
+      throw error;
+    }
+    const { clusterVersion = FIRST_VERSION } = identity;
+    if (clusterVersion <= this.#storedVersion) return;
+    this.#storedVersion = clusterVersion;
+    this.onVersionStored();
+  }
+
+  /** To be called now and then: the store waits for the version, and no other change may come. */
+  saveVersionAgain(): void {
+    if (!this.#hasFailed || (this.#identity.clusterVersion ?? FIRST_VERSION) <= this.#storedVersion) return;
+    this.#hasFailed = false;
+    this.change({}).catch(() => undefined);
   }
 
   /** The first records are written: nothing is to be remembered for them any more. */

@@ -21,6 +21,8 @@ export interface Membership {
   readonly clusterId: string;
   readonly node: NodeId;
   readonly seeds: readonly Seed[];
+  /** It decides which store the node makes. Left out by a metadata leader before 0.5. */
+  readonly clusterVersion?: number;
   readonly firstAccess?: InitialAccess;
   /** The cluster refuses who does not know its secret. */
   readonly isStrict?: boolean;
@@ -31,6 +33,7 @@ export interface JoiningOptions {
   readonly prng: Prng;
   readonly logger: Logger;
   readonly join: readonly { host: string; port: number }[];
+  readonly heldVersion?: number | undefined;
   readonly identity: () => Identity;
   readonly self: () => Self;
   /** Null when the process at that address cannot be reached or does not understand. */
@@ -94,7 +97,15 @@ export class Joining {
   }
 
   async #form(access: InitialAccess | undefined): Promise<void> {
-    const { identity, ask, becomeMember, prng, secrets, join } = this.#options;
+    const {
+      identity,
+      ask,
+      becomeMember,
+      prng,
+      secrets,
+      join,
+      heldVersion: clusterVersion = NEWEST_VERSION,
+    } = this.#options;
     if (this.#isMember) throw alreadyFormed(`this node already belongs to cluster ${identity().clusterId}`);
     const answers = await Promise.all(this.otherSeeds().map((seed) => ask(seed, { type: 'hello' })));
     const formed = answers.find((answer) => answer !== null && answer.clusterId !== '');
@@ -105,7 +116,7 @@ export class Joining {
       join.map(({ host }) => host),
     );
     const clusterId = randomHex(prng, 32);
-    const membership = { clusterId, node: FIRST_NODE, seeds: [], ...(isStrict ? { isStrict } : {}) };
+    const membership = { clusterId, node: FIRST_NODE, seeds: [], clusterVersion, ...(isStrict ? { isStrict } : {}) };
     await becomeMember(access === undefined ? membership : { ...membership, firstAccess: access });
   }
 
@@ -126,9 +137,15 @@ export class Joining {
         this.#reportRefusal(seed, answer.error);
         continue;
       }
-      const { clusterId, node, seeds } = answer;
+      const { clusterId, node, seeds, clusterVersion } = answer;
       const isStrict = secrets.joined(answer.isStrict);
-      await becomeMember({ clusterId, node, seeds, ...(isStrict ? { isStrict } : {}) });
+      await becomeMember({
+        clusterId,
+        node,
+        seeds,
+        ...(clusterVersion && { clusterVersion }),
+        ...(isStrict ? { isStrict } : {}),
+      });
       return;
     }
   }

@@ -1,7 +1,7 @@
 /**
  * `folkmoot upgrade finish`: raises the cluster version past every hold, in three steps.
  *
- *  1. Every member answers now, as a node of this release. Otherwise nothing is changed.
+ *  1. Every member answers now, as a node of this release with the room to migrate its store. Otherwise nothing is changed.
  *  2. The metadata leader checks the same within the transaction that raises the version.
  *  3. Every member confirms that it has applied the version and stored it in `node.json`.
  *
@@ -12,13 +12,13 @@ import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { listed } from '../../base/listed.ts';
 import { count, flag } from '../../base/shape.ts';
-import { ClusterVersion, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
+import { ClusterVersion, lackOfRoom, MAKE_ROOM_TO_MIGRATE, NEWEST_VERSION, releaseOf } from '../cluster-version.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
 import type { NodeRecord } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
-import type { NodeId } from '../view.ts';
+import type { LackOfRoom, NodeId } from '../view.ts';
 import type { IdentityKeeper } from './identity-keeper.ts';
-import { HELD_VERSION, type VersionWatch } from './version-watch.ts';
+import { MISSING_BYTES, type VersionWatch } from './version-watch.ts';
 
 const ASK_TIMEOUT_MS = 2_000;
 const RAISE_TIMEOUT_MS = 3_000;
@@ -87,18 +87,22 @@ export class UpgradeFinish {
       await this.#refuseUnlessAllAnswer();
       await this.#raise();
     }
-    const unconfirmed = await this.#silentMembers((node) =>
-      this.#untilAnswered(CONFIRM_TIMEOUT_MS, (left_ms) => rpc.call(node, CONFIRM, NEWEST_VERSION, left_ms)),
+    const unconfirmed = await this.#silentMembers(({ id }) =>
+      this.#untilAnswered(CONFIRM_TIMEOUT_MS, (left_ms) => rpc.call(id, CONFIRM, NEWEST_VERSION, left_ms)),
     );
     return { clusterVersion: NEWEST_VERSION, wasRaised, unconfirmed: unconfirmed.map(({ name }) => name) };
   }
 
   async #refuseUnlessAllAnswer(): Promise<void> {
     const { rpc, version } = this.#options;
-    const silent = await this.#silentMembers(async (node) =>
-      version.spokenBy(node) < NEWEST_VERSION ? null : rpc.call(node, HELD_VERSION, true, ASK_TIMEOUT_MS),
-    );
-    if (silent.length === 0) return;
+    const lacking: LackOfRoom[] = [];
+    const silent = await this.#silentMembers(async ({ id, name }) => {
+      const missing_bytes = await rpc.call(id, MISSING_BYTES, true, ASK_TIMEOUT_MS);
+      if (missing_bytes !== null && missing_bytes > 0) lacking.push({ name, missing_bytes });
+      return missing_bytes;
+    });
+    if (silent.length === 0 && lacking.length === 0) return;
+    if (silent.length === 0) throw notFinished(lackOfRoom(lacking), MAKE_ROOM_TO_MIGRATE);
     const causes = silent.map(({ id, name }) => {
       const spoken = version.spokenBy(id);
       const isOlder = spoken > 0 && spoken < NEWEST_VERSION;
@@ -124,9 +128,9 @@ export class UpgradeFinish {
     throw notFinished('the metadata leader is not connected to all nodes');
   }
 
-  async #silentMembers(ask: (node: NodeId) => Promise<unknown>): Promise<NodeRecord[]> {
+  async #silentMembers(ask: (member: NodeRecord) => Promise<unknown>): Promise<NodeRecord[]> {
     const members = [...this.#options.metadata.state.nodes.values()];
-    const answers = await Promise.all(members.map(({ id }) => ask(id)));
+    const answers = await Promise.all(members.map(ask));
     return members.filter((_, at) => answers[at] === null);
   }
 
@@ -142,10 +146,9 @@ export class UpgradeFinish {
   }
 }
 
-function notFinished(cause: string): FolkmootError {
-  return new FolkmootError(
-    'CONFLICT',
-    `the upgrade cannot be finished: ${cause}`,
-    `Nothing was changed. Run Folkmoot ${releaseOf(NEWEST_VERSION)} on every node, or remove those that are lost, and try again.`,
-  );
+function notFinished(
+  cause: string,
+  cure = `Run Folkmoot ${releaseOf(NEWEST_VERSION)} on every node, or remove those that are lost, and try again.`,
+): FolkmootError {
+  return new FolkmootError('CONFLICT', `the upgrade cannot be finished: ${cause}`, `Nothing was changed. ${cure}`);
 }

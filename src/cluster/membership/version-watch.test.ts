@@ -1,12 +1,13 @@
 /** What the cluster version does, for each mix of releases and holds. The watch under test runs on the metadata leader, n1. */
 import { expect, test } from 'vitest';
 import { NEWEST_VERSION } from '../cluster-version.ts';
-import { VersionWatch, type VersionWatchOptions } from './version-watch.ts';
+import { MISSING_BYTES, VersionWatch, type VersionWatchOptions } from './version-watch.ts';
 
 /** `speaks` is 0 for a dead member. Without the option, a release holds its own version. */
 interface Member {
   readonly speaks: number;
   readonly holds?: number;
+  readonly missing_bytes?: number;
 }
 
 const NEW = { speaks: NEWEST_VERSION };
@@ -26,7 +27,14 @@ async function settle(version: number, ...members: [Member, ...Member[]]): Promi
   const watch = new VersionWatch({
     clock: { monotonic_ms: () => 0 },
     logger: { info: () => undefined },
-    rpc: { serve: () => undefined, call: async (node: number) => memberOf(node).holds ?? memberOf(node).speaks },
+    rpc: {
+      serve: () => undefined,
+      call: async (node: number, procedure: { since: number }) => {
+        const { speaks, holds = speaks, missing_bytes = 0 } = memberOf(node);
+        if (speaks < procedure.since) return null;
+        return procedure === MISSING_BYTES ? missing_bytes : holds;
+      },
+    },
     metadata: {
       state,
       leading: true,
@@ -62,6 +70,12 @@ test('the version rises as far as the lowest hold, and stays there', async () =>
     from: 3,
     heldBy: ['n2'],
   });
+});
+
+test('the version rises no further than 4 while a member lacks the room to migrate its store', async () => {
+  const watch = await settle(3, NEW, { ...NEW, missing_bytes: 7 });
+  expect(watch.pending).toMatchObject({ from: 4, waitsFor: [], lackingRoom: [{ name: 'n2', missing_bytes: 7 }] });
+  expect(watch.isAboutToRise()).toBe(false);
 });
 
 test('a dead member keeps the version where it is', async () => {

@@ -2,6 +2,7 @@
  * Raises the cluster version, on the metadata leader, once every member is connected, speaks a newer one and does not hold
  * the version. What a member ran or held in an earlier life does not count: it may have been rolled back since.
  * A hold below the cluster's version is left over from an earlier upgrade, and does not count either.
+ * Version 5 makes all nodes migrate their stores at once, so it also waits until each has the disk space for that.
  * Up to the floor the version rises without the members that are away (cluster-version.ts).
  */
 import type { Clock } from '../../base/clock.ts';
@@ -11,17 +12,28 @@ import { ClusterVersion, FIRST_VERSION, FLOOR_VERSION, NEWEST_VERSION, releaseOf
 import type { MetadataGroup } from '../metadata/group.ts';
 import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
-import type { NodeId, PendingUpgrade } from '../view.ts';
+import type { LackOfRoom, NodeId, PendingUpgrade } from '../view.ts';
 import type { Identity } from './identity.ts';
 
 /** The leader may not reach all members that this node reaches, or may have a full disk. */
 const RISE_PATIENCE_MS = 5_000;
 const ASK_TIMEOUT_MS = 2_000;
+const ROOM_INTERVAL_MS = 1_000;
+/** An answer about room counts for so long. */
+const ROOM_AGE_MS_MAX = 5_000;
 
 /** The newest version to which a member lets the cluster rise by itself. */
-export const HELD_VERSION: Procedure<boolean, number> = {
+const HELD_VERSION: Procedure<boolean, number> = {
   name: 'version.held',
   since: ClusterVersion.v0_4,
+  argument: flag,
+  result: count,
+};
+
+/** How much more free space a member needs to migrate its store. */
+export const MISSING_BYTES: Procedure<boolean, number> = {
+  name: 'version.missing-bytes',
+  since: ClusterVersion.v0_5,
   argument: flag,
   result: count,
 };
@@ -33,6 +45,7 @@ export interface VersionWatchOptions {
   readonly metadata: MetadataGroup;
   readonly identity: () => Identity;
   readonly heldVersion: number | undefined;
+  readonly missingBytes: () => Promise<number>;
   /** The newest version that a peer speaks; 0 while it is not connected. */
   readonly versionOf: (node: NodeId) => number;
   /** The life of a peer that is, or was last, connected. */
@@ -46,6 +59,8 @@ export class VersionWatch {
   readonly #heldVersion: number;
   readonly #holds = new Map<NodeId, { readonly epoch: number; readonly version: number }>();
   readonly #asking = new Set<NodeId>();
+  readonly #rooms = new Map<NodeId, { readonly at_ms: number; readonly missing_bytes: number }>();
+  readonly #askingForRoom = new Set<NodeId>();
   #isWriting = false;
   #hasToldOfEnd = false;
   #hasToldOfFloor = false;
@@ -55,6 +70,7 @@ export class VersionWatch {
     this.#options = options;
     this.#heldVersion = options.heldVersion ?? NEWEST_VERSION;
     options.rpc.serve(HELD_VERSION, () => this.#heldVersion);
+    options.rpc.serve(MISSING_BYTES, options.missingBytes);
   }
 
   /** After a restart, the identity may know more than the metadata that has been applied so far. */
@@ -73,11 +89,16 @@ export class VersionWatch {
     const members = [...this.#options.metadata.state.nodes.values()];
     const namesOf = (isMeant: (node: NodeId) => boolean): string[] =>
       members.filter(({ id }) => isMeant(id)).map(({ name }) => name);
+    const lackingRoom = members.flatMap(({ id, name }): LackOfRoom[] => {
+      const missing_bytes = this.#rooms.get(id)?.missing_bytes ?? 0;
+      return missing_bytes > 0 ? [{ name, missing_bytes }] : [];
+    });
     return {
       from,
       waitsFor: namesOf((node) => this.spokenBy(node) <= from),
       older: namesOf((node) => this.spokenBy(node) > 0 && this.spokenBy(node) < NEWEST_VERSION),
       heldBy: namesOf((node) => this.#heldBy(node) === from),
+      ...(lackingRoom.length > 0 && { lackingRoom }),
     };
   }
 
@@ -103,7 +124,10 @@ export class VersionWatch {
     }
     if (this.current >= NEWEST_VERSION) return;
     if (this.isBelowFloor) this.#tellOfFloor();
-    for (const member of metadata.state.nodes.values()) void this.#askForHold(member);
+    for (const member of metadata.state.nodes.values()) {
+      void this.#askForHold(member);
+      void this.#askForRoom(member);
+    }
     const allowedBy = (node: NodeId): number => this.#allowedBy(node, 0);
     if (!this.#isDue(allowedBy) || !metadata.leading || this.#isWriting) return;
     this.#isWriting = true;
@@ -149,10 +173,14 @@ export class VersionWatch {
     return state.cluster !== null && lowest(state, allowedBy) > this.current;
   }
 
-  /** `untold`: what to assume of a member that can hold the version and has not said yet whether it does. */
+  /** `untold`: what to assume of a member that can hold the version and has not said yet whether it does, or has room. */
   #allowedBy(node: NodeId, untold: number): number {
     const spoken = this.spokenBy(node);
-    return spoken < HELD_VERSION.since ? spoken : Math.min(spoken, this.#heldBy(node) ?? untold);
+    if (spoken < HELD_VERSION.since) return spoken;
+    const room = this.#rooms.get(node);
+    const isKnown = room !== undefined && this.#options.clock.monotonic_ms() - room.at_ms < ROOM_AGE_MS_MAX;
+    const hasRoom = isKnown ? room.missing_bytes === 0 : untold > 0;
+    return Math.min(spoken, this.#heldBy(node) ?? untold, hasRoom ? NEWEST_VERSION : ClusterVersion.v0_4);
   }
 
   /** Undefined until the member has told; `NEWEST_VERSION` when it holds nothing. */
@@ -179,6 +207,20 @@ export class VersionWatch {
     // Without the option, a release names its own version.
     this.#holds.set(id, { epoch, version: version < spoken ? version : NEWEST_VERSION });
     changed();
+  }
+
+  async #askForRoom({ id }: NodeRecord): Promise<void> {
+    const { rpc, clock, changed } = this.#options;
+    const known = this.#rooms.get(id);
+    const at_ms = clock.monotonic_ms();
+    if (this.#askingForRoom.has(id) || (known !== undefined && at_ms - known.at_ms < ROOM_INTERVAL_MS)) return;
+    this.#askingForRoom.add(id);
+    const missing_bytes = await rpc.call(id, MISSING_BYTES, true, ASK_TIMEOUT_MS);
+    this.#askingForRoom.delete(id);
+    if (missing_bytes === null) this.#rooms.delete(id);
+    else this.#rooms.set(id, { at_ms, missing_bytes });
+    // A new view costs the doors their caches, and the number changes with every write.
+    if ((missing_bytes ?? 0) > 0 !== (known?.missing_bytes ?? 0) > 0) changed();
   }
 }
 

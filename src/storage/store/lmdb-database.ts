@@ -3,11 +3,10 @@
 import { statSync } from 'node:fs';
 import { open, type RootDatabase, type RootDatabaseOptions } from 'lmdb';
 import type { ByteKey } from '../ordered-store.ts';
+import { FILE_NAME, LOCK_NAME } from './file-names.ts';
 
 export type LmdbDatabase = RootDatabase<Buffer, ByteKey>;
 
-export const FILE_NAME = 'data.mdb';
-export const LOCK_NAME = 'lock.mdb';
 /** No key is below it. */
 export const LOWEST_KEY: ByteKey = '\0';
 export const CRC_BYTES = 4;

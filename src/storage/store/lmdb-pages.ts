@@ -29,24 +29,47 @@ const META_MAIN_AT = 96;
 const META_LAST_PAGE_AT = 144;
 const META_TRANSACTION_AT = 152;
 const NO_PAGE = 0xffff_ffff_ffff_ffffn;
+const TURN_MS = 2;
+
+interface Place {
+  readonly position: number;
+  readonly length: number;
+}
 
 /** Yields what it wants to read, and is given the bytes. Throws `DamagedError`. */
-export type Reading<T> = Generator<{ readonly position: number; readonly length: number }, T, Buffer>;
+export type Reading<T> = Generator<Place, T, Buffer>;
 
 export function readNow<T>(path: string, job: Reading<T>): T {
   const file = openSync(path, 'r');
   try {
     let step = job.next();
+    while (!step.done) step = job.next(bytesAt(file, step.value));
+    return step.value;
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** For a whole file beside clients: in the background, each page would wait for a turn of a busy event loop. */
+export async function readInTurns<T>(path: string, job: Reading<T>, nextTurn: () => Promise<void>): Promise<T> {
+  const file = openSync(path, 'r');
+  try {
+    let step = job.next();
     while (!step.done) {
-      const { position, length } = step.value;
-      const bytes = Buffer.allocUnsafe(length);
-      if (readSync(file, bytes, 0, length, position) < length) damaged('the file is too short');
-      step = job.next(bytes);
+      await nextTurn();
+      const until_ms = performance.now() + TURN_MS;
+      while (!step.done && performance.now() < until_ms) step = job.next(bytesAt(file, step.value));
     }
     return step.value;
   } finally {
     closeSync(file);
   }
+}
+
+function bytesAt(file: number, { position, length }: Place): Buffer {
+  const bytes = Buffer.allocUnsafe(length);
+  if (readSync(file, bytes, 0, length, position) < length) damaged('the file is too short');
+  return bytes;
 }
 
 export async function readInBackground<T>(path: string, job: Reading<T>): Promise<T> {

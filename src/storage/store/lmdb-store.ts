@@ -28,25 +28,24 @@ import {
   storeChange,
   type Visitor,
 } from '../ordered-store.ts';
+import type { StoreThreadCode } from '../thread/thread-code.ts';
+import { FILE_NAME, LOCK_NAME } from './file-names.ts';
 import {
   CRC_BYTES,
-  FILE_NAME,
   freePageBytes,
   inodesAt,
   type LmdbDatabase,
-  LOCK_NAME,
   LOWEST_KEY,
   openDatabase,
   statsOf,
 } from './lmdb-database.ts';
 import { emptyFreeLists } from './lmdb-free-lists.ts';
-import { type Reading, readInBackground } from './lmdb-pages.ts';
+import { type Reading, readInBackground, readInTurns } from './lmdb-pages.ts';
 import { checkPart, checkStoreFile, DAMAGED_KEYS_MAX, type StoreCheck } from './lmdb-store-check.ts';
 import { RESERVE_BYTES, StoreRoom } from './lmdb-store-room.ts';
 import { estimateRanges } from './lmdb-store-size.ts';
 import { StoreThread } from './lmdb-thread.ts';
 import { LmdbWrite } from './lmdb-write.ts';
-import type { StoreThreadCode } from '../thread/thread-code.ts';
 import { TransactionSize } from './transaction-size.ts';
 import { checksumOf } from './value-checksum.ts';
 
@@ -344,9 +343,18 @@ export class LmdbStore implements OrderedStore {
     return Math.max(0, freePageBytes(statsOf(this.#database)) - RESERVE_BYTES / 2);
   }
 
-  async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+  scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    return this.#checked(this.#readPages(checkPart(from, bytes)));
+  }
+
+  /** As `scrub`, on the caller's thread. Not beside a write. */
+  check(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    return this.#checked(readInTurns(`${this.#path}/${FILE_NAME}`, checkPart(from, bytes), this.#nextTurn));
+  }
+
+  async #checked(check: Promise<ScrubbedPart>): Promise<ScrubbedPart> {
     try {
-      return await this.#readPages(checkPart(from, bytes));
+      return await check;
     } catch (error) {
       if (!(error instanceof DamagedError) && !isUnreadable(error)) throw error;
       this.#suspectDamage();

@@ -10,9 +10,9 @@ import { threshold } from '../../base/thresholds.ts';
 import type { KeyRange, MayRest, StoreChange } from '../ordered-store.ts';
 import type { KeyTable } from '../overlay/key-table.ts';
 import { TableChanges } from '../overlay/table-changes.ts';
-import { inodesAt, type LmdbDatabase, LOWEST_KEY } from './lmdb-database.ts';
 import { Rests } from '../thread/rests.ts';
 import type { StoreThreadCode } from '../thread/thread-code.ts';
+import { inodesAt, type LmdbDatabase, LOWEST_KEY } from './lmdb-database.ts';
 
 /** A write of so many changes starts the thread. Once it runs, it gets those of a tenth, too. */
 const LARGE_CHANGES = threshold('storage.thread-changes', 1_000, 4);

@@ -1,5 +1,5 @@
 /**
- * The store of a node: the LMDB file in its folder, when that is checked (unchecked-starts.ts), and its replacement by a compact copy
+ * A node's store below cluster version 5: the LMDB file in its folder, when that is checked (unchecked-starts.ts), and its replacement by a compact copy
  * (store-copy.ts). The copy takes the file's name in one rename, when both are durable and equal: a crash leaves one or the other.
  */
 
@@ -10,18 +10,18 @@ import { FolkmootError } from '../../base/errors.ts';
 import { PROCESS_MEMORY_BYTES } from '../../base/process-memory.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { isNoRoom, StoreWriteError } from '../errors.ts';
+import type { OldStore } from '../migration/old-store.ts';
 import {
   type ByteKey,
   type KeyRange,
   type MayRest,
-  type OrderedStore,
   type ScrubbedPart,
   type StoreChange,
   storeChange,
   type Visitor,
 } from '../ordered-store.ts';
 import { collectChanges } from '../overlay/collect-changes.ts';
-import { FILE_NAME, LOCK_NAME } from './lmdb-database.ts';
+import { COPY_NAME, FILE_NAME, LOCK_NAME } from './file-names.ts';
 import { LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
 import { StoreCopy } from './store-copy.ts';
 import { UncheckedStarts } from './unchecked-starts.ts';
@@ -39,7 +39,7 @@ const READ_AHEAD_BYTES = threshold(
 );
 const MAKE_ROOM = 'The store is as it was. Free some space on that volume, or enlarge it.';
 
-export class NodeStore implements OrderedStore {
+export class NodeStore implements OldStore {
   readonly damaged: readonly KeyRange[];
   readonly isUnchecked: boolean;
   readonly #options: LmdbStoreOptions;
@@ -50,20 +50,21 @@ export class NodeStore implements OrderedStore {
   /** Writes, steps of a copy, and readings of the file by its name, which a rename must not come between. */
   #writes: Promise<unknown> = Promise.resolve();
   #readings: Promise<unknown> = Promise.resolve();
-  #isEnding = false;
+  /** Set once there is to be no compaction any more. */
+  #refusal: FolkmootError | null = null;
   /** Set when a later write could be lost: the file's name may not be durable, or the file could not be opened again. */
   #failure: unknown = null;
 
   /** Throws `StoreOpenError`, as `LmdbStore.open`. */
-  constructor(options: LmdbStoreOptions) {
-    const starts = new UncheckedStarts(options.path);
+  constructor({ isReadOnly = false, ...options }: LmdbStoreOptions & { readonly isReadOnly?: boolean }) {
+    const starts = new UncheckedStarts(options.path, isReadOnly);
     this.#starts = starts;
     this.#options = {
       readAheadBytesMax: READ_AHEAD_BYTES.value,
       ...options,
       suspectDamage: () => starts.suspectDamage(),
     };
-    rmSync(this.#copyFolder, { recursive: true, force: true });
+    if (!isReadOnly) rmSync(this.#copyFolder, { recursive: true, force: true });
     this.#current = LmdbStore.open({ checkedBytesMax: starts.checkedBytesMax, ...this.#options });
     this.damaged = this.#current.damaged;
     this.isUnchecked = this.#current.isUnchecked;
@@ -142,6 +143,23 @@ export class NodeStore implements OrderedStore {
     return part;
   }
 
+  check(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    return this.#current.check(from, bytes);
+  }
+
+  get entryCount(): number {
+    return this.#current.entryCount;
+  }
+
+  suspectDamage(): void {
+    this.#starts.suspectDamage();
+  }
+
+  async stopCompacting(): Promise<void> {
+    this.#refusal ??= new FolkmootError('CONFLICT', 'the store is being migrated', 'That compacts it, too.');
+    await this.#compaction?.catch(() => undefined);
+  }
+
   estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
     return this.#asReader(() => this.#current.estimateBytes(ranges));
   }
@@ -214,7 +232,7 @@ export class NodeStore implements OrderedStore {
   }
 
   async #needRoom(bytes: number): Promise<void> {
-    if (this.#isEnding) throw new FolkmootError('UNAVAILABLE', 'the node stops', 'Compact it when it runs again.');
+    if (this.#refusal !== null) throw this.#refusal;
     const free = await this.freeBytes();
     if (free >= bytes + SPARED_BYTES) return;
     throw new FolkmootError(
@@ -237,15 +255,15 @@ export class NodeStore implements OrderedStore {
   }
 
   async close(): Promise<void> {
-    this.#isEnding = true;
-    await this.#compaction?.catch(() => undefined);
+    this.#refusal = new FolkmootError('UNAVAILABLE', 'the node stops', 'Compact it when it runs again.');
+    await this.stopCompacting();
     await this.#writes;
     await this.#current.close();
     this.#starts.reset();
   }
 
   get #copyFolder(): string {
-    return `${this.#options.path}/copy`;
+    return `${this.#options.path}/${COPY_NAME}`;
   }
 
   #asWriter<T>(work: () => Promise<T>): Promise<T> {

@@ -4,6 +4,7 @@
  * stop, and a few of them bring the whole check back. So does any sign of damage.
  */
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { STARTS_NAME } from './file-names.ts';
 
 /** Checked in about a quarter of a second. */
 const CHECKED_BYTES_MAX = 32 * 1024 * 1024;
@@ -12,10 +13,12 @@ const STARTS_MAX = 3;
 export class UncheckedStarts {
   readonly #path: string;
   readonly #before: number;
+  readonly #isReadOnly: boolean;
   #isSuspect = false;
 
-  constructor(folder: string) {
-    this.#path = `${folder}/unchecked-starts`;
+  constructor(folder: string, isReadOnly: boolean) {
+    this.#isReadOnly = isReadOnly;
+    this.#path = `${folder}/${STARTS_NAME}`;
     this.#before = readCount(this.#path);
   }
 
@@ -34,12 +37,12 @@ export class UncheckedStarts {
 
   /** The store was checked, or has served until an orderly stop. */
   reset(): void {
-    if (!this.#isSuspect) rmSync(this.#path, { force: true });
+    if (!this.#isSuspect && !this.#isReadOnly) rmSync(this.#path, { force: true });
   }
 
   #write(count: number): void {
     try {
-      writeFileSync(this.#path, `${count}\n`, { mode: 0o600 });
+      if (!this.#isReadOnly) writeFileSync(this.#path, `${count}\n`, { mode: 0o600 });
     } catch {
       // A full disk must not keep the node from starting, which is how it is emptied.
     }

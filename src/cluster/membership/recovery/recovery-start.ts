@@ -44,7 +44,7 @@ interface Survivor {
 
 /** Does nothing unless a recovery is due. Before the storage is opened for a TabletHost. */
 export async function finishRecovery(options: RecoveryStartOptions): Promise<void> {
-  const { identity, logger, openStorage } = options;
+  const { identity, logger } = options;
   const { recovery } = identity.current;
   if (recovery === undefined || recovery.isDone) return;
   const survivors = await findSurvivors(options, recovery);
@@ -52,7 +52,7 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
   if (survivors.some((survivor) => (survivor.plan ?? plan.digest) !== plan.digest)) {
     throw outdated('another survivor has gone on from other replicas than the folders hold now', recovery);
   }
-  const adopting = await openStorage(false);
+  const adopting = await openChecked(options);
   try {
     await adoptTablets(adopting, recovery.inventory, plan, {
       durable: () => durable(adopting),
@@ -62,10 +62,10 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
     await adopting.wal.close();
     await adopting.store.close();
   }
-  const storage = await openStorage(false);
+  const storage = await openChecked(options);
   let spareStore: OrderedStore | null = null;
   try {
-    spareStore = (await options.spares?.open(survivors.length > 1)) ?? null;
+    spareStore = (await options.spares?.open(survivors.length > 1, identity.storedVersion)) ?? null;
     await rewriteStorage(options, recovery, plan, storage, spareStore);
     await durable(storage);
   } finally {
@@ -82,6 +82,13 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
     { origin: recovery.origin, survivors: recovery.survivors, emptied: plan.emptied },
     'the cluster is recovered from its survivors; writes that only the other nodes had are lost',
   );
+}
+
+/** Checked whole, as by the survey that the plan rests on. */
+async function openChecked({ openStorage, identity }: RecoveryStartOptions): Promise<OpenedStorage> {
+  const storage = await openStorage(false, true);
+  await storage.format?.useVersion(identity.storedVersion);
+  return storage;
 }
 
 async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery): Promise<Survivor[]> {

@@ -1,6 +1,6 @@
 /**
  * Sees a node through its repair after its store was damaged. A large store is checked only in the background, and a node that finds
- * a damaged page there exits, to be rebuilt at its next start (docs/internals/damage.md).
+ * a damaged page of LMDB there exits, to be rebuilt at its next start (docs/internals/damage.md).
  */
 import type { Cluster } from '../../cluster.ts';
 import type { ClusterNode } from '../../cluster-node.ts';

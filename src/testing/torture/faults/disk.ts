@@ -46,12 +46,13 @@ export const corrupt: Fault = async ({ cluster, reach, disruption, node, say, ex
   await untilInPlace(cluster);
   reach.setUp([victim], false);
   await cluster.kill(victim);
-  const files = await filesOf(victim.dataFolder);
   const prng = new Prng(disruption.draw);
+  const part = prng.pick(['wal', 'store']);
+  const files = await filesOf(join(victim.dataFolder, part));
   const path = files.length === 0 ? undefined : prng.pick(files);
   if (path !== undefined) say(`${victim.name} killed, ${await change(path, prng)}`);
   return async () => {
-    if (path?.endsWith('.mdb')) {
+    if (part === 'store') {
       const crash = await startWithDamagedStore(cluster, victim);
       if (crash !== undefined) {
         expectCrash(crash);
@@ -97,15 +98,10 @@ export const rollBack: Fault = async ({ cluster, reach, node, say }) => {
   };
 };
 
-/** Its log and its store. */
-async function filesOf(dataFolder: string): Promise<string[]> {
-  const files: string[] = [];
-  for (const folder of ['wal', 'store']) {
-    const path = join(dataFolder, folder);
-    for (const name of await readdir(path))
-      if (/\.(log|mdb)$/.test(name) && !/lock/.test(name)) files.push(join(path, name));
-  }
-  return files.sort();
+/** Those of a log or a store that hold data. */
+async function filesOf(folder: string): Promise<string[]> {
+  const names = (await readdir(folder)).filter((name) => /\.(log|run)$|^(manifest|data\.mdb)$/.test(name));
+  return names.sort().map((name) => join(folder, name));
 }
 
 async function change(path: string, prng: Prng): Promise<string> {

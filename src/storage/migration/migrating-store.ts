@@ -1,0 +1,335 @@
+/**
+ * A store during its migration: the sorted files, and below them the old file, which is only read (docs/internals/migration.md).
+ *
+ * Invariants:
+ *  1. What the sorted files have of a key counts. Otherwise the old file does, from the cursor on and unless the key is marked.
+ *  2. A deletion and its mark are one write. Marks are removed only once the cursor is at the end.
+ *  3. Each write stores the progress. So the cursor in memory may be ahead of the stored one: no unmarked deletion lies between them.
+ *  4. Copying changes no answer. The cursor passes only what has been checked in the old file, copied, and read back.
+ *  5. A damaged value that the cursor has passed stays an error until its key is written or deleted.
+ */
+import { assert } from '../../base/assert.ts';
+import { threshold } from '../../base/thresholds.ts';
+import { DamagedError, StoreFullError } from '../errors.ts';
+import { setOf } from '../lsm/key-ranges.ts';
+import {
+  type ByteKey,
+  type KeyRange,
+  type MayRest,
+  type OrderedStore,
+  rangeOfKey,
+  type ScrubbedPart,
+  type StoreChange,
+  storeChange,
+  type Visitor,
+} from '../ordered-store.ts';
+import { collectChanges } from '../overlay/collect-changes.ts';
+import { gapsOf } from '../overlay/range-set.ts';
+import { TableChanges } from '../overlay/table-changes.ts';
+import { MARKS, markEntries, marksFor } from './marks.ts';
+import { OldKeys, unlessDamaged } from './old-keys.ts';
+import type { OldStore } from './old-store.ts';
+import { END, type Progress, progressRecord, readProgress } from './progress.ts';
+
+/** About 2 ms of the serving thread. An entry costs about as much as so many bytes of its value. */
+const TURN_BYTES = threshold('storage.migration-turn-bytes', 1024 * 1024, 1_024);
+const ENTRY_COST_BYTES = 2_048;
+/** On a full disk, so many deletions are tried at a time. */
+const DELETIONS_A_STEP = 4_096;
+/** With so many, the old file is given up as a whole, as it is when it is opened. */
+const DAMAGED_KEYS_MAX = 1_000;
+/** The migration's own keys, which nobody else sees or deletes. */
+const OWN = [setOf([MARKS, rangeOfKey(END)])];
+
+type Trailer = readonly (readonly [ByteKey, Uint8Array | null])[];
+
+/** What a write changes in memory. */
+interface Effect {
+  readonly progress: Progress;
+  readonly deleted: readonly KeyRange[];
+}
+
+export class MigratingStore implements OrderedStore {
+  readonly damaged: readonly KeyRange[];
+  readonly isUnchecked: boolean;
+  readonly deletesRanges = true;
+  readonly sorted: OrderedStore;
+  readonly #keys: OldKeys;
+  readonly #nextTurn: () => Promise<void>;
+  /** Of the write under way. Reads see that write before it resolves, and so have to look whether it is there. */
+  #pending: Effect | null = null;
+
+  /** Throws `DamagedError` when the old file is not the one that `progress` is about. */
+  constructor(sorted: OrderedStore, file: OldStore | null, progress: Progress, nextTurn: () => Promise<void>) {
+    if (progress.cursor !== END && file?.entryCount !== progress.total)
+      throw new DamagedError(
+        `the file that it was being migrated from ${file === null ? 'is missing' : 'has changed'}`,
+      );
+    this.sorted = sorted;
+    this.#keys = new OldKeys(sorted, file, progress);
+    this.#nextTurn = nextTurn;
+    this.isUnchecked = sorted.isUnchecked === true;
+    const inOld = file?.damaged.filter(({ lo }) => this.#isOnlyOld(lo)) ?? [];
+    this.damaged = [...this.#damageOf(sorted.damaged, { lo: '', hi: END }), ...inOld];
+  }
+
+  get progress(): Progress {
+    return this.#old.progress;
+  }
+
+  /** Null once it has been given up. */
+  get file(): OldStore | null {
+    return this.#keys.file;
+  }
+
+  get #old(): OldKeys {
+    const pending = this.#pending;
+    if (pending !== null && readProgress(this.sorted)?.writes === pending.progress.writes) {
+      this.#keys.progress = pending.progress;
+      this.#keys.delete(pending.deleted);
+      this.#pending = null;
+    }
+    return this.#keys;
+  }
+
+  get(key: ByteKey): Buffer | undefined {
+    return this.sorted.get(key) ?? this.#old.get(key);
+  }
+
+  scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
+    const old = this.#old;
+    let left = { lo, hi };
+    let goesOn = true;
+    for (const part of gapsOf(OWN, lo, hi, reverse)) {
+      this.sorted.scan(part.lo, part.hi, reverse, (key, value) => {
+        const [below, above] = [
+          { lo: left.lo, hi: key },
+          { lo: `${key}\0`, hi: left.hi },
+        ];
+        left = reverse ? below : above;
+        goesOn = old.scan(reverse ? above : below, reverse, visit) && visit(key, value);
+        return goesOn;
+      });
+      if (!goesOn) return;
+    }
+    old.scan(left, reverse, visit);
+  }
+
+  firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
+    let first: ByteKey | undefined;
+    for (const part of gapsOf(OWN, lo, hi)) first ??= this.sorted.firstKey(part.lo, part.hi);
+    return this.#old.firstKey({ lo, hi: first ?? hi }) ?? first;
+  }
+
+  count(lo: ByteKey, hi: ByteKey): number {
+    const only = this.#onlyStoreOf({ lo, hi });
+    if (only !== null) return only.count(lo, hi);
+    let count = 0;
+    this.scan(lo, hi, false, () => ++count > 0);
+    return count;
+  }
+
+  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
+    const only = this.#onlyStoreOf({ lo, hi });
+    if (only !== null) return only.keyAt(lo, hi, index);
+    let found: ByteKey | undefined;
+    let left = index;
+    this.scan(lo, hi, false, (key) => {
+      if (left-- === 0) found = key;
+      return found === undefined;
+    });
+    return found;
+  }
+
+  /** Each of the two counts faster than a scan of both. */
+  #onlyStoreOf(range: KeyRange): OrderedStore | null {
+    const old = this.#old;
+    if (range.hi > MARKS.lo) return null;
+    if (old.firstKey(range) === undefined) return this.sorted;
+    return this.sorted.firstKey(range.lo, range.hi) === undefined && old.isUntouched(range) ? old.file : null;
+  }
+
+  async write(
+    ranges: readonly KeyRange[],
+    entries: Iterable<StoreChange>,
+    trailer: Trailer,
+    inSteps = false,
+    mayRest?: MayRest,
+  ): Promise<void> {
+    const changes = await collectChanges(entries, this.#nextTurn);
+    const all = changes.concat(trailer.map(([key, value]) => storeChange(key, value)));
+    const visible = ranges.flatMap(({ lo, hi }) => [...gapsOf(OWN, lo, hi)]);
+    try {
+      await this.#change(visible, entries instanceof TableChanges ? entries : changes, trailer, all, mayRest);
+    } catch (error) {
+      if (inSteps && error instanceof StoreFullError) await this.#deleteOnly(visible, changes);
+      throw error;
+    }
+  }
+
+  /** The caller tries again and again, so what is gone already is left out. */
+  async #deleteOnly(ranges: readonly KeyRange[], changes: readonly StoreChange[]): Promise<void> {
+    const hasKeys = ({ lo, hi }: KeyRange): boolean => this.firstKey(lo, hi) !== undefined;
+    const deleted = ranges.filter(hasKeys);
+    const deletions = changes.filter(({ key, source }) => source === null && hasKeys(rangeOfKey(key)));
+    if (deleted.length > 0) await this.#change(deleted, [], [], []);
+    for (let at = 0; at < deletions.length; at += DELETIONS_A_STEP) {
+      const some = deletions.slice(at, at + DELETIONS_A_STEP);
+      await this.#change([], some, [], some);
+    }
+  }
+
+  /** `all` are the changes of `entries` and `trailer`. */
+  async #change(
+    ranges: readonly KeyRange[],
+    entries: Iterable<StoreChange>,
+    trailer: Trailer,
+    all: readonly StoreChange[],
+    mayRest?: MayRest,
+  ): Promise<void> {
+    const old = this.#old;
+    const { file, progress } = old;
+    const deletions = all.flatMap(({ key, source }) => (source === null ? [rangeOfKey(key)] : []));
+    const deleted = [...ranges, ...deletions].flatMap((range) => [...old.partsOf(range)]);
+    deleted.sort((a, b) => (a.lo < b.lo ? -1 : 1));
+    const marks = file === null ? { keys: [], ranges: [] } : await marksFor(deleted, file, this.#nextTurn);
+    const damaged = stillDamaged(progress.damaged, ranges, all);
+    const effect = { progress: { ...progress, damaged, writes: progress.writes + 1 }, deleted: marks.ranges };
+    const last = [...trailer, ...markEntries(marks, effect.progress.writes), progressRecord(effect.progress)];
+    if (marks.ranges.length > 0 || damaged.length < progress.damaged.length) this.#pending = effect;
+    try {
+      await this.sorted.write(ranges, entries, last, false, mayRest);
+    } finally {
+      this.#pending = null;
+    }
+    old.progress = effect.progress;
+    old.delete(effect.deleted);
+  }
+
+  /**
+   * Moves the cursor past a part of the old file that has just been checked, if that leaves `spared_bytes` of the disk. Not during a
+   * write. Rejects with a bare `DamagedError` when the old file cannot be believed.
+   */
+  async copy(checked: ScrubbedPart, spared_bytes: number): Promise<void> {
+    const old = this.#old;
+    const { file, progress } = old;
+    assert(file !== null && progress.cursor !== END, 'there is something left to copy');
+    const range = { lo: progress.cursor, hi: checked.next ?? END };
+    const passed = progress.passed + file.count(range.lo, range.hi);
+    const found = checked.damaged.map(({ lo }) => lo).filter((key) => key >= range.lo && this.#isOnlyOld(key));
+    const damaged = [...progress.damaged, ...found];
+    if (Math.max(damaged.length, checked.damaged.length) >= DAMAGED_KEYS_MAX)
+      throw new DamagedError('more than 1,000 values are damaged');
+    // A check in parts cannot tell that a page is an older version of itself.
+    if (range.hi === END && file.isUnchecked && passed !== progress.total)
+      throw new DamagedError(`it holds ${passed} entries instead of ${progress.total}`);
+    const sound = [...gapsOf([setOf(checked.damaged)], range.lo, range.hi)];
+    const copies: StoreChange[] = [];
+    const newer = new Set<ByteKey>();
+    await this.#walkOld(sound, (key, value) => {
+      if (this.sorted.get(key) === undefined) copies.push(storeChange(key, value));
+      else newer.add(key);
+    });
+    if (copies.length > 0) {
+      const bytes = copies.reduce((sum, { key, to }) => sum + key.length + to, spared_bytes);
+      if (bytes > (await this.freeBytes())) throw new StoreFullError('that is being migrated', bytes);
+      await this.sorted.write([], copies, [progressRecord(progress)]);
+      await this.#readBack(sound, newer).catch(async (error: unknown) => {
+        // Without marks, so that the old file counts again.
+        const removals = copies.map(({ key }) => [key, null] as const);
+        await this.sorted.write([], [], removals);
+        throw error;
+      });
+    }
+    old.progress = { ...progress, cursor: range.hi, passed, damaged };
+  }
+
+  /** A fault in writing would hit all replicas alike, and the old file is the last copy that it cannot have touched. */
+  #readBack(ranges: readonly KeyRange[], newer: ReadonlySet<ByteKey>): Promise<void> {
+    return this.#walkOld(ranges, (key, value) => {
+      if (newer.has(key) || this.sorted.get(key)?.equals(value) === true) return;
+      throw new Error(`the copy of key ${Buffer.from(key, 'latin1').toString('hex')} differs from the old file`);
+    });
+  }
+
+  async #walkOld(ranges: readonly KeyRange[], visit: (key: ByteKey, value: Buffer) => void): Promise<void> {
+    for (let { lo, hi } of ranges) {
+      for (let isDone = false; !isDone; await this.#nextTurn()) {
+        let cost = 0;
+        isDone = this.#old.scan({ lo, hi }, false, (key, value) => {
+          visit(key, value);
+          lo = `${key}\0`;
+          cost += ENTRY_COST_BYTES + value.length;
+          return cost < TURN_BYTES.value;
+        });
+      }
+    }
+  }
+
+  /** Stores that all is copied, and closes the old file, which may then be removed. Not during a write. */
+  async giveUpFile(): Promise<void> {
+    const { file, progress } = this.#old;
+    assert(progress.cursor === END, 'the old file is needed until all of it is copied');
+    await this.sorted.write([MARKS], [], [progressRecord(progress)]);
+    this.#keys.file = null;
+    await file?.close();
+  }
+
+  /** For a key of the old file. What cannot be read may not hide it. */
+  #isOnlyOld(key: ByteKey): boolean {
+    return unlessDamaged(() => this.#old.counts(key) && this.sorted.get(key) === undefined, true);
+  }
+
+  /** Of the sorted files. The old file is checked as it is copied. */
+  async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    const part = (await this.sorted.scrub?.(from, bytes)) ?? { next: null, bytes: 0, damaged: [] };
+    return { ...part, damaged: this.#damageOf(part.damaged, { lo: from, hi: part.next ?? END }) };
+  }
+
+  watchDamage(listener: (range: KeyRange) => void): void {
+    this.sorted.watchDamage?.(listener);
+  }
+
+  /** In terms of the keys that others see, and with the damaged values that the cursor has passed `within` a range. */
+  #damageOf(inSorted: readonly KeyRange[], within: KeyRange): KeyRange[] {
+    const old = this.#old;
+    const ranges = inSorted.flatMap((range) => [...gapsOf(OWN, range.lo, range.hi), ...old.hiddenBy(range)]);
+    return [...ranges, ...old.damagedIn(within).map(rangeOfKey)];
+  }
+
+  /** A key that has been overwritten counts twice until the cursor has passed it. */
+  async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
+    const old = this.#old;
+    const inOld = ranges.flatMap((range) => {
+      const [[first], [last]] = [old.partsOf(range), old.partsOf(range, true)];
+      return first === undefined || last === undefined ? [] : [{ lo: first.lo, hi: last.hi }];
+    });
+    const oldBytes = inOld.length === 0 ? 0 : await old.file?.estimateBytes(inOld);
+    return (oldBytes ?? 0) + (await this.sorted.estimateBytes(ranges));
+  }
+
+  async freeBytes(): Promise<number> {
+    return (await this.sorted.freeBytes?.()) ?? Number.POSITIVE_INFINITY;
+  }
+
+  sizeBytes(): number {
+    return this.sorted.sizeBytes() + (this.file?.sizeBytes() ?? 0);
+  }
+
+  async close(): Promise<void> {
+    await this.sorted.close();
+    await this.file?.close();
+  }
+}
+
+function stillDamaged(
+  damaged: readonly ByteKey[],
+  ranges: readonly KeyRange[],
+  changes: readonly StoreChange[],
+): readonly ByteKey[] {
+  if (damaged.length === 0) return damaged;
+  const deleted = setOf(ranges);
+  const left = new Set(damaged.filter((key) => !deleted.has(key)));
+  for (const { key } of changes) left.delete(key);
+  return [...left];
+}

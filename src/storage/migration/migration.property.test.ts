@@ -1,0 +1,352 @@
+import fc from 'fast-check';
+import { afterEach, expect, test, vi } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import { Prng } from '../../base/prng.ts';
+import { shrinkThresholds } from '../../base/thresholds.ts';
+import { DamagedError, StoreDamagedError, StoreFullError } from '../errors.ts';
+import {
+  ALL,
+  after,
+  type Change,
+  type Contents,
+  expectReads,
+  FOLDER,
+  keyOf,
+  randomWrite,
+  SMALL,
+  StoreRig,
+  scanned,
+  sorted,
+  type Write,
+} from '../lsm/store-rig.test-support.ts';
+import { MemoryDisk } from '../memory-disk.test-support.ts';
+import { MemoryStore } from '../memory-store.test-support.ts';
+import { type ByteKey, KEY_BYTES_MAX, rangeOfKey, type ScrubbedPart, storeChange } from '../ordered-store.ts';
+import type { OldStore } from './old-store.ts';
+import { END } from './progress.ts';
+import { VersionedStore } from './versioned-store.ts';
+
+afterEach(() => shrinkThresholds(null));
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+class OldFile extends MemoryStore implements OldStore {
+  readonly isUnchecked = true;
+  keysPerStep = 12;
+  /** Steps that may be taken. */
+  steps = Number.POSITIVE_INFINITY;
+  hiddenEntries = 0;
+  suspectDamage = vi.fn();
+
+  get entryCount(): number {
+    return this.entries.size + this.hiddenEntries;
+  }
+
+  async check(from: ByteKey): Promise<ScrubbedPart> {
+    await turn();
+    if (this.steps < 1) throw new Error('the test holds it');
+    this.steps -= 1;
+    const next = this.keyAt(from, END, this.keysPerStep) ?? null;
+    const damaged = [...this.rotten].filter((key) => from <= key && key < (next ?? END)).sort();
+    return { next, bytes: 0, damaged: damaged.map(rangeOfKey) };
+  }
+
+  async stopCompacting(): Promise<void> {}
+}
+
+class Rig {
+  readonly files: StoreRig;
+  old: OldFile | null;
+  store!: VersionedStore;
+  expected: Contents = new Map();
+  readonly failures: Error[] = [];
+  nextTurn = (): Promise<void> => Promise.resolve();
+
+  constructor(old: OldFile | null = new OldFile(), disk = new MemoryDisk()) {
+    this.old = old;
+    this.files = new StoreRig(SMALL, disk);
+  }
+
+  async open(): Promise<this> {
+    const { files } = this;
+    const after = (_: number, callback: () => void) => {
+      const immediate = setImmediate(callback);
+      return { cancel: () => clearImmediate(immediate) };
+    };
+    this.store = await VersionedStore.open({
+      folder: {
+        path: FOLDER,
+        look: async () => ({ hasOld: this.old !== null, hasSorted: files.disk.files.size > 0 }),
+        openOld: async () => this.old as OldFile,
+        removeOld: async () => {
+          await files.onChange('remove', false, 'old');
+          this.old = null;
+          await files.onChange('remove', true, 'old');
+        },
+        openSorted: async () => (await files.open()).store,
+      },
+      clock: { monotonic_ms: () => 0, after },
+      nextTurn: () => this.nextTurn(),
+      logger: silentLogger,
+      failed: (error) => this.failures.push(error),
+    });
+    return this;
+  }
+
+  async restart(): Promise<void> {
+    await this.store.close();
+    await (await this.open()).store.useFormat(true);
+  }
+
+  async write(write: Write): Promise<void> {
+    const { ranges = [], entries = [], trailer = [], inSteps } = write;
+    const bytesOf = (value: string | null) => (value === null ? null : Buffer.from(value, 'latin1'));
+    const changes = entries.map(([key, value]) => storeChange(key, bytesOf(value)));
+    const last = trailer.map(([key, value]) => [key, bytesOf(value)] as const);
+    await this.store.write(ranges, changes, last, inSteps);
+    this.expected = after(this.expected, write);
+  }
+
+  async until(isSo: () => boolean): Promise<void> {
+    for (let turns = 0; !isSo(); turns += 1) {
+      if (turns > 20_000) throw new Error(`it does not get on: ${JSON.stringify(this.store.migration)}`);
+      await turn();
+    }
+  }
+
+  /** From here on, writes go to the sorted files. */
+  async begin(steps = Number.POSITIVE_INFINITY): Promise<void> {
+    (this.old as OldFile).steps = steps;
+    await this.store.useFormat(true);
+    await this.until(() => this.store.deletesRanges);
+  }
+
+  /** Nothing but the node's keys is left, and they are in the sorted files. */
+  async expectMigrated(): Promise<void> {
+    await this.until(() => this.old === null && this.files.store.get(END) === undefined);
+    expect([scanned(this.files.store), this.failures]).toEqual([sorted(this.expected), []]);
+    await this.store.close();
+  }
+}
+
+/** `STORE_RUNS=100` runs a hundred times as many. */
+function forSeeds(runs: number, run: (rig: Rig, prng: Prng) => Promise<void>): Promise<void> {
+  const property = fc.asyncProperty(fc.noShrink(fc.integer()), async (seed) => {
+    shrinkThresholds(seed);
+    const prng = new Prng(seed);
+    const rig = await new Rig().open();
+    (rig.old as OldFile).keysPerStep = prng.pick([4, 12, 40]);
+    rig.nextTurn = async () => (prng.chance(0.3) ? turn() : undefined);
+    while (rig.expected.size < 100) await rig.write({ ...randomWrite(prng), ranges: [] });
+    await run(rig, prng);
+  });
+  return fc.assert(property, { numRuns: runs * Number(process.env['STORE_RUNS'] ?? 1) });
+}
+
+const textOf = (contents: Contents): string => JSON.stringify(sorted(contents));
+
+test('it answers as a plain map does while writes, steps and restarts overtake each other', () =>
+  forSeeds(8, async (rig, prng) => {
+    rig.files.onChange = () => rig.nextTurn();
+    await rig.store.useFormat(true);
+    for (let step = 0; step < 15; step += 1) {
+      const write = randomWrite(prng);
+      const allowed = [rig.expected, after(rig.expected, write)].map(textOf);
+      let isWriting = true;
+      const writing = rig.write(write).finally(() => {
+        isWriting = false;
+      });
+      for (; isWriting; await turn()) expect(allowed).toContain(JSON.stringify(scanned(rig.store)));
+      await writing;
+      if (prng.chance(0.15)) await rig.restart();
+      expectReads(rig.store, rig.expected, prng);
+    }
+    await rig.expectMigrated();
+  }));
+
+test('a power cut at any change of the disk leaves each write whole or undone, and the migration goes on', () =>
+  forSeeds(2, async (rig, prng) => {
+    const cuts: { rig: Rig; allowed: Contents[] }[] = [];
+    let allowed = [rig.expected];
+    rig.files.onChange = () => {
+      const old = rig.old && new OldFile();
+      old?.apply([], rig.old?.entries ?? []);
+      cuts.push({ rig: new Rig(old, rig.files.disk.clone()), allowed });
+      return rig.nextTurn();
+    };
+    await rig.store.useFormat(true);
+    for (let step = 0; step < 6; step += 1) {
+      const write = randomWrite(prng);
+      allowed = [rig.expected, after(rig.expected, write)];
+      await rig.write(write);
+      allowed = [rig.expected];
+      await turn();
+    }
+    await rig.expectMigrated();
+    for (const cut of cuts) {
+      if (cut.rig.old !== null) cut.rig.old.keysPerStep = 100;
+      const { store } = await cut.rig.open();
+      cut.rig.expected = new Map(scanned(store));
+      expect(cut.allowed.map(textOf)).toContain(textOf(cut.rig.expected));
+      await store.useFormat(true);
+      await cut.rig.expectMigrated();
+    }
+  }));
+
+test('a disk that fills up at any call loses nothing', () =>
+  forSeeds(8, async (rig, prng) => {
+    rig.files.onChange = (call, isDone) => {
+      if (call !== 'remove' && !isDone && prng.chance(0.15))
+        throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+      return rig.nextTurn();
+    };
+    await rig.store.useFormat(true);
+    for (let step = 0; step < 12; step += 1) {
+      await rig.write(randomWrite(prng)).catch((error) => expect(error).toBeInstanceOf(StoreFullError));
+      expectReads(rig.store, rig.expected, prng);
+      await turn();
+    }
+    await rig.expectMigrated();
+  }));
+
+test('a damaged value is an error until it is written or deleted, and does not keep the old file', () =>
+  forSeeds(8, async (rig, prng) => {
+    const { rotten } = rig.old as OldFile;
+    for (let count = 0; count < 8; count += 1) rotten.add(prng.pick([...rig.expected.keys()]));
+    let damaged: Contents = new Map([...rotten].map((key) => [key, 'damaged']));
+    const expectErrors = (): void => {
+      const answerTo = (key: ByteKey): string | undefined => {
+        try {
+          return rig.store.get(key)?.latin1Slice();
+        } catch (error) {
+          return error instanceof StoreDamagedError ? 'damaged' : String(error);
+        }
+      };
+      const keys = [...rig.expected.keys(), ...rotten];
+      expect(keys.map(answerTo)).toEqual(keys.map((key) => damaged.get(key) ?? rig.expected.get(key)));
+      for (const key of damaged.keys()) expect(rig.store.firstKey(key, END)).toBe(key);
+      let lo = '';
+      for (const hi of [...[...damaged.keys()].sort(), ALL.hi]) {
+        expect(scanned(rig.store, { lo, hi }, true).reverse()).toEqual(sorted(rig.expected, { lo, hi }));
+        if (hi !== ALL.hi)
+          expect(() => scanned(rig.store, { lo, hi: ALL.hi }, prng.chance(0.5))).toThrow(StoreDamagedError);
+        lo = `${hi}\0`;
+      }
+    };
+    await rig.begin();
+    for (let step = 0; step < 4; step += 1) {
+      const write = randomWrite(prng);
+      await rig.write(write);
+      const left = after(damaged, write);
+      damaged = new Map([...damaged].filter(([key]) => left.get(key) === 'damaged'));
+      expectErrors();
+      await turn();
+    }
+    await rig.until(() => rig.old === null);
+    await rig.restart();
+    expectErrors();
+    expect(rig.store.damaged).toEqual([...damaged.keys()].sort().map(rangeOfKey));
+    await rig.write({ ranges: rig.store.damaged });
+    await rig.expectMigrated();
+  }));
+
+const element = (at: number): ByteKey => keyOf(0, 1, `${at}`.padStart(4, '0'));
+const elements = (count: number, value: string | null): Change[] =>
+  Array.from({ length: count }, (_, at) => [element(at), value]);
+
+async function rigWith(entries: readonly Change[]): Promise<Rig> {
+  const rig = await new Rig().open();
+  await rig.write({ entries });
+  return rig;
+}
+
+test('the head of a queue in the old file stays cheap to read', async () => {
+  const rig = await rigWith(elements(300, 'job'));
+  const old = rig.old as OldFile;
+  await rig.begin(0);
+  for (let at = 0; at < 299; at += 1) {
+    await rig.write({ entries: [[element(at), null]] });
+    old.scanned = 0;
+    expect(scanned(rig.store, ALL, false, 1)).toEqual([[element(at + 1), 'job']]);
+    expect(old.scanned).toBeLessThan(40);
+  }
+  await rig.store.close();
+});
+
+test('the longest key stays deleted', async () => {
+  const key = element(0).padEnd(KEY_BYTES_MAX, 'x');
+  const rig = await rigWith([[key, 'long']]);
+  await rig.begin(0);
+  await rig.write({ entries: [[key, null]] });
+  await rig.restart();
+  expect(rig.store.get(key)).toBeUndefined();
+  await rig.store.close();
+});
+
+test('without room it waits and says so, deletions go on, and so does it once there is room', async () => {
+  const rig = await rigWith(elements(100, 'x'.repeat(100)));
+  const old = rig.old as OldFile;
+  await rig.begin(2);
+  await rig.until(() => rig.store.migration?.percent === 24);
+  const freeBytes = vi.spyOn(rig.files.store, 'freeBytes').mockResolvedValue(0);
+  old.steps = Number.POSITIVE_INFINITY;
+  await rig.until(() => rig.store.migration?.problem === 'the disk has no room for it');
+  await expect(rig.store.compact()).rejects.toThrow('the disk has no room');
+  rig.files.disk.capacity = 0;
+  rig.files.disk.capacity = 5_000 - rig.files.disk.freeBytes;
+  const large = Array.from({ length: 50_000 }, () => String.fromCharCode(Math.random() * 256)).join('');
+  const write = rig.write({ entries: [[element(200), large], ...elements(50, null)], inSteps: true });
+  await expect(write).rejects.toThrow(StoreFullError);
+  rig.expected = after(rig.expected, { entries: elements(50, null) });
+  expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+  rig.files.disk.capacity = Number.POSITIVE_INFINITY;
+  freeBytes.mockRestore();
+  await rig.expectMigrated();
+});
+
+test('a copy that differs from the old file is taken back', async () => {
+  const rig = await rigWith(elements(30, 'right'));
+  const old = rig.old as OldFile;
+  await rig.begin(0);
+  const { store } = rig.files;
+  const write = store.write.bind(store);
+  const faulty = vi.spyOn(store, 'write').mockImplementation((ranges, entries, ...rest) => {
+    const cut = [...entries].map((change) => (change.key === element(15) ? { ...change, to: 1 } : change));
+    return write(ranges, cut, ...rest);
+  });
+  old.steps = 2;
+  await rig.until(() => rig.store.migration?.problem?.includes('differs from the old file') === true);
+  expect([scanned(rig.store), rig.store.migration?.percent]).toEqual([sorted(rig.expected), 40]);
+  faulty.mockRestore();
+  old.steps = Number.POSITIVE_INFINITY;
+  await rig.expectMigrated();
+});
+
+test.each(['a damaged page', 'entries that no scan finds'])(
+  'the old file stays, and the node ends, for %s',
+  async (why) => {
+    const rig = await rigWith(elements(30, 'value'));
+    const old = rig.old as OldFile;
+    if (why === 'a damaged page') vi.spyOn(old, 'check').mockRejectedValue(new DamagedError('a page is out of bounds'));
+    else old.hiddenEntries = 1;
+    await rig.begin();
+    await rig.until(() => rig.failures.length > 0);
+    expect([rig.failures, rig.old, old.suspectDamage.mock.calls]).toMatchObject([
+      [{ code: 'DATA_DAMAGED' }],
+      old,
+      [[]],
+    ]);
+    await rig.store.close();
+  },
+);
+
+test.each(['is missing', 'has changed'])('a store is damaged when its old file %s in the middle', async (why) => {
+  const rig = await rigWith(elements(30, 'value'));
+  await rig.begin(1);
+  await rig.store.close();
+  rig.old = why === 'is missing' ? null : new OldFile();
+  await expect(rig.open()).rejects.toMatchObject({
+    cause: expect.any(DamagedError),
+    message: expect.stringContaining(why),
+  });
+});
