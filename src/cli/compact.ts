@@ -1,4 +1,4 @@
-/** `folkmoot compact [NODE]`: gives the free pages of the stores back to the disks. */
+/** `folkmoot compact [NODE]`: gives the space of deleted data back to the disks. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminClient } from '../admin/admin-client.ts';
@@ -12,7 +12,7 @@ const POLL_MS = 200;
 export const compactCommand: Command = {
   name: 'compact',
   summary: 'shrink the data files, to return free space to the disk',
-  details: `Rewrites the data file of NODE, or of all nodes one after the other, while they keep serving clients. A node reuses the space of deleted data without this command, but its file never shrinks by itself. Each node needs enough free disk space for a copy of its data. The command waits until all is done. If you interrupt it, the node that is being compacted still finishes.
+  details: `Rewrites the data files of NODE, or of all nodes one after the other, without deleted and overwritten data, while the nodes keep serving clients. Nodes give most of that space back by themselves. Below cluster version 5 they only reuse it, and each needs enough free disk space for a copy of its data. The command waits until all is done. If you interrupt it, the node that is being compacted still finishes.
 
   folkmoot compact
   folkmoot compact node-2`,

@@ -59,6 +59,7 @@ it('a store with an unreadable sector is put aside if there are peers to rebuild
 
 it.each([
   [4, ['data.mdb', 'lock.mdb']],
+  [5, ['manifest']],
 ])('spare replicas get the store of cluster version %i', async (version, names) => {
   const root = newFolder();
   await (await sparesIn(root, silentLogger).open(true, version))?.close();
@@ -88,7 +89,7 @@ async function damagedLargeStore(version: number, name: string): Promise<string>
   return root;
 }
 
-it.each([4])('a survey checks a large store of version %i, and changes nothing', async (version) => {
+it.each([4, 5])('a survey checks a large store of version %i, and changes nothing', async (version) => {
   const root = await damagedLargeStore(version, 'store');
   const folder = join(root, 'store');
   writeFileSync(join(folder, version === 4 ? 'unchecked-starts' : '99-0.run'), '1');
@@ -103,7 +104,33 @@ it.each([4])('a survey checks a large store of version %i, and changes nothing',
 });
 
 it('spare replicas are checked however large they are', async () => {
-  const spares = await sparesIn(await damagedLargeStore(4, 'store.spare'), silentLogger).open(false, 4);
+  const spares = await sparesIn(await damagedLargeStore(5, 'store.spare'), silentLogger).open(false, 5);
   await spares?.close();
   expect(spares?.damaged).toEqual([{ lo: 'large', hi: 'large\0' }]);
+});
+
+it('a migration finds a damaged value, which stays an error when the old file has gone', async () => {
+  const folder = join(await damagedLargeStore(4, 'store'), 'store');
+  const store = await openAt(5, folder);
+  await expect.poll(() => readdirSync(folder).filter((name) => !/\.(run|reserve)$/.test(name))).toEqual(['manifest']);
+  expect(() => store.get('large')).toThrow('is damaged');
+  expect(String(store.get('small'))).toBe('1');
+  await store.close();
+});
+
+it('a migration that finds a damaged page ends the node, whose next start puts the store aside', async () => {
+  const folder = join(newFolder(), 'store');
+  const first = await openAt(4, folder);
+  const small = Array.from({ length: 500 }, (_, at) => storeChange(`small${at}`, Buffer.from(at === 250 ? MARK : 'x')));
+  await first.write([], small, [['large', Buffer.alloc(34 << 20)]]);
+  await first.write([], [], [['last', Buffer.from('1')]]);
+  await first.close();
+  // The leaf loses its last entry.
+  damage(folder, (file, at) => file.writeUInt16LE(file.readUInt16LE((at & ~4_095) + 20) - 2, (at & ~4_095) + 20));
+  const failed = vi.fn();
+  const second = await openAt(5, folder, true, failed);
+  await expect.poll(() => failed.mock.calls).toMatchObject([[{ code: 'DATA_DAMAGED' }]]);
+  await second.close();
+  await (await openAt(5, folder, true)).close();
+  expect([readdirSync(folder), existsSync(`${folder}.damaged/data.mdb`)]).toEqual([['manifest'], true]);
 });

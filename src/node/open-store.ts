@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { OpenedStorage, StoreFormat } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
@@ -18,8 +19,8 @@ import { type Opening, storeFolder } from './store-folder.ts';
 
 export const SPARE_FOLDER = 'store.spare';
 
-/** The first cluster version whose nodes keep sorted files: none yet. */
-const SORTED_FILES_VERSION = Number.POSITIVE_INFINITY;
+/** The first cluster version whose nodes keep sorted files. */
+const SORTED_FILES_VERSION = ClusterVersion.v0_5;
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, SPARE_FOLDER);
@@ -79,7 +80,7 @@ export async function openStore(
 function formatOf(store: VersionedStore): StoreFormat {
   return {
     useVersion: (clusterVersion) => store.useFormat(clusterVersion >= SORTED_FILES_VERSION),
-    missingBytes: async () => 0,
+    missingBytes: () => store.bytesMissingToMigrate(),
     migration: () => store.migration,
   };
 }

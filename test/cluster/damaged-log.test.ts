@@ -2,7 +2,7 @@ import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { cut, flipIn, segmentsOf, sizeOf, storeOf } from '../support/damage.ts';
+import { cut, dataFilesOf, flipBit, flipIn, segmentsOf, sizeOf } from '../support/damage.ts';
 import { untilReplicated, verify } from '../support/load.ts';
 import { checkMajorities, rebuild, untilRebuilt, written } from '../support/rebuild.ts';
 
@@ -124,7 +124,7 @@ describe('nothing is destroyed when too much is damaged:', () => {
     const segment = segmentsOf(node)[0] as string;
     expect(flipIn(segment, value)).toBeGreaterThan(0);
     await expect(cluster.start(node)).rejects.toThrow(/it knows of no other that has it/);
-    expect(flipIn(storeOf(node), value)).toBeGreaterThan(0);
+    for (const file of dataFilesOf(node)) flipBit(file, 0);
     await expect(cluster.start(node)).rejects.toThrow(/it knows of no other that has it/);
   });
 });

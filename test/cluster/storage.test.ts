@@ -1,5 +1,6 @@
 /** What a node does with more data than its memory keeps: catching up, starting, and giving space back. */
-import { existsSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
@@ -10,7 +11,9 @@ import { untilKnown, untilReplicated } from '../support/load.ts';
 const TIMEOUT_MS = 180_000;
 const POLL = { timeout: TIMEOUT_MS, interval: 250 };
 const KEYS = 200;
-const largeValue = (i: number): Buffer => Buffer.alloc(500_000, `<${i}>`);
+/** It does not compress. */
+const NOISE = randomBytes(500_000 + KEYS);
+const largeValue = (i: number): Buffer => NOISE.subarray(i, i + 500_000);
 
 let cluster: Cluster;
 let redis: Redis;
@@ -34,6 +37,16 @@ async function metric({ host, ports }: ClusterNode, name: string): Promise<numbe
   return Number(new RegExp(`^folkmoot_${name}\\S* (\\S+)$`, 'm').exec(text)?.[1]);
 }
 
+test.runIf(process.platform === 'linux')(
+  'neither the founder of a new cluster nor a node that joins loads LMDB',
+  () => {
+    for (const { pid } of cluster.nodes) {
+      const addons = readFileSync(`/proc/${pid}/maps`, 'latin1').match(/node_modules\/\S+\.node$/gm);
+      expect(addons?.filter((path) => path.includes('lmdb'))).toEqual([]);
+    }
+  },
+);
+
 test('a node that has missed more than memory holds gets the log, and no snapshot', {
   timeout: TIMEOUT_MS,
 }, async () => {
@@ -54,9 +67,10 @@ test('a large store is checked after the start', { timeout: TIMEOUT_MS }, async 
 
 test('folkmoot compact shrinks the stores while clients write', { timeout: TIMEOUT_MS }, async () => {
   for (let i = 10; i < KEYS; i++) await untilKnown(() => redis.del(`key${i}`));
-  for (const node of cluster.nodes) {
-    await expect.poll(() => metric(node, 'store_free_bytes'), POLL).toBeGreaterThan(80e6);
-  }
+  // A node that stops stores the deletions.
+  await untilReplicated(cluster, TIMEOUT_MS);
+  await cluster.restart(third);
+  await untilReplicated(cluster, TIMEOUT_MS);
   let written = 0;
   let isDone = false;
   const compaction = folkmoot('compact', `--host=${first.host}:${first.ports.admin}`).finally(() => {
@@ -65,9 +79,9 @@ test('folkmoot compact shrinks the stores while clients write', { timeout: TIMEO
   for (; !isDone; written++) await untilKnown(() => redis.set(`meanwhile${written}`, written));
   expect(await compaction).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/^(node-\d: \d+ MB -> [\d.]+ MB\n){3}$/),
+    stdout: expect.stringMatching(/^(node-\d: [\d.]+ MB -> [\d.]+ MB\n){3}$/),
   });
-  for (const node of cluster.nodes) expect(await metric(node, 'store_size_bytes')).toBeLessThan(50e6);
+  for (const node of cluster.nodes) await expect.poll(() => metric(node, 'store_size_bytes'), POLL).toBeLessThan(20e6);
 
   for (const node of cluster.nodes) await cluster.kill(node);
   await Promise.all(cluster.nodes.map((node) => cluster.start(node)));

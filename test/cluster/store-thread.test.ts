@@ -1,4 +1,4 @@
-/** The store thread: what it writes, and what becomes of a store and a node when it cannot start or dies. */
+/** The thread of the LMDB store: what it writes, and what becomes of a store and a node when it cannot start or dies. */
 
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -189,6 +189,7 @@ test.each(['process.exit(7)', 'throw new Error("a defect")'])(
       `--data=${folder}/data`,
       `--listen=${host}`,
       '--flush-interval-ms=200',
+      '--hold-cluster-version=4',
       ...portFlags(ports),
     ];
     const connect = () => {

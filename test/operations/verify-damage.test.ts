@@ -3,15 +3,15 @@ import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { startWithDamagedStore } from '../../src/testing/torture/faults/damaged-store.ts';
 import { connectRedis } from '../support/connect-redis.ts';
-import { storeOf } from '../support/damage.ts';
+import { lmdbFileOf } from '../support/damage.ts';
 import { untilReplicated } from '../support/load.ts';
 import { count } from '../support/rebuild.ts';
 
 const PAGE_BYTES = 4_096;
 const MARK = 'a value whose page is damaged';
 
-test('a run waits for the scrub of a large store, and starts the node again that it has ended', async () => {
-  const cluster = await createCluster({ nodes: 3, tablets: 1 });
+test('a run waits for the scrub of a large LMDB file, and starts the node again that it has ended', async () => {
+  const cluster = await createCluster({ nodes: 3, tablets: 1, options: { 'hold-cluster-version': 4 } });
   onTestFinished(() => cluster.close());
   const [first, victim] = cluster.nodes as [ClusterNode, ClusterNode];
   const client = connectRedis({ host: first.host, port: first.ports.redisSingle });
@@ -24,13 +24,13 @@ test('a run waits for the scrub of a large store, and starts the node again that
   expect(await client.send('SET', '{a}0', 'x'.repeat(1 << 20))).toBe('OK');
   await untilReplicated(cluster);
   await cluster.stop(victim);
-  const file = readFileSync(storeOf(victim));
+  const file = readFileSync(lmdbFileOf(victim));
   for (let at = file.indexOf(MARK); at >= 0; at = file.indexOf(MARK, at + PAGE_BYTES)) {
     // The leaf loses its last entry.
     const lowerAt = at - (at % PAGE_BYTES) + 20;
     file.writeUInt16LE(file.readUInt16LE(lowerAt) - 2, lowerAt);
   }
-  writeFileSync(storeOf(victim), file);
+  writeFileSync(lmdbFileOf(victim), file);
 
   const crash = await startWithDamagedStore(cluster, victim);
 

@@ -1,7 +1,21 @@
 /** Damages the files of a node that does not run. */
-import { closeSync, fstatSync, ftruncateSync, openSync, readdirSync, readSync, statSync, writeSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import {
+  closeSync,
+  fstatSync,
+  ftruncateSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  statSync,
+  writeSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterNode } from 'folkmoot/testing';
+import { METADATA_SPACE } from '../../src/cluster/metadata/metadata.ts';
+import { filesOf } from '../../src/storage/lsm/layout.ts';
+import { decodeManifest } from '../../src/storage/lsm/manifest.ts';
 
 /** The segments of the node's log that have been written to, oldest first. */
 export function segmentsOf(node: ClusterNode): string[] {
@@ -13,8 +27,39 @@ export function segmentsOf(node: ClusterNode): string[] {
   return begun.filter((path) => readBytes(path, 0, 8).toString('latin1') === 'FMWALSEG');
 }
 
-export function storeOf(node: ClusterNode): string {
+/** Below cluster version 5. */
+export function lmdbFileOf(node: ClusterNode): string {
   return join(node.dataFolder, 'store', 'data.mdb');
+}
+
+export function manifestOf(node: ClusterNode): string {
+  return join(node.dataFolder, 'store', 'manifest');
+}
+
+/** The files that hold the node's keys, in either store. */
+export function dataFilesOf(node: ClusterNode): string[] {
+  const folder = join(node.dataFolder, 'store');
+  return readdirSync(folder)
+    .filter((name) => /\.run$|^data\.mdb$/.test(name))
+    .map((name) => join(folder, name));
+}
+
+/** Sorted files do not compress it, and give it a block of its own. */
+export function findableValue(): string {
+  return randomBytes(6_000).toString('base64');
+}
+
+/** Flips a bit in every place where the store has such a value. Returns how often. */
+export function flipInStore(node: ClusterNode, value: string): number {
+  return dataFilesOf(node).reduce((count, path) => count + flipIn(path, value), 0);
+}
+
+/** The metadata has the highest keys, and so the last block of a sorted file. Returns how many files have it. */
+export function flipInMetadata(node: ClusterNode): number {
+  const files = [...filesOf(decodeManifest(readFileSync(manifestOf(node)), 0).stripes).keys()];
+  const hit = files.filter(({ extents, indexAt }) => indexAt > 0 && extents.at(-1)?.lo.startsWith(METADATA_SPACE));
+  for (const { name, indexAt } of hit) flipBit(join(node.dataFolder, 'store', name), indexAt - 1);
+  return hit.length;
 }
 
 export function sizeOf(path: string): number {

@@ -8,6 +8,8 @@ import { killCommands, portFlags, RunningCommand } from './command.ts';
 export class StartedNodes {
   /** The `folkmoot` command of the nodes that are started next; this build when undefined. */
   script: string | undefined;
+  /** Their environment, beside this process's. */
+  env: Record<string, string> = {};
   /** False: nodes wait for `folkmoot init`. */
   autoInit = true;
   readonly #folder: string;
@@ -47,7 +49,7 @@ export class StartedNodes {
       ...this.#flags,
       ...flags,
     ];
-    const command = new RunningCommand(args, {}, undefined, this.script);
+    const command = new RunningCommand(args, this.env, undefined, this.script);
     this.#running[node] = command;
     this.#started.push(command);
     return command;

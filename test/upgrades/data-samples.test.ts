@@ -9,20 +9,21 @@ import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
 import { adminOf } from '../support/asking.ts';
 import { RunningCommand } from '../support/command.ts';
+import { untilMigrated } from '../support/migration.ts';
 import { checkSample } from '../support/sample-data.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
 const SAMPLES = join(import.meta.dirname, '../data-samples');
 const releases = readdirSync(SAMPLES).map((file) => basename(file, '.tar.gz'));
 
-async function start(archive: string | undefined, ...flags: string[]): Promise<NodeAddress> {
+async function start(archive: string | undefined, ...flags: string[]): Promise<NodeAddress & { data: string }> {
   const nodes = await StartedNodes.make('--postgres=off', '--tablets=2', ...flags);
   onTestFinished(() => nodes.close());
   mkdirSync(nodes.dataOf(0));
   if (archive !== undefined) execFileSync('tar', ['-xzf', archive, '-C', nodes.dataOf(0)]);
   const [address] = (await freeAddresses(1)) as [NodeAddress];
   await nodes.start(0, address, [address]).ready();
-  return address;
+  return { ...address, data: nodes.dataOf(0) };
 }
 
 function check(release: string, { host, ports }: NodeAddress): Promise<void> {
@@ -36,8 +37,9 @@ function check(release: string, { host, ports }: NodeAddress): Promise<void> {
   return checkSample(release, { redis, cql });
 }
 
-test.each(releases)('the folder of %s opens with its keys, rows and users', async (release) => {
+test.each(releases)('the folder of %s opens, and is migrated, with its keys, rows and users', async (release) => {
   const address = await start(join(SAMPLES, `${release}.tar.gz`));
+  await untilMigrated(address.data);
   await check(release, address);
   expect(await adminOf(address).status()).toMatchObject({ clusterVersion: NEWEST_VERSION });
 });
@@ -50,4 +52,5 @@ test('a new cluster can be held at version 4, and takes a backup of 0.4', async 
   expect(await restore.ended).toMatchObject({ code: 0 });
   await check('0.4', address);
   expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 4 });
+  expect(readdirSync(join(address.data, 'store'))).toEqual(['data.mdb', 'lock.mdb']);
 });

@@ -14,6 +14,7 @@ import { RealDisk } from '../../src/node/real-disk.ts';
 import { makeCertificates } from '../../src/node/tls/make-certificates.ts';
 import { CALM } from '../support/calm.ts';
 import { RunningCommand } from '../support/command.ts';
+import { stalledAt, untilMigrated } from '../support/migration.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
@@ -24,6 +25,8 @@ const POLL = { timeout: WAIT_MS, interval: 200 };
 const HOLD = '--hold-cluster-version=4';
 const THIS_BUILD = undefined;
 const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
+/** So much in each of these keys takes a migration more than one step. */
+const BALLAST = 'b'.repeat(700_000);
 
 let nodes: StartedNodes;
 let members: NodeAddress[];
@@ -107,6 +110,13 @@ function start(node: number, script: string | undefined, ...flags: string[]): Ru
     ...pace,
     ...flags,
   );
+}
+
+function startStalled(node: number, where: 'start' | 'middle'): Promise<void> {
+  nodes.env = stalledAt(where);
+  const started = start(node, THIS_BUILD, HOLD);
+  nodes.env = {};
+  return started.ready(WAIT_MS);
 }
 
 function startAlone(node: number, at: NodeAddress, script: string | undefined, ...flags: string[]): Promise<void> {
@@ -207,11 +217,14 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
   });
 
   test('finishes by one command and without a restart, once all nodes answer', async () => {
+    await withDoors(doorsOf(member(0)), 'admin', async (redis) => {
+      for (const id of KEYS) await redis.set(`ballast:${id}`, BALLAST);
+    });
     await nodes.stop(0, 1, 2);
     await cp(folder('backups'), folder('held-backups'), { recursive: true });
-    await Promise.all([0, 1].map((node) => start(node, THIS_BUILD, HOLD).ready(WAIT_MS)));
+    await Promise.all([startStalled(0, 'start'), start(1, THIS_BUILD, HOLD).ready(WAIT_MS)]);
     expect(await finish(member(0))).toMatchObject(refusal(/cannot be finished: node-3 does not answer/));
-    await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
+    await startStalled(2, 'middle');
 
     expect(await finish(member(1))).toMatchObject({
       code: 0,
@@ -225,6 +238,18 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     expect(await finish(member(0))).toMatchObject({ code: 0, stdout: expect.stringContaining('was finished already') });
     await write(member(0));
     for (const at of members) await check(at);
+  });
+
+  test('goes on with a migration in whose middle a node was killed', async () => {
+    const status = async (node: number) => (await command(THIS_BUILD, member(node), 'status')).stdout;
+    expect(await status(0)).toContain('node-1 is migrating its store: 0 % done; it waits, as the disk has no room');
+    expect(await status(2)).toMatch(/node-3 is migrating its store: \d+ % done\n/);
+    await nodes.kill(2);
+    await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
+    await untilMigrated(nodes.dataOf(1), nodes.dataOf(2));
+    await withDoors(doorsOf(member(2)), 'admin', async (redis) => {
+      for (const id of KEYS) expect((await redis.get(`ballast:${id}`)) === BALLAST).toBe(true);
+    });
   });
 
   test('then 0.4 stays out, and a node that still has the option just works', async () => {
@@ -244,6 +269,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     const late = start(0, THIS_BUILD, HOLD);
     await late.ready(WAIT_MS);
     await late.printed(/--hold-cluster-version can be left out/);
+    await untilMigrated(data);
     expect(late.stderr).not.toMatch(/warn.*version/i);
     await write(member(0));
     await check(member(0));

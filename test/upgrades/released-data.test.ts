@@ -14,6 +14,7 @@ import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses
 import { RealDisk } from '../../src/node/real-disk.ts';
 import { adminOf, command } from '../support/asking.ts';
 import type { RunningCommand } from '../support/command.ts';
+import { untilMigrated } from '../support/migration.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
@@ -124,6 +125,7 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
     await nodes.kill(2);
     await serve(THIS_BUILD, 2);
     await expect.poll(() => adminOf(members[2]).status(), POLL).toMatchObject({ clusterVersion: NEWEST_VERSION });
+    await untilMigrated(...[0, 1, 2].map((node) => nodes.dataOf(node)));
     await nodes.stop(0);
     await withClients(members[2], 'ben', async (clients) => {
       expect(await clients.redis.call('JSON.SET', 'j', '$', '1')).toBe('OK');

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { adminOf } from '../support/asking.ts';
 import { RunningCommand } from '../support/command.ts';
+import { untilMigrated } from '../support/migration.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 import { withDoors } from '../support/with-doors.ts';
@@ -198,10 +199,13 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
     }
   });
 
-  test('ignores the hold at 3 that is left in its options', async () => {
+  test('ignores the hold at 3 that is left in its options, and migrates all its data', async () => {
+    const before = await read();
     await nodes.stop(0);
     await start(3);
     expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 5 });
+    await untilMigrated(nodes.dataOf(0));
+    expect(await read()).toEqual(before);
   });
 
   test('is not backed up by 0.4 at version 5', async () => {
