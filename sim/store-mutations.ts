@@ -1,4 +1,4 @@
-/** Mistakes in the store of sorted files, which its own property tests have to catch. */
+/** Mistakes in the store of sorted files, which its own tests have to catch. */
 import type { Mutation } from './mutation.ts';
 
 const mistake = (name: string, file: string, find: string, replace: string): Mutation => ({
@@ -6,6 +6,16 @@ const mistake = (name: string, file: string, find: string, replace: string): Mut
   testFile: 'src/storage/lsm/lsm-store.property.test.ts',
   edits: [{ file: `src/storage/lsm/${file}`, find, replace }],
 });
+
+/** One that the tests with these words in their names catch. */
+const inTests = (lasting: string, mutation: Mutation, testFile = 'src/storage/lsm/lsm-store.test.ts'): Mutation => ({
+  ...mutation,
+  lasting,
+  testFile,
+});
+
+const SCRUBBER = '../../tablet/flush/store-scrubber.ts';
+const SCRUBBER_TESTS = 'src/tablet/flush/store-scrubber.test.ts';
 
 export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('merge-drops-deletions-early', 'jobs.ts', '(input.isFull || deleted.has(key))', 'true'),
@@ -15,14 +25,21 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('range-drops-a-run-that-it-only-touches', 'layout.ts', '.every(isCovered)', '.some(isCovered)'),
   mistake('range-reaches-beyond-its-run', 'sorted-file.ts', 'clipped(this.index.deleted, run)', 'this.index.deleted'),
   mistake('cut-forgets-newer-runs', 'layout.ts', 'runs: [...parts, output]', 'runs: [output]'),
+  mistake('cut-puts-older-runs-on-top', 'layout.ts', 'runs: [...parts, output]', 'runs: [output, ...parts]'),
+  mistake('flush-is-cut-without-its-ranges', 'jobs.ts', 'this.#from = end;', 'this.#from = RECORDS_FIRST;'),
+  mistake('join-forgets-a-neighbour', 'layout.ts', '[...last.runs, ...stripe.runs]', 'stripe.runs'),
+  mistake(
+    'manifest-forgets-new-runs',
+    'manifest.ts',
+    'list([...stripes],',
+    'list(stripes.map((s) => ({ ...s, runs: s.runs.slice(-2) })),',
+  ),
   mistake('manifest-forgets-the-next-job', 'manifest.ts', 'out.text(String(nextJob));', "out.text('1');"),
   mistake(
     'files-go-before-the-manifest',
     'store-state.ts',
-    'await this.#disk.replaceFile(path, stored);',
-    `for (const file of filesOf(this.stripes).keys())
-        if (!filesOf(stripes).has(file)) await this.#disk.remove(this.#files.pathOf(file));
-      await this.#disk.replaceFile(path, stored);`,
+    'await this.#replaceManifest(stored);',
+    'for (const { name } of unused) await this.#remove(name); await this.#replaceManifest(stored);',
   ),
   mistake(
     'damaged-block-counts-as-empty',
@@ -33,4 +50,27 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),
   mistake('skip-counts-deletions', 'file-index.ts', ' - this.#between(first, end, Column.tombstones);', ';'),
   mistake('skip-passes-newer-entries', 'merged-runs.ts', 'current.skip(end, most)', 'current.skip(this.#hi, most)'),
+  inTests(
+    'lack of descriptors',
+    mistake('store-fails-without-descriptors', 'patience.ts', 'attempts === ATTEMPTS_MAX', 'attempts === 1'),
+    'src/storage/lsm/lsm-store.property.test.ts',
+  ),
+  inTests('without a free byte', mistake('reserve-is-not-held', 'reserve.ts', '? 0 : bytes;', '? 0 : 0;')),
+  inTests('without a free byte', mistake('deletions-take-all-room', 'lsm-store.ts', 'if (left < 0)', 'if (false)')),
+  inTests(
+    'without a free byte',
+    mistake('any-merge-keeps-the-reserve', 'merge-policy.ts', 'lost + loss > facts.spareBytes', 'false'),
+  ),
+  inTests('a writer waits', mistake('writers-stop-at-once', 'merger.ts', 'waited >= 2 ** (over - 1)', 'true')),
+  inTests('not joined', mistake('join-piles-up-runs', 'layout.ts', 'before + after > runsMax', 'false')),
+  inTests(
+    'large values, a few',
+    mistake('large-values-merge-as-often', 'merge-policy.ts', '? LARGE_RUNS_FACTOR : 1', '? 1 : 1'),
+  ),
+  inTests('is told', mistake('merge-is-silent-about-damage', 'merger.ts', 'this.#onDamage = listener;', '')),
+  inTests(
+    'of no replica',
+    mistake('healing-forgets-lost-replicas', SCRUBBER, 'meta?.retired ? null', 'meta?.damaged ? []'),
+    SCRUBBER_TESTS,
+  ),
 ];

@@ -105,8 +105,6 @@ export class RealDisk implements Disk {
   }
 
   async writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void> {
-    const size = bytesIn(pieces);
-    if ((await freeSpace(dirname(path))).bytes < size) throw noSpace(path, size);
     const handle = await fs.promises.open(path, 'wx', PRIVATE);
     try {
       let unsynced = 0;

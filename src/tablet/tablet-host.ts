@@ -159,7 +159,7 @@ export class TabletHost {
       failed: (error) => events.failed(error),
     });
     const flusher = this.#flusher;
-    this.#scrubber = new StoreScrubber({ ...options, tablets, counters, damaged });
+    this.#scrubber = new StoreScrubber({ ...options, queue, tablets, counters, damaged });
     this.#factory = new ReplicaFactory({ ...options, support: this.#ticker }, turns, this.#retention);
     const syncLog = (): Promise<void> => this.#syncLog();
     const sweeper = new ReplicaSweeper({ wal, store, queue, tablets, syncLog });

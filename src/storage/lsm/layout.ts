@@ -13,10 +13,11 @@
  *  3. The first run that has an entry for a key, or a deleted range with it, says what the key is. Within a run, the entry counts.
  *  4. Whatever a file says lies within its extents.
  *  5. A merge replaces runs that follow each other, and only if all are still there. Only one that takes the oldest drops deletions.
+ *  6. A run has a part of its file's extents, and its amounts are whole numbers.
  */
 import { assert } from '../../base/assert.ts';
 import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
-import { clipped, firstAfter, hullOf, overlapping } from './key-ranges.ts';
+import { clipped, firstAfter, hullOf, overlapping, touches } from './key-ranges.ts';
 
 /** The keys from here on are the records of replicas. They are kept in the manifest, and in no file. */
 export const RECORDS_FIRST: ByteKey = '\xff\xff\xff\xff';
@@ -79,10 +80,15 @@ export function extentsOf(run: Run): KeyRange[] {
   return clipped(run.file.extents, run);
 }
 
+const knownFiles = new WeakMap<readonly Stripe[], ReadonlyMap<StoredFile, number>>();
+
 /** Each file that is in use, with the bytes of it that are. */
-export function filesOf(stripes: readonly Stripe[]): Map<StoredFile, number> {
+export function filesOf(stripes: readonly Stripe[]): ReadonlyMap<StoredFile, number> {
+  const known = knownFiles.get(stripes);
+  if (known !== undefined) return known;
   const files = new Map<StoredFile, number>();
   for (const { runs } of stripes) for (const { file, bytes } of runs) files.set(file, (files.get(file) ?? 0) + bytes);
+  knownFiles.set(stripes, files);
   return files;
 }
 
@@ -106,6 +112,7 @@ export function withoutCovered(stripes: readonly Stripe[], deleted: readonly Key
     return range !== undefined && range.lo <= lo && hi <= range.hi;
   };
   return stripes.map((stripe) => {
+    if (!touches(deleted, stripe)) return stripe;
     const runs = stripe.runs.filter((run) => !extentsOf(run).every(isCovered));
     return runs.length === stripe.runs.length ? stripe : { ...stripe, runs };
   });
@@ -125,25 +132,42 @@ export function withFlushed(
   });
 }
 
-/** With the ascending `outputs` in place of the runs of `input`. A full merge makes a stripe of each. */
-export function withMerged(stripes: readonly Stripe[], input: MergeInput, outputs: readonly Run[]): readonly Stripe[] {
-  const place = firstAfter(stripes, input.lo);
-  const stripe = stripes[place] as Stripe;
-  assert(stripe.lo === input.lo && stripe.hi === input.hi, 'only merges move the bounds of stripes, one at a time');
+/** With the ascending outputs of each input in place of its runs. A full merge makes a stripe of each. */
+export function withMerged(
+  stripes: readonly Stripe[],
+  inputs: readonly MergeInput[],
+  outputsOf: (input: MergeInput) => readonly Run[],
+): readonly Stripe[] {
+  const merged: Stripe[] = [];
+  let next = 0;
+  for (const stripe of stripes) {
+    const input = inputs[next];
+    if (input?.lo !== stripe.lo) {
+      merged.push(stripe);
+      continue;
+    }
+    merged.push(...stripesAfter(stripe, input, outputsOf(input)));
+    next += 1;
+  }
+  assert(next === inputs.length, 'the inputs of a merge ascend, and each is of a stripe');
+  return merged;
+}
+
+function stripesAfter(stripe: Stripe, input: MergeInput, outputs: readonly Run[]): Stripe[] {
+  assert(stripe.hi === input.hi, 'only merges move the bounds of stripes, one at a time');
+  assert(input.runs.length > 0 && ascends(outputs), 'a merge makes of some runs others that do not overlap');
   const first = stripe.runs.indexOf(input.runs[0] as Run);
   // A deleted range has taken one away meanwhile, and may not have been stored, as it hid nothing else.
-  if (first < 0 || input.runs.some((run, at) => stripe.runs[first + at] !== run)) return stripes;
+  if (first < 0 || input.runs.some((run, at) => stripe.runs[first + at] !== run)) return [stripe];
   const newer = stripe.runs.slice(0, first);
   const older = stripe.runs.slice(first + input.runs.length);
   assert(!input.isFull || older.length === 0, 'deletions are dropped only where nothing is below them');
-  if (!input.isFull || outputs.length <= 1)
-    return stripes.with(place, { ...stripe, runs: [...newer, ...outputs, ...older] });
-  const pieces = outputs.map((output, at): Stripe => {
+  if (!input.isFull || outputs.length <= 1) return [{ ...stripe, runs: [...newer, ...outputs, ...older] }];
+  return outputs.map((output, at): Stripe => {
     const bounds = { lo: at === 0 ? stripe.lo : output.lo, hi: outputs[at + 1]?.lo ?? stripe.hi };
     const parts = newer.flatMap((run) => partOf(run, bounds, 1 / outputs.length) ?? []);
     return { ...stripe, ...bounds, runs: [...parts, output] };
   });
-  return stripes.toSpliced(place, 1, ...pieces);
 }
 
 function partOf(run: Run, bounds: KeyRange, share: number): Run | null {
@@ -162,31 +186,65 @@ function partOf(run: Run, bounds: KeyRange, share: number): Run | null {
   };
 }
 
-/** Makes one stripe of neighbours that hold less than `bytes` together, and of an empty one and the next. Not during a merge. */
-export function withJoined(stripes: readonly Stripe[], bytes: number): readonly Stripe[] {
+/**
+ * Makes one stripe of neighbours that together hold less than `bytes` in at most `runsMax` runs, and of an empty one and the next. Not
+ * during a merge.
+ */
+export function withJoined(stripes: readonly Stripe[], bytes: number, runsMax: number): readonly Stripe[] {
   const joined: Stripe[] = [];
+  let weight = 0;
   for (const stripe of stripes) {
     const last = joined.at(-1);
-    const runs = [...(last?.runs ?? []), ...stripe.runs];
-    const weight = runs.reduce((sum, run) => sum + weightOf(run), 0);
-    if (last === undefined || (last.runs.length > 0 && stripe.runs.length > 0 && weight >= bytes)) joined.push(stripe);
-    else
-      joined.splice(-1, 1, {
-        lo: last.lo,
-        hi: stripe.hi,
-        runs,
-        written_ms: Math.max(last.written_ms, stripe.written_ms),
-      });
+    const own = stripe.runs.reduce((sum, run) => sum + weightOf(run), 0);
+    const [before, after] = [last?.runs.length ?? 0, stripe.runs.length];
+    if (last === undefined || (before > 0 && after > 0 && (weight + own >= bytes || before + after > runsMax))) {
+      joined.push(stripe);
+      weight = own;
+      continue;
+    }
+    const written_ms = Math.max(last.written_ms, stripe.written_ms);
+    joined.splice(-1, 1, { lo: last.lo, hi: stripe.hi, runs: [...last.runs, ...stripe.runs], written_ms });
+    weight += own;
   }
-  return joined;
+  return joined.length === stripes.length ? stripes : joined;
 }
 
-export function assertLayout(stripes: readonly Stripe[]): void {
+/** What `before` has too is not looked into again. */
+export function assertLayout(stripes: readonly Stripe[], before: readonly Stripe[] = []): void {
   let end = '';
-  for (const { lo, hi, runs } of stripes) {
-    assert(lo === end && lo < hi, 'each stripe begins where the one before ends');
-    for (const run of runs) assert(lo <= run.lo && run.lo < run.hi && run.hi <= hi, 'a run lies within its stripe');
-    end = hi;
+  let old = 0;
+  for (const stripe of stripes) {
+    assert(stripe.lo === end, 'each stripe begins where the one before ends');
+    end = stripe.hi;
+    while (old < before.length && before[old] !== stripe && (before[old] as Stripe).lo < stripe.lo) old += 1;
+    if (before[old] === stripe) old += 1;
+    else assertStripe(stripe);
   }
   assert(end === RECORDS_FIRST, 'the stripes cover all keys but the records');
+}
+
+function assertStripe({ lo, hi, runs }: Stripe): void {
+  assert(lo < hi, 'a stripe has keys');
+  for (const run of runs) {
+    assert(lo <= run.lo && run.lo < run.hi && run.hi <= hi, 'a run lies within its stripe');
+    assert(touches(run.file.extents, run), 'a run has a part of its file');
+    assert(
+      isAmount(run.bytes) && isAmount(run.rawBytes) && isAmount(run.entries) && isAmount(run.hiddenBytes),
+      'the amounts of a run are whole numbers',
+    );
+  }
+}
+
+export function assertFile({ bytes, indexAt, largestBytes, extents }: StoredFile): void {
+  assert(largestBytes <= indexAt && indexAt < bytes, 'a file is its blocks and then an index');
+  assert(extents.length > 0 && ascends(extents), 'the extents of a file ascend');
+  assert((extents.at(-1) as KeyRange).hi <= RECORDS_FIRST, 'no file says anything of records');
+}
+
+function isAmount(amount: number): boolean {
+  return Number.isInteger(amount) && amount >= 0;
+}
+
+function ascends(ranges: readonly KeyRange[]): boolean {
+  return ranges.every(({ lo, hi }, at) => lo < hi && (ranges[at - 1]?.hi ?? '') <= lo);
 }

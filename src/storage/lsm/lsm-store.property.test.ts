@@ -11,6 +11,7 @@ import {
   after,
   type Contents,
   expectReads,
+  failure,
   randomRange,
   randomWrite,
   StoreRig,
@@ -78,11 +79,13 @@ test('a power cut at any change of the disk leaves each write whole or undone', 
     }
     await rig.quiet();
     for (const { disk, allowed } of cuts) {
-      // Without room, so that each start is quick and merges nothing.
-      const { store } = await new StoreRig(rig.sizes, disk).open({ freeBytes: async () => 0, checkedBytesMax: 0 });
+      // Without room and merges, so that each start is quick.
+      const started = Object.assign(new StoreRig(rig.sizes, disk), { mayMerge: false });
+      const { store } = await started.open({ freeBytes: async () => 0, checkedBytesMax: 0 });
       expect(allowed.map((contents) => JSON.stringify(sorted(contents)))).toContain(JSON.stringify(scanned(store)));
       await store.close();
-      expect(disk.files.size).toBe(filesOf(store.stripes).size + 1);
+      expect(started.runFiles).toHaveLength(filesOf(store.stripes).size);
+      expect([...disk.files.values()].reduce((sum, { visible }) => sum + visible.length, 0)).toBe(store.sizeBytes());
     }
   }));
 
@@ -151,8 +154,7 @@ function expectNoWrongAnswer({ store, expected }: StoreRig, prng: Prng): void {
 test('a write that finds no room changes nothing, wherever the disk fills up', () =>
   forSeeds(15, async (rig, prng) => {
     rig.onChange = (call, isDone) => {
-      if (call !== 'remove' && !isDone && prng.chance(0.1))
-        throw Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
+      if (call !== 'remove' && !isDone && prng.chance(0.2)) throw failure('ENOSPC');
       return dawdle(prng);
     };
     for (let step = 0; step < 20; step += 1) {
@@ -161,5 +163,20 @@ test('a write that finds no room changes nothing, wherever the disk fills up', (
     }
     await rig.store.close();
     expect(rig.runFiles).toHaveLength(filesOf(rig.store.stripes).size);
+    expect(scanned((await rig.open()).store)).toEqual(sorted(rig.expected));
+  }));
+
+test('a lack of descriptors, before or after any change of the disk, only delays a write', () =>
+  forSeeds(6, async (rig, prng) => {
+    rig.onChange = () => {
+      if (prng.chance(0.1)) throw failure(prng.pick(['EMFILE', 'ENFILE']));
+    };
+    for (let step = 0; step < 15; step += 1) {
+      await rig.whileTimePasses(rig.write(randomWrite(prng)));
+      expectReads(rig.store, rig.expected, prng);
+    }
+    await rig.whileTimePasses(rig.store.close());
+    expect(rig.runFiles).toHaveLength(filesOf(rig.store.stripes).size);
+    rig.onChange = () => undefined;
     expect(scanned((await rig.open()).store)).toEqual(sorted(rig.expected));
   }));

@@ -1,10 +1,19 @@
 import { describe, expect, test, vi } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { StorageVersionError, StoreFullError, StoreWriteError } from '../errors.ts';
-import { commonKey, rangeOfKey } from '../ordered-store.ts';
+import { commonKey, rangeOfKey, storeChange } from '../ordered-store.ts';
 import { saltOf, sealBlock } from './block.ts';
-import { RECORDS_FIRST } from './layout.ts';
-import { type Change, FOLDER, keyOf, StoreRig, scanned, sorted, type Write } from './store-rig.test-support.ts';
+import { RECORDS_FIRST, withJoined } from './layout.ts';
+import {
+  type Change,
+  FOLDER,
+  failure,
+  keyOf,
+  StoreRig,
+  scanned,
+  sorted,
+  type Write,
+} from './store-rig.test-support.ts';
 
 const SIZES = { blockBytes: 512, fileBytes: 32 * 1024, runsMax: 5, quiet_ms: 1_000 };
 const VALUE_BYTES = 100;
@@ -25,6 +34,29 @@ async function loaded(count: number): Promise<StoreRig> {
   await rig.write({ entries: puts(numbers(0, count)) });
   await rig.store.compact();
   return rig;
+}
+
+/** Another program has filled the disk, step by step. */
+async function filled(count: number): Promise<StoreRig> {
+  const rig = await loaded(count);
+  rig.fillDisk(10 * SIZES.fileBytes);
+  await rig.store.freeBytes();
+  await rig.merged();
+  rig.fillDisk();
+  return rig;
+}
+
+/** As the flusher does. */
+async function writeWhenRoom(rig: StoreRig, write: Write): Promise<void> {
+  for (let attempt = 0; attempt < 100; attempt += 1) {
+    try {
+      return await rig.write({ ...write, inSteps: true });
+    } catch (error) {
+      if (!(error instanceof StoreFullError)) throw error;
+    }
+    await rig.merged();
+  }
+  throw new Error('the write never finds room');
 }
 
 /** How often `read` goes to the disk. */
@@ -85,16 +117,15 @@ describe('disk space', () => {
   });
 
   test('on a full disk deletions are stored, and make room for the puts beside them', async () => {
-    const rig = await loaded(3_000);
-    rig.disk.capacity = rig.store.sizeBytes() + 2 * SIZES.fileBytes;
+    const rig = await filled(3_000);
     const write = {
-      entries: [...deletions(numbers(0, 2_000)), ...puts([5_000])],
+      entries: [...deletions(numbers(0, 500)), ...puts([5_000])],
       trailer: [[RECORDS_FIRST, 'done'] as const],
     };
     await expect(rig.write(write)).rejects.toThrow(StoreFullError);
     expect(scanned(rig.store)).toHaveLength(3_000);
     await expect(rig.write({ ...write, inSteps: true })).rejects.toThrow(StoreFullError);
-    expect(scanned(rig.store)).toHaveLength(1_000);
+    expect(scanned(rig.store)).toHaveLength(2_500);
     await rig.merged();
     await rig.write(write);
     expect(scanned(rig.store)).toEqual(sorted(rig.expected));
@@ -112,6 +143,24 @@ describe('disk space', () => {
     await rig.write({ ranges: numbers(0, 1_000).map((number) => ({ lo: `${key(number)}a`, hi: `${key(number)}b` })) });
     await rig.quiet();
     expect(rig.store.sizeBytes()).toBe(bytes);
+  });
+
+  test('overwrites of large values, a few in each write, are written about three times', async () => {
+    const rig = await new StoreRig({ ...SIZES, fileBytes: 8 * 1024 * 1024 }).open({ indexBytesMax: Infinity });
+    const value = Buffer.from(noise(40_000), 'latin1');
+    const put = (keys: number[]) =>
+      rig.store.write(
+        [],
+        keys.map((number) => storeChange(key(number), value)),
+        [],
+      );
+    await put(numbers(0, 160));
+    let written = 0;
+    rig.onChange = (call, isDone, path) => {
+      if (call === 'writeFile' && isDone) written += rig.disk.files.get(path)?.visible.length ?? 0;
+    };
+    for (let write = 0; write < 115; write += 1) await put([prng.below(160)]).then(() => rig.merged());
+    expect(written / (115 * value.length)).toBeLessThan(3.5);
   });
 
   test('changes beside a large value do not rewrite it', async () => {
@@ -135,8 +184,7 @@ describe('disk space', () => {
   });
 
   test('a write that is tried again on a full disk stores its deletions once', async () => {
-    const rig = await loaded(1_000);
-    rig.disk.capacity = rig.store.sizeBytes() + 2 * SIZES.fileBytes;
+    const rig = await filled(1_000);
     const write = {
       ranges: [between(5, 9)],
       entries: [...deletions([20]), ...puts(numbers(2_000, 2_300))],
@@ -151,13 +199,13 @@ describe('disk space', () => {
 
   test('a merge that needs more room than was estimated lets others go first', async () => {
     const rig = await loaded(3_000);
-    await rig.store.close();
-    await rig.open({ freeBytes: async () => 0 });
+    rig.mayMerge = false;
     for (let time = 0; time < 2; time += 1) await rig.write({ entries: deletions(numbers(0, 100)) });
     await rig.write({ entries: deletions(numbers(1_000, 2_900).filter((number) => number % 20 > 0)) });
     await rig.store.close();
     const before = rig.store.sizeBytes();
-    rig.disk.capacity = before + 12_000;
+    rig.fillDisk(2_000);
+    rig.mayMerge = true;
     await rig.open();
     for (let time = 0; time < 10; time += 1) await rig.quiet();
     expect(rig.store.sizeBytes()).toBeLessThan(0.7 * before);
@@ -172,6 +220,58 @@ describe('disk space', () => {
   });
 });
 
+describe('a disk without a free byte', () => {
+  const randomHalf = (count: number): number[] => numbers(0, count).filter(() => prng.chance(0.5));
+
+  test.each([
+    [200, 1],
+    [20_000, 1],
+    [20_000, 40],
+  ])('half of %i keys, deleted at random in %i writes, come back as free space', async (count, writes) => {
+    const rig = await filled(count);
+    const half = randomHalf(count);
+    for (const write of numbers(0, writes))
+      await writeWhenRoom(rig, { entries: deletions(half.filter((_, at) => at % writes === write)) });
+    await rig.merged();
+    expect(await rig.store.freeBytes()).toBeGreaterThan(0.4 * count * ENTRY_BYTES);
+    expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+  });
+
+  test('a deleted range comes back at once, also from a store that has had no warning and no reserve to speak of', async () => {
+    const rig = await loaded(3_000);
+    await rig.merged();
+    expect(rig.store.sizeBytes()).toBeLessThan(1.15 * 3_000 * ENTRY_BYTES);
+    await rig.store.close();
+    rig.fillDisk();
+    await rig.open();
+    await rig.write({ ranges: [between(10, 3_000)], trailer: [[RECORDS_FIRST, 'done']] });
+    await rig.merged();
+    expect(rig.disk.freeBytes).toBeGreaterThan(2_900 * ENTRY_BYTES);
+  });
+
+  test('puts do not take the reserve, and it is whole again after a removal', async () => {
+    const rig = await filled(3_000);
+    await expect(rig.write({ entries: puts([1]), inSteps: true })).rejects.toThrow(StoreFullError);
+    await rig.write({ entries: deletions([1]) });
+    await rig.merged();
+    expect(rig.reserveBytes).toBeGreaterThan(1.9 * SIZES.fileBytes);
+  });
+
+  test('merges that give nothing back leave the reserve alone', async () => {
+    const rig = await loaded(6_000);
+    rig.mayMerge = false;
+    for (const write of numbers(0, 4))
+      await rig.write({ entries: numbers(0, 280).map((at) => [`${key(21 * at)}${write}`, noise()]) });
+    rig.fillDisk(2 * SIZES.fileBytes);
+    await rig.store.freeBytes();
+    await rig.merged();
+    rig.fillDisk();
+    rig.mayMerge = true;
+    for (let time = 0; time < 3; time += 1) await rig.quiet();
+    expect(rig.reserveBytes).toBeGreaterThan(1.7 * SIZES.fileBytes);
+  });
+});
+
 describe('reads', () => {
   test('filters spare the disk for absent keys and absent collections', async () => {
     const rig = await new StoreRig(SIZES).open({ indexBytesMax: Infinity });
@@ -183,12 +283,13 @@ describe('reads', () => {
     expect(reads(() => absent.map((prefix) => rig.store.count(prefix, `${prefix}\xff`)))).toBeLessThan(25);
   });
 
-  /** Without room, so that no merge takes the deletions away. */
+  /** No merge takes the deletions away. */
   async function queueAfter(write: Write) {
     const rig = await loaded(250);
     await rig.store.close();
     const reads = readsOf(rig);
-    const { store } = await rig.open({ indexBytesMax: Infinity, freeBytes: async () => 0 });
+    rig.mayMerge = false;
+    const { store } = await rig.open({ indexBytesMax: Infinity });
     await rig.write(write);
     return { rig, store, reads };
   }
@@ -245,6 +346,18 @@ describe('damage', () => {
     expect(rig.runFiles).toHaveLength(1);
   });
 
+  test('what a merge could not read is told, also to a listener that comes late', async () => {
+    const rig = await loaded(200);
+    const [early, late] = [vi.fn(), vi.fn()];
+    rig.store.watchDamage(early);
+    rig.disk.flipBit(rig.runFiles[0] as string, 3);
+    await rig.write({ entries: puts(numbers(20, 200)) });
+    await rig.merged();
+    rig.store.watchDamage(late);
+    const told = [[{ lo: '', hi: RECORDS_FIRST }]];
+    expect([early.mock.calls, late.mock.calls]).toEqual([told, told]);
+  });
+
   test('writes and merges go on above a damaged run, which is kept', async () => {
     const rig = await loaded(100);
     const [damaged = ''] = rig.runFiles;
@@ -258,38 +371,38 @@ describe('damage', () => {
   });
 });
 
-test('writers wait while merges are far behind', async () => {
-  const rig = await loaded(100);
-  const gate = gateOf();
-  let isWriting = false;
-  const write = async (): Promise<void> => {
-    isWriting = true;
-    await rig.write({ entries: puts([1]) });
-    isWriting = false;
-  };
-  // Only merges remove files.
-  rig.onChange = (call) => (call === 'remove' ? gate.promise : undefined);
-  const writes = numbers(0, 40).reduce((last) => last.then(write), Promise.resolve());
-  await rig.merged();
-  expect([isWriting, rig.store.stripes[0]?.runs.length]).toEqual([true, 3 * SIZES.runsMax + 1]);
-  gate.resolve();
-  await writes;
+test('the further merges are behind, the more of them a writer waits for', async () => {
+  const rig = await loaded(6_000);
+  rig.mayMerge = false;
+  const everywhere = (step: number) => ({ entries: puts(numbers(0, 6_000).filter((number) => number % step === 0)) });
+  // Each stripe is then a merge of its own.
+  await rig.write(everywhere(1));
+  const waits: number[] = [];
+  for (let time = 0; time < 3 * SIZES.runsMax; time += 1) {
+    const copy = await new StoreRig(SIZES, rig.disk.clone()).open();
+    await copy.write({ entries: puts([1]) });
+    waits.push(copy.store.merges);
+    await copy.store.close();
+    await rig.write(everywhere(100));
+  }
+  expect([...new Set(waits)]).toEqual([0, 1, 2, 4, 8, 16, rig.store.stripes.length]);
 });
 
-function gateOf() {
-  let resolve = (): void => undefined;
-  const promise = new Promise<void>((open) => {
-    resolve = open;
+test('stripes that have become small are not joined into one of many runs', () => {
+  const file = { name: '1-0.run', bytes: 2, indexAt: 1, largestBytes: 1, extents: [between(0, 100)] };
+  const stripes = numbers(0, 100).map((number) => {
+    const range = between(number, number + 1);
+    return { ...range, written_ms: 0, runs: [{ ...range, file, bytes: 1, rawBytes: 1, entries: 1, hiddenBytes: 0 }] };
   });
-  return { promise, resolve };
-}
+  expect(withJoined(stripes, 1_000, 10)).toHaveLength(10);
+});
 
 test.each(['ENOSPC', 'EIO'])(
   'after %s behind the rename of a manifest, its files stay and nothing more is written',
   async (code) => {
     const rig = await loaded(10);
     rig.onChange = (call, isDone) => {
-      if (call === 'replaceFile' && isDone) throw Object.assign(new Error(code), { code });
+      if (call === 'replaceFile' && isDone) throw failure(code);
     };
     await expect(rig.write({ entries: [[key(1), 'new']] })).rejects.toThrow(StoreWriteError);
     rig.onChange = () => undefined;
@@ -313,10 +426,10 @@ test('the store of a later version is left alone', async () => {
 
 test('a store that is opened for reading stays as it is, with its garbage and what a crash has left', async () => {
   const rig = await loaded(200);
-  await rig.store.close();
-  await rig.open({ freeBytes: async () => 0 });
+  rig.mayMerge = false;
   await rig.write({ entries: deletions(numbers(0, 150)) });
   await rig.store.close();
+  rig.mayMerge = true;
   await rig.disk.writeFile(`${FOLDER}/99-0.run`, [Buffer.alloc(9)]);
   rig.onChange = vi.fn();
   const { store } = await rig.open({ isReadOnly: true });

@@ -25,6 +25,8 @@ import { RECORDS_FIRST, type StoredFile, type Stripe, withFlushed, withoutCovere
 import { Merger, type StoreSizes } from './merger.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
+import { type Patience, patienceOf } from './patience.ts';
+import { Reserve } from './reserve.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
 import { estimateBytes } from './store-size.ts';
@@ -36,8 +38,11 @@ export const STORE_SIZES: StoreSizes = {
   runsMax: 5,
   quiet_ms: 30_000,
 };
-/** Puts leave room for so many files, since only a merge gives back what is deleted. */
-const RESERVED_FILES = 2;
+/** On a full disk, a write's deletions take at most this part of the room that is left, so that merges and removals of ranges keep some. */
+const DELETIONS_PART = 1 / 8;
+const DELETION_HEADER_BYTES = 4;
+/** So many deletions are looked up in a turn of the event loop. */
+const LOOKUPS_A_TURN = 500;
 const CHECK_PART_BYTES = 1024 * 1024;
 
 export interface LsmStoreOptions {
@@ -75,14 +80,18 @@ export class LsmStore implements OrderedStore {
   readonly #reader: StoreReader;
   readonly #merger: Merger;
   readonly #scrub: Scrub;
+  readonly #reserve: Reserve;
+  readonly #patiently: Patience;
   #writing: Promise<void> | null = null;
   #isClosed = false;
 
-  private constructor(options: LsmStoreOptions, state: StoreState, files: OpenFiles) {
+  private constructor(options: LsmStoreOptions, state: StoreState, files: OpenFiles, patiently: Patience) {
     this.#options = options;
     this.#state = state;
     this.#files = files;
-    this.#merger = new Merger({ ...options, state, files });
+    this.#patiently = patiently;
+    this.#reserve = new Reserve({ ...options, fileBytes: options.sizes.fileBytes, state });
+    this.#merger = new Merger({ ...options, state, files, reserve: this.#reserve });
     this.#reader = new StoreReader(state, files, (stripe) => this.#merger.wantClean(stripe));
     this.#scrub = new Scrub(options.disk, options.folder, state);
     this.isUnchecked = state.bytes > options.checkedBytesMax;
@@ -92,11 +101,12 @@ export class LsmStore implements OrderedStore {
   static async open(options: LsmStoreOptions): Promise<LsmStore> {
     const { disk, folder, clock } = options;
     const files = new OpenFiles(options);
+    const patiently = patienceOf(clock, () => files.close());
     try {
       if (!options.isReadOnly) await StoreState.prepare(disk, folder);
-      const state = await StoreState.read(disk, folder, files, clock.monotonic_ms());
-      const store = new LsmStore(options, state, files);
-      await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers());
+      const state = await StoreState.read({ disk, folder, files, patiently }, clock.monotonic_ms());
+      const store = new LsmStore(options, state, files, patiently);
+      await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers().then(() => store.#reserve.open()));
       if (!store.isUnchecked) await store.#check();
       void store.#merger.wake();
       return store;
@@ -149,7 +159,7 @@ export class LsmStore implements OrderedStore {
     return this.#reader;
   }
 
-  /** All or nothing, but that `inSteps` stores the deletions of a write whose puts find no room. */
+  /** All or nothing, but that `inSteps` stores the deletions, or the first of them, of a write that finds no room. */
   async write(
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
@@ -168,7 +178,7 @@ export class LsmStore implements OrderedStore {
       layers: [changes instanceof TableChanges ? changes : inFiles(changes), inFiles(last)],
       records: [...(changes instanceof TableChanges ? [] : changes), ...last].filter(isRecord),
     };
-    this.#writing = this.#write(write, inSteps, mayRest);
+    this.#writing = this.#patiently(() => this.#write(write, inSteps, mayRest));
     try {
       await this.#writing;
     } catch (error) {
@@ -185,22 +195,62 @@ export class LsmStore implements OrderedStore {
     if (this.#state.failure !== null) throw this.#state.failure;
     const [changes = []] = write.layers;
     const { count, bytes } = sizeOf(changes);
-    if (count > 0) await this.#merger.untilCaughtUp();
-    if (count === 0 || bytes <= (await this.freeBytes())) return this.#commit(write, mayRest);
-    const deletions: StoreChange[] = [];
-    let puts = 0;
-    for (const change of changes) {
-      if (change.source === null) deletions.push(change);
-      else puts += 1;
+    const remove = (removal: Write): Promise<void> => this.#reserve.lend(0, () => this.#commit(removal, mayRest));
+    if (count === 0) return remove(write);
+    await this.#merger.holdBack();
+    try {
+      if (bytes <= (await this.freeBytes())) return await this.#commit(write, mayRest);
+    } catch (error) {
+      // A quota, or another program has been quicker.
+      if (!isDiskFull(error)) throw error;
     }
-    if (puts === 0) return this.#commit(write, mayRest);
-    if (inSteps) {
-      // The caller tries again and again. Storing the same deletions each time would make merge after merge.
-      const hasKeys = ({ lo, hi }: KeyRange): boolean => this.#reader.firstKey(lo, hi) !== undefined;
-      const layers = [deletions.filter(({ key }) => hasKeys(rangeOfKey(key)))];
-      await this.#commit({ deleted: write.deleted.filter(hasKeys), layers, records: [] }, mayRest);
-    }
+    const { deletions, areAll } = await this.#deletionsOf(changes, inSteps);
+    if (areAll) return remove({ ...write, layers: write.layers.with(0, deletions) });
+    if (inSteps)
+      await remove({
+        deleted: write.deleted.filter((range) => this.#hasKeys(range)),
+        layers: [deletions],
+        records: [],
+      });
     throw new StoreFullError(this.#options.folder, bytes);
+  }
+
+  /**
+   * The first deletions that a full disk has room for. They are neighbours, so few merges give their space back. Those that are stored
+   * are left out: the caller tries again and again.
+   */
+  async #deletionsOf(changes: Iterable<StoreChange>, inSteps: boolean) {
+    let left = await this.#roomForDeletions();
+    const deletions: StoreChange[] = [];
+    let areAll = true;
+    let looked = 0;
+    for (const change of changes) {
+      if (change.source !== null) {
+        areAll = false;
+        if (inSteps) continue;
+        break;
+      }
+      if (++looked % LOOKUPS_A_TURN === 0) await new Promise<void>((resolve) => this.#options.clock.after(0, resolve));
+      if (!this.#hasKeys(rangeOfKey(change.key))) continue;
+      left -= change.key.length + DELETION_HEADER_BYTES;
+      if (left < 0) return { deletions, areAll: false };
+      deletions.push(change);
+    }
+    return { deletions, areAll };
+  }
+
+  async #roomForDeletions(): Promise<number> {
+    const isShort = async (): Promise<boolean> => (await this.#reserve.room()).spareBytes === 0;
+    // For as long as merges give room back, they need what there is.
+    if ((await isShort()) && (await this.#merger.wake()) && (await isShort())) return 0;
+    const { usableBytes, putBytes } = await this.#reserve.room();
+    // There is nothing to spare then, and the disk may take them all the same.
+    if (usableBytes === 0) return Number.POSITIVE_INFINITY;
+    return Math.max(putBytes, DELETIONS_PART * (usableBytes - this.#state.manifestBytes));
+  }
+
+  #hasKeys({ lo, hi }: KeyRange): boolean {
+    return this.#reader.firstKey(lo, hi) !== undefined;
   }
 
   async #commit({ deleted, layers, records }: Write, mayRest: MayRest): Promise<void> {
@@ -234,8 +284,14 @@ export class LsmStore implements OrderedStore {
 
   /** What puts may take. */
   async freeBytes(): Promise<number> {
-    const { freeBytes, sizes } = this.#options;
-    return Math.max(0, (await freeBytes()) - Math.min(RESERVED_FILES * sizes.fileBytes, this.#state.bytes));
+    const room = await this.#reserve.room();
+    // Others fill the disk and empty it, and only this is asked while nothing is written.
+    if (this.#reserve.wants(room)) void this.#merger.wake();
+    return room.putBytes;
+  }
+
+  watchDamage(listener: (range: KeyRange) => void): void {
+    this.#merger.watchDamage(listener);
   }
 
   scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
@@ -251,7 +307,7 @@ export class LsmStore implements OrderedStore {
   }
 
   sizeBytes(): number {
-    return this.#state.bytes;
+    return this.#state.bytes + this.#reserve.bytes;
   }
 
   async close(): Promise<void> {

@@ -4,6 +4,7 @@
  *
  * Version log: 1, first.
  */
+import { assert } from '../../base/assert.ts';
 import { DamagedError, StorageVersionError } from '../errors.ts';
 import type { ByteKey } from '../ordered-store.ts';
 import { openBlock, saltOf, sealBlock } from './block.ts';
@@ -22,30 +23,64 @@ export interface Manifest {
   readonly records: ReadonlyMap<ByteKey, Buffer>;
 }
 
+/** Few stripes change from one manifest to the next. Strings, since a small buffer would keep its whole pool. */
+const encoded = new WeakMap<StoredFile | Stripe, string>();
+
 export function encodeManifest({ nextJob, stripes, records }: Manifest): Buffer {
-  const out = new FieldWriter();
-  const places = new Map([...filesOf(stripes).keys()].map((file, place) => [file, place]));
+  const texts: string[] = [];
+  const files = filesOf(stripes);
+  const fields = (write: (out: FieldWriter) => void): string => {
+    const out = new FieldWriter();
+    write(out);
+    return out.finish().latin1Slice();
+  };
+  const list = <Item extends StoredFile | Stripe>(items: Item[], write: (out: FieldWriter, item: Item) => void) => {
+    texts.push(fields((out) => out.number(items.length)));
+    for (const item of items) {
+      let text = encoded.get(item);
+      if (text === undefined) {
+        text = fields((out) => write(out, item));
+        encoded.set(item, text);
+      }
+      texts.push(text);
+    }
+  };
+  texts.push(fields((out) => writeHead(out, nextJob)));
+  list([...files.keys()], writeFile);
+  list([...stripes], writeStripe);
+  texts.push(fields((out) => writeRecords(out, records)));
+  const contents = Buffer.allocUnsafe(texts.reduce((sum, { length }) => sum + length, 0));
+  let at = 0;
+  for (const text of texts) at += contents.latin1Write(text, at);
+  return Buffer.concat(sealBlock(contents, SALT, 0, false));
+}
+
+function writeHead(out: FieldWriter, nextJob: number): void {
   out.number(VERSION);
   out.text(String(nextJob));
-  out.list([...places.keys()], (file) => {
-    out.text(file.name);
-    for (const number of [file.bytes, file.indexAt, file.largestBytes]) out.number(number);
-    out.list(file.extents, (extent) => out.range(extent));
+}
+
+function writeFile(out: FieldWriter, file: StoredFile): void {
+  out.text(file.name);
+  for (const number of [file.bytes, file.indexAt, file.largestBytes]) out.number(number);
+  out.list(file.extents, (extent) => out.range(extent));
+}
+
+function writeStripe(out: FieldWriter, stripe: Stripe): void {
+  out.range(stripe);
+  out.list(stripe.runs, (run) => {
+    out.range(run);
+    out.text(run.file.name);
+    for (const amount of [run.bytes, run.rawBytes, run.entries, run.hiddenBytes])
+      out.number(Math.min(amount, NUMBER_MAX));
   });
-  out.list(stripes, (stripe) => {
-    out.range(stripe);
-    out.list(stripe.runs, (run) => {
-      out.range(run);
-      out.number(places.get(run.file) as number);
-      for (const amount of [run.bytes, run.rawBytes, run.entries, run.hiddenBytes])
-        out.number(Math.min(amount, NUMBER_MAX));
-    });
-  });
+}
+
+function writeRecords(out: FieldWriter, records: Manifest['records']): void {
   out.list([...records], ([key, value]) => {
     out.text(key);
     out.bytes(value);
   });
-  return Buffer.concat(sealBlock(out.finish(), SALT, 0, false));
 }
 
 /** Its stripes count as written at `now_ms`. */
@@ -65,9 +100,11 @@ export function decodeManifest(stored: Buffer, now_ms: number): Manifest {
       extents: fields.list(() => fields.range()),
     }),
   );
+  const byName = new Map(files.map((file) => [file.name, file]));
+  assert(byName.size === files.length, 'each file has a name of its own');
   const run = (): Run => ({
     ...fields.range(),
-    file: files[fields.number()] as StoredFile,
+    file: byName.get(fields.text()) as StoredFile,
     bytes: fields.number(),
     rawBytes: fields.number(),
     entries: fields.number(),

@@ -4,6 +4,7 @@
  */
 import { byKey } from './changes.ts';
 import { bytesOf, filesOf, type MergeInput, type Run, type StoredFile, type Stripe } from './layout.ts';
+import type { Room } from './reserve.ts';
 
 /** What may lie above the oldest run or be hidden in it, as a share of it. An overwrite then rewrites 1 + 1 / 0.7 times its bytes there. */
 const GARBAGE_SHARE = 0.7;
@@ -12,12 +13,17 @@ const QUIET_GARBAGE_SHARE = 1 / 8;
 const SMALL_PART = 1 / 16;
 /** A run joins a merge when it is not much larger than the newer ones together, so that each byte is merged few times. */
 const SIMILAR = 1.1;
+/** A seek passes such values by the index alone, and merging them is dear. So their stripes may have more runs. */
+const LARGE_ENTRY_BYTES = 32 * 1024;
+const LARGE_RUNS_FACTOR = 6;
+/** With so much of its bytes hidden, a merge is worth room that comes back only when those who share its files have been merged too. */
+const HIDDEN_SHARE = 1 / 4;
+/** A file of which no more is in use is as good as gone. */
+const LEFT_SHARE = 1 / 4;
 
-export interface MergeFacts {
+export interface MergeFacts extends Pick<Room, 'usableBytes' | 'spareBytes'> {
   readonly runsMax: number;
   readonly fileBytes: number;
-  /** What the disk has left. */
-  readonly freeBytes: number;
   /** Stripes that were last written before this count as quiet. */
   readonly quietBefore_ms: number;
   /** No merge can read these. */
@@ -31,30 +37,67 @@ export interface MergeFacts {
 /** The inputs of the next merge, ascending; none when all is well, or nothing fits on the disk. */
 export function planMerge(stripes: readonly Stripe[], facts: MergeFacts): MergeInput[] {
   const used = filesOf(stripes);
-  const wishes = stripes.flatMap((stripe) => {
+  const wishes = [];
+  for (const stripe of stripes) {
     const count = countToMerge(stripe, used, facts);
     const { lo, hi, runs } = stripe;
-    if (count === 0) return [];
+    if (count === 0) continue;
     const input = { lo, hi, runs: runs.slice(0, count), isFull: count === runs.length };
-    return [{ key: lo, depth: runs.length, failures: facts.failures.get(runs.at(-1) as Run) ?? 0, input }];
-  });
+    const failures = facts.failures.get(runs.at(-1) as Run) ?? 0;
+    const loss = writtenBy(input) - freedBy(input, used);
+    // Without a whole reserve, what gives most back goes first.
+    wishes.push({ key: lo, rank: facts.spareBytes > 0 ? -runs.length : loss, failures, loss, input });
+  }
   const chosen: typeof wishes = [];
-  let [read, written] = [0, 0];
-  for (const wish of wishes.sort((a, b) => a.failures - b.failures || b.depth - a.depth)) {
+  let [read, written, lost] = [0, 0, 0];
+  for (const wish of wishes.sort((a, b) => a.failures - b.failures || a.rank - b.rank)) {
     if (chosen.length > 0 && wish.failures > 0) break;
-    const { runs, isFull } = wish.input;
-    const bytes = Math.max(0, bytesOf(runs) - (isFull ? hiddenBy(runs) : 0));
-    if (written + bytes > facts.freeBytes || (chosen.length > 0 && read + bytesOf(runs) > facts.fileBytes)) continue;
+    const { input, loss } = wish;
+    if (written + writtenBy(input) > facts.usableBytes) continue;
+    if (lost + loss > facts.spareBytes && !isMuchHidden(input)) continue;
+    if (chosen.length > 0 && read + bytesOf(input.runs) > facts.fileBytes) continue;
     chosen.push(wish);
-    read += bytesOf(runs);
-    written += bytes;
+    read += bytesOf(input.runs);
+    written += writtenBy(input);
+    lost += Math.max(0, loss);
   }
   return chosen.sort(byKey).map(({ input }) => input);
 }
 
-/** The most runs that merges could make fewer in one stripe. */
+/** Whether any stripe is to be merged, if there is room. */
+export function wantsMerge(stripes: readonly Stripe[], facts: MergeFacts): boolean {
+  const used = filesOf(stripes);
+  return stripes.some((stripe) => countToMerge(stripe, used, facts) > 0);
+}
+
+/** About the room that a merge takes while it runs. */
+export function writtenBy({ runs, isFull }: MergeInput): number {
+  return Math.max(0, bytesOf(runs) - (isFull ? hiddenBy(runs) : 0));
+}
+
+/** What comes back when it has ended. A file that other stripes use stays. */
+function freedBy({ runs }: MergeInput, used: ReadonlyMap<StoredFile, number>): number {
+  return runs.reduce((sum, { file, bytes }) => {
+    const inUse = used.get(file) as number;
+    return inUse === bytes || inUse <= LEFT_SHARE * file.bytes ? sum + (file.bytes * bytes) / Math.max(1, inUse) : sum;
+  }, 0);
+}
+
+function isMuchHidden({ runs, isFull }: MergeInput): boolean {
+  return isFull && hiddenBy(runs) >= HIDDEN_SHARE * bytesOf(runs);
+}
+
+/** The most runs that merges could make fewer in one stripe. Those of large values count less. */
 export function depthOf(stripes: readonly Stripe[], facts: Pick<MergeFacts, 'damaged' | 'fileBytes'>): number {
-  return stripes.reduce((most, { runs }) => Math.max(most, mergeable(runs, facts)), 0);
+  let most = 0;
+  for (const { runs } of stripes)
+    if (runs.length > most) most = Math.max(most, Math.ceil(mergeable(runs, facts) / runsFactorOf(runs)));
+  return most;
+}
+
+function runsFactorOf(runs: readonly Run[]): number {
+  const entries = runs.reduce((sum, run) => sum + run.entries, 0);
+  return bytesOf(runs) >= LARGE_ENTRY_BYTES * Math.max(entries, runs.length) ? LARGE_RUNS_FACTOR : 1;
 }
 
 /** Whether a full merge would give nothing back. */
@@ -68,16 +111,18 @@ function countToMerge(stripe: Stripe, used: ReadonlyMap<StoredFile, number>, fac
   const most = mergeable(runs, facts);
   const isQuiet = stripe.written_ms <= facts.quietBefore_ms;
   if (most === runs.length && needsFullMerge(runs, isQuiet, facts)) return most;
-  if (most <= facts.runsMax)
+  const runsMax = most > facts.runsMax ? facts.runsMax * runsFactorOf(runs) : facts.runsMax;
+  if (most <= runsMax)
     return isQuiet ? runs.slice(0, most).findLastIndex((run) => pinsFile(run, used, facts.fileBytes)) + 1 : 0;
-  let count = most - facts.runsMax + 1;
+  let count = most - runsMax + 1;
   while (count < most && (runs[count] as Run).bytes <= SIMILAR * bytesOf(runs.slice(0, count))) count += 1;
   return count;
 }
 
-function needsFullMerge(runs: readonly Run[], isQuiet: boolean, { wanted, fileBytes }: MergeFacts): boolean {
+function needsFullMerge(runs: readonly Run[], isQuiet: boolean, facts: MergeFacts): boolean {
+  const { wanted, fileBytes, spareBytes } = facts;
   const oldest = runs.at(-1) as Run;
-  if (wanted.has(oldest)) return true;
+  if (wanted.has(oldest) || (spareBytes === 0 && hiddenBy(runs) > 0)) return true;
   const newer = runs.slice(0, -1);
   const garbage = bytesOf(newer) + hiddenBy(runs);
   if (!isQuiet) return garbage >= Math.max(GARBAGE_SHARE * oldest.bytes, SMALL_PART * fileBytes);

@@ -3,17 +3,21 @@ import { AssertionError } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { isDiskFull, StoreDamagedError } from '../errors.ts';
+import type { KeyRange } from '../ordered-store.ts';
 import type { JobRunner } from './jobs.ts';
 import { overlapping } from './key-ranges.ts';
 import { filesOf, type MergeInput, type Run, type Stripe, withMerged } from './layout.ts';
-import { depthOf, isCompact, type MergeFacts, planMerge } from './merge-policy.ts';
+import { depthOf, isCompact, type MergeFacts, planMerge, wantsMerge, writtenBy } from './merge-policy.ts';
 import { mergedRuns } from './new-runs.ts';
 import type { OpenFiles } from './open-files.ts';
+import { isOutOfDescriptors } from './patience.ts';
+import type { Reserve, Room } from './reserve.ts';
 import { damagedFrom } from './sorted-file.ts';
 import type { StoreState } from './store-state.ts';
 
-/** In multiples of `runsMax`: from here on merges do not rest, and from here on writes wait for them. */
+/** In multiples of `runsMax`: from here on merges do not rest, from here on writes wait for some, and from here on for all. */
 const HURRY_DEPTH = 1.5;
+const SLOW_DEPTH = 2;
 const STALL_DEPTH = 3;
 /** Neighbours that hold less than this part of a file become one stripe. */
 const JOINED_PART = 1 / 4;
@@ -21,6 +25,7 @@ const JOINED_PART = 1 / 4;
 const PRESSED_FILES = 8;
 const DAMAGED_QUIETS = 4;
 const RETRY_MS = 1_000;
+const ENDLESS: Room = { freeBytes: Infinity, usableBytes: Infinity, spareBytes: Infinity, putBytes: Infinity };
 
 export interface StoreSizes {
   readonly blockBytes: number;
@@ -39,7 +44,7 @@ export interface MergerOptions {
   readonly state: StoreState;
   readonly files: OpenFiles;
   readonly runner: JobRunner;
-  readonly freeBytes: () => Promise<number>;
+  readonly reserve: Reserve;
 }
 
 export class Merger {
@@ -63,6 +68,9 @@ export class Merger {
   #timer: Timer | undefined;
   #isStopped = false;
   #compactions = 0;
+  /** It is asked for at each step of a merge. */
+  #depth: { readonly of: readonly Stripe[]; readonly runs: number } | null = null;
+  #onDamage: (range: KeyRange) => void = () => undefined;
 
   constructor(options: MergerOptions) {
     this.#options = options;
@@ -70,8 +78,8 @@ export class Merger {
 
   /** Looks for work. Resolves after one merge with true, or with false when there is none that can be done. */
   wake(): Promise<boolean> {
-    this.#isStale = true;
-    this.#turn ??= this.#takeTurn();
+    if (this.#turn === null) this.#turn = this.#takeTurn();
+    else this.#isStale = true;
     return this.#turn;
   }
 
@@ -83,9 +91,20 @@ export class Merger {
     void this.wake();
   }
 
-  /** Holds a writer back while merges are far behind, and get on. */
-  async untilCaughtUp(): Promise<void> {
-    while (this.#isDeeperThan(STALL_DEPTH) && (await this.wake()));
+  /** `listener` hears of each stripe that a merge could not read, before this call too. */
+  watchDamage(listener: (range: KeyRange) => void): void {
+    this.#onDamage = listener;
+    for (const { lo, hi, runs } of this.#options.state.stripes) if (runs.some(this.#damaged.has)) listener({ lo, hi });
+  }
+
+  /** Holds a writer back while merges are behind, and get on: for one merge, and for twice as many with each further run. */
+  async holdBack(): Promise<void> {
+    const { runsMax } = this.#options.sizes;
+    for (let waited = 0; ; waited += 1) {
+      const over = this.#runsMost() - SLOW_DEPTH * runsMax;
+      const isEnough = this.#runsMost() <= STALL_DEPTH * runsMax && waited >= 2 ** (over - 1);
+      if (over <= 0 || isEnough || !(await this.wake())) return;
+    }
   }
 
   /** Resolves when all garbage that is there now has gone. */
@@ -134,15 +153,19 @@ export class Merger {
   }
 
   async #takeTurn(): Promise<boolean> {
-    const { state, sizes, freeBytes } = this.#options;
+    const { state, sizes, reserve } = this.#options;
+    const isOver = (): boolean => this.#isStopped || state.failure !== null;
     this.#timer?.cancel();
-    const free = await freeBytes();
-    await state.joinStripes(JOINED_PART * sizes.fileBytes);
     this.#isStale = false;
-    const inputs = this.#isStopped || state.failure !== null ? [] : planMerge(state.stripes, this.#facts(free));
-    const hasMerged = inputs.length > 0 && (await this.#merge(inputs));
+    if (!isOver()) await reserve.adjust();
+    const room = await reserve.room();
+    await state.joinStripes(JOINED_PART * sizes.fileBytes, SLOW_DEPTH * sizes.runsMax);
+    const inputs = isOver() ? [] : planMerge(state.stripes, this.#facts(room));
+    const hasMerged = inputs.length > 0 && (await this.#merge(inputs, room));
+    // What a merge has borrowed in vain is not left to others.
+    if (inputs.length > 0 && !hasMerged && !isOver()) await reserve.adjust();
     this.#turn = null;
-    if (this.#isStopped || state.failure !== null) return false;
+    if (isOver()) return false;
     if (hasMerged || (this.#isStale && inputs.length === 0)) void this.wake();
     else this.#sleep();
     return hasMerged;
@@ -151,21 +174,21 @@ export class Merger {
   /** Until a stripe has become quiet, damage is tried again, or the disk may have room for what did not fit. */
   #sleep(): void {
     const { state, clock, sizes } = this.#options;
-    const facts = this.#facts(Number.POSITIVE_INFINITY);
-    const isWantedBy = (quietBefore_ms: number): boolean =>
-      planMerge(state.stripes, { ...facts, quietBefore_ms }).length > 0;
+    const facts = this.#facts(ENDLESS);
+    const isWantedBy = (quietBefore_ms: number): boolean => wantsMerge(state.stripes, { ...facts, quietBefore_ms });
     const hasDamage = state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
     if (!hasDamage && !isWantedBy(Number.POSITIVE_INFINITY)) return;
     this.#timer = clock.after(isWantedBy(facts.quietBefore_ms) ? RETRY_MS : sizes.quiet_ms / 2, () => void this.wake());
   }
 
-  #facts(freeBytes: number): MergeFacts {
+  #facts({ freeBytes, usableBytes, spareBytes }: Room): MergeFacts {
     const { clock, sizes } = this.#options;
     const isPressed = freeBytes < PRESSED_FILES * sizes.fileBytes;
     const quietBefore_ms = isPressed ? Number.POSITIVE_INFINITY : clock.monotonic_ms() - sizes.quiet_ms;
     return {
       ...sizes,
-      freeBytes,
+      usableBytes,
+      spareBytes,
       quietBefore_ms,
       damaged: this.#damaged,
       wanted: this.#wanted,
@@ -174,22 +197,22 @@ export class Merger {
   }
 
   /** False when it is no use to go on at once. */
-  async #merge(inputs: readonly MergeInput[]): Promise<boolean> {
-    const { folder, sizes, state, files, runner } = this.#options;
+  async #merge(inputs: readonly MergeInput[], { freeBytes }: Room): Promise<boolean> {
+    const { folder, sizes, state, files, runner, reserve } = this.#options;
     const mayRest = (): boolean => {
       if (this.#isStopped) throw new Error('the store is closed');
-      return this.#compactions === 0 && !this.#isDeeperThan(HURRY_DEPTH);
+      return this.#compactions === 0 && this.#runsMost() <= HURRY_DEPTH * sizes.runsMax;
     };
-    try {
-      await state.update(
+    const merge = (): Promise<void> =>
+      state.update(
         (job) => runner.merge({ ...sizes, folder, number: job(), inputs }, mayRest),
-        (made) => ({
-          stripes: inputs.reduce(
-            (stripes, input) => withMerged(stripes, input, mergedRuns(files, made, input)),
-            state.stripes,
-          ),
-        }),
+        (made) => ({ stripes: withMerged(state.stripes, inputs, (input) => mergedRuns(files, made, input)) }),
       );
+    const lacking = inputs.reduce((sum, input) => sum + writtenBy(input), -freeBytes);
+    const dropsKeys = inputs.some(({ isFull, runs }) => isFull && runs.some(({ hiddenBytes }) => hiddenBytes > 0));
+    try {
+      // Any other was planned for a disk with room, and would keep what it borrows.
+      await (lacking > 0 || dropsKeys ? reserve.lend(lacking, merge) : merge());
       this.merges += 1;
       return true;
     } catch (error) {
@@ -215,16 +238,15 @@ export class Merger {
       this.#options.files.pathOf(run.file) === error.path && run.lo <= key && key < run.hi;
     const hit = inputs.flatMap(({ runs }) => runs).filter(isHit);
     for (const run of hit) this.#damagedAt_ms.set(run, this.#options.clock.monotonic_ms());
+    this.#depth = null;
+    for (const { lo, hi, runs } of inputs) if (runs.some(isHit)) this.#onDamage({ lo, hi });
     return hit.length > 0;
   }
 
-  #isDeeperThan(factor: number): boolean {
+  #runsMost(): number {
     const { state, sizes } = this.#options;
-    return depthOf(state.stripes, { fileBytes: sizes.fileBytes, damaged: this.#damaged }) > factor * sizes.runsMax;
+    if (this.#depth?.of !== state.stripes)
+      this.#depth = { of: state.stripes, runs: depthOf(state.stripes, { ...sizes, damaged: this.#damaged }) };
+    return this.#depth.runs;
   }
-}
-
-function isOutOfDescriptors(error: unknown): boolean {
-  const { code } = error as NodeJS.ErrnoException;
-  return code === 'EMFILE' || code === 'ENFILE';
 }

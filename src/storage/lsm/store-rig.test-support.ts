@@ -29,6 +29,8 @@ export class StoreRig {
   expected: Contents = new Map();
   store!: LsmStore;
   now_ms = 0;
+  /** Without it every merge fails, and is tried again later. */
+  mayMerge = true;
   /** Called around each call that changes the disk. It may wait, or throw. */
   onChange: (call: string, isDone: boolean, path: string) => unknown = () => undefined;
   #timers = new Set<() => void>();
@@ -40,15 +42,19 @@ export class StoreRig {
 
   async open(more: Partial<LsmStoreOptions> = {}): Promise<this> {
     const disk = this.#watchedDisk();
-    const after = (_: number, callback: () => void) => {
-      this.#timers.add(callback);
+    const after = (delay_ms: number, callback: () => void) => {
+      if (delay_ms === 0) queueMicrotask(callback);
+      else this.#timers.add(callback);
       return { cancel: () => void this.#timers.delete(callback) };
     };
+    const runner = new LocalRunner(disk, () => Promise.resolve());
+    const merge = runner.merge.bind(runner);
+    runner.merge = (job, mayRest) => (this.mayMerge ? merge(job, mayRest) : Promise.reject(failure('EMFILE')));
     this.store = await LsmStore.open({
       disk,
       folder: FOLDER,
       clock: { monotonic_ms: () => this.now_ms, after },
-      runner: new LocalRunner(disk, () => Promise.resolve()),
+      runner,
       sizes: this.sizes,
       freeBytes: async () => Math.max(0, this.disk.freeBytes),
       indexBytesMax: this.sizes.fileBytes,
@@ -83,6 +89,21 @@ export class StoreRig {
     await this.merged();
   }
 
+  async whileTimePasses(work: Promise<void>): Promise<void> {
+    const ended = work.then(() => true);
+    while (!(await Promise.race([ended, this.quiet()])));
+  }
+
+  /** Another program takes all but `leftBytes` of the disk. */
+  fillDisk(leftBytes = 0): void {
+    this.disk.capacity = [...this.disk.files.values()].reduce((sum, { visible }) => sum + visible.length, leftBytes);
+  }
+
+  get reserveBytes(): number {
+    const pieces = [...this.disk.files].filter(([path]) => path.endsWith('.reserve'));
+    return pieces.reduce((sum, [, { visible }]) => sum + visible.length, 0);
+  }
+
   get runFiles(): string[] {
     return [...this.disk.files.keys()].filter((path) => path.endsWith('.run'));
   }
@@ -95,12 +116,17 @@ export class StoreRig {
         if (!changes.has(name)) return call;
         return async (path: string, ...rest: unknown[]) => {
           await this.onChange(name, false, path);
+          if (name === 'replaceFile' && (rest[0] as Uint8Array).length > disk.freeBytes) throw failure('ENOSPC');
           await call(path, ...rest);
           await this.onChange(name, true, path);
         };
       },
     });
   }
+}
+
+export function failure(code: string): Error {
+  return Object.assign(new Error(code), { code });
 }
 
 export function after(before: Contents, { ranges = [], entries = [], trailer = [] }: Write): Contents {

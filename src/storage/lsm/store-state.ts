@@ -6,14 +6,26 @@
  *  2. Reads see a manifest only once it is durable. So a write is all or nothing, for readers and after a crash.
  *  3. One manifest is written at a time, and each is made from the one before.
  *  4. Once it is unknown which manifest the disk has, nothing is written or removed any more.
+ *  5. No name is used twice: a manifest counts the jobs beyond those of its files.
  */
+import { assert } from '../../base/assert.ts';
 import type { Disk } from '../../base/disk.ts';
 import { DamagedError, isDiskFull, StoreWriteError } from '../errors.ts';
 import type { ByteKey } from '../ordered-store.ts';
 import { isFileOf } from './jobs.ts';
-import { assertLayout, EMPTY_STRIPES, filesOf, type StoredFile, type Stripe, withJoined } from './layout.ts';
+import {
+  assertFile,
+  assertLayout,
+  EMPTY_STRIPES,
+  filesOf,
+  RECORDS_FIRST,
+  type StoredFile,
+  type Stripe,
+  withJoined,
+} from './layout.ts';
 import { decodeManifest, encodeManifest, MANIFEST_NAME, type Manifest } from './manifest.ts';
 import type { OpenFiles } from './open-files.ts';
+import type { Patience } from './patience.ts';
 
 const RUN_NAME = /^\d+-\d+\.run$/;
 
@@ -23,6 +35,13 @@ export function isLsmFolder(names: readonly string[]): boolean {
 }
 
 type Contents = Pick<Manifest, 'stripes' | 'records'>;
+
+export interface StoreStateOptions {
+  readonly disk: Disk;
+  readonly folder: string;
+  readonly files: OpenFiles;
+  readonly patiently: Patience;
+}
 
 export class StoreState {
   stripes: readonly Stripe[];
@@ -34,18 +53,22 @@ export class StoreState {
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #files: OpenFiles;
+  readonly #patiently: Patience;
   #nextJob: number;
   #stored: Buffer;
   #commits: Promise<unknown> = Promise.resolve();
+  #isCommitting = false;
 
-  private constructor(disk: Disk, folder: string, files: OpenFiles, stored: Buffer, now_ms: number) {
+  private constructor({ disk, folder, files, patiently }: StoreStateOptions, stored: Buffer, now_ms: number) {
     const { stripes, records, nextJob } = decodeManifest(stored, now_ms);
     assertLayout(stripes);
+    for (const file of filesOf(stripes).keys()) assertNew(file, nextJob);
     this.stripes = stripes;
     this.records = records;
     this.#disk = disk;
     this.#folder = folder;
     this.#files = files;
+    this.#patiently = patiently;
     this.#nextJob = nextJob;
     this.#stored = stored;
     this.#measure();
@@ -62,12 +85,17 @@ export class StoreState {
   }
 
   /** Changes nothing on the disk. Throws `DamagedError` for its manifest. */
-  static async read(disk: Disk, folder: string, files: OpenFiles, now_ms: number): Promise<StoreState> {
+  static async read(options: StoreStateOptions, now_ms: number): Promise<StoreState> {
+    const { disk, folder } = options;
     const names = await disk.list(folder);
     const hasManifest = names.includes(MANIFEST_NAME);
     if (!hasManifest && isLsmFolder(names)) throw new DamagedError('its manifest is missing');
     const stored = hasManifest ? await disk.readFile(`${folder}/${MANIFEST_NAME}`) : emptyManifest();
-    return new StoreState(disk, folder, files, stored, now_ms);
+    return new StoreState(options, stored, now_ms);
+  }
+
+  get manifestBytes(): number {
+    return this.#stored.length;
   }
 
   /** Removes what a crash has left. Before the first job. */
@@ -93,6 +121,11 @@ export class StoreState {
         jobs.push(this.#nextJob);
         return this.#nextJob++;
       });
+      for (const file of made) assertNew(file, this.#nextJob);
+      assert(
+        made.every(({ name }) => jobs.some((job) => isFileOf(job, name))),
+        'a job names its files after itself',
+      );
       const commit = this.#commits.then(() => this.#commit(change(made), made));
       this.#commits = commit.catch(() => undefined);
       unused = await commit;
@@ -102,14 +135,19 @@ export class StoreState {
       throw error;
     }
     for (const file of unused) this.#files.forget(file);
-    for (const { name } of unused)
-      await this.#disk.remove(`${this.#folder}/${name}`).catch((error) => this.fail(error));
+    for (const file of unused) {
+      assert(!filesOf(this.stripes).has(file), 'a file that is in use is not removed');
+      if (this.failure === null) await this.#remove(file.name).catch((error) => this.fail(error));
+    }
   }
 
   /** Joins small stripes. That changes no answer, so it waits for the next manifest. Not during a merge. */
-  joinStripes(bytes: number): Promise<void> {
+  joinStripes(bytes: number, runsMax: number): Promise<void> {
     const joined = this.#commits.then(() => {
-      this.stripes = withJoined(this.stripes, bytes);
+      assert(!this.#isCommitting, 'stripes are joined between two manifests');
+      const stripes = withJoined(this.stripes, bytes, runsMax);
+      if (stripes !== this.stripes) assertLayout(stripes, this.stripes);
+      this.stripes = stripes;
     });
     this.#commits = joined;
     return joined;
@@ -124,32 +162,53 @@ export class StoreState {
   async #commit(contents: Partial<Contents>, made: readonly StoredFile[]): Promise<StoredFile[]> {
     if (this.failure !== null) throw this.failure;
     const { stripes = this.stripes, records = this.records } = contents;
-    assertLayout(stripes);
-    const path = `${this.#folder}/${MANIFEST_NAME}`;
-    const stored = encodeManifest({ nextJob: this.#nextJob, stripes, records });
-    try {
-      await this.#disk.replaceFile(path, stored);
-    } catch (error) {
-      const isAsBefore = isDiskFull(error) && (await this.#disk.readFile(path).catch(() => null))?.equals(this.#stored);
-      throw isAsBefore ? error : this.fail(error);
-    }
+    assertLayout(stripes, this.stripes);
+    for (const key of records.keys()) assert(key >= RECORDS_FIRST, 'only records are kept in the manifest');
     const before = filesOf(this.stripes);
     const after = filesOf(stripes);
+    const unused = [...before.keys(), ...made].filter((file) => !after.has(file));
+    assert(after.size === before.size + made.length - unused.length, 'a manifest names only files that are durable');
+    const stored = encodeManifest({ nextJob: this.#nextJob, stripes, records });
+    await this.#replaceManifest(stored);
     this.stripes = stripes;
     this.records = records;
     this.#stored = stored;
     this.#measure();
-    return [...before.keys(), ...made].filter((file) => !after.has(file));
+    return unused;
+  }
+
+  async #replaceManifest(stored: Buffer): Promise<void> {
+    assert(!this.#isCommitting, 'one manifest is written at a time');
+    const path = `${this.#folder}/${MANIFEST_NAME}`;
+    this.#isCommitting = true;
+    try {
+      await this.#patiently(() => this.#disk.replaceFile(path, stored));
+    } catch (error) {
+      const found = isDiskFull(error) ? await this.#patiently(() => this.#disk.readFile(path)).catch(() => null) : null;
+      throw found?.equals(this.#stored) ? error : this.fail(error);
+    } finally {
+      this.#isCommitting = false;
+    }
   }
 
   async #removeFilesOf(jobs: readonly number[]): Promise<void> {
-    for (const name of await this.#disk.list(this.#folder))
-      if (jobs.some((job) => isFileOf(job, name))) await this.#disk.remove(`${this.#folder}/${name}`);
+    for (const name of await this.#patiently(() => this.#disk.list(this.#folder)))
+      if (jobs.some((job) => isFileOf(job, name))) await this.#remove(name);
+  }
+
+  #remove(name: string): Promise<void> {
+    return this.#patiently(() => this.#disk.remove(`${this.#folder}/${name}`));
   }
 
   #measure(): void {
-    this.bytes = [...filesOf(this.stripes).keys()].reduce((sum, { bytes }) => sum + bytes, this.#stored.length);
+    this.bytes = this.#stored.length;
+    for (const { bytes } of filesOf(this.stripes).keys()) this.bytes += bytes;
   }
+}
+
+function assertNew(file: StoredFile, nextJob: number): void {
+  assertFile(file);
+  assert(RUN_NAME.test(file.name) && Number.parseInt(file.name, 10) < nextJob, 'no later job takes the name of a file');
 }
 
 function emptyManifest(): Buffer {

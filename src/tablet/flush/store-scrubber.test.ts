@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { DamagedError } from '../../storage/errors.ts';
-import type { OrderedStore } from '../../storage/ordered-store.ts';
-import { put, Rig, TABLET } from '../host-rig.test-support.ts';
+import type { KeyRange, OrderedStore } from '../../storage/ordered-store.ts';
+import { put, RANGE, Rig, TABLET } from '../host-rig.test-support.ts';
 
 /** Node 3 has been started again with a store that was not checked. */
 async function restartedWith(scrub: OrderedStore['scrub'], meanwhile = (_rig: Rig) => undefined): Promise<Rig> {
@@ -37,4 +37,44 @@ it('damage to the structure ends the node, with the cure', async () => {
   expect(rig.station(3).failures).toMatchObject([
     { code: 'DATA_DAMAGED', cure: expect.stringContaining('Start the node again') },
   ]);
+});
+
+it('what a merge could not read is checked at once, and only confirmed damage costs the replica', async () => {
+  let tell = (_range: KeyRange): void => undefined;
+  const watchDamage: OrderedStore['watchDamage'] = (listener) => {
+    tell = listener;
+  };
+  const rig = await restartedWith(
+    findsKey,
+    (stopped) => void Object.assign(stopped.station(3).store, { isUnchecked: false, watchDamage }),
+  );
+  const { host } = rig.station(3);
+  tell({ lo: '', hi: 'k' });
+  await rig.until(() => host.counters.scrubbedBytes > 0);
+  await rig.pass(200);
+  expect(host.lost.size).toBe(0);
+  tell({ lo: '', hi: 'l' });
+  await rig.until(() => host.lost.has(TABLET));
+  expect(host.counters.scrubs).toBe(0);
+});
+
+it('damaged keys of no replica are deleted once the metadata says whose they are, and those of a lost one stay', async () => {
+  let isKnown = true;
+  const rig = new Rig(3, { rangesOf: () => (isKnown ? [RANGE] : null) });
+  await rig.found([1, 2, 3]);
+  await rig.run(await rig.elect(1), put('key', 'value'));
+  await rig.until(() => rig.station(3).store.entries.has('key'));
+  rig.crash(3);
+  const { store } = rig.station(3);
+  const own = '\xff\xff\xff\xfd';
+  for (const key of ['A', 'zz', own]) store.entries.set(key, Buffer.of(1));
+  Object.assign(store, { deletesRanges: true, damaged: [{ lo: '', hi: `${own}x` }] });
+  const kept = () => ['A', 'key', 'zz', own].filter((key) => store.entries.has(key));
+  isKnown = false;
+  await rig.start(rig.station(3));
+  await rig.pass(100);
+  expect([rig.station(3).host.lost.size, kept().length]).toEqual([1, 4]);
+  isKnown = true;
+  await rig.until(() => kept().length < 4, 2_000);
+  expect(kept()).toEqual(['key', own]);
 });

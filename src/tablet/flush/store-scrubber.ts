@@ -2,13 +2,16 @@
  * Has the store checked in the background, at a pace: after a start that did not check it, and once a day. A replica with a damaged
  * value is given up, and so rebuilt from its peers. That waits until they are all there: until then it is a vote that may be needed,
  * and a read of that value is refused anyway.
+ *
+ * What a merge could not read is checked ahead of its turn. Damage to sorted files also covers keys of no replica, which no rebuild
+ * would ever remove. They are deleted here.
  */
 
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Job, Scheduler } from '../../base/scheduler.ts';
-import { DamagedError } from '../../storage/errors.ts';
+import { DamagedError, isNoRoom } from '../../storage/errors.ts';
 import {
   type ByteKey,
   commonKey,
@@ -16,20 +19,27 @@ import {
   type OrderedStore,
   type ScrubbedPart,
 } from '../../storage/ordered-store.ts';
+import { gapsOf, RangeSet } from '../../storage/overlay/range-set.ts';
 import type { SupportSource } from '../peers/peer-link.ts';
 import { nodeOf } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
-import type { HostCounters, TabletHostEvents } from '../tablet-host-options.ts';
+import type { HostCounters, TabletHostEvents, TabletHostOptions } from '../tablet-host-options.ts';
+import { META_HI, readMetas } from '../tablet-meta.ts';
+import type { StoreQueue } from './store-queue.ts';
 
 const PART_BYTES = 256 * 1024;
 const BYTES_PER_SECOND = 8 * 1024 * 1024;
 const PASS_INTERVAL_MS = 24 * 60 * 60 * 1_000;
 const RETRY_MS = 1_000;
+/** The last spaces hold no slots, and what the node keeps there for itself must not go unnoticed. */
+const OWN_SPACES: KeyRange = { lo: '\xff\xff\xff\xf0', hi: META_HI };
 
 export interface StoreScrubberOptions {
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   readonly store: OrderedStore;
+  readonly queue: StoreQueue;
+  readonly rangesOf: TabletHostOptions['rangesOf'];
   readonly support: SupportSource;
   readonly tablets: ReadonlyMap<number, Tablet>;
   readonly counters: HostCounters;
@@ -41,9 +51,18 @@ export class StoreScrubber {
   readonly #options: StoreScrubberOptions;
   /** A damaged key of each replica that has not been given up yet. */
   readonly #found = new Map<Tablet, ByteKey>();
-  readonly #next: Job = { name: 'scrub', run: () => void this.#scrub(this.#from) };
+  readonly #next: Job = { name: 'scrub', run: () => void this.#scrub() };
   readonly #repair: Job = { name: 'scrub', run: () => this.#giveUpReplicas() };
+  readonly #heal: Job = { name: 'scrub', run: () => void this.#deleteUnowned() };
+  /** What is left to check of the ranges that merges could not read. */
+  readonly #suspects: KeyRange[] = [];
+  /** Damaged ranges whose keys without an owner are still to be deleted. */
+  readonly #unhealed: KeyRange[] = [];
+  /** Where the pass goes on. */
   #from: ByteKey = '';
+  #isInPass = false;
+  #isChecking = false;
+  readonly #pass: Job = { name: 'scrub', run: () => this.#beginPass() };
   #isStopped = false;
 
   constructor(options: StoreScrubberOptions) {
@@ -51,39 +70,70 @@ export class StoreScrubber {
   }
 
   start(): Timer {
-    if (this.#options.store.scrub !== undefined) this.#plan(this.#options.store.isUnchecked ? 0 : PASS_INTERVAL_MS, '');
+    const { store, scheduler, logger } = this.#options;
+    if (store.scrub !== undefined) {
+      if (store.isUnchecked) this.#beginPass();
+      else scheduler.plan(this.#pass, PASS_INTERVAL_MS);
+    }
+    for (const range of store.damaged) this.#planHealing(range);
+    store.watchDamage?.((range) => {
+      if (this.#isStopped) return;
+      logger.warn({ from: hexOf(range.lo), to: hexOf(range.hi) }, 'a merge could not read some keys; they are checked');
+      if (!this.#suspects.some(({ hi }) => hi === range.hi)) this.#suspects.push(range);
+      this.#plan(0);
+    });
     return {
       cancel: () => {
         this.#isStopped = true;
-        this.#options.scheduler.cancel(this.#next);
-        this.#options.scheduler.cancel(this.#repair);
+        for (const job of [this.#pass, this.#next, this.#repair, this.#heal]) scheduler.cancel(job);
       },
     };
   }
 
-  #plan(delay_ms: number, from: ByteKey): void {
-    const { scheduler } = this.#options;
-    this.#from = from;
-    scheduler.setBehind(this.#next, delay_ms !== PASS_INTERVAL_MS);
-    scheduler.plan(this.#next, delay_ms);
+  #beginPass(): void {
+    this.#isInPass = true;
+    this.#plan(0);
   }
 
-  async #scrub(from: ByteKey): Promise<void> {
+  #plan(delay_ms: number): void {
+    const { scheduler } = this.#options;
+    const hasWork = this.#isInPass || this.#suspects.length > 0;
+    scheduler.setBehind(this.#next, hasWork);
+    if (hasWork && !this.#isChecking) scheduler.plan(this.#next, delay_ms);
+  }
+
+  async #scrub(): Promise<void> {
     const { counters, logger, events } = this.#options;
-    const part = await this.#checkPart(from).catch((error: unknown) => error as Error);
+    const [suspect] = this.#suspects;
+    this.#isChecking = true;
+    const part = await this.#checkPart(suspect?.lo ?? this.#from).catch((error: unknown) => error as Error);
+    this.#isChecking = false;
     if (this.#isStopped || part === undefined) return;
     if (part instanceof DamagedError) {
       const cure = 'Start the node again: it puts the store aside and is rebuilt from its peers.';
       events.failed(new FolkmootError('DATA_DAMAGED', `the store is damaged: ${part.message}`, cure, { cause: part }));
     } else if (part instanceof Error) {
       logger.warn({ error: String(part) }, 'the store could not be scrubbed; trying again');
-      this.#plan(RETRY_MS, from);
+      this.#plan(RETRY_MS);
     } else {
       counters.scrubbedBytes += part.bytes;
       this.#giveUpReplicas();
-      if (part.next === null) counters.scrubs += 1;
-      this.#plan(part.next === null ? PASS_INTERVAL_MS : (part.bytes * 1_000) / BYTES_PER_SECOND, part.next ?? '');
+      this.#advance(suspect, part.next);
+      this.#plan((part.bytes * 1_000) / BYTES_PER_SECOND);
     }
+  }
+
+  #advance(suspect: KeyRange | undefined, next: ByteKey | null): void {
+    if (suspect !== undefined) {
+      if (next === null || next >= suspect.hi) this.#suspects.shift();
+      else this.#suspects[0] = { lo: next, hi: suspect.hi };
+      return;
+    }
+    this.#from = next ?? '';
+    if (next !== null) return;
+    this.#isInPass = false;
+    this.#options.counters.scrubs += 1;
+    this.#options.scheduler.plan(this.#pass, PASS_INTERVAL_MS);
   }
 
   /** Finding the owner of a damaged key reads the store, too. */
@@ -97,10 +147,7 @@ export class StoreScrubber {
     const { store, tablets, counters, logger } = this.#options;
     counters.damagedValues += 1;
     const report = (key: ByteKey, tablet?: Tablet): void =>
-      logger.error(
-        { key: Buffer.from(key, 'latin1').toString('hex'), tablet: tablet?.id },
-        'a stored value is damaged',
-      );
+      logger.error({ key: hexOf(key), tablet: tablet?.id }, 'a stored value is damaged');
     let hasOwner = false;
     for (const tablet of tablets.values()) {
       const key = commonKey([range], tablet.ranges(store) ?? []);
@@ -110,6 +157,49 @@ export class StoreScrubber {
       this.#found.set(tablet, key);
     }
     if (!hasOwner) report(range.lo);
+    this.#planHealing(range);
+  }
+
+  #planHealing(range: KeyRange): void {
+    if (!this.#options.store.deletesRanges) return;
+    this.#unhealed.push(range);
+    this.#options.scheduler.plan(this.#heal);
+  }
+
+  async #deleteUnowned(): Promise<void> {
+    const { store, queue, scheduler, events } = this.#options;
+    const damaged = this.#unhealed.splice(0);
+    const attempt = async (): Promise<boolean> => {
+      const owned = this.#isStopped ? null : this.#ownedKeys();
+      if (owned === null) return false;
+      const unowned = damaged.flatMap(({ lo, hi }) => [...gapsOf([owned], lo, hi)]);
+      if (unowned.length > 0) await store.write(unowned, [], []);
+      return true;
+    };
+    const isDone = await queue.run(attempt).catch((error: Error) => {
+      if (!isNoRoom(error)) events.failed(error);
+      return false;
+    });
+    if (isDone || this.#isStopped) return;
+    for (const range of damaged) this.#unhealed.push(range);
+    scheduler.plan(this.#heal, RETRY_MS);
+  }
+
+  /**
+   * By the store's own records: they name lost replicas too, and no key comes before its record. Null while that is not sure: the metadata
+   * may have gone back, and the keys of a retired replica may wait for its successors.
+   */
+  #ownedKeys(): RangeSet | null {
+    const { store, rangesOf } = this.#options;
+    const owned = new RangeSet();
+    owned.add(OWN_SPACES.lo, OWN_SPACES.hi);
+    const { metas } = readMetas(store);
+    for (const [id, meta] of metas) {
+      const ranges = meta?.retired ? null : rangesOf(id, store);
+      if (ranges === null) return null;
+      for (const { lo, hi } of ranges) owned.add(lo, hi);
+    }
+    return metas.size === 0 ? null : owned;
   }
 
   #giveUpReplicas(): void {
@@ -118,8 +208,7 @@ export class StoreScrubber {
       const isHere = tablets.get(tablet.id) === tablet && !tablet.installing;
       if (isHere && !this.#hasAllPeers(tablet)) continue;
       this.#found.delete(tablet);
-      if (isHere)
-        damaged(tablet, new DamagedError(`the value of key ${Buffer.from(key, 'latin1').toString('hex')} is damaged`));
+      if (isHere) damaged(tablet, new DamagedError(`the value of key ${hexOf(key)} is damaged`));
     }
     if (this.#found.size > 0) scheduler.plan(this.#repair, RETRY_MS);
   }
@@ -130,4 +219,8 @@ export class StoreScrubber {
     const isThere = (voter: number): boolean => this.#options.support.supportFrom(nodeOf(voter)) !== 0;
     return others.length * 2 > confState.voters.length && others.every(isThere);
   }
+}
+
+function hexOf(key: ByteKey): string {
+  return Buffer.from(key, 'latin1').toString('hex');
 }

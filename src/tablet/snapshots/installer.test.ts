@@ -3,7 +3,7 @@ import { silentLogger } from '../../base/log.ts';
 import { StoreFullError, StoreWriteError } from '../../storage/errors.ts';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../storage/overlay/overlay.ts';
-import { SnapshotReader } from '../../storage/snapshot.ts';
+import { encodeSnapshotChunk, SnapshotReader } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import { StoreQueue } from '../flush/store-queue.ts';
 import { RoomWaits } from '../room/room-waits.ts';
@@ -59,4 +59,18 @@ test('a store that cannot be written ends the node, and a full one only the snap
     expect(await new Promise((resolve) => sink.chunk(chunkOf('a1', 'new'), resolve))).toBeInstanceOf(Error);
   }
   expect(failed.mock.calls).toEqual([[broken]]);
+});
+
+test('sorted files get the chunks in few writes of bounded size', async () => {
+  const store = Object.assign(new MemoryStore(), { deletesRanges: true });
+  const write = vi.spyOn(store, 'write');
+  const sink = installer(store, new StoreQueue(new RoomWaits()));
+  const value = Buffer.alloc(256 * 1024);
+  const totals = { entries: 100, bytes: 100 * (4 + value.length) };
+  for (let number = 0; number < totals.entries; number += 1) {
+    const chunk = encodeSnapshotChunk(number, 1, [[`a${100 + number}`, value]], number === 99 ? totals : null);
+    expect(await new Promise((resolve) => sink.chunk(chunk, resolve))).toBeUndefined();
+  }
+  expect(await new Promise((resolve) => sink.end(resolve))).toBe(true);
+  expect(write.mock.calls.map(([, entries]) => [...entries].length)).toEqual([64, 36, 0]);
 });

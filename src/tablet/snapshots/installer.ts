@@ -5,10 +5,12 @@
  *   2. write the chunks;
  *   3. write the new applied index and members, without the mark.
  *
- * A chunk that finds no room ends the snapshot.
+ * Chunks that find no room end the snapshot.
  */
 
+import { assert } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
+import { threshold } from '../../base/thresholds.ts';
 import { isNoRoom, StoreWriteError } from '../../storage/errors.ts';
 import { type ByteKey, type OrderedStore, storeChange } from '../../storage/ordered-store.ts';
 import { SnapshotReceiver } from '../../storage/snapshot.ts';
@@ -17,6 +19,12 @@ import type { SnapshotSink } from '../peers/peer-link.ts';
 
 /** A transaction needs room for a few pages with each change, and the reserve is small. */
 const RESERVE_ENTRIES_MAX = 16;
+/** Each write to sorted files makes a run and a manifest, so chunks are gathered until they take so much memory. */
+const GATHERED_BYTES = threshold('tablet.snapshot-write-bytes', 16 * 1024 * 1024, 256);
+/** The objects of an entry, about. */
+const ENTRY_MEMORY_BYTES = 200;
+
+type Entry = readonly [ByteKey, Uint8Array];
 
 export type InstallEnding = 'complete' | 'broken' | 'noRoom';
 
@@ -42,6 +50,8 @@ export class SnapshotInstaller implements SnapshotSink {
   readonly #receiver = new SnapshotReceiver();
   #consistentIndex = 0;
   #over = false;
+  #gathered: Entry[] = [];
+  #gatheredBytes = 0;
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
@@ -72,6 +82,7 @@ export class SnapshotInstaller implements SnapshotSink {
       finished(false);
       return;
     }
+    assert(this.#gathered.length === 0, 'the last chunk takes all others with it into the store');
     const { queue, store, metaKey, metaWhenInstalled } = this.#options;
     queue
       .run(() => store.write([], [], [[metaKey, metaWhenInstalled(this.#consistentIndex)]]))
@@ -96,19 +107,25 @@ export class SnapshotInstaller implements SnapshotSink {
     if (this.#over) return;
     const decoded = this.#receiver.accept(chunk);
     this.#consistentIndex = Math.max(this.#consistentIndex, decoded.appliedIndex);
+    for (const entry of decoded.entries) this.#gathered.push(entry);
+    this.#gatheredBytes += chunk.length + decoded.entries.length * ENTRY_MEMORY_BYTES;
+    if (this.#options.store.deletesRanges && !decoded.last && this.#gatheredBytes < GATHERED_BYTES.value) return;
+    const entries = this.#gathered;
+    this.#gathered = [];
+    this.#gatheredBytes = 0;
     // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
-    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(decoded.entries)));
+    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(entries)));
   }
 
-  async #store(entries: readonly (readonly [ByteKey, Uint8Array])[]): Promise<void> {
+  async #store(entries: readonly Entry[]): Promise<void> {
     const { store, usesReserve } = this.#options;
     const changes = entries.map(([key, value]) => storeChange(key, value));
     try {
       await store.write([], changes, [], true);
     } catch (error) {
       if (!usesReserve || !isNoRoom(error)) throw error;
-      for (let at = 0; at < entries.length; at += RESERVE_ENTRIES_MAX)
-        await store.write([], [], entries.slice(at, at + RESERVE_ENTRIES_MAX));
+      const step = store.deletesRanges ? entries.length : RESERVE_ENTRIES_MAX;
+      for (let at = 0; at < entries.length; at += step) await store.write([], [], entries.slice(at, at + step));
     }
   }
 
