@@ -8,6 +8,7 @@ import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
+import { ExpiryEntries } from '../rows/expiry.ts';
 import { spaceBytes } from '../rows/layout.ts';
 import { deferredHead, highWaterKey, tabletHead, tombstoneHead } from '../rows/tablet-keys.ts';
 import { touchesSlots } from '../schema/slot-ranges.ts';
@@ -70,18 +71,26 @@ export class DropSweep implements Sweep {
     const { slotFirst, slotLast } = this.#tablet;
     const mark = highWaterKey(slotFirst, space);
     if (transaction.get(mark) !== undefined) transaction.delete(mark);
-    removeFirst(transaction, tabletHead(space, slotFirst), afterPrefix(tabletHead(space, slotLast)), budget);
+    const entries = new ExpiryEntries(slotFirst);
+    removeFirst(transaction, tabletHead(space, slotFirst), afterPrefix(tabletHead(space, slotLast)), budget, entries);
+    entries.remove(transaction);
     for (const head of [tombstoneHead(slotFirst), deferredHead(slotFirst)])
       if (!budget.isSpent) removeFirst(transaction, head + spaceBytes(space), head + spaceBytes(space + 1), budget);
   }
 }
 
 /** Not all as one range: the store would have to remove a table of any size in one flush. */
-function removeFirst(transaction: Transaction, lo: ByteKey, hi: ByteKey, budget: Budget): void {
+function removeFirst(
+  transaction: Transaction,
+  lo: ByteKey,
+  hi: ByteKey,
+  budget: Budget,
+  entries?: ExpiryEntries,
+): void {
   let last: ByteKey | undefined;
-  transaction.scan(lo, hi, false, (key) => {
+  transaction.scan(lo, hi, false, (key, value) => {
     last = key;
-    return budget.spend();
+    return budget.spend(entries?.note(key, value) === true ? 2 : 1);
   });
   if (last !== undefined) transaction.deleteRange(lo, `${last}\x00`);
 }

@@ -192,6 +192,22 @@ it('a large collection rests between the removals of its expired elements', asyn
   await expect.poll(rowKeys, PATIENCE).toBe(6_001);
 });
 
+it.each([
+  { statement: 'DROP TABLE t', count: 3_000 },
+  { statement: 'TRUNCATE t', count: 100 },
+  { statement: 'DELETE FROM t WHERE k = 1', count: 100 },
+  { statement: 'DELETE FROM t WHERE k = 1', count: 4_500 },
+  { statement: 'DELETE FROM t USING TIMESTAMP 200 WHERE k = 1', count: 100, left: 1 },
+])('$statement takes the expiry entries of $count rows along', async ({ statement, count, left = 0 }) => {
+  const { run, stored } = await start();
+  await run('CREATE TABLE other (k int PRIMARY KEY, v int)');
+  await run('UPDATE other USING TTL 100000 SET v = 1 WHERE k = 1');
+  await run(`UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c IN (${upTo(count)})`, 100);
+  await run('UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c = 50', 300);
+  await run(statement);
+  await expect.poll(() => stored(spaceBytes(Space.expiry)).length, { timeout: 10_000 }).toBe(1 + left);
+});
+
 it('a collection that expires as a whole goes in pieces', async () => {
   const { run, clock, stored, rowKeys } = await start();
   await run(`UPDATE t USING TTL 100 SET e = e + {${upTo(6_000)}} WHERE k = 1 AND c = 1`);

@@ -10,7 +10,7 @@ import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowChange, Stamp, Upsert } from './commands.ts';
 import type { DeferredDeletions } from './deferred-deletions.ts';
-import { moveExpiryEntry } from './expiry.ts';
+import { ExpiryEntries, moveExpiryEntry } from './expiry.ts';
 import { firstKeys } from './first-key.ts';
 import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
 import { ELEMENT, partitionEnd, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
@@ -18,6 +18,7 @@ import type { Piece } from './range-tombstones.ts';
 import {
   elementEnd_ms,
   elementStamp,
+  entryOfRow_ms,
   isElementExplicit,
   isElementValue,
   RowEncoder,
@@ -31,7 +32,7 @@ import { aheadOfTimeKey, indexWorkKey } from './tablet-keys.ts';
 import type { RowPlace } from './upsert.ts';
 import { STAMP_MAX, WriteTime } from './write-rules.ts';
 
-/** Up to as many rows are deleted one by one, which takes their entries in the expiry index along. */
+/** Up to as many rows are deleted one by one. */
 const ROWS_ONE_BY_ONE = threshold('cql.delete.rows', 16);
 /** Up to as many rows of a table with indexes are looked at to delete their entries; of more, the background removes the entries. */
 const INDEXED_ROWS_MAX = threshold('cql.delete.indexedRows', 5_000);
@@ -41,6 +42,8 @@ const ELEMENTS_ONE_BY_ONE = threshold('cql.delete.elements', 64);
 const COST_WITH_ENTRIES = 16;
 /** Of a deferred deletion. */
 const KEYS_A_STEP = threshold('cql.delete.keysPerStep', 256);
+/** A static row and a few rows. */
+const KEYS_PROBED = 4;
 const INDEX_CHECK = Buffer.from([0]);
 
 const row = new StoredRow();
@@ -69,8 +72,9 @@ export function deleteRows(
   const isTotal = newer === null;
   // Null: no one stamp says what goes.
   const upTo = isTotal ? STAMP_MAX : place.beats === undefined ? stamp : null;
-  const visitsRows = !isTotal || hasEntries(table);
-  if (deferred !== null && upTo !== null && visitsRows && !takeKeys(deferred, table, lo, hi)) {
+  const mayDefer = deferred !== null && upTo !== null;
+  const expires = mayDefer && isTotal && beginsWithExpiring(transaction, lo, hi);
+  if (mayDefer && (!isTotal || hasEntries(table) || expires) && !takeKeys(deferred, table, lo, hi)) {
     deferred.defer(lo, hi, upTo);
     if (newer === null) return;
     deferred.defer(lo, newer.lo, STAMP_MAX);
@@ -79,7 +83,7 @@ export function deleteRows(
     deleteOlder(transaction, place, partition, lo, hi, stamp);
   else {
     const rows = rowsWithin(transaction, lo, hi, isTotal ? oneByOneMax(table) : Number.POSITIVE_INFINITY);
-    if (rows === null) removeAll(transaction, place, lo, hi);
+    if (rows === null) removeAll(transaction, place, lo, hi, expires);
     else for (const key of rows) deleteIndexedRow(transaction, place, partition, key, stamp);
   }
 }
@@ -91,6 +95,17 @@ function newerPart(transaction: Transaction, place: RowPlace, range: KeyRange, s
   if (ceilings === undefined || place.stamp === undefined || table.clustering.length === 0) return range;
   if (rowsWithin(transaction, range.lo, range.hi, ROWS_ALWAYS_READ.value) !== null) return range;
   return place.isNewest === true ? null : ceilings.newerPart(transaction, place, range, stamp);
+}
+
+/** Only then is a range worth reading for its entries in the expiry index. Those that stay go when they are due. */
+function beginsWithExpiring(transaction: Transaction, lo: ByteKey, hi: ByteKey): boolean {
+  let expires = false;
+  let left = KEYS_PROBED;
+  transaction.scan(lo, hi, false, (_, value) => {
+    expires = entryOfRow_ms(value) > 0;
+    return !expires && --left > 0;
+  });
+  return expires;
 }
 
 /** False when the range has more keys than the command may still visit. */
@@ -117,6 +132,7 @@ export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, tab
   const countMax = KEYS_A_STEP.value / costOfKey(table);
   const stamps = new StampBounds();
   const rows: ByteKey[] = [];
+  const expiring = new ExpiryEntries(slotFirst);
   let count = 0;
   let end = piece.hi;
   deferred.stored.scan(piece.lo, piece.hi, false, (key, value) => {
@@ -124,6 +140,7 @@ export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, tab
     else {
       count += 1;
       stamps.add(value);
+      expiring.note(key, value);
       if (hasEntries(table) && !isElementValue(value)) rows.push(key.slice(0, -1));
     }
     return end !== key;
@@ -131,6 +148,7 @@ export function completeFirstRows(deferred: DeferredDeletions, piece: Piece, tab
   if (stamps.newest > piece.stamp) complete(deferred, piece, table, slotFirst, piece.lo, end);
   else {
     for (const key of rows) keeper.remove(deferred.stored, { key, table, slotFirst });
+    expiring.remove(deferred.stored);
     // Until the next flush, a query would step over each row that was deleted by its key.
     deferred.stored.deleteRange(piece.lo, end);
     deferred.cut(piece, piece.lo, end);
@@ -255,7 +273,7 @@ function deleteOlder(
     } else if (run.length <= countMax) run.push(key);
   });
   endRun(hi);
-  for (const range of ranges) removeAll(transaction, place, ...range);
+  for (const range of ranges) removeAll(transaction, place, ...range, beginsWithExpiring(transaction, ...range));
   for (const key of rows) deleteIndexedRow(transaction, place, partition, key.slice(0, -1), stamp);
 }
 
@@ -285,7 +303,22 @@ function oneByOneMax({ views, indexes }: Table): number {
   return indexes.length > 0 ? INDEXED_ROWS_MAX.value : ROWS_ONE_BY_ONE.value;
 }
 
-function removeAll(transaction: Transaction, { table, slotFirst }: RowPlace, lo: ByteKey, hi: ByteKey): void {
+/** `expires`: the range is read first, for its entries in the expiry index. */
+function removeAll(
+  transaction: Transaction,
+  { table, slotFirst }: RowPlace,
+  lo: ByteKey,
+  hi: ByteKey,
+  expires: boolean,
+): void {
+  if (expires) {
+    const entries = new ExpiryEntries(slotFirst);
+    transaction.scan(lo, hi, false, (key, value) => {
+      entries.note(key, value);
+      return true;
+    });
+    entries.remove(transaction);
+  }
   transaction.deleteRange(lo, hi);
   for (const index of table.indexes) transaction.put(indexWorkKey(slotFirst, index.space), INDEX_CHECK);
 }

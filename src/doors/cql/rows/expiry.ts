@@ -6,6 +6,7 @@
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { entryOfRow_ms } from './row-value.ts';
 import { expiryKey } from './tablet-keys.ts';
 
 export const TIDY_DELAY_MS_MAX = 60_000;
@@ -21,4 +22,25 @@ export function moveExpiryEntry(
 ): void {
   if (from_ms > 0) transaction.delete(expiryKey(place.slotFirst, from_ms, place.key));
   if (to_ms > 0) transaction.put(expiryKey(place.slotFirst, to_ms, place.key), NO_VALUE);
+}
+
+/** Gathers the entries of rows that are about to go as a range, which would otherwise stay until they are due. */
+export class ExpiryEntries {
+  readonly #slotFirst: number;
+  readonly #keys: ByteKey[] = [];
+
+  constructor(slotFirst: number) {
+    this.#slotFirst = slotFirst;
+  }
+
+  /** Takes any key of the range. Returns whether it has an entry. */
+  note(key: ByteKey, value: Buffer): boolean {
+    const moment_ms = entryOfRow_ms(value);
+    if (moment_ms > 0) this.#keys.push(expiryKey(this.#slotFirst, moment_ms, key.slice(0, -1)));
+    return moment_ms > 0;
+  }
+
+  remove(transaction: Transaction): void {
+    for (const key of this.#keys) transaction.delete(key);
+  }
 }

@@ -39,6 +39,12 @@ export function isElementValue(bytes: Buffer): boolean {
   return bytes[0] === ELEMENT;
 }
 
+/** The moment of a row's entry in the expiry index; 0 when it has none, and for what is no row. */
+export function entryOfRow_ms(bytes: Buffer): number {
+  const hasEntry = bytes.length >= HEADER_BYTES + 6 && bytes[0] === ROW && ((bytes[1] as number) & FLAG_ENTRY) !== 0;
+  return hasEntry ? bytes.readUIntBE(HEADER_BYTES, 6) : 0;
+}
+
 /** A row's value taken apart, without an object for each cell. One of these is used again and again. */
 export class StoredRow {
   bytes: Buffer = EMPTY;
