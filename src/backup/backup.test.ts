@@ -136,7 +136,7 @@ test('two restores with one --scratch do not share a store', async () => {
   onTestFinished(() => rmSync(scratch, { recursive: true }));
   const lineage = await options.repository.lineage(await options.repository.findSeal());
   const stage = <T>(use: () => Promise<T>) => withStage({ ...options, scratch }, lineage, use);
-  const stores = async () => readdirSync(scratch, { recursive: true }).filter((name) => /data\.mdb$/.test(`${name}`));
+  const stores = async () => readdirSync(scratch, { recursive: true }).filter((name) => /manifest$/.test(`${name}`));
   await stage(async () => {
     expect(await stage(stores)).toHaveLength(2);
     expect(await stores()).toHaveLength(1);

@@ -7,8 +7,9 @@ import type { SectionContent } from '../cluster/backup/restore-steps.ts';
 import { type TabletSpan, writeBatchesOf } from '../cluster/backup/stream.ts';
 import { sectionNames, TransactionRecords } from '../cluster/catalog/catalog-store.ts';
 import type { SealedState } from '../doors/cql/restore/open-work.ts';
+import { openLsmStore } from '../node/open-lsm-store.ts';
+import type { OrderedStore } from '../storage/ordered-store.ts';
 import { Overlay } from '../storage/overlay/overlay.ts';
-import { LmdbStore } from '../storage/store/lmdb-store.ts';
 import type { Transaction } from '../tablet/operation.ts';
 import { LeaderTransaction } from '../tablet/tablet-transaction.ts';
 import { keyFilter } from './key-filter.ts';
@@ -42,9 +43,9 @@ export async function withStage<T>(
   const content = JSON.stringify(pieces) + (options.selection?.pattern ?? '');
   const scratch = await takeScratch(options.scratch, content).catch(refuseScratch);
   let isDone = false;
-  let store: LmdbStore | undefined;
+  let store: OrderedStore | undefined;
   try {
-    store = await openStore(scratch.path).catch(refuseScratch);
+    store = await openLsmStore(scratch.path).catch(refuseScratch);
     const result = await use(new Stage(await replay(options, store, pieces), lineage.at(-1) as Seal));
     isDone = true;
     return result;
@@ -79,14 +80,10 @@ export class Stage implements SealedState {
   }
 }
 
-async function openStore(path: string): Promise<LmdbStore> {
-  return LmdbStore.open({ path });
-}
-
-/** Pieces say what keys become, so those that an interruption has left half stored are simply applied again. */
+/** Pieces say what keys become. The store counts those that it has, so after an interruption only the others are read. */
 async function replay(
   { repository, selection, report, signal }: StageOptions,
-  store: LmdbStore,
+  store: OrderedStore,
   pieces: readonly ObjectRef[],
 ): Promise<Overlay> {
   const overlay = new Overlay(store);

@@ -1,5 +1,6 @@
 /** The store of sorted files on the real disk, with its share of the node's memory and descriptors. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { Disk } from '../base/disk.ts';
 import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
 import { freeSpace } from '../storage/free-space.ts';
 import { LocalRunner } from '../storage/lsm/local-runner.ts';
@@ -21,13 +22,15 @@ export interface LsmOpening {
   /** Without it, everything is written by the caller's thread. */
   readonly threadCode?: StoreThreadCode;
   readonly sizes?: StoreSizes;
+  /** Not with a thread, which writes to the real one. */
+  readonly disk?: Disk;
   /** Nothing on the disk changes. The folder must be there. */
   readonly isReadOnly?: boolean;
 }
 
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
   const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES, isReadOnly = false } = opening;
-  const disk = new RealDisk();
+  const { disk = new RealDisk() } = opening;
   const local = new LocalRunner(disk, nextTurn);
   return LsmStore.open({
     disk,

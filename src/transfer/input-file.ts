@@ -106,7 +106,7 @@ async function copyOf(chunks: AsyncIterable<Buffer>): Promise<FileHandle> {
 }
 
 /** Nothing of it is left behind, however the process ends. */
-async function namelessFile(): Promise<FileHandle> {
+export async function namelessFile(): Promise<FileHandle> {
   const folder = await mkdtemp(join(tmpdir(), 'folkmoot-import-'));
   return open(join(folder, 'input'), 'w+').finally(() => rm(folder, { recursive: true }));
 }

@@ -1,5 +1,5 @@
 /**
- * Works out the data that an AOF describes, in a temporary file. Its commands cannot simply be sent to the target: they
+ * Works out the data that an AOF describes, in temporary files. Its commands cannot simply be sent to the target: they
  * span slots, cannot be repeated after an unknown outcome, and would delete keys that are the target's own.
  */
 
@@ -13,7 +13,7 @@ import { RdbError } from '../../doors/redis/rdb/rdb-error.ts';
 import { readLibraryHead } from '../../doors/redis/scripting/library-loader.ts';
 import type { Tally } from './key-copier.ts';
 import { FOREIGN_INDEXES, LEFT_OUT, loadCommand, restoreCommand, unsupportedType } from './rdb-commands.ts';
-import { ScratchMap } from './scratch-map.ts';
+import type { ScratchMap } from './scratch-map.ts';
 
 const WITHOUT_DATA = new Set(['PING', 'PUBLISH', 'SPUBLISH', 'SCRIPT', 'XCFGSET', 'XIDMPRECORD']);
 /** They write the array or vector set at their first argument. */
@@ -25,7 +25,7 @@ const FOREIGN_WRITES = new Map([
 const XADD_WIDTHS = new Map(Object.entries({ NOMKSTREAM: 1, KEEPREF: 1, DELREF: 1, ACKED: 1, IDMPAUTO: 2, IDMP: 3 }));
 
 export class AofReplay {
-  readonly #scratch = new ScratchMap();
+  readonly #scratch: ScratchMap;
   readonly #executor = new OfflineExecutor(Date.now());
   readonly #databases = new Map<number, OrderedMap>();
   /** Code by name. */
@@ -39,18 +39,21 @@ export class AofReplay {
   #parts = 0;
   #hasIndexes = false;
 
-  /** Throws `RdbError`. Redis logs only what has succeeded, so after a failure the result would be wrong. */
-  apply(requests: readonly Request[]): void {
-    this.#scratch.transact(() => {
-      for (const request of requests) {
-        try {
-          this.#apply(request);
-        } catch (error) {
-          if (!(error instanceof ReplyError)) throw error;
-          throw new RdbError(`${JSON.stringify(request.word(0).slice(0, 50))} fails with ${error.message}`);
-        }
+  constructor(scratch: ScratchMap) {
+    this.#scratch = scratch;
+  }
+
+  /** Rejects with `RdbError`. Redis logs only what has succeeded, so after a failure the result would be wrong. */
+  async apply(requests: readonly Request[]): Promise<void> {
+    for (const request of requests) {
+      try {
+        this.#apply(request);
+      } catch (error) {
+        if (!(error instanceof ReplyError)) throw error;
+        throw new RdbError(`${JSON.stringify(request.word(0).slice(0, 50))} fails with ${error.message}`);
       }
-    });
+    }
+    await this.#scratch.spill();
   }
 
   /** Those that have keys. */

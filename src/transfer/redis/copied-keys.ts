@@ -6,11 +6,13 @@
  */
 import { createHash } from 'node:crypto';
 import { BATCH_KEYS, TTL_TOLERANCE_MS } from './key-copier.ts';
-import { ScratchMap } from './scratch-map.ts';
+import { KEY_HEAD, type ScratchMap } from './scratch-map.ts';
 
 const MOMENT_BYTES = 8;
 const PERIOD_MS = 10_000;
-const AFTER_ALL = '\xff'.repeat(17);
+/** One whole space of the store. */
+const SPACE = `${KEY_HEAD}\0`;
+const AFTER_ALL = `${KEY_HEAD}\x01`;
 
 export interface CopiedKey {
   readonly key: string;
@@ -18,12 +20,16 @@ export interface CopiedKey {
   readonly expire_ms: number;
 }
 
-const nameOf = (key: string): string => createHash('sha256').update(key, 'latin1').digest().latin1Slice(0, 16);
+const nameOf = (key: string): string => SPACE + createHash('sha256').update(key, 'latin1').digest().latin1Slice(0, 16);
 
 export class CopiedKeys {
-  readonly #scratch = new ScratchMap();
+  readonly #scratch: ScratchMap;
   /** By database: how many keys expire in each period, by its beginning. */
   readonly #counts = new Map<number, Map<number, number>>();
+
+  constructor(scratch: ScratchMap) {
+    this.#scratch = scratch;
+  }
 
   get databases(): number[] {
     return [...this.#counts.keys()];
@@ -42,40 +48,36 @@ export class CopiedKeys {
   }
 
   /** Returns those that are new. */
-  add(database: number, keys: readonly CopiedKey[]): Set<string> {
+  async add(database: number, keys: readonly CopiedKey[]): Promise<Set<string>> {
     const added = new Set<string>();
-    if (keys.length === 0) return added;
     const known = this.#scratch.part(database);
-    this.#scratch.transact(() => {
-      for (const { key, expire_ms } of keys) {
-        const name = nameOf(key);
-        const before = known.get(name);
-        if (before === undefined) added.add(key);
-        else if (before.readDoubleLE() === expire_ms) continue;
-        const value = Buffer.allocUnsafe(MOMENT_BYTES + key.length);
-        value.write(key, value.writeDoubleLE(expire_ms), 'latin1');
-        this.#count(database, before, -1);
-        this.#count(database, value, 1);
-        known.put(name, value);
-      }
-    });
+    for (const { key, expire_ms } of keys) {
+      const name = nameOf(key);
+      const before = known.get(name);
+      if (before === undefined) added.add(key);
+      else if (before.readDoubleLE() === expire_ms) continue;
+      const value = Buffer.allocUnsafe(MOMENT_BYTES + key.length);
+      value.write(key, value.writeDoubleLE(expire_ms), 'latin1');
+      this.#count(database, before, -1);
+      this.#count(database, value, 1);
+      known.put(name, value);
+    }
+    await this.#scratch.spill();
     return added;
   }
 
-  forget(database: number, keys: readonly string[]): void {
-    if (keys.length === 0) return;
+  async forget(database: number, keys: readonly string[]): Promise<void> {
     const known = this.#scratch.part(database);
-    this.#scratch.transact(() => {
-      for (const name of keys.map(nameOf)) {
-        this.#count(database, known.get(name), -1);
-        known.delete(name);
-      }
-    });
+    for (const name of keys.map(nameOf)) {
+      this.#count(database, known.get(name), -1);
+      known.delete(name);
+    }
+    await this.#scratch.spill();
   }
 
   /** Keys may come and go between the pages. */
   *pages(database: number): Generator<CopiedKey[]> {
-    for (let from = ''; ; ) {
+    for (let from = SPACE; ; ) {
       const page: CopiedKey[] = [];
       this.#scratch.part(database).scan(from, AFTER_ALL, false, (name, value) => {
         from = `${name}\0`;

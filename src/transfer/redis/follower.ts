@@ -9,6 +9,7 @@ import { Changes } from './changes.ts';
 import { CopiedKeys } from './copied-keys.ts';
 import { batchesOf, PROGRESS_MS, Tally } from './key-copier.ts';
 import { Mirror } from './mirror.ts';
+import type { ScratchMap } from './scratch-map.ts';
 import { Interrupted } from './server.ts';
 import type { Transfer } from './transfer.ts';
 
@@ -28,7 +29,7 @@ interface Pass {
 
 export class Follower {
   readonly #transfer: Transfer;
-  readonly #copied = new CopiedKeys();
+  readonly #copied: CopiedKeys;
   readonly #changes: Changes;
   readonly #mirror: Mirror;
   readonly #followed = new Tally();
@@ -41,7 +42,8 @@ export class Follower {
   #current_ms = performance.now();
   #reported_ms = performance.now();
 
-  constructor(transfer: Transfer) {
+  constructor(transfer: Transfer, scratch: ScratchMap) {
+    this.#copied = new CopiedKeys(scratch);
     this.#transfer = transfer;
     this.#changes = new Changes(transfer.source, this.#copied);
     this.#mirror = new Mirror(transfer, this.#copied, this.#changes);

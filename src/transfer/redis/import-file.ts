@@ -12,6 +12,7 @@ import { isOfStandalone, spansSlots } from './file-origin.ts';
 import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
 import { FOREIGN_INDEXES, LEFT_OUT, RDB_START, rdbCommands } from './rdb-commands.ts';
+import { ScratchMap } from './scratch-map.ts';
 import { createIndex } from './search-indexes.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint } from './source.ts';
@@ -100,7 +101,7 @@ class FileImporter {
   }
 
   async #fromAof(base: InputFile, increments: readonly string[]): Promise<void> {
-    const replay = new AofReplay();
+    const replay = new AofReplay(await ScratchMap.open());
     try {
       await this.#replay(base, replay, increments.length === 0);
       for (const [at, part] of increments.entries()) {
@@ -121,11 +122,11 @@ class FileImporter {
     for await (const request of reader.commands()) {
       if (spansSlots(request)) this.#spanning.add(request.word(0).toLowerCase());
       if (batch.push(request) < BATCH_KEYS && window.position - applied < BATCH_BYTES) continue;
-      replay.apply(batch.splice(0));
+      await replay.apply(batch.splice(0));
       applied = window.position;
       this.#progress(`${applied} bytes of ${name} read`);
     }
-    replay.apply(batch);
+    await replay.apply(batch);
     if (reader.cutBytes === 0) return;
     if (!isLast) throw new RdbError('it is cut off, and is not the last part');
     this.#print(`${name} ends inside a command or transaction; its last ${reader.cutBytes} bytes are ignored`);

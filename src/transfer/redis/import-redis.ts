@@ -2,6 +2,7 @@
 import { FolkmootError } from '../../base/errors.ts';
 import { Follower } from './follower.ts';
 import { batchesOf, copyKeys, PROGRESS_MS, Tally } from './key-copier.ts';
+import { ScratchMap } from './scratch-map.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint, Source } from './source.ts';
 import { Transfer } from './transfer.ts';
@@ -44,7 +45,7 @@ export async function importRedis(job: RedisImport): Promise<boolean> {
 }
 
 async function follow(transfer: Transfer, listen: () => { readonly asked: boolean }): Promise<boolean> {
-  const follower = new Follower(transfer);
+  const follower = new Follower(transfer, await ScratchMap.open());
   try {
     return await follower.run(listen);
   } finally {

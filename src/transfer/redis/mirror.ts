@@ -80,7 +80,7 @@ export class Mirror {
     // The source may have been emptied just before it was read.
     if (differences.some(({ wanted, found }) => found !== null || wanted === null)) await this.#changes.catchUp();
     // Before the writes, whose outcome may stay unknown.
-    const added = this.#copied.add(from.number, present);
+    const added = await this.#copied.add(from.number, present);
     if (differences.length > 0) await this.#write(from.number, differences, added, tally);
     tally.compared += keys.length;
   }
@@ -100,7 +100,7 @@ export class Mirror {
       else unsettled.delete(key);
       if (made.has(difference) && (wanted !== null || !expiresSoon(found))) this.changeCount += 1;
     }
-    this.#copied.forget(database, forgotten);
+    await this.#copied.forget(database, forgotten);
     const restored = [...made].filter(({ wanted }) => wanted !== null);
     const states = await readKeys(
       to,

@@ -1,75 +1,89 @@
-/** An ordered map in a temporary file, for what an import has to remember and may not fit into memory. */
-import { mkdtempSync, rmSync } from 'node:fs';
+/** An ordered map for what an import has to remember and may not fit into memory: an overlay, above a store in temporary files. */
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { open, type RootDatabase } from 'lmdb';
+import { assert } from '../../base/assert.ts';
 import type { OrderedMap } from '../../doors/redis/offline-executor.ts';
-import type { ByteKey } from '../../storage/ordered-store.ts';
+import { openLsmStore } from '../../node/open-lsm-store.ts';
+import type { ByteKey, OrderedStore } from '../../storage/ordered-store.ts';
+import { Overlay, type PendingBatch } from '../../storage/overlay/overlay.ts';
+import { ReadCachePool } from '../../storage/overlay/read-cache.ts';
 import { explainTemporary } from '../input-file.ts';
+import { NamelessDisk } from './nameless-disk.ts';
 
-/** Raises LMDB's limit for keys above the store's, which leaves room for a prefix. */
-const PAGE_BYTES = 8_192;
+const HELD_BYTES_MAX = 32 * 1024 * 1024;
+/** The keys of the Redis door begin with these, as their spaces are few. A part's number takes their place, so no key gets longer. */
+export const KEY_HEAD = '\0\0\0';
+/** The keys of the last would be the store's records. */
+const PARTS = 2 ** 24 - 1;
 
 export class ScratchMap {
-  readonly #database: RootDatabase<Buffer, Buffer>;
+  readonly #disk: NamelessDisk;
+  readonly #store: OrderedStore;
+  readonly #overlay: Overlay;
+  readonly #heldBytesMax: number;
+  #batch: PendingBatch | null = null;
 
-  constructor() {
-    this.#database = explainingFailure(() => {
-      const folder = mkdtempSync(join(tmpdir(), 'folkmoot-import-'));
-      try {
-        const path = join(folder, 'scratch.mdb');
-        return open({ path, encoding: 'binary', keyEncoding: 'binary', pageSize: PAGE_BYTES, noSync: true });
-      } finally {
-        // The file stays open, and nothing is left behind however the process ends.
-        rmSync(folder, { recursive: true });
-      }
-    });
+  private constructor(disk: NamelessDisk, store: OrderedStore, heldBytesMax: number) {
+    this.#disk = disk;
+    this.#store = store;
+    this.#overlay = new Overlay(store, 0, new ReadCachePool(heldBytesMax).open());
+    this.#heldBytesMax = heldBytesMax;
   }
 
-  /** Writes belong inside `work`. */
-  transact<T>(work: () => T): T {
-    return explainingFailure(() => this.#database.transactionSync(work));
+  static async open(heldBytesMax = HELD_BYTES_MAX): Promise<ScratchMap> {
+    const disk = new NamelessDisk();
+    return new ScratchMap(disk, await openLsmStore(tmpdir(), { disk }).catch(explainFailure), heldBytesMax);
   }
 
-  /** A map of its own for each number. */
+  /** Moves what has been written out of memory, once that is much. To be called after every few writes, one call at a time. */
+  async spill(): Promise<void> {
+    const overlay = this.#overlay;
+    if (this.#batch === null) return;
+    this.#batch.seal();
+    overlay.commit(this.#batch, this.#batch.sequence);
+    this.#batch = null;
+    const set = overlay.heldBytes > this.#heldBytesMax ? overlay.beginFlush() : null;
+    if (set === null) return;
+    await this.#store.write(set.ranges, set.entries(), []).catch(explainFailure);
+    overlay.endFlush(set);
+  }
+
+  /** A map of its own for each number. All keys and bounds begin with `KEY_HEAD`. */
   part(number: number): OrderedMap {
-    const database = this.#database;
-    const prefix = `${number}:`;
-    const stored = (key: ByteKey) => Buffer.from(prefix + key, 'latin1');
-    const range = (lo: ByteKey, hi: ByteKey) => ({ start: stored(lo), end: stored(hi) });
+    assert(number < PARTS, 'an import has fewer databases than parts');
+    const overlay = this.#overlay;
+    const head = String.fromCharCode(number >> 16, (number >> 8) & 0xff, number & 0xff);
+    const stored = (key: ByteKey): ByteKey => {
+      assert(key.startsWith(KEY_HEAD), 'a key leaves room for the number of its part');
+      return head + key.slice(KEY_HEAD.length);
+    };
+    const given = (key: ByteKey): ByteKey => KEY_HEAD + key.slice(head.length);
     return {
-      get: (key) => database.get(stored(key)),
-      put: (key, value) => void database.putSync(stored(key), value),
-      delete: (key) => void database.removeSync(stored(key)),
-      deleteRange(lo, hi) {
-        for (const key of [...database.getKeys(range(lo, hi))]) database.removeSync(key);
+      get: (key) => overlay.getNewest(stored(key)),
+      put: (key, value) => this.#openBatch().put(stored(key), value),
+      delete: (key) => this.#openBatch().delete(stored(key)),
+      deleteRange: (lo, hi) => this.#openBatch().deleteRange(stored(lo), stored(hi)),
+      scan: (lo, hi, reverse, visit) =>
+        overlay.scan(stored(lo), stored(hi), reverse, true, (key, value) => visit(given(key), value)),
+      count: (lo, hi) => overlay.count(stored(lo), stored(hi), true),
+      keyAt(lo, hi, index) {
+        const key = overlay.keyAt(stored(lo), stored(hi), index, true);
+        return key === undefined ? undefined : given(key);
       },
-      scan(lo, hi, reverse, visit) {
-        const bounds = reverse
-          ? { ...range(hi, lo), reverse, exclusiveStart: true, inclusiveEnd: true }
-          : range(lo, hi);
-        for (const { key, value } of database.getRange(bounds)) {
-          if (!visit(key.latin1Slice(prefix.length), value)) return;
-        }
-      },
-      count: (lo, hi) => database.getCount(range(lo, hi)),
-      keyAt: (lo, hi, offset) =>
-        [...database.getKeys({ ...range(lo, hi), offset, limit: 1 })][0]?.latin1Slice(prefix.length),
     };
   }
 
-  close(): Promise<void> {
-    return this.#database.close();
+  async close(): Promise<void> {
+    await this.#store.close();
+    await this.#disk.close();
+  }
+
+  #openBatch(): PendingBatch {
+    this.#batch ??= this.#overlay.openBatch(this.#overlay.appliedIndex + 1);
+    return this.#batch;
   }
 }
 
-function explainingFailure<T>(work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    const { code, syscall } = error as NodeJS.ErrnoException;
-    // LMDB's errors have numbers as codes.
-    if (typeof code !== 'number' && syscall === undefined) throw error;
-    return explainTemporary(error);
-  }
+/** The store's own advice is for a node. */
+function explainFailure(error: Error): never {
+  return explainTemporary(error.cause ?? error);
 }
