@@ -205,7 +205,7 @@ it.each([
   await run(`UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c IN (${upTo(count)})`, 100);
   await run('UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c = 50', 300);
   await run(statement);
-  await expect.poll(() => stored(spaceBytes(Space.expiry)).length, { timeout: 10_000 }).toBe(1 + left);
+  await expect.poll(() => stored(spaceBytes(Space.expiry)).length, PATIENCE).toBe(1 + left);
 });
 
 it('a collection that expires as a whole goes in pieces', async () => {
