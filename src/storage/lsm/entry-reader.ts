@@ -71,7 +71,7 @@ export class EntryReader {
     const { bytes: key, length } = sought;
     /** What the entry before has in common with `sought`. One that shares more with it is before `sought` too, and one that shares less is after. */
     let matched = 0;
-    while (this.at < this.end) {
+    for (this.#passSharing(matched, passed); this.at < this.end; this.#passSharing(matched, passed)) {
       const entry = this.at;
       this.read();
       if (this.shared <= matched) {
@@ -87,6 +87,21 @@ export class EntryReader {
       passed?.push(entry - this.start);
     }
     return false;
+  }
+
+  /** Passes small entries for as long as they share more than `matched`. Most of a seek among many is spent here. */
+  #passSharing(matched: number, passed: number[] | undefined): void {
+    const { bytes, start, end } = this;
+    let { at } = this;
+    while (at < end) {
+      const shared = bytes[at] as number;
+      const further = bytes[at + 1] as number;
+      const valueCode = bytes[at + 2] as number;
+      if (shared <= matched || (shared | further | valueCode) >= 0x80) break;
+      passed?.push(at - start);
+      at += valueCode === 0 ? 3 + further : 2 + further + valueCode;
+    }
+    this.at = at;
   }
 
   #number(): number {

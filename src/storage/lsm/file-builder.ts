@@ -9,6 +9,8 @@ import { RECORDS_FIRST, type StoredFile, weightOf } from './layout.ts';
 
 /** No block has keys of two spaces. Between them lie the keys of other tablets, which its damage would put in doubt. */
 const SPACE_BYTES = 4;
+/** A seek passes half of them. */
+const BLOCK_ENTRIES_MAX = 128;
 const CHUNK_BYTES_MIN = 4 * 1024;
 const CHUNK_BYTES_MAX = 256 * 1024;
 
@@ -26,6 +28,7 @@ export class FileBuilder {
   /** The open block. While it is one value, `#loneBytes` is the length of that, and otherwise -1. */
   readonly #block: Buffer;
   #blockEnd = 0;
+  #blockEntries = 0;
   #blockFirst: ByteKey = '';
   #loneBytes = -1;
   /** The file so far, and the piece that is being filled. */
@@ -56,11 +59,13 @@ export class FileBuilder {
     this.#keyBefore = before;
     const shared = key.sharedWith(before);
     const isLarge = value !== null && value.length >= this.#blockBytes;
-    if (isLarge || shared < SPACE_BYTES || this.#blockEnd >= this.#blockBytes) this.#endBlock();
+    const isFull = this.#blockEnd >= this.#blockBytes || this.#blockEntries === BLOCK_ENTRIES_MAX;
+    if (isLarge || isFull || shared < SPACE_BYTES) this.#endBlock();
     if (shared < SPACE_BYTES) this.#extents.push({ lo: text, hi: text });
     this.#index.hashes.push(key.hash);
     if (shared < PREFIX_BYTES && key.length > PREFIX_BYTES) this.#index.hashes.push(key.prefixHash);
     const isFirst = this.#blockEnd === 0;
+    this.#blockEntries = isFirst ? 1 : this.#blockEntries + 1;
     if (isFirst) this.#blockFirst = text;
     this.#loneBytes = isFirst && value !== null ? value.length : -1;
     this.#last = text;
