@@ -108,9 +108,12 @@ export class FileIndex {
     return this.#keys.latin1Slice(this.#sum(block - 1, Column.lastKey), this.#sum(block, Column.firstKey));
   }
 
+  lastKey(block: number): ByteKey {
+    return this.#keys.latin1Slice(this.#sum(block, Column.firstKey), this.#sum(block, Column.lastKey));
+  }
+
   rangeOf(block: number): KeyRange {
-    const last = this.#keys.latin1Slice(this.#sum(block, Column.firstKey), this.#sum(block, Column.lastKey));
-    return { lo: this.firstKey(block), hi: `${last}\0` };
+    return { lo: this.firstKey(block), hi: `${this.lastKey(block)}\0` };
   }
 
   /** Where the block begins in the file; for `blocks`, where the last one ends. */

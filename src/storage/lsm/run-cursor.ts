@@ -16,8 +16,8 @@ export class RunCursor {
   /** Null at the end. */
   key: ByteKey | null = null;
   isDeleted = false;
-  /** Beyond the first. */
-  gaps = -1;
+  /** The hidden ranges that had entries of this run, and that it has passed. */
+  gaps = 0;
   readonly #id = ++cursors;
   readonly #file: SortedFile;
   readonly #range: KeyRange;
@@ -39,7 +39,8 @@ export class RunCursor {
     this.#hidden = hidden;
     this.#reverse = reverse;
     this.#gap = range;
-    this.#enterGap(range.lo, range.hi);
+    this.#enterGap(firstGapOf(hidden, range.lo, range.hi, reverse));
+    this.#passHidden();
   }
 
   /** `isOwned`: the caller may keep and change it. Otherwise it is a view, which the next read of these files may overwrite. */
@@ -52,12 +53,10 @@ export class RunCursor {
   }
 
   advance(): void {
-    const { lo, hi } = this.#gap;
-    if (this.#reverse) {
-      if (!(this.#stepBack() || this.#enterFromEnd(this.#block - 1)) || (this.key as ByteKey) < lo)
-        this.#enterGap(this.#range.lo, lo);
-    } else if (!(this.#step() || this.#enterFromStart(this.#block + 1)) || (this.key as ByteKey) >= hi)
-      this.#enterGap(hi, this.#range.hi);
+    if (!this.#reverse) {
+      if (!this.#step()) this.#enterFromStart(this.#block + 1);
+    } else if (!this.#stepBack()) this.#enterFromEnd(this.#block - 1);
+    this.#passHidden();
   }
 
   /**
@@ -95,43 +94,52 @@ export class RunCursor {
     return passed;
   }
 
-  /** Stands at the first entry of the first gap in [lo, hi) that has one. */
-  #enterGap(lo: ByteKey, hi: ByteKey): void {
-    const { index } = this.#file;
+  /** While the key is beyond the gap, goes to the first gap from there on. So gaps without entries cost nothing. */
+  #passHidden(): void {
     const reverse = this.#reverse;
-    let gap = lo < hi ? firstGapOf(this.#hidden, lo, hi, reverse) : null;
-    for (; gap !== null; gap = firstGapOf(this.#hidden, reverse ? lo : gap.hi, reverse ? gap.lo : hi, reverse)) {
-      this.gaps += 1;
-      this.#gap = gap;
-      if (reverse) {
-        if (this.#enterFromEnd(index.blocksBefore(bound.of(gap.hi)) - 1) && (this.key as ByteKey) >= gap.lo) return;
-      } else if (this.#enterFromStart(index.blockFrom(bound.of(gap.lo)), bound) && (this.key as ByteKey) < gap.hi)
-        return;
+    const { lo, hi } = this.#range;
+    for (let { key } = this; key !== null && (reverse ? key < this.#gap.lo : key >= this.#gap.hi); { key } = this) {
+      const gap = firstGapOf(this.#hidden, reverse ? lo : key, reverse ? `${key}\0` : hi, reverse);
+      if (gap !== null && (reverse ? gap.hi <= key : gap.lo > key)) this.gaps += 1;
+      this.#enterGap(gap);
     }
-    this.key = null;
   }
 
-  /** Stands at the block's first entry, or its first from `lo` on. False, and nothing is read, when the block lies after the gap. */
-  #enterFromStart(block: number, lo?: KeyBytes): boolean {
+  #enterGap(gap: KeyRange | null): void {
+    const { index } = this.#file;
+    this.key = null;
+    if (gap === null) return;
+    this.#gap = gap;
+    if (this.#reverse) this.#enterFromEnd(index.blocksBefore(bound.of(gap.hi)) - 1);
+    else this.#enterFromStart(index.blockFrom(bound.of(gap.lo)), bound);
+  }
+
+  /** Stands at the block's first entry, or its first from `lo` on. A block after the gap is not read: only the key is its first. */
+  #enterFromStart(block: number, lo?: KeyBytes): void {
     const { index } = this.#file;
     scratchUser = 0;
-    if (block === index.blocks || index.compareWithFirst(scratch.of(this.#gap.hi), block) <= 0) return false;
-    if (this.#enter(block)) return true;
-    const reader = this.#open();
-    if (lo !== undefined) reader.seek(lo);
-    this.key = this.#gap.lo;
-    this.#valueEnd = reader.at - reader.start;
-    return this.#step();
+    if (block === index.blocks) this.key = null;
+    else if (index.compareWithFirst(scratch.of(this.#gap.hi), block) <= 0) this.key = index.firstKey(block);
+    else if (!this.#enter(block)) {
+      const reader = this.#open();
+      if (lo !== undefined) reader.seek(lo);
+      this.key = this.#gap.lo;
+      this.#valueEnd = reader.at - reader.start;
+      this.#step();
+    }
   }
 
-  /** Stands at the block's last entry before the end of the gap. False, and nothing is read, when the block lies before the gap. */
-  #enterFromEnd(block: number): boolean {
-    if (block < 0 || this.#file.index.compareWithLast(bound.of(this.#gap.lo), block) > 0) return false;
+  /** Stands at the block's last entry before the end of the gap. A block before the gap is not read: only the key is its last. */
+  #enterFromEnd(block: number): void {
+    const { index } = this.#file;
     this.#before = [];
     this.#shared = 0;
-    if (this.#enter(block)) return true;
-    this.#open().seek(bound.of(this.#gap.hi), this.#before);
-    return this.#stepBack();
+    if (block < 0) this.key = null;
+    else if (index.compareWithLast(bound.of(this.#gap.lo), block) > 0) this.key = index.lastKey(block);
+    else if (!this.#enter(block)) {
+      this.#open().seek(bound.of(this.#gap.hi), this.#before);
+      this.#stepBack();
+    }
   }
 
   /** True when the block is one value, at which the cursor then stands. */

@@ -71,6 +71,7 @@ export class CountedKeys {
 
   /** The store's count, or any number above `index` if it has more: millions are not counted to skip thousands. */
   #countBeyond(lo: ByteKey, hi: ByteKey, index: number): number {
+    if (index === 0) return this.#store.keyAt(lo, hi, 0) === undefined ? 0 : 1;
     const hasMore = index >= PROBED_INDEX_MIN.value && this.#store.keyAt(lo, hi, index) !== undefined;
     return hasMore ? index + 1 : this.#store.count(lo, hi);
   }
