@@ -52,6 +52,8 @@ export class AofReplay {
         if (!(error instanceof ReplyError)) throw error;
         throw new RdbError(`${JSON.stringify(request.word(0).slice(0, 50))} fails with ${error.message}`);
       }
+      // A short command can write much, as ZUNIONSTORE does.
+      if (this.#scratch.isDue) await this.#scratch.spill();
     }
     await this.#scratch.spill();
   }

@@ -30,8 +30,12 @@ export class NamelessDisk implements Disk {
   }
 
   openToRead(path: string): ReadOnlyFile {
-    const { fd } = this.#files.get(path) as FileHandle;
-    const readNow = (position: number, into: Buffer): number => readSync(fd, into, 0, into.length, position);
+    const readNow = (position: number, into: Buffer): number => {
+      // A deleted range may remove the input of a merge that is under way.
+      const file = this.#files.get(path);
+      if (file === undefined) throw Object.assign(new Error(`${path} has been removed`), { code: 'ENOENT' });
+      return readSync(file.fd, into, 0, into.length, position);
+    };
     const read = async (position: number, length: number): Promise<Buffer> => {
       const bytes = Buffer.allocUnsafe(length);
       return bytes.subarray(0, readNow(position, bytes));

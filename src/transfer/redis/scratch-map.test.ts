@@ -3,7 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../base/prng.ts';
+import { Request } from '../../doors/redis/protocol/request.ts';
 import { KEY_BYTES_MAX } from '../../storage/ordered-store.ts';
+import { AofReplay } from './aof-replay.ts';
 import { NamelessDisk } from './nameless-disk.ts';
 import { KEY_HEAD, ScratchMap } from './scratch-map.ts';
 
@@ -58,4 +60,24 @@ test('a TMPDIR that cannot be written is named at once', async () => {
     code: 'FOLDER_UNUSABLE',
     message: expect.stringContaining('missing'),
   });
+});
+
+test('short commands that write much do not wait in memory for the end of their batch', async () => {
+  useTemporaryFolder();
+  const written = vi.spyOn(NamelessDisk.prototype, 'writeFile');
+  const replay = new AofReplay(await ScratchMap.open(50_000));
+  const members = Array.from({ length: 1_000 }, (_, number) => `${number}`);
+  const copies = Array.from({ length: 10 }, (_, number) => Request.of('SUNIONSTORE', `copy${number}`, 'set'));
+  await replay.apply([Request.from(['SADD', 'set', ...members]), ...copies]);
+  expect(written.mock.calls.length).toBeGreaterThan(copies.length);
+  await replay.close();
+});
+
+test('a file that is removed under its reader is gone for it', async () => {
+  useTemporaryFolder();
+  const disk = new NamelessDisk();
+  await disk.writeFile('file', [Buffer.from('bytes')]);
+  const file = disk.openToRead('file');
+  await disk.remove('file');
+  await expect(file.read(0, 5)).rejects.toMatchObject({ code: 'ENOENT' });
 });

@@ -34,6 +34,11 @@ export class ScratchMap {
     return new ScratchMap(disk, await openLsmStore(tmpdir(), { disk }).catch(explainFailure), heldBytesMax);
   }
 
+  /** So much has been written that `spill` should not wait. */
+  get isDue(): boolean {
+    return this.#batch !== null && this.#overlay.heldBytes > this.#heldBytesMax;
+  }
+
   /** Moves what has been written out of memory, once that is much. To be called after every few writes, one call at a time. */
   async spill(): Promise<void> {
     const overlay = this.#overlay;
