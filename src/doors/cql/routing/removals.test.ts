@@ -208,6 +208,23 @@ it.each([
   await expect.poll(() => stored(spaceBytes(Space.expiry)).length, PATIENCE).toBe(1 + left);
 });
 
+it.each(['full disk', 'version 3'])(
+  'rows that expire go as one range where there is no room for more: %s',
+  async (why) => {
+    const { run, rowKeys } = await start(why === 'version 3' ? 3 : 4);
+    await run(`UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c IN (${upTo(500)})`, 100);
+    const { begin } = LeaderTransaction.prototype;
+    vi.spyOn(LeaderTransaction.prototype, 'begin').mockImplementation(function (this: LeaderTransaction, refusal) {
+      begin.call(this, refusal);
+      this.isOnReserve = why === 'full disk';
+    });
+    const deletions = vi.spyOn(LeaderTransaction.prototype, 'delete');
+    await run(why === 'full disk' ? 'TRUNCATE t' : 'DELETE FROM t USING TIMESTAMP 200 WHERE k = 1');
+    await expect.poll(rowKeys, PATIENCE).toBe(0);
+    expect(deletions.mock.calls.length).toBeLessThan(50);
+  },
+);
+
 it('a collection that expires as a whole goes in pieces', async () => {
   const { run, clock, stored, rowKeys } = await start();
   await run(`UPDATE t USING TTL 100 SET e = e + {${upTo(6_000)}} WHERE k = 1 AND c = 1`);

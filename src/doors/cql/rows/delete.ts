@@ -80,7 +80,7 @@ export function deleteRows(
     deferred.defer(lo, newer.lo, STAMP_MAX);
     deferred.defer(newer.hi, hi, STAMP_MAX);
   } else if (stamp !== null && place.stamp !== undefined && !isTotal)
-    deleteOlder(transaction, place, partition, lo, hi, stamp);
+    deleteOlder(transaction, place, partition, { lo, hi, isBounded: mayDefer }, stamp);
   else {
     const rows = rowsWithin(transaction, lo, hi, isTotal ? oneByOneMax(table) : Number.POSITIVE_INFINITY);
     if (rows === null) removeAll(transaction, place, lo, hi, expires);
@@ -169,8 +169,7 @@ function complete(
     deferred.stored,
     { key: '', table, slotFirst, stamp },
     lo.slice(0, partitionEnd(table, lo + ROW_AREA)),
-    lo,
-    hi,
+    { lo, hi, isBounded: true },
     stamp,
   );
   deferred.cut(piece, lo, hi);
@@ -246,13 +245,15 @@ function sortElements(transaction: Transaction, key: ByteKey): { gone: ByteKey[]
   return { gone, kept, end_ms };
 }
 
-/** Reads the stamps of the range. Long runs of rows that go altogether are removed as ranges, and rows that are newer are left alone. */
+/**
+ * Reads the stamps of the range. Long runs of rows that go altogether are removed as ranges, and rows that are newer are left alone. Only a
+ * range that `isBounded` is small enough for a deletion of each entry in the expiry index.
+ */
 function deleteOlder(
   transaction: Transaction,
   place: RowPlace,
   partition: ByteKey,
-  lo: ByteKey,
-  hi: ByteKey,
+  { lo, hi, isBounded }: KeyRange & { readonly isBounded: boolean },
   stamp: Stamp,
 ): void {
   const countMax = oneByOneMax(place.table);
@@ -273,7 +274,8 @@ function deleteOlder(
     } else if (run.length <= countMax) run.push(key);
   });
   endRun(hi);
-  for (const range of ranges) removeAll(transaction, place, ...range, beginsWithExpiring(transaction, ...range));
+  for (const range of ranges)
+    removeAll(transaction, place, ...range, isBounded && beginsWithExpiring(transaction, ...range));
   for (const key of rows) deleteIndexedRow(transaction, place, partition, key.slice(0, -1), stamp);
 }
 

@@ -40,7 +40,9 @@ export class ExpiryEntries {
     return moment_ms > 0;
   }
 
+  /** Not on a full disk, where the log has room for ranges, but not for a deletion for each row. */
   remove(transaction: Transaction): void {
+    if (transaction.isOnReserve === true) return;
     for (const key of this.#keys) transaction.delete(key);
   }
 }

@@ -44,6 +44,10 @@ export class LongKeys implements Transaction {
     return this.#inner.doubt_ms ?? 0;
   }
 
+  get isOnReserve(): boolean {
+    return this.#inner.isOnReserve === true;
+  }
+
   get term(): number {
     return this.#inner.term;
   }

@@ -19,6 +19,10 @@ export class TransactionWrapper implements Transaction {
     this.inner = inner;
   }
 
+  get isOnReserve(): boolean {
+    return this.inner.isOnReserve === true;
+  }
+
   get(key: ByteKey): Buffer | undefined {
     return this.inner.get(key);
   }
