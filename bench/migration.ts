@@ -1,0 +1,183 @@
+/**
+ * The migration from LMDB to sorted files: `npm run bench -- migration`. Three nodes are filled at cluster version 4. The upgrade is then
+ * finished while clients overwrite, delete and read, and one node is killed in the middle of its migration. At the end every key is read
+ * from every node's own replicas.
+ */
+import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import { AdminClient } from '#built/admin/admin-client';
+import { ClusterClient, OutcomeUnknown } from '#built/clients/redis/cluster-client';
+import { RespConnection, RespError, type RespValue } from '#built/clients/redis/resp-connection';
+import { makeWorkFolder } from './measure/machine.ts';
+import { Flags } from './options.ts';
+import { sum } from './statistics.ts';
+
+const flags = Flags.parse('Migrates a loaded cluster to sorted files, kills a node meanwhile, and checks every key.', {
+  keys: { default: '10000000', help: 'with values of 200 bytes' },
+  clients: { default: '8', help: 'each sends one command of ten keys at a time' },
+  'kill-at': { default: '40', help: 'percent of the third node’s migration' },
+});
+
+/** So many keys share a slot, and are filled and checked by one command. */
+const GROUP_KEYS = 100;
+const COMMAND_KEYS = 10;
+const LANES = 16;
+const VALUE_BYTES = 200;
+const TIMEOUT_MS = 600_000;
+const BEFORE_MS = 3_000;
+const DELETED = 0;
+
+const groups = Math.ceil(flags.number('keys') / GROUP_KEYS);
+/** Which value each key has. */
+const versions = new Uint32Array(groups * GROUP_KEYS).fill(1);
+const folder = makeWorkFolder(fileURLToPath(new URL('../..', import.meta.url)), undefined);
+const options = { postgres: 'off', 'hold-cluster-version': 4 };
+const cluster = await createCluster({ nodes: 3, dataFolder: folder, options, startTimeout_ms: TIMEOUT_MS });
+const client = new ClusterClient(cluster.nodes.map(({ host, ports }) => ({ host, port: ports.redis })));
+let commands = 0;
+let longest_ms = 0;
+let isLoaded = true;
+
+try {
+  await forGroups((keys) => send('MSET', keys));
+  await untilInPlace();
+  console.log(`${versions.length} keys; stores of ${cluster.nodes.map(storeMb).join(', ')} MB`);
+  const load = Promise.all(Array.from({ length: flags.number('clients') }, (_, lane) => work(lane)));
+  await Promise.race([load, measured('before', () => pause(BEFORE_MS)).then(() => measured('meanwhile', migrate))]);
+  isLoaded = false;
+  await load;
+  await untilInPlace();
+  for (const node of cluster.nodes) await check(node);
+  const crashes = cluster.nodes.flatMap((node) => node.crashes);
+  if (crashes.length > 0) throw new Error(crashes.join('\n'));
+} finally {
+  client.close();
+  await cluster.close();
+  rmSync(folder, { recursive: true, force: true });
+}
+
+async function migrate(): Promise<void> {
+  const begin_ms = performance.now();
+  await adminOf(cluster.nodes[0] as ClusterNode).finishUpgrade();
+  const watch = async (node: ClusterNode, at: number): Promise<void> => {
+    let isToBeKilled = at === 2;
+    let peak_mb = 0;
+    while (readdirSync(join(node.dataFolder, 'store')).includes('data.mdb')) {
+      const { migration } = (await cluster.status(node)).nodes.find(({ id }) => id === node.id) ?? {};
+      peak_mb = Math.max(peak_mb, ownMemoryMb(node));
+      if (isToBeKilled && migration !== undefined && migration.percent >= flags.number('kill-at')) {
+        await cluster.kill(node);
+        console.log(`${node.name}: killed at ${migration.percent} %`);
+        await cluster.start(node);
+        isToBeKilled = false;
+      }
+      await pause(100);
+    }
+    if (isToBeKilled) throw new Error(`${node.name} was done before it could be killed: give more keys`);
+    const seconds = ((performance.now() - begin_ms) / 1_000).toFixed(1);
+    console.log(`${node.name}: migrated after ${seconds} s to ${storeMb(node)} MB, with ${peak_mb} MB of memory at most`);
+  };
+  await Promise.all(cluster.nodes.map(watch));
+}
+
+async function measured(when: string, run: () => Promise<unknown>): Promise<void> {
+  const begin_ms = performance.now();
+  [commands, longest_ms] = [0, 0];
+  await run();
+  const rate = Math.round((1_000 * COMMAND_KEYS * commands) / (performance.now() - begin_ms));
+  console.log(`${when}: clients use ${rate} keys a second; the longest command takes ${Math.round(longest_ms)} ms`);
+}
+
+/** Each client has groups of its own, so it knows what they hold. */
+async function work(lane: number): Promise<void> {
+  const lanes = flags.number('clients');
+  const below = (end: number): number => Math.floor(Math.random() * end);
+  for (let version = 2; isLoaded; version += 1) {
+    const first = (below(Math.floor(groups / lanes)) * lanes + lane) * GROUP_KEYS + below(GROUP_KEYS - COMMAND_KEYS);
+    const keys = Array.from({ length: COMMAND_KEYS }, (_, at) => first + at);
+    const command = (['MSET', 'MSET', 'DEL', 'MGET', 'MGET'] as const)[below(5)] ?? 'MGET';
+    if (command !== 'MGET') versions.fill(command === 'DEL' ? DELETED : version, first, first + COMMAND_KEYS);
+    const begin_ms = performance.now();
+    const reply = await send(command, keys);
+    longest_ms = Math.max(longest_ms, performance.now() - begin_ms);
+    commands += 1;
+    if (command === 'MGET') expectValues('the cluster', keys, reply);
+  }
+}
+
+/** Repeats it until it is known to be done. */
+async function send(command: 'MSET' | 'DEL' | 'MGET', keys: readonly number[]): Promise<RespValue> {
+  const words = keys.flatMap((key) => (command === 'MSET' ? [nameOf(key), valueFor(key) ?? ''] : [nameOf(key)]));
+  for (const deadline_ms = performance.now() + TIMEOUT_MS; ; await pause(10)) {
+    const reply = await client.execute(words[0] as string, command, ...words).catch((error: unknown) => {
+      if (error instanceof OutcomeUnknown) return new RespError(error.message);
+      throw error;
+    });
+    if (!(reply instanceof RespError)) return reply;
+    if (performance.now() > deadline_ms) throw new Error(reply.text);
+  }
+}
+
+async function check(node: ClusterNode): Promise<void> {
+  const connection = new RespConnection(node.host, node.ports.redis, { replyTimeout_ms: TIMEOUT_MS });
+  await connection.send('READONLY');
+  await forGroups(async (keys) => expectValues(node.name, keys, await connection.send('MGET', ...keys.map(nameOf))));
+  connection.close();
+  const lost = /^folkmoot_replicas_lost_total\S* (\S+)$/m.exec(await adminOf(node).metrics())?.[1];
+  if (lost !== '0') throw new Error(`${node.name} has lost ${lost} replicas`);
+  console.log(`${node.name}: all ${versions.length} keys are right`);
+}
+
+function expectValues(where: string, keys: readonly number[], reply: RespValue): void {
+  const wrong = keys.find((key, at) => !Array.isArray(reply) || reply[at] !== valueFor(key));
+  if (wrong !== undefined) throw new Error(`${where} has ${nameOf(wrong)} wrong: ${JSON.stringify(reply)}`);
+}
+
+async function forGroups(use: (keys: readonly number[]) => Promise<unknown>): Promise<void> {
+  let next = 0;
+  const lane = async (): Promise<void> => {
+    for (let group = next++; group < groups; group = next++)
+      await use(Array.from({ length: GROUP_KEYS }, (_, at) => group * GROUP_KEYS + at));
+  };
+  await Promise.all(Array.from({ length: LANES }, lane));
+}
+
+/** A follower applies the last writes a moment after its leader. */
+async function untilInPlace(): Promise<void> {
+  await pause(2_000);
+  await cluster.waitFor(({ underReplicated, tablets }) => underReplicated === 0 && tablets.every(({ lag }) => lag === 0), {
+    timeout_ms: TIMEOUT_MS,
+  });
+}
+
+function nameOf(key: number): string {
+  return `{${Math.floor(key / GROUP_KEYS)}}:${key}`;
+}
+
+function valueFor(key: number): string | null {
+  const version = versions[key] ?? DELETED;
+  if (version === DELETED) return null;
+  let text = `${key}/${version}`;
+  for (let state = key ^ (version << 24); text.length < VALUE_BYTES; ) {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+    text += `,"field":"${state.toString(36)}"`;
+  }
+  return text.slice(0, VALUE_BYTES);
+}
+
+function adminOf({ host, ports }: ClusterNode): AdminClient {
+  return new AdminClient({ host, port: ports.admin }, TIMEOUT_MS);
+}
+
+function storeMb({ dataFolder }: ClusterNode): number {
+  const paths = readdirSync(join(dataFolder, 'store')).map((name) => join(dataFolder, 'store', name));
+  return Math.round(sum(paths.map((path) => statSync(path, { throwIfNoEntry: false })?.size ?? 0)) / 2 ** 20);
+}
+
+/** Without the pages of the old file, which the system takes back at will. */
+function ownMemoryMb({ pid }: ClusterNode): number {
+  return Math.round(Number(/^RssAnon:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]) / 1_024);
+}
