@@ -11,6 +11,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   search: 'FT.SEARCH as an index grows, and vector search',
   sustained: 'writes that last long enough to reach the store',
   store: 'rates, device bytes and disk space with ten million keys, beside Redis Cluster and Kvrocks',
+  migration: 'ten million keys go from LMDB to sorted files, under load and with a kill',
   'small-memory': 'a store larger than the memory of its node',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',

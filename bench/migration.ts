@@ -122,7 +122,7 @@ async function send(command: 'MSET' | 'DEL' | 'MGET', keys: readonly number[]): 
 }
 
 async function check(node: ClusterNode): Promise<void> {
-  const connection = new RespConnection(node.host, node.ports.redis, { replyTimeout_ms: TIMEOUT_MS });
+  const connection = new RespConnection(node.host, node.ports.redis, { timeout_ms: TIMEOUT_MS });
   await connection.send('READONLY');
   await forGroups(async (keys) => expectValues(node.name, keys, await connection.send('MGET', ...keys.map(nameOf))));
   connection.close();
