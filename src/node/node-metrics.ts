@@ -242,7 +242,7 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
   metrics.gauge(
     'folkmoot_store_free_bytes',
     'Free space inside the store, which folkmoot compact gives back to the disk',
-    () => cluster.storage?.store.reusableBytes?.() ?? 0,
+    () => cluster.storage?.store.garbageBytes?.() ?? 0,
   );
   cluster.scheduler.registerMetrics(metrics);
   metrics.gauges('folkmoot_raft_retained_bytes', 'Log kept for lagging replicas', ['place'], () => [

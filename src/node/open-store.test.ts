@@ -66,6 +66,17 @@ it.each([
   expect(readdirSync(join(root, 'store.spare'))).toEqual(names);
 });
 
+it.each([4, 5])('a store of version %i tells what a compaction would give back', async (version) => {
+  const store = await openAt(version, join(newFolder(), 'store'));
+  const values = Array.from({ length: 30 }, (_, at) => storeChange(`key${at}`, randomBytes(500_000)));
+  await store.write([], values, []);
+  await store.write([{ lo: 'key1', hi: 'key2' }], [], []);
+  expect(store.garbageBytes?.()).toBeGreaterThan(1e6);
+  await store.compact?.();
+  expect(store.garbageBytes?.()).toBeLessThan(1e5);
+  await store.close();
+});
+
 const MARK = 'the value that is damaged';
 
 function damage(folder: string, change: (file: Buffer, at: number) => void): void {

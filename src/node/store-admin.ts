@@ -6,7 +6,7 @@ import type { OrderedStore } from '../storage/ordered-store.ts';
 
 export function storeAdmin(store: () => OrderedStore | undefined, logger: Logger): StoreAdmin {
   let last: Pick<StoreStatus, 'compaction' | 'failure'> = { compaction: 'none' };
-  const sizes = () => ({ size_bytes: store()?.sizeBytes() ?? 0, free_bytes: store()?.reusableBytes?.() ?? 0 });
+  const sizes = () => ({ size_bytes: store()?.sizeBytes() ?? 0, free_bytes: store()?.garbageBytes?.() ?? 0 });
   return {
     status: () => ({ ...sizes(), ...last }),
     compact: () => {

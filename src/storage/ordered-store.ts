@@ -75,6 +75,8 @@ export interface OrderedStore extends KeyFinder {
   freeBytes?(): Promise<number>;
   /** Room within the store that removals have left, and that the disk does not count as free. */
   reusableBytes?(): number;
+  /** About what `compact` would give back. */
+  garbageBytes?(): number;
   /** Set when the store was not checked as it was opened. */
   readonly isUnchecked?: boolean;
   /** Checks about `bytes` of the store from key `from` on; '' begins. Rejects with `DamagedError` when its structure is damaged. */

@@ -302,6 +302,13 @@ export class LsmStore implements OrderedStore {
     return this.#merger.compact();
   }
 
+  /** What deletions hide, and the parts of files that are not in use. Overwritten values are not known before they are merged. */
+  garbageBytes(): number {
+    const { stripes, bytes, manifestBytes } = this.#state;
+    const used = stripes.flatMap(({ runs }) => runs).reduce((sum, run) => sum + run.bytes - run.hiddenBytes, 0);
+    return Math.max(0, bytes - manifestBytes - Math.max(0, used));
+  }
+
   estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
     return Promise.resolve(this.#isClosed ? 0 : estimateBytes(this.#state.stripes, this.#files, this.#reader, ranges));
   }

@@ -298,6 +298,10 @@ export class VersionedStore implements Required<OrderedStore> {
     return this.#current.reusableBytes?.() ?? 0;
   }
 
+  garbageBytes(): number {
+    return this.#current.garbageBytes?.() ?? this.reusableBytes();
+  }
+
   async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
     // A pass that began in the old file may have come to its records.
     const part = this.#old === null && from >= RECORDS_FIRST ? undefined : await this.#current.scrub?.(from, bytes);
