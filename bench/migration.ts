@@ -28,6 +28,7 @@ const LANES = 16;
 const VALUE_BYTES = 200;
 const TIMEOUT_MS = 600_000;
 const BEFORE_MS = 3_000;
+const UNFLUSHED_KEYS_MAX = 1_000;
 const DELETED = 0;
 
 const groups = Math.ceil(flags.number('keys') / GROUP_KEYS);
@@ -44,6 +45,7 @@ let isLoaded = true;
 try {
   await forGroups((keys) => send('MSET', keys));
   await untilInPlace();
+  for (const node of cluster.nodes) while ((await metricOf(node, 'overlay_cells')) > UNFLUSHED_KEYS_MAX) await pause(250);
   console.log(`${versions.length} keys; stores of ${cluster.nodes.map(storeMb).join(', ')} MB`);
   const load = Promise.all(Array.from({ length: flags.number('clients') }, (_, lane) => work(lane)));
   await Promise.race([load, measured('before', () => pause(BEFORE_MS)).then(() => measured('meanwhile', migrate))]);
@@ -126,8 +128,8 @@ async function check(node: ClusterNode): Promise<void> {
   await connection.send('READONLY');
   await forGroups(async (keys) => expectValues(node.name, keys, await connection.send('MGET', ...keys.map(nameOf))));
   connection.close();
-  const lost = /^folkmoot_replicas_lost_total\S* (\S+)$/m.exec(await adminOf(node).metrics())?.[1];
-  if (lost !== '0') throw new Error(`${node.name} has lost ${lost} replicas`);
+  const lost = await metricOf(node, 'replicas_lost_total');
+  if (lost !== 0) throw new Error(`${node.name} has lost ${lost} replicas`);
   console.log(`${node.name}: all ${versions.length} keys are right`);
 }
 
@@ -170,6 +172,10 @@ function valueFor(key: number): string | null {
 
 function adminOf({ host, ports }: ClusterNode): AdminClient {
   return new AdminClient({ host, port: ports.admin }, TIMEOUT_MS);
+}
+
+async function metricOf(node: ClusterNode, name: string): Promise<number> {
+  return Number(new RegExp(`^folkmoot_${name}\\S* (\\S+)$`, 'm').exec(await adminOf(node).metrics())?.[1]);
 }
 
 function storeMb({ dataFolder }: ClusterNode): number {
