@@ -45,7 +45,8 @@ let isLoaded = true;
 try {
   await forGroups((keys) => send('MSET', keys));
   await untilInPlace();
-  for (const node of cluster.nodes) while ((await metricOf(node, 'overlay_cells')) > UNFLUSHED_KEYS_MAX) await pause(250);
+  for (const node of cluster.nodes)
+    while ((await metricOf(node, 'overlay_cells')) > UNFLUSHED_KEYS_MAX) await pause(250);
   console.log(`${versions.length} keys; stores of ${cluster.nodes.map(storeMb).join(', ')} MB`);
   const load = Promise.all(Array.from({ length: flags.number('clients') }, (_, lane) => work(lane)));
   await Promise.race([load, measured('before', () => pause(BEFORE_MS)).then(() => measured('meanwhile', migrate))]);
@@ -80,7 +81,9 @@ async function migrate(): Promise<void> {
     }
     if (isToBeKilled) throw new Error(`${node.name} was done before it could be killed: give more keys`);
     const seconds = ((performance.now() - begin_ms) / 1_000).toFixed(1);
-    console.log(`${node.name}: migrated after ${seconds} s to ${storeMb(node)} MB, with ${peak_mb} MB of memory at most`);
+    console.log(
+      `${node.name}: migrated after ${seconds} s to ${storeMb(node)} MB, with ${peak_mb} MB of memory at most`,
+    );
   };
   await Promise.all(cluster.nodes.map(watch));
 }
@@ -150,9 +153,12 @@ async function forGroups(use: (keys: readonly number[]) => Promise<unknown>): Pr
 /** A follower applies the last writes a moment after its leader. */
 async function untilInPlace(): Promise<void> {
   await pause(2_000);
-  await cluster.waitFor(({ underReplicated, tablets }) => underReplicated === 0 && tablets.every(({ lag }) => lag === 0), {
-    timeout_ms: TIMEOUT_MS,
-  });
+  await cluster.waitFor(
+    ({ underReplicated, tablets }) => underReplicated === 0 && tablets.every(({ lag }) => lag === 0),
+    {
+      timeout_ms: TIMEOUT_MS,
+    },
+  );
 }
 
 function nameOf(key: number): string {
