@@ -91,6 +91,17 @@ export function reportUnreachable(core: RaftCore, id: ReplicaId): boolean {
   return true;
 }
 
+/**
+ * The follower has asked for a snapshot. Replication goes on behind it, as behind one that was needed here: a probe before it may find
+ * the entries gone, and bring on another. A follower that has acknowledged all of it is behind it already.
+ */
+export function beginSnapshot(core: RaftCore, id: ReplicaId, index: LogIndex): void {
+  const progress = core.tracker.get(id);
+  assert(core.isLeader && index <= core.log.committed, 'raft: a leader sends a snapshot of what is committed');
+  if (progress === undefined || progress.state === ProgressState.snapshot || index <= progress.match) return;
+  progress.becomeSnapshot(index);
+}
+
 /** Only for a follower that gets no entries anyway: one that is probed may catch up by the log, and keeps its place in it. */
 export function advanceSnapshot(core: RaftCore, id: ReplicaId, index: LogIndex): boolean {
   const progress = core.tracker.get(id);
@@ -101,12 +112,10 @@ export function advanceSnapshot(core: RaftCore, id: ReplicaId, index: LogIndex):
 }
 
 /** What became of the snapshot for `id`. Either way the next answer of the follower starts replication again. */
-export function reportSnapshot(core: RaftCore, id: ReplicaId, ok: boolean, index: LogIndex): void {
+export function reportSnapshot(core: RaftCore, id: ReplicaId, ok: boolean): void {
   const progress = core.tracker.get(id);
   if (!core.isLeader || progress === undefined) return;
   if (ok) progress.isBeyondLog = false;
-  // The follower has asked for this one itself. A probe before it may find the entries gone, and bring on another.
-  if (ok && progress.state === ProgressState.probe) progress.next = Math.max(progress.next, index + 1);
   if (progress.state !== ProgressState.snapshot) return;
   if (!ok) progress.pendingSnapshot = 0;
   progress.becomeProbe();

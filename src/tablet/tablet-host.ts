@@ -112,9 +112,9 @@ export class TabletHost {
     const work = new LongWork(options.workListener);
     this.work = work;
     const damaged = (tablet: Tablet, error: DamagedError): void => this.#lost.found(tablet, error);
-    const reportSnapshot = (tablet: Tablet, replica: ReplicaId, complete: boolean, index: number): void => {
+    const reportSnapshot = (tablet: Tablet, replica: ReplicaId, complete: boolean): void => {
       if (complete) counters.snapshotsSent += 1;
-      tablet.raft.reportSnapshot(replica, complete, index);
+      tablet.raft.reportSnapshot(replica, complete);
       this.markDirty(tablet);
     };
     this.#senders = new SnapshotSender({ ...options, counters, report: reportSnapshot, damaged });

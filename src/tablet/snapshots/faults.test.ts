@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { newMessage } from '../../raft/messages.ts';
 import { ConfChangeType, MessageType, Role } from '../../raft/types.ts';
+import { StoreWriteError } from '../../storage/errors.ts';
 import { StoreQueue } from '../flush/store-queue.ts';
 import { get, Outcome, Probe, put, Rig, type Station, TABLET, turns } from '../host-rig.test-support.ts';
 import { RaftFrameWriter, readRaftFrame } from '../peers/raft-frame.ts';
@@ -397,4 +398,38 @@ it('a replica that asks for a snapshot after one has broken off installs only th
   await rig.run(leader, put('last', '1'));
   await rig.until(() => behind.tablet.raft.appliedIndex === leader.tablet.raft.lastIndex);
   expect([behind.host.counters.snapshotsInstalled, rig.appliedAt(3, 'last')]).toEqual([1, '1']);
+});
+
+it('a replica that asks for a snapshot while entries are on their way to it installs only that one', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 64 * 1024, flushInterval_ms: 20 });
+  await rig.found([1, 2, 3]);
+  const [leader, behind] = [await rig.elect(1), rig.station(3)];
+  await rig.run(leader, put('first', '1'));
+  // The leader sends on, as it does to a follower that drops entries for want of room.
+  rig.cut.add('1-3');
+  await writeMuch(rig);
+  behind.tablet.installing = true;
+  rig.chunkDelay_ms = () => 200;
+  rig.cut.clear();
+  await rig.until(() => rig.snapshotsOpened === 1);
+  await rig.run(leader, put('last', '1'));
+  await rig.until(() => rig.appliedAt(3, 'last') === '1');
+  expect(behind.host.counters.snapshotsInstalled).toBe(1);
+});
+
+it('a store that breaks while the part of a snapshot is removed ends the node', async () => {
+  const rig = await threeOfWhichOneIsBehind();
+  const behind = rig.station(3);
+  const { store } = behind;
+  store.capacity = 100_000;
+  await rig.start(behind);
+  const write = store.write.bind(store);
+  const broken = new StoreWriteError('memory', new Error('EIO'));
+  store.write = (...change) => {
+    if (!behind.host.fullReason.includes('no room for a copy')) return write(...change);
+    store.write = write;
+    return Promise.reject(broken);
+  };
+  await rig.until(() => behind.failures.length > 0, 3_000);
+  expect(behind.failures).toEqual([broken]);
 });

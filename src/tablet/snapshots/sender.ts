@@ -42,7 +42,7 @@ export interface SnapshotSenderOptions {
   readonly support: SupportSource;
   readonly logger: Logger;
   readonly counters: HostCounters;
-  readonly report: (tablet: Tablet, replica: number, complete: boolean, index: number) => void;
+  readonly report: (tablet: Tablet, replica: number, complete: boolean) => void;
   readonly damaged: (tablet: Tablet, error: DamagedError) => void;
 }
 
@@ -141,7 +141,7 @@ export class SnapshotSender {
     if (!this.#running.includes(transfer)) return;
     transfer.rest?.cancel();
     this.#running = this.#running.filter((other) => other !== transfer);
-    this.#options.report(transfer.tablet, transfer.message.to, complete, transfer.index);
+    this.#options.report(transfer.tablet, transfer.message.to, complete);
     this.#next();
   }
 
@@ -162,7 +162,7 @@ export class SnapshotSender {
     const ranges = tablet.ranges(tablet.overlay);
     const stream = ranges === null ? null : this.#options.peers.openSnapshot(nodeOf(message.to), header.bytes());
     if (ranges === null || stream === null) {
-      this.#options.report(tablet, message.to, false, transfer.index);
+      this.#options.report(tablet, message.to, false);
       return;
     }
     this.#options.logger.info(

@@ -2,6 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import { type Message, MessageType, type SnapshotMeta } from '../../raft/types.ts';
+import { StoreWriteError } from '../../storage/errors.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import { encodeConfState, membersOf } from '../conf-state-codec.ts';
@@ -142,6 +143,7 @@ export class SnapshotTraffic {
         fit.foundNoRoom(tablet);
         // The part that has arrived is of no use, and takes the room of the other replicas.
         sweeper.empty(tablet, snapshot.index).catch((error: unknown) => {
+          if (error instanceof StoreWriteError) return this.#options.events.failed(error);
           this.#log.info({ tablet: tablet.id, error: String(error) }, 'a part of a snapshot is left to the next one');
         });
       },
@@ -259,6 +261,7 @@ export class SnapshotTraffic {
       return;
     }
     const snapshot = { index: raft.appliedIndex, term: tablet.appliedTerm, confState: tablet.confState };
+    raft.beginSnapshot(to, snapshot.index);
     this.#options.senders.start(tablet, {
       type: MessageType.snapshot,
       to,
