@@ -19,6 +19,18 @@ export const DISK_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'wal-outgrows-its-bound',
+    focus: 'filling',
+    edits: [
+      { file: 'src/tablet/flush/store-flusher.ts', find: 'isPastBound ? wal.holdersOfOldest : []', replace: '[]' },
+    ],
+  },
+  {
+    name: 'emptied-store-takes-no-large-entry',
+    focus: 'filling',
+    edits: [{ file: 'src/tablet/room/ledger.ts', find: 'free_bytes + STORE_END_BYTES', replace: 'free_bytes / 2' }],
+  },
+  {
     name: 'stuck-tail-holds-the-wal',
     focus: 'filling',
     edits: [{ file: 'src/tablet/tablet-host.ts', find: 'this.#tails.tick();', replace: '' }],

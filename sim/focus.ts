@@ -170,7 +170,9 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
       block_bytes: 512,
       inFlightBytesMax: 64 * 1024,
       window_bytes: 1024 * 1024,
-      flushInterval_ms: prng.pick([100, 300]),
+      wal_bytes_max: 2 * 512 * 1024,
+      // With the longest, the WAL's bound and the disk cause most flushes.
+      flushInterval_ms: prng.pick([100, 300, 20_000]),
       balanceAfter_ms: prng.pick([0, 500]),
     }),
     kinds: ['crash', 'crashAtChange', 'transfer', 'drain'],

@@ -433,7 +433,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/flush/store-flusher.ts',
-        find: 'if (!isOne || inSteps) await store.write([], [], before);',
+        find: 'if (inSteps || !(isOne || store.deletesRanges)) await store.write([], [], before);',
         replace: '',
       },
     ],

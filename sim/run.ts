@@ -152,6 +152,7 @@ class Run {
     filling?.finish();
     this.#converge('everything has healed');
     if (filling !== null) {
+      filling.outrunQuietTablets();
       filling.strandTablet();
       this.#converge('a tablet has its majority back');
     }

@@ -1,10 +1,11 @@
 /**
  * Fills disks that have a size with data, while the other faults go on, and then gets out as an operator would. Nobody adds space or
- * restarts a node until all have room again.
+ * restarts a node until all have room again, and have taken new data.
  *
  *   keys-not-freed   a full node that has given a replica away does not remove its keys
  *   stays-full       a node is still full when the data has been deleted
- *   wal-unbounded    the WAL grows with every write beside a tablet that has no majority
+ *   stays-crippled   disks that have been full do not take new data, or a value of a quarter segment
+ *   wal-unbounded    the WAL grows past its bound beside a quiet tablet, or one that has no majority
  */
 import type { Prng } from '../../src/base/prng.ts';
 import { slotRanges } from '../../src/cluster/routing/key-spaces.ts';
@@ -19,6 +20,7 @@ import { Violation } from '../oracles/violation.ts';
 import { EventKind } from '../world/scheduler.ts';
 
 const VALUE = Buffer.alloc(16 * 1024, 'b');
+const LARGE_VALUE = Buffer.alloc(128 * 1024, 'l');
 const WRITE_INTERVAL_MS = 20;
 /** Of the smallest disk: the data that is offered. The others take what it has no room for. */
 const OFFERED_SHARE = 1.5;
@@ -26,7 +28,7 @@ const FILLING_MS = 6_000;
 const POLL_MS = 100;
 const RELIEF_MS = 6_000;
 const RECOVERY_MS = 40_000;
-/** So many segments are written beside a tablet without a majority, and so many may be left. */
+/** So many segments are written beside a tablet that holds the WAL, and so many may be left. */
 const WRITTEN_SEGMENTS = 6;
 const KEPT_SEGMENTS_MAX = 4;
 const REST_MS = 3_000;
@@ -88,34 +90,72 @@ export class Filling {
     if (!this.#until(RECOVERY_MS, () => !world.machines.some(isFull))) {
       throw new Violation('stays-full', describeDisks(world));
     }
+    this.#liveOn();
     // What is asked of a cluster at rest, such as balance, takes no account of room.
     enlargeDisks(world);
   }
 
+  /** Overwrites one large value until the logs have gone through several segments. Every replica has to get the last one. */
+  #liveOn(): void {
+    const world = this.#world;
+    const slot = this.#prng.pick(world.slots);
+    const key = `${slotPrefix(slot)}zl`;
+    let left = (WRITTEN_SEGMENTS * world.swarm.walSegment_bytes) / LARGE_VALUE.length / 2;
+    const isWritten = (): boolean => {
+      if (left > 0)
+        this.#submit(
+          slot,
+          (transaction) => transaction.put(key, LARGE_VALUE),
+          () => left--,
+        );
+      return left <= 0;
+    };
+    const hasArrived = (): boolean => {
+      const commitIndex = this.#leaderOf(slot)?.raft.commitIndex ?? Number.POSITIVE_INFINITY;
+      const applied = ({ process }: Machine): number =>
+        process?.cluster.host?.get(this.#tabletOf(slot))?.raft.appliedIndex ?? 0;
+      return this.#votersOf(slot).every((voter) => applied(voter) >= commitIndex) && !world.machines.some(isFull);
+    };
+    if (!this.#until(RECOVERY_MS, isWritten) || !this.#until(RECOVERY_MS, hasArrived)) {
+      throw new Violation('stays-crippled', `${Math.max(left, 0)} writes are left; ${describeDisks(world)}`);
+    }
+  }
+
+  /** On a cluster at rest: writes once to every slot, and then on and on to one. */
+  outrunQuietTablets(): void {
+    const world = this.#world;
+    for (const slot of world.slots) this.#submit(slot, (transaction) => transaction.put(`${slotPrefix(slot)}z`, VALUE));
+    this.#expectBoundedWal(this.#prng.pick(world.slots), world.machines);
+  }
+
   /** On a cluster at rest: takes the followers of one tablet away, and overwrites a key of another one on its leader's machine. */
   strandTablet(): void {
-    const world = this.#world;
     const found = this.#findNeighbours();
     if (found === null) return;
     const { machine, strandedSlot, healthySlot, followers } = found;
     for (const follower of followers) follower.crash(true);
     this.#submit(strandedSlot, (transaction) => transaction.put(`${slotPrefix(strandedSlot)}z`, VALUE));
-    const key = `${slotPrefix(healthySlot)}z`;
-    let left = (WRITTEN_SEGMENTS * world.swarm.walSegment_bytes) / VALUE.length;
+    this.#expectBoundedWal(healthySlot, [machine]);
+    for (const follower of followers) follower.start();
+  }
+
+  #expectBoundedWal(slot: number, machines: readonly Machine[]): void {
+    const key = `${slotPrefix(slot)}z`;
+    let left = (WRITTEN_SEGMENTS * this.#world.swarm.walSegment_bytes) / VALUE.length;
     const isWritten = (): boolean => {
       this.#submit(
-        healthySlot,
+        slot,
         (transaction) => transaction.put(key, VALUE),
         () => left--,
       );
       return left <= 0;
     };
     this.#until(FILLING_MS, isWritten, WRITE_INTERVAL_MS);
-    const segments = (): number => machine.process?.cluster.storage?.wal.segmentCount ?? 0;
-    if (!this.#until(REST_MS + 2 * world.swarm.flushInterval_ms, () => segments() <= KEPT_SEGMENTS_MAX)) {
-      throw new Violation('wal-unbounded', `machine ${machine.number} keeps ${segments()} segments`);
+    const segmentsOf = (machine?: Machine): number => machine?.process?.cluster.storage?.wal.segmentCount ?? 0;
+    const hoarder = (): Machine | undefined => machines.find((machine) => segmentsOf(machine) > KEPT_SEGMENTS_MAX);
+    if (!this.#until(REST_MS, () => hoarder() === undefined)) {
+      throw new Violation('wal-unbounded', `machine ${hoarder()?.number} keeps ${segmentsOf(hoarder())} segments`);
     }
-    for (const follower of followers) follower.start();
   }
 
   get #hasEnough(): boolean {

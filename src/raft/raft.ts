@@ -41,7 +41,14 @@ import { propose } from './proposals.ts';
 import { isQuiet } from './quiet.ts';
 import { flushReadRound, readIndex, tickReads } from './reads.ts';
 import type { AppendTicket, Ready } from './ready.ts';
-import { advanceSnapshot, beginSnapshot, noteOwnStable, reportSnapshot, reportUnreachable, tickHeartbeats } from './replication.ts';
+import {
+  advanceSnapshot,
+  beginSnapshot,
+  noteOwnStable,
+  reportSnapshot,
+  reportUnreachable,
+  tickHeartbeats,
+} from './replication.ts';
 import { broadcastHeartbeats, flushAppends, lowestNeeded, lowestSentCommit } from './sending.ts';
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';

@@ -47,6 +47,8 @@ export interface TabletHostOptions {
   readonly flushInterval_ms: number;
   /** In place of that for a tablet that is written without a pause. Default: the same. */
   readonly busyFlushInterval_ms?: number | undefined;
+  /** When the WAL's older segments take more, whoever holds the oldest is flushed. */
+  readonly walBytesMax: number;
   /** A tablet is flushed earlier when a scan would stall on this many changes; also the most that tablets of one round have together. */
   readonly flushChangesMax: number;
   /** Memory for log entries that the store already holds, for the whole node. */

@@ -9,7 +9,7 @@
  *   snapshot-traffic  whole states, in and out
  *   replica-sweeper   empties replicas
  *   stuck-tails       keeps entries that cannot commit from holding the WAL
- *   disk-room, room-rules, room-waits   whether the disk is full, what is taken then, and what waits for room
+ *   disk-room, room-rules, room-waits   the ledger of disk space, what is taken then, and what waits for room
  *   succession        from the replicas of tablets that were split or merged to their successors
  *   replica-factory, recovered-state   what a replica begins with
  */
@@ -141,6 +141,13 @@ export class TabletHost {
       damaged,
     });
     const turns = this.#turns;
+    this.#room = new DiskRoom({
+      ...options,
+      waits: this.#waits,
+      waitingBytes: () => this.#flusher.waitingBytes,
+      looked: () => this.#rules.judge(),
+      changed: () => events.roomChanged?.(),
+    });
     this.#retention = new LogRetention({
       ...options,
       counters,
@@ -151,7 +158,7 @@ export class TabletHost {
     this.#flusher = new StoreFlusher({
       ...options,
       retention: this.#retention,
-      freeBytes: () => this.#room.spareBytes,
+      room: this.#room,
       queue,
       tablets,
       counters,
@@ -215,13 +222,6 @@ export class TabletHost {
       lost: this.#lost,
       forget: (tablet) => this.#forget(tablet),
       add: (made, needsAllVotes) => this.#addNew(made, needsAllVotes),
-    });
-    this.#room = new DiskRoom({
-      ...options,
-      waits: this.#waits,
-      waitingBytes: () => this.#flusher.waitingBytes,
-      looked: () => this.#rules.judge(),
-      changed: () => events.roomChanged?.(),
     });
     this.#rules = new RoomRules({
       ...options,

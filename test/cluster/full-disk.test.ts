@@ -4,7 +4,8 @@
  */
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdtempSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
@@ -77,6 +78,14 @@ async function untilWritten(load: Load, count: number): Promise<void> {
   while (load.count('acknowledged') < count) await new Promise((resolve) => setTimeout(resolve, 50));
 }
 
+/** Of so many characters, which do not compress. */
+const randomText = (length: number): string => randomBytes(length).toString('base64').slice(0, length);
+
+async function metric({ host, ports }: ClusterNode, name: string): Promise<number> {
+  const text = await (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
+  return Number(new RegExp(`^${name}\\S* (\\S+)`, 'm').exec(text)?.[1]);
+}
+
 const isFull = (cluster: Cluster, node: ClusterNode) => async (): Promise<boolean> =>
   (await cluster.status(node)).nodes.find(({ id }) => id === node.id)?.diskFull === true;
 
@@ -135,31 +144,31 @@ lane('disks that fill up', () => {
   test.runIf(canMount)(
     'removals pass what waits for room in the stores of three nodes',
     async () => {
-      const running = await clusterOnSmallDisks(3, 5_000);
+      const running = await clusterOnSmallDisks(3, 60_000, Array(3).fill(1.5 * DISK_BYTES));
       const [first] = running.nodes as [ClusterNode];
-      const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+      const connect = () => connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+      let client = connect();
       onTestFinished(() => client.close());
-      const value = 'v'.repeat(50_000);
+      const value = randomText(50_000);
       const set = (from: number, count: number) =>
         Promise.all(Array.from({ length: count }, (_, at) => client.send('SET', `k${from + at}`, value)));
       await set(0, 500);
-      await running.waitFor(
-        () =>
-          running.nodes.every(
-            ({ pid, dataFolder }) => statSync(`/proc/${pid}/root${dataFolder}/store/data.mdb`).size > 32e6,
-          ),
-        { timeout_ms: 60_000, what: 'stored values' },
-      );
-      // More than the stores' files have room for.
-      await set(500, 500);
+      client.close();
+      // A node that stops flushes.
+      for (const node of running.nodes) {
+        await running.stop(node);
+        await running.start(node);
+      }
+      await untilReplicated(running);
+      client = connect();
+      // More than LMDB's file has room for, and too little to be flushed before its time.
+      await set(500, 240);
       await Promise.all(running.nodes.map(fill));
       const refusal = () =>
         client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
       await poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
-      for (const { host, ports } of running.nodes) {
-        const metrics = async () => (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
-        await poll(metrics, { timeout: 60_000 }).toMatch(/^folkmoot_store_flushes_aborted_total\S* [1-9]/m);
-      }
+      for (const node of running.nodes)
+        await poll(() => metric(node, 'folkmoot_store_flushes_aborted_total'), { timeout: 60_000 }).toBeGreaterThan(0);
       expect(String(await client.send('FLUSHALL'))).toBe('OK');
       await poll(refusal, { timeout: 90_000 }).toBe('');
       expect(await client.send('DBSIZE')).toBe(1);
@@ -179,17 +188,20 @@ lane('disks that fill up', () => {
       const [first, , , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
       const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
       onTestFinished(() => client.close());
-      const value = 'v'.repeat(50_000);
-      const metrics = async (): Promise<string> =>
-        (await fetch(`http://${small.host}:${small.ports.admin}/metrics`)).text();
-      for (let count = 0; !/^folkmoot_store_flushes_aborted_total\S* [1-9]/m.test(await metrics()); ) {
+      const value = randomText(50_000);
+      let count = 0;
+      while (!(await isFull(running, small)())) {
         await Promise.all(Array.from({ length: 20 }, () => client.send('SET', `k${count++}`, value)));
       }
-      await running.waitFor(isFull(running, small), { timeout_ms: 60_000, what: 'a full disk' });
+      const replicasOnSmall = async () =>
+        (await running.status()).tablets.filter(({ replicas }) => replicas.includes(small.id)).length;
+      const before = await replicasOnSmall();
+      // It may only have been behind with its flushes.
+      for (const end = count + 200; count < end; ) await client.send('SET', `k${count++}`, value);
+      await poll(replicasOnSmall, { timeout: 60_000 }).toBeLessThan(before);
       await poll(isFull(running, small), { timeout: 60_000 }).toBe(false);
       await untilReplicated(running, 60_000);
-      const { tablets } = await running.status();
-      expect(tablets.some(({ replicas }) => replicas.includes(small.id))).toBe(true);
+      expect(await replicasOnSmall()).toBeGreaterThan(0);
       for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
     },
     180_000,
@@ -197,17 +209,20 @@ lane('disks that fill up', () => {
 });
 
 lane('data that is deleted', () => {
-  test.runIf(canMount)(
-    'a volume that data has filled is emptied, also after a restart, and takes writes again',
-    async () => {
-      const running = await clusterOnSmallDisks(1, 200, [DISK_BYTES / 2]);
+  test.runIf(canMount).each([
+    ['sorted files', {}],
+    ['LMDB', { 'hold-cluster-version': 4 }],
+  ])(
+    'a volume that data has filled is emptied, also after a restart, and takes writes again: %s',
+    async (_, options) => {
+      const running = await clusterOnSmallDisks(1, 200, [DISK_BYTES / 2], options);
       const node = running.nodes[0] as ClusterNode;
       const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
       let client = connect();
       onTestFinished(() => client.close());
       const send = (...command: string[]): Promise<string> =>
         client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
-      const value = 'v'.repeat(20_000);
+      const value = randomText(20_000);
       /** Returns how many were written before the disk stayed full for a while: a store that is only behind catches up. */
       const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
         let count = 0;
@@ -255,6 +270,13 @@ lane('data that is deleted', () => {
       await fillWithKeys();
       expect(await send('FLUSHALL')).toBe('OK');
       await untilWritable();
+      // Entries of more than a batch, until the WAL has gone through its segments.
+      const large = randomText(2_000_000);
+      for (let times = 0; times < 10; times++)
+        await poll(() => send('SET', 'large', large), { timeout: 60_000 }).toBe('OK');
+      await poll(() => metric(node, 'folkmoot_wal_segments'), { timeout: 60_000 }).toBe(1);
+      expect(await send('DEL', 'large')).toBe('1');
+      await untilWritable();
 
       const driver = new cassandra.Client({
         contactPoints: [`${node.host}:${node.ports.cql}`],
@@ -293,7 +315,7 @@ lane('data that is deleted', () => {
         client.send(...command).then((reply) => (reply instanceof RespError ? reply.text : String(reply)));
       const fullNodes = async () =>
         (await running.status(first)).nodes.filter(({ diskFull }) => diskFull).map(({ id }) => id);
-      const value = 'v'.repeat(50_000);
+      const value = randomText(50_000);
       let count = 0;
       const writeUntilFull = async (nodes: number): Promise<void> => {
         while ((await fullNodes()).length < nodes) {

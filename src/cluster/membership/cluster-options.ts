@@ -55,6 +55,8 @@ export interface ClusterOptions {
   readonly electionTicks: number;
   readonly flushInterval_ms: number;
   readonly busyFlushInterval_ms?: number | undefined;
+  /** Left out: the memory that all tablets have for changes. */
+  readonly walBytesMax?: number | undefined;
   readonly requestTimeout_ms: number;
   readonly inFlightBytesMax: number;
   readonly readCacheBytes: number;

@@ -1,6 +1,7 @@
 /** Makes the TabletHost of a member: the cluster's options, and the numbers that no option sets. */
 
 import { threshold } from '../../base/thresholds.ts';
+import { NODE_TABLETS } from '../../tablet/flush/write-pace.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { TabletHost, type TabletHostOptions } from '../../tablet/tablet-host.ts';
 import { ClusterVersion } from '../cluster-version.ts';
@@ -87,6 +88,7 @@ export function makeHost(from: {
     isWaitedFor: (tablet) => tablet === METADATA_TABLET,
     flushInterval_ms: options.flushInterval_ms,
     busyFlushInterval_ms: options.busyFlushInterval_ms,
+    walBytesMax: options.walBytesMax ?? NODE_TABLETS * overlayBytesMax,
     flushChangesMax: FLUSH_CHANGES_MAX.value,
     retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 4,
     backlog: {

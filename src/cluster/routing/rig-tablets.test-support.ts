@@ -139,6 +139,7 @@ export async function startHost(
     isWaitedFor: () => false,
     flushInterval_ms: 0,
     flushChangesMax: 500,
+    walBytesMax: 1_024 * MEBIBYTE,
     retainedLogBytes: MEBIBYTE,
     readCacheBytes: MEBIBYTE,
     limits: {

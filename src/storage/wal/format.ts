@@ -21,7 +21,8 @@
  * computed, so that a value full of look-alikes cannot make recovery slow either.
  *
  * The checkpoint repeats, for every group, its last hard state, log base and released index as they are after the
- * segment's first batch. It counts only when it belongs to the oldest segment, where nothing older says them.
+ * segment's first batch. It is replayed only when it belongs to the oldest segment, where nothing older says them. That of the
+ * newest segment tells recovery which older entries it need not keep.
  *
  * A write that is cut off by a loss of power may leave its own blocks in any state, so no block that holds durable bytes is
  * written again. The kernel writes whole blocks of the file system, not sectors: a batch is filled up to the end of its block

@@ -39,7 +39,8 @@ export class WalGroupTable {
         lastIndex: last?.index ?? Math.max(group.base?.index ?? 0, group.releasedThrough),
         lastEntryBatch: 0,
         released: group.releasedThrough,
-        releaseLogged: group.releasedThrough,
+        // Recovery may have it from the newest checkpoint, which earlier releases do not read.
+        releaseLogged: 0,
       });
     }
   }
@@ -94,8 +95,13 @@ export class WalGroupTable {
     return false;
   }
 
+  /** The groups that have entries in the segment that the store may not have. */
+  holdersOf(segment: WalSegment): number[] {
+    return [...segment.lastIndexes.keys()].filter((group) => this.#blocks(group, segment));
+  }
+
   isNeededOnlyFor(segment: WalSegment, tails: ReadonlyMap<number, LogIndex>): boolean {
-    const blockers = [...segment.lastIndexes.keys()].filter((group) => this.#blocks(group, segment));
+    const blockers = this.holdersOf(segment);
     const isTail = (group: number): boolean =>
       (tails.get(group) ?? Number.POSITIVE_INFINITY) <= (this.#groups.get(group)?.released ?? 0) + 1;
     return this.#damaged.size === 0 && blockers.length > 0 && blockers.every(isTail);

@@ -1,5 +1,5 @@
 /** Replays WAL records into what each group has to know after a restart. */
-import type { Entry, EntryType } from '../../raft/types.ts';
+import type { Entry, EntryType, LogIndex } from '../../raft/types.ts';
 import { getUint53, RecordKind, type WalRecord } from './format.ts';
 import type { RecoveredGroup } from './types.ts';
 
@@ -10,6 +10,12 @@ export class WalReplay {
   #hole = false;
   /** Removed after the hole: what comes later under the same number is new and whole. */
   readonly #clean = new Set<number>();
+
+  /**
+   * By group, up to where the store had its entries when the newest segment was begun. Those in older segments are not kept, so that
+   * a start needs no more memory than the run did.
+   */
+  stored: ReadonlyMap<number, LogIndex> = new Map();
 
   /** Durable batches are missing from here on: every group may have lost something. */
   noteHole(): void {
@@ -87,6 +93,12 @@ export class WalReplay {
 
   #entry(record: WalRecord): void {
     const group = this.#group(record.group);
+    if (record.index <= (this.stored.get(record.group) ?? 0)) {
+      // What was kept so far lies behind it, and is overwritten by it.
+      group.entries = [];
+      group.releasedThrough = Math.max(group.releasedThrough, record.index);
+      return;
+    }
     const entry: Entry = {
       term: record.term,
       index: record.index,

@@ -125,7 +125,10 @@ class LogReader {
       for (const { number, file } of prepared.splice(0)) opened.push({ number, file, header: null, readable: true });
     }
     const segments: RecoveredSegment[] = [];
+    this.#replay.stored = await releasedIn(opened.at(-1));
     for (const [at, segment] of opened.entries()) {
+      // Here a group may have begun anew since the checkpoint, under the same number.
+      if (at + 1 === opened.length) this.#replay.stored = new Map();
       const { number, file, header } = segment;
       const lastIndexes = new Map<number, number>();
       segments.push({ number, file, header, lastIndexes });
@@ -264,6 +267,18 @@ class LogReader {
   #path(number: number): string {
     return `${this.#folder}/${segmentName(number)}`;
   }
+}
+
+/** The released index of each group in the segment's checkpoint; none when that cannot be read. */
+async function releasedIn(segment: OpenedSegment | undefined): Promise<Map<number, number>> {
+  const released = new Map<number, number>();
+  if (!segment?.header) return released;
+  const checkpoint = await readOrNull(segment.file, CHECKPOINT_AT, segment.header.checkpointLength);
+  if (checkpoint === null || crc32(checkpoint) !== segment.header.checkpointCrc) return released;
+  eachRecord(checkpoint, ({ kind, group, index }) => {
+    if (kind === RecordKind.released) released.set(group, index);
+  });
+  return released;
 }
 
 /**

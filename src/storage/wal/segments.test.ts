@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import type { Disk } from '../../base/disk.ts';
 import { MemoryDisk } from '../memory-disk.test-support.ts';
 import { isSpareName } from './format.ts';
-import { entry, FOLDER, openWal, SMALL_SEGMENT } from './wal.test-support.ts';
+import { entry, FOLDER, indexes, openWal, SMALL_SEGMENT } from './wal.test-support.ts';
 
 async function open() {
   const disk = new MemoryDisk();
@@ -31,7 +31,7 @@ test('the next segment is filled with rests only while it is well ahead of the l
 test('a busy log uses its freed segments again, and a quiet one gives them back', async () => {
   const { disk, wal, append, release, created } = await open();
   const spares = async () => (await disk.list(FOLDER)).filter(isSpareName).length;
-  wal.keepManySpares(true);
+  wal.keepSpares(32);
   for (const segments of [14, 10]) {
     created.mockClear();
     for (let count = 0; count < segments; count++) await append(SMALL_SEGMENT * 0.75);
@@ -40,7 +40,35 @@ test('a busy log uses its freed segments again, and a quiet one gives them back'
     await expect.poll(spares).toBeGreaterThan(10);
   }
   expect(created).not.toHaveBeenCalled();
-  wal.keepManySpares(false);
+  wal.keepSpares(2);
   await expect.poll(spares).toBe(2);
+  await wal.close();
+});
+
+test('a start keeps no entry of older segments that the store has, and the next one misses none', async () => {
+  const { disk, wal, append, release } = await open();
+  wal.appendEntry(2, entry(1));
+  for (let count = 0; count < 8; count++) await append(SMALL_SEGMENT * 0.75);
+  release();
+  for (let count = 0; count < 2; count++) await append(SMALL_SEGMENT * 0.75);
+  await wal.close();
+  const second = await openWal(disk);
+  expect([indexes(second.recovery, 1), indexes(second.recovery, 2)]).toEqual(['9.1 10.1', '1.1']);
+  second.wal.releaseThrough(2, 1);
+  await second.durable();
+  await expect.poll(() => second.wal.segmentCount).toBe(2);
+  await second.wal.close();
+  const { recovery } = await openWal(disk);
+  expect([recovery.damage, indexes(recovery, 1)]).toEqual([[], '9.1 10.1']);
+});
+
+test('a log at rest frees the segments that are released', async () => {
+  const { wal, append, release } = await open();
+  for (let count = 0; count < 3; count++) await append(SMALL_SEGMENT * 0.75);
+  wal.settle();
+  await expect.poll(() => wal.isWriting).toBe(false);
+  release();
+  wal.settle();
+  await expect.poll(() => wal.segmentCount).toBe(1);
   await wal.close();
 });

@@ -11,8 +11,8 @@ import type { Logger } from '../../base/log.ts';
 import { isDiskFull, WalFullError, WalWriteError } from '../errors.ts';
 import { segmentName, spareName } from './format.ts';
 
-/** A flush of busy tablets frees many segments at once. Removing them stalls some disks, and they would soon be made anew. */
-const BUSY_SPARES_FACTOR = 16;
+/** Until the host says how many. */
+const SPARES = 2;
 
 export class WalSegment {
   readonly number: number;
@@ -41,7 +41,6 @@ export interface WalSegmentsOptions {
   readonly folder: string;
   readonly logger: Logger;
   readonly segmentBytes: number;
-  readonly spareSegmentsMax: number;
   readonly spares: readonly string[];
   /** Highest number of any file that exists. */
   readonly lastNumber: number;
@@ -51,11 +50,13 @@ export interface WalSegmentsOptions {
 export class WalSegments {
   /** Why the next segment could not be prepared; null while all is well. The log still works until this one is full. */
   spaceError: WalFullError | null = null;
+  /** Whether the next segment may be a new file. */
+  mayGrow = (): boolean => true;
   readonly #options: WalSegmentsOptions;
   readonly #spares: string[];
   #nextNumber: number;
   #spareCounter = 0;
-  #sparesMax: number;
+  #sparesWanted = SPARES;
   #prepared: PreparedSegment | null;
   /** False from when a segment is taken until its first batch is durable. */
   #begun = true;
@@ -66,7 +67,6 @@ export class WalSegments {
   constructor(options: WalSegmentsOptions) {
     this.#options = options;
     this.#spares = [...options.spares];
-    this.#sparesMax = options.spareSegmentsMax;
     this.#nextNumber = options.lastNumber + 1;
     this.#prepared = options.prepared;
     for (const name of options.spares) {
@@ -80,6 +80,16 @@ export class WalSegments {
 
   get preparedBytes(): number {
     return this.#prepared?.file.size ?? 0;
+  }
+
+  /** Of the prepared segment and the spares. */
+  get unusedBytes(): number {
+    return this.preparedBytes + this.#spares.length * this.#options.segmentBytes;
+  }
+
+  /** One is kept while no segment is prepared: others could take its room before it is made anew. */
+  get #sparesMax(): number {
+    return Math.max(this.#sparesWanted, this.#prepared === null ? 1 : 0);
   }
 
   /** The prepared segment, when one is ready and large enough; the caller begins to write it. */
@@ -116,7 +126,10 @@ export class WalSegments {
     void this.#enqueue(async () => {
       if (this.#prepared !== null || !this.#begun) return;
       try {
-        this.#prepared = await this.#make(this.#options.segmentBytes, mayRest);
+        const { segmentBytes } = this.#options;
+        if (this.#spares.length === 0 && !this.mayGrow())
+          throw new WalFullError(this.path(this.#nextNumber), segmentBytes, 'what is free is owed to the store');
+        this.#prepared = await this.#make(segmentBytes, mayRest);
         this.spaceError = null;
       } catch (error) {
         const isKnown = this.spaceError !== null;
@@ -147,9 +160,9 @@ export class WalSegments {
     if (this.#prepared === null && this.#begun) this.prepare();
   }
 
-  keepManySpares(keeps: boolean): void {
-    const { disk, folder, logger, spareSegmentsMax } = this.#options;
-    this.#sparesMax = spareSegmentsMax * (keeps ? BUSY_SPARES_FACTOR : 1);
+  keepSpares(count: number): void {
+    const { disk, folder, logger } = this.#options;
+    this.#sparesWanted = count;
     for (const name of this.#spares.splice(this.#sparesMax)) {
       this.#enqueue(() => disk.remove(`${folder}/${name}`)).catch((error: unknown) =>
         logger.warn({ error, folder, name }, 'a spare WAL segment could not be removed'),

@@ -15,8 +15,6 @@ export interface WalOptions {
   readonly segmentBytes?: number;
   /** The least that the disk writes at once; a divisor of `BLOCK_BYTES`, which is the default. */
   readonly blockBytes?: number;
-  /** Segments that are kept for use again; more are removed. */
-  readonly spareSegmentsMax?: number;
 }
 
 export interface LogBase {

@@ -28,7 +28,6 @@ import type { WalOptions, WalRecovery } from './types.ts';
 export type { LogBase, RecoveredGroup, WalDamage, WalOptions, WalRecovery } from './types.ts';
 
 export const WAL_SEGMENT_BYTES = 64 * 1024 * 1024;
-const WAL_SPARE_SEGMENTS_MAX = 2;
 /** Room for the header, a small checkpoint and a batch. */
 const WAL_SEGMENT_BYTES_MIN = 64 * 1024;
 
@@ -43,6 +42,8 @@ export class Wal {
   onError: (error: Error) => void = () => undefined;
   /** Called whenever `isStalled` has become true. */
   onStalled: () => void = () => undefined;
+  /** Of the entries that were appended since the log was opened. */
+  appendedBytes = 0;
   readonly segmentBytes: number;
   readonly #blockBytes: number;
   readonly #segments: WalSegments;
@@ -102,7 +103,6 @@ export class Wal {
       folder,
       logger,
       segmentBytes,
-      spareSegmentsMax: options.spareSegmentsMax ?? WAL_SPARE_SEGMENTS_MAX,
       spares: log.spares,
       lastNumber: prepared?.number ?? last?.number ?? 0,
       prepared,
@@ -185,9 +185,17 @@ export class Wal {
     return Math.max(0, Math.max(left, this.#segments.preparedBytes) - this.openBytes);
   }
 
-  /** True while writes go on and the disk has room: freed segments are kept for them. False removes all but a few. */
-  keepManySpares(keeps: boolean): void {
-    if (this.#state === State.running) this.#segments.keepManySpares(keeps);
+  /** So many freed segments are kept for use again; more are removed. */
+  keepSpares(count: number): void {
+    if (this.#state === State.running) this.#segments.keepSpares(count);
+  }
+
+  /**
+   * Asked before a new file is made ahead of need; a refusal counts as a full disk. A log that has no older segment to use again does
+   * not ask, nor does a batch that waits.
+   */
+  growOnlyIf(mayGrow: () => boolean): void {
+    this.#segments.mayGrow = () => this.#files.length < 2 || mayGrow();
   }
 
   /** Does anew what has failed for want of room. To be called now and then while there is a `spaceError`. */
@@ -213,6 +221,16 @@ export class Wal {
     return this.#files.slice(0, -1).reduce((sum, { file }) => sum + file.size, 0);
   }
 
+  /** Of all its files, the prepared one and the spares included. */
+  get fileBytes(): number {
+    return this.#files.reduce((sum, { file }) => sum + file.size, this.#segments.unusedBytes);
+  }
+
+  /** The groups whose entries keep the oldest segment from being freed. */
+  get holdersOfOldest(): readonly number[] {
+    return this.#files.length > 1 ? this.#groups.holdersOf(this.#files[0] as WalSegment) : [];
+  }
+
   /** Whether the oldest segment is kept for these tails and for nothing else. `tails`: the first index of each, by group. */
   isHeldOnlyBy(tails: ReadonlyMap<number, LogIndex>): boolean {
     const oldest = this.#files[0];
@@ -233,6 +251,7 @@ export class Wal {
     else assert(entry.index === state.lastIndex + 1 || state.lastIndex === 0, 'entries follow each other');
     state.lastIndex = entry.index;
     state.lastEntryBatch = this.#openSequence;
+    this.appendedBytes += entry.data.length;
     this.#add(RecordKind.entry, entry.type, group, entry.term, entry.index, entry.data);
   }
 
@@ -526,6 +545,8 @@ export class Wal {
     if (state === undefined || state.releaseLogged >= state.released) return;
     state.releaseLogged = state.released;
     segment.heldUntilBatch = this.#openSequence;
+    // On a node that is idle, or refuses writes, no other batch would come, and the segment would keep its room.
+    this.#settled = false;
     this.#add(RecordKind.released, 0, group, 0, state.released, noData);
   }
 }

@@ -6,7 +6,7 @@ import { FlushSchedule } from './flush-schedule.ts';
 
 /** One tablet, written in rounds of half a second. */
 function scheduled({
-  free_bytes = 2 ** 40,
+  isShortOfDisk = false,
   overlayBytesMax = 2 ** 28,
   isDelete = false,
   keyOf = (n: number) => `${n % 997}:::::${n}`,
@@ -21,7 +21,6 @@ function scheduled({
     busyFlushInterval_ms: 60_000,
     flushChangesMax: 5_000,
     limits: { overlayBytesMax },
-    freeBytes: () => free_bytes,
   });
   schedule.add(tablet);
   /** Seconds until the tablet is due, when each round brings so many new keys. */
@@ -32,7 +31,7 @@ function scheduled({
       const values = entries.map(() => (isDelete ? null : Buffer.alloc(8)));
       if (entries.length > 0) overlay.applyEncoded(encodeWriteBatch([], entries, values), overlay.appliedIndex + 1);
       schedule.noteRound([tablet]);
-    } while (schedule.takeDue([tablet], overlay.heldBytes).length === 0);
+    } while (schedule.takeDue([tablet], { heldBytes: overlay.heldBytes, isShortOfDisk, holders: [] }).length === 0);
     return now_ms / 1_000;
   };
   return { schedule, dueAt };
@@ -45,7 +44,7 @@ it('lets a tablet that is written without a pause wait longer, until it pauses',
 });
 
 it('does not wait longer on a small disk, with little memory, or with many changes that a scan would stall on', () => {
-  expect(scheduled({ free_bytes: 2 ** 30 }).dueAt(() => 100)).toBe(10);
+  expect(scheduled({ isShortOfDisk: true }).dueAt(() => 100)).toBe(0.5);
   expect(scheduled({ overlayBytesMax: 2 ** 20 }).dueAt(() => 100)).toBeLessThan(10);
   expect(scheduled({ keyOf: (n) => `oneset${n}` }).dueAt(() => 100)).toBe(25);
   expect(scheduled({ isDelete: true }).dueAt(() => 100)).toBe(25);

@@ -1,8 +1,13 @@
 /**
- * Which tablets are flushed next: those that have waited for `flushInterval_ms`, and those that hold much.
+ * Which tablets are flushed next.
  *
- * The store writes a whole page for each that a flush touches, so under writes to random keys the bytes for a change fall with the number
- * of changes in a flush. A tablet that is written without a pause therefore waits longer, while memory and disk allow it.
+ *   overdue   it has waited for `flushInterval_ms`, or holds the oldest segment of a WAL that is past its bound
+ *   due       it holds much, or the node is short of memory or disk
+ *
+ * Overdue ones go first, in the order of their last flushes, so that no load keeps a tablet from its turn.
+ *
+ * A small flush costs LMDB a page for each key, and sorted files more merges. A tablet that is written without a pause therefore waits
+ * longer. It does not wait for ever, because what it has deleted keeps its room, and counts in its size, until it is flushed.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -16,11 +21,9 @@ const ROUND_MS_MIN = 50;
 /** When all tablets together hold so much of one's limit, each is flushed. */
 const PRESSED_PART = 3 / 4;
 /** Times `flushChangesMax`: a flush holds the store for a second or two. */
-const BUSY_CHANGES_FACTOR = 5;
+const CHANGES_FACTOR_MAX = 5;
 /** Fewer changes are not worth waiting for more. */
 const BUSY_CHANGES_MIN = 1_000;
-/** The log grows for as long as a tablet waits. */
-export const BUSY_FREE_BYTES_MIN = 4 * 1024 ** 3;
 /** From the flush that prepares a split or merge to the one that its writers wait for. */
 const KEEP_FREE_MS = 2_000;
 
@@ -30,8 +33,15 @@ export interface FlushScheduleOptions {
   readonly busyFlushInterval_ms?: number | undefined;
   readonly flushChangesMax: number;
   readonly limits: Pick<TabletLimits, 'overlayBytesMax'>;
-  /** What the disk has left. */
-  readonly freeBytes: () => number;
+}
+
+/** What the node as a whole needs of the next flush. */
+export interface Pressure {
+  /** The memory that all tablets hold. */
+  readonly heldBytes: number;
+  readonly isShortOfDisk: boolean;
+  /** The tablets that keep the WAL past its bound. */
+  readonly holders: readonly number[];
 }
 
 type Scheduled = Pick<Tablet, 'id' | 'overlay' | 'installing'>;
@@ -90,40 +100,49 @@ export class FlushSchedule {
     this.#keptFreeUntil_ms = this.#options.clock.monotonic_ms() + KEEP_FREE_MS;
   }
 
-  /** The tablets of the next flush; their wait begins anew. `heldBytes` is the memory that all of them hold. */
-  takeDue<T extends Scheduled>(unflushed: Iterable<T>, heldBytes: number): T[] {
+  /** The tablets of the next flush; their wait begins anew. */
+  takeDue<T extends Scheduled>(unflushed: Iterable<T>, { heldBytes, isShortOfDisk, holders }: Pressure): T[] {
     const { clock, flushChangesMax, limits } = this.#options;
     const now_ms = clock.monotonic_ms();
     // Many tablets with a little each fill the memory, too.
-    const isPressed = heldBytes >= limits.overlayBytesMax * PRESSED_PART;
-    const due: T[] = [];
-    let changes = 0;
-    // Those with the most first: under a load that never ends the others would not get their turn.
-    for (const tablet of [...unflushed].sort((a, b) => b.overlay.heldBytes - a.overlay.heldBytes)) {
-      const turn = this.#turns.get(tablet.id);
+    const isPressed = isShortOfDisk || heldBytes >= limits.overlayBytesMax * PRESSED_PART;
+    const holding = new Set(holders);
+    const overdue: { tablet: T; turn: Turn }[] = [];
+    const due: typeof overdue = [];
+    for (const tablet of unflushed) {
+      const { id, overlay } = tablet;
+      const turn = this.#turns.get(id);
       // A flush passes over one that is installing, so it would be due again at once, and for ever.
       if (turn === undefined || tablet.installing) continue;
+      // No flush frees entries that are not applied (log/stuck-tails.ts).
+      const freesWal = holding.has(id) && overlay.appliedIndex > overlay.flushedIndex;
+      if (freesWal || this.#hasWaited(tablet, turn, now_ms)) overdue.push({ tablet, turn });
+      else if (isPressed || this.#holdsMuch(tablet)) due.push({ tablet, turn });
+    }
+    overdue.sort((a, b) => a.turn.flushedAt_ms - b.turn.flushedAt_ms);
+    due.sort((a, b) => b.tablet.overlay.heldBytes - a.tablet.overlay.heldBytes);
+    const taken: T[] = [];
+    let changes = 0;
+    for (const { tablet, turn } of [...overdue, ...due]) {
       const count = tablet.overlay.cellCount;
-      if (due.length > 0 && changes + count > flushChangesMax) continue;
-      if (!isPressed && !this.#isDue(tablet, turn, now_ms)) continue;
+      if (taken.length > 0 && changes + count > flushChangesMax) continue;
       changes += count;
       turn.flushedAt_ms = now_ms;
-      due.push(tablet);
+      taken.push(tablet);
     }
-    return due;
+    return taken;
   }
 
-  #isDue({ overlay }: Scheduled, turn: Turn, now_ms: number): boolean {
-    const { flushInterval_ms, busyFlushInterval_ms = flushInterval_ms, flushChangesMax, limits } = this.#options;
-    if (isLarge(overlay, limits)) return true;
-    const { cellCount } = overlay;
-    const hasRoom = this.#options.freeBytes() >= BUSY_FREE_BYTES_MIN;
-    if (cellCount >= flushChangesMax) {
-      if (!hasRoom || cellCount >= BUSY_CHANGES_FACTOR * flushChangesMax) return true;
-      if (overlay.scanWork >= flushChangesMax) return true;
-      if (now_ms < this.#keptFreeUntil_ms) return false;
-    }
-    const isBusy = turn.isWritten && hasRoom && cellCount >= BUSY_CHANGES_MIN;
+  #hasWaited({ overlay: { cellCount } }: Scheduled, turn: Turn, now_ms: number): boolean {
+    const { flushInterval_ms, busyFlushInterval_ms = flushInterval_ms, flushChangesMax } = this.#options;
+    if (cellCount >= flushChangesMax && now_ms < this.#keptFreeUntil_ms) return false;
+    const isBusy = turn.isWritten && cellCount >= BUSY_CHANGES_MIN;
     return now_ms - turn.flushedAt_ms >= (isBusy ? busyFlushInterval_ms : flushInterval_ms);
+  }
+
+  #holdsMuch({ overlay }: Scheduled): boolean {
+    const { flushChangesMax, limits } = this.#options;
+    const { cellCount, scanWork } = overlay;
+    return isLarge(overlay, limits) || cellCount >= CHANGES_FACTOR_MAX * flushChangesMax || scanWork >= flushChangesMax;
   }
 }

@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { MayRest, OrderedStore } from '../../storage/ordered-store.ts';
-import { Outcome, put, Rig } from '../host-rig.test-support.ts';
+import { Outcome, Probe, put, Rig, TABLET } from '../host-rig.test-support.ts';
+import { replicaId } from '../replica-id.ts';
 
 const KIB = 1024;
 
@@ -60,4 +61,51 @@ test('the flusher sleeps when all is stored, and a write wakes it', async () => 
     await rig.until(() => station.store.get(key) !== undefined);
     await pass(1_000);
   }
+});
+
+/** A node with the tablet of the rig and a second one. */
+async function twoTablets(rig: Rig) {
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  const replica = replicaId(1, 1);
+  void station.host.create([{ id: TABLET + 1, replica, founders: [replica] }]);
+  await rig.until(() => station.host.get(TABLET + 1)?.serving === true);
+  return { station, writeQuiet: () => station.host.get(TABLET + 1)?.submit(put('quiet', 'v')) };
+}
+
+test('whoever holds the oldest segment of a WAL that is past its bound is flushed', async () => {
+  const rig = new Rig(1, { flushInterval_ms: 60_000, walBytesMax: 4 * 64 * KIB });
+  const { station, writeQuiet } = await twoTablets(rig);
+  writeQuiet();
+  let most = 0;
+  for (let n = 0; n < 60; n++) {
+    await rig.run(station, put('busy', 'v'.repeat(16 * KIB)));
+    await rig.pass(40);
+    most = Math.max(most, station.wal?.segmentCount ?? 0);
+  }
+  expect([most, station.store.get('quiet')?.toString()]).toEqual([6, 'v']);
+  expect(station.host.counters.flushes).toBeLessThan(6);
+});
+
+test('a quiet tablet is flushed beside one that keeps the store busy', async () => {
+  const rig = new Rig(1);
+  const { station, writeQuiet } = await twoTablets(rig);
+  const { store } = station;
+  const write = store.write.bind(store);
+  const writeMany = () =>
+    station.tablet.submit(
+      new Probe((transaction) => {
+        for (let n = 0; n <= 10_000; n++) transaction.delete(`k${n}`);
+        return undefined;
+      }),
+    );
+  store.write = async (...change) => {
+    writeMany();
+    await new Promise<void>((resolve) => rig.clock.after(100, resolve));
+    await write(...change);
+  };
+  writeMany();
+  await rig.pass(200);
+  writeQuiet();
+  await rig.until(() => store.get('quiet') !== undefined, 1_500);
 });

@@ -4,6 +4,8 @@
  * Tablets take turns (flush-schedule.ts). One tablet's keys are neighbours in the store, so a tablet that is flushed rarely and with
  * many changes copies far fewer pages for each than all tablets flushed together and often.
  *
+ * The WAL is bounded by `walBytesMax`, and on a small disk by what that has left. Past the bound, whoever holds its oldest segment is flushed.
+ *
  * A flush that finds no room is followed by one of all tablets, in steps, removals first. If that finds none either, it is tried again
  * later with what has been applied by then, which may be the removal that makes some.
  */
@@ -21,10 +23,11 @@ import {
 import { FlushSet } from '../../storage/overlay/flush-set.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import type { LogRetention } from '../log/log-retention.ts';
+import type { DiskRoom } from '../room/disk-room.ts';
 import type { Tablet } from '../tablet.ts';
 import type { HostCounters } from '../tablet-host-options.ts';
 import { encodeTabletMeta, logWitness, metaKey, metaOf, type TabletMeta } from '../tablet-meta.ts';
-import { BUSY_FREE_BYTES_MIN, FlushSchedule, type FlushScheduleOptions } from './flush-schedule.ts';
+import { FlushSchedule, type FlushScheduleOptions, type Pressure } from './flush-schedule.ts';
 import type { StoreQueue } from './store-queue.ts';
 import { NODE_TABLETS, WritePace } from './write-pace.ts';
 
@@ -39,6 +42,8 @@ const RESTING_FREE_BYTES_MIN = 1024 ** 3;
 /** Other tablets keep their log for as long as a flush lasts. */
 const RESTING_MS_MAX = 30_000;
 const CORRECTING_TURN_MS = 1;
+/** Of the room that the disk has left, what the WAL's older segments may take, and what may wait for the store. */
+const DISK_PART = 1 / 2;
 
 export interface StoreFlusherOptions extends FlushScheduleOptions {
   readonly clock: Clock;
@@ -48,6 +53,8 @@ export interface StoreFlusherOptions extends FlushScheduleOptions {
   readonly tablets: ReadonlyMap<number, Tablet>;
   readonly counters: HostCounters;
   readonly retention: LogRetention;
+  readonly walBytesMax: number;
+  readonly room: Pick<DiskRoom, 'spareBytes' | 'roomBytes'>;
   /** True for the tablet that has the metadata, which is small and must go on. */
   readonly isWaitedFor: (tablet: number) => boolean;
   /** Rejects when the log finds no room. */
@@ -77,9 +84,7 @@ export class StoreFlusher {
   #isStopped = false;
   /** None while there is nothing to flush. */
   #timers: Timer[] = [];
-  /** What the store has yet to take, as of the last look. */
-  waitingBytes = 0;
-  /** The memory that the tablets hold for it. */
+  /** The memory that the tablets hold for the store. */
   heldBytes = 0;
   /** Followers take no entries. Only their own memory counts: that of leaders may wait for the followers of other nodes. */
   isBehindLeaders = false;
@@ -88,6 +93,13 @@ export class StoreFlusher {
     this.#options = options;
     this.#schedule = new FlushSchedule(options);
     this.#pace = new WritePace(options.limits.overlayBytesMax);
+  }
+
+  /** What the store has yet to take, rather more than less. */
+  get waitingBytes(): number {
+    let bytes = 0;
+    for (const { overlay } of this.#unflushed) bytes += overlay.bytes;
+    return bytes;
   }
 
   start(): Timer {
@@ -106,7 +118,7 @@ export class StoreFlusher {
 
   #wake(): void {
     if (!this.#isStarted || this.#timers.length > 0) return;
-    const { clock, wal, freeBytes } = this.#options;
+    const { clock } = this.#options;
     this.#timers = [
       clock.every(this.#schedule.round_ms, () => {
         this.#schedule.noteRound(this.#unflushed);
@@ -115,14 +127,24 @@ export class StoreFlusher {
       clock.every(PACE_INTERVAL_MS, () => {
         this.#setPace();
         if (this.#unflushed.size === 0 && this.#pace.delay_ms === 0) this.#sleep();
-        else wal.keepManySpares(freeBytes() >= BUSY_FREE_BYTES_MIN);
+        const { isShortOfDisk, holders } = this.#pressure();
+        if (isShortOfDisk || holders.length > 0) this.#flushInBackground();
       }),
     ];
   }
 
   #sleep(): void {
     for (const timer of this.#timers.splice(0)) timer.cancel();
-    this.#options.wal.keepManySpares(false);
+  }
+
+  #pressure(): Pressure {
+    const { wal, walBytesMax, room } = this.#options;
+    const isPastBound = wal.closedBytes > Math.min(walBytesMax, DISK_PART * room.spareBytes);
+    return {
+      heldBytes: this.heldBytes,
+      isShortOfDisk: this.waitingBytes > DISK_PART * room.roomBytes,
+      holders: isPastBound ? wal.holdersOfOldest : [],
+    };
   }
 
   #setPace(): void {
@@ -131,13 +153,11 @@ export class StoreFlusher {
     let followed = 0;
     let all = 0;
     let most = 0;
-    this.waitingBytes = 0;
     for (const { overlay, raft } of this.#unflushed) {
       const { heldBytes } = overlay;
       if (!raft.isLeader) followed += heldBytes;
       all += heldBytes;
       most = Math.max(most, heldBytes);
-      this.waitingBytes += overlay.bytes;
     }
     this.heldBytes = all;
     this.#pace.note(all, most);
@@ -190,7 +210,7 @@ export class StoreFlusher {
     if (this.#flushing || this.#urgent > 0 || this.#isStopped) return;
     const { queue, failed } = this.#options;
     const due: Tablet[] = [];
-    for (const tablet of this.#schedule.takeDue(this.#unflushed, this.heldBytes)) {
+    for (const tablet of this.#schedule.takeDue(this.#unflushed, this.#pressure())) {
       if (tablet.raft.appliedIndex !== this.#flushedMeta.get(tablet.id)?.appliedIndex) due.push(tablet);
       else if (tablet.overlay.heldBytes === 0) this.#unflushed.delete(tablet);
     }
@@ -282,13 +302,13 @@ export class StoreFlusher {
       trailer.push([metaKey(tablet.id), encodeTabletMeta(meta)]);
     }
     if (flushed.length === 0) return;
-    // A large flush is more than one transaction: a crash between two leaves a mixture, which has to be known as one.
+    // In LMDB a large flush is more than one transaction: a crash between two leaves a mixture, which has to be known as one.
     const isOne = changes <= STORE_TRANSACTION_CHANGES_MAX && bytes < STORE_TRANSACTION_BYTES && ranges.length === 0;
     try {
       // The store must not run ahead of the log: an applied entry can be on a quorum and not yet on this disk.
       await whenDurable(wal.flush());
       trailer.push(logWitness(wal.durableBatch));
-      if (!isOne || inSteps) await store.write([], [], before);
+      if (inSteps || !(isOne || store.deletesRanges)) await store.write([], [], before);
       await store.write(ranges, FlushSet.entriesOf(sets), trailer, inSteps, this.#paceOf(sets));
     } catch (error) {
       for (const { tablet, set } of flushed) if (set !== null) tablet.overlay.abortFlush(set);
@@ -312,7 +332,7 @@ export class StoreFlusher {
 
   /** A flush that nobody waits for is spread in time, and so is the correction of the read caches. */
   #paceOf(sets: readonly FlushSet[]): MayRest {
-    const { clock, queue, limits, freeBytes } = this.#options;
+    const { clock, queue, limits, room } = this.#options;
     const until_ms = clock.monotonic_ms() + RESTING_MS_MAX;
     const changes = sets.reduce((sum, set) => sum + set.entryCount, 1);
     const freedBytes = sets.reduce((sum, set) => sum + set.heldBytes, 0);
@@ -320,7 +340,7 @@ export class StoreFlusher {
     return (written) => {
       if (written > 0) sets.some((set) => set.correctCache());
       if (this.#urgent > 0 || queue.waiting > 0 || this.#isStopped || !this.#isStarted) return false;
-      if (this.#told.delay_ms > 0 || freeBytes() < RESTING_FREE_BYTES_MIN || clock.monotonic_ms() > until_ms)
+      if (this.#told.delay_ms > 0 || room.spareBytes < RESTING_FREE_BYTES_MIN || clock.monotonic_ms() > until_ms)
         return false;
       return this.#heldNow() <= allowedBytes + (Math.min(1, written / changes) * freedBytes) / AHEAD_FACTOR;
     };

@@ -1,9 +1,10 @@
 /**
  * What the replicas of a node take while disks are full, and how a removal gets past writes that a majority has no room for.
  *
- * A removal commits only after all entries before it. A leader takes writes until it hears that too many voters are full, and those
- * in flight by then may be more than any log's reserve. So followers keep a part of the reserve for entries that the leader marks as
- * removals, and the leader makes way for a voter that lacks the writes. None of them has committed, and the new term drops them.
+ * A removal commits only after all entries before it. A leader takes writes until it hears that too many voters are full. Those in
+ * flight by then fit into the ledger's reserve, unless another program has taken that, or the voter runs release 0.4, which has none.
+ * So followers keep a part of their log for entries that the leader marks as removals, and the leader makes way for a voter that lacks
+ * the writes. None of them has committed, and the new term drops them.
  */
 import type { Clock } from '../../base/clock.ts';
 import { type LogIndex, type Message, MessageType, type ReplicaId } from '../../raft/types.ts';
@@ -61,7 +62,7 @@ export class RoomRules {
   }
 
   /**
-   * A write is taken while a majority can take it. A leader that is full itself goes on in what is left of its log until another one has
+   * A write is taken while a majority can take it. A leader that is full itself goes on in its reserve until another one has
    * taken over. What the cluster writes about itself is little, and it may be what brings room.
    */
   judge(): void {

@@ -1,0 +1,117 @@
+/** A node whose WAL and store share one volume. */
+import { expect, it } from 'vitest';
+import { isSpareName } from '../../storage/wal/format.ts';
+import { Outcome, Probe, put, Rig, type Station, turns } from '../host-rig.test-support.ts';
+
+const KIB = 1024;
+const MIB = KIB * KIB;
+const SEGMENT_BYTES = 64 * KIB;
+const VALUE = 'v'.repeat(8 * KIB);
+
+function sum(buffers: Iterable<Buffer>): number {
+  return [...buffers].reduce((bytes, { length }) => bytes + length, 0);
+}
+
+/** Returns what is free. The store leaves `mergeBytes` of that alone. */
+function shareVolume({ disk, store }: Station, volumeBytes: number, mergeBytes = 0): () => number {
+  const logBytes = () => sum([...disk.files.values()].map(({ visible }) => visible));
+  store.sizeBytes = () => sum(store.entries.values());
+  Object.defineProperty(disk, 'capacity', { get: () => volumeBytes - store.sizeBytes() });
+  Object.defineProperty(store, 'capacity', { get: () => volumeBytes - mergeBytes - logBytes() });
+  return () => volumeBytes - logBytes() - store.sizeBytes();
+}
+
+async function alone(segmentBytes = SEGMENT_BYTES) {
+  const rig = new Rig(1, { segmentBytes });
+  await rig.found([1]);
+  return { rig, station: await rig.elect(1) };
+}
+
+/** The clock all but stands still, as it seems to for an event loop under load. */
+async function burst(rig: Rig, station: Station): Promise<number> {
+  for (let count = 0; ; count++) {
+    const write = put(`k${count}`, VALUE);
+    station.tablet.submit(write);
+    while (write.outcome === null) {
+      rig.clock.advance(0.01);
+      await turns(1);
+    }
+    if (write.outcome === Outcome.full) return count;
+  }
+}
+
+it('takes no more of a burst than the store has room for, and the WAL then gives its room back', async () => {
+  const { rig, station } = await alone();
+  shareVolume(station, MIB);
+  await rig.pass(300);
+  const count = await burst(rig, station);
+  expect(count * VALUE.length).toBeGreaterThan(MIB / 4);
+  await rig.until(() => station.store.count('k', 'l') === count, 3_000);
+  await rig.until(() => station.disk.files.size <= 3, 3_000);
+  expect(station.host.counters.flushesAborted).toBe(0);
+});
+
+it('the WAL leaves the room that the store keeps for its merges', async () => {
+  const { rig, station } = await alone(256 * KIB);
+  const free = shareVolume(station, 2 * MIB + 200 * KIB, MIB);
+  station.store.write = () => new Promise(() => undefined);
+  await rig.pass(300);
+  // Overwrites fill the WAL, and owe the store next to nothing.
+  while ((await rig.run(station, put('k', VALUE))).outcome === Outcome.done);
+  expect(free()).toBeGreaterThanOrEqual(MIB);
+});
+
+it('the WAL gives up its last spare segment when another program has filled the volume', async () => {
+  const { rig, station } = await alone();
+  const spares = async () => (await station.disk.list('/wal')).filter(isSpareName).length;
+  for (let n = 0; n < 30; n++) await rig.run(station, put('k', VALUE));
+  await rig.pass(500);
+  expect(await spares()).toBeGreaterThan(0);
+  station.store.capacity = 0;
+  await rig.pass(1_100);
+  expect([await spares(), station.wal?.spaceError]).toEqual([0, null]);
+});
+
+it('a full follower stops before its reserve is gone', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  const free = shareVolume(small, MIB);
+  for (let n = 0; n < 140; n++) {
+    await rig.run(leader, put(`k${n}`, VALUE));
+    await rig.pass(25);
+  }
+  expect([small.host.fullReason, small.host.counters.flushesAborted]).toEqual([expect.stringContaining('full'), 0]);
+  expect(free()).toBeGreaterThan(MIB / 64);
+});
+
+it('a store that has taken the volume and has room within takes entries of more than a batch', async () => {
+  const rig = new Rig(2, { segmentBytes: 4 * MIB });
+  await rig.found([1, 2]);
+  const leader = await rig.elect(1);
+  for (const { store } of rig.stations)
+    Object.assign(store, { freeBytes: async () => 0, reusableBytes: () => 99 * MIB });
+  await rig.pass(300);
+  expect((await rig.run(leader, put('k', 'v'.repeat(1.5 * MIB)))).outcome).toBe(Outcome.done);
+  expect(rig.stations.map(({ host }) => host.fullReason)).toEqual(['', '']);
+});
+
+it('an entry that needs a WAL file of its own is refused where that has no room, and does not stall the log', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  shareVolume(small, 400 * KIB);
+  await rig.run(leader, put('a', 'kept'));
+  await rig.pass(300);
+  expect((await rig.run(leader, put('k', 'v'.repeat(500 * KIB)))).outcome).toBe(Outcome.done);
+  await rig.until(() => small.host.fullReason !== '');
+  expect(small.wal?.isStalled).toBe(false);
+
+  await rig.run(leader, new Probe((transaction) => void transaction.delete('k')));
+  await rig.until(() => small.tablet.raft.appliedIndex === leader.tablet.raft.appliedIndex);
+  shareVolume(leader, 2 * MIB);
+  await rig.pass(1_100);
+  expect((await rig.run(leader, put('k', 'v'.repeat(1.5 * MIB)))).outcome).toBe(Outcome.full);
+});
