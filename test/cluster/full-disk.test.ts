@@ -5,7 +5,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
@@ -80,6 +80,15 @@ async function untilWritten(load: Load, count: number): Promise<void> {
 
 /** Of so many characters, which do not compress. */
 const randomText = (length: number): string => randomBytes(length).toString('base64').slice(0, length);
+
+/** A node that sees its disk fill up flushes while it can. */
+function fillAtOnce(node: ClusterNode): Promise<void> {
+  const folder = join(`/proc/${node.pid}/root`, node.dataFolder);
+  const { bavail, bsize } = statfsSync(folder);
+  const length = String(bavail * bsize - 1024 * 1024);
+  if (spawnSync('fallocate', ['-l', length, join(folder, 'taken')]).status !== 0) throw new Error('fallocate failed');
+  return fill(node);
+}
 
 async function metric({ host, ports }: ClusterNode, name: string): Promise<number> {
   const text = await (await fetch(`http://${host}:${ports.admin}/metrics`)).text();
@@ -163,7 +172,7 @@ lane('disks that fill up', () => {
       client = connect();
       // More than LMDB's file has room for, and too little to be flushed before its time.
       await set(500, 240);
-      await Promise.all(running.nodes.map(fill));
+      await Promise.all(running.nodes.map(fillAtOnce));
       const refusal = () =>
         client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
       await poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
