@@ -61,6 +61,10 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     'without a free byte',
     mistake('any-merge-keeps-the-reserve', 'merge-policy.ts', 'lost + loss > facts.spareBytes', 'false'),
   ),
+  inTests(
+    'more room than',
+    mistake('failed-merge-goes-first', 'merger.ts', 'this.#countFailure(inputs);', 'await null;'),
+  ),
   inTests('a writer waits', mistake('writers-stop-at-once', 'merger.ts', 'waited >= 2 ** (over - 1)', 'true')),
   inTests('not joined', mistake('join-piles-up-runs', 'layout.ts', 'before + after > runsMax', 'false')),
   inTests(

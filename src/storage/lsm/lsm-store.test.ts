@@ -204,7 +204,10 @@ describe('disk space', () => {
     await rig.write({ entries: deletions(numbers(1_000, 2_900).filter((number) => number % 20 > 0)) });
     await rig.store.close();
     const before = rig.store.sizeBytes();
-    rig.fillDisk(2_000);
+    rig.onChange = (call, isDone, path) => {
+      const bytes = rig.disk.files.get(path)?.visible.length ?? 0;
+      if (call === 'writeFile' && isDone && bytes > 12_000) throw failure('ENOSPC');
+    };
     rig.mayMerge = true;
     await rig.open();
     for (let time = 0; time < 10; time += 1) await rig.quiet();
@@ -436,4 +439,20 @@ test('a store that is opened for reading stays as it is, with its garbage and wh
   await rig.quiet();
   expect(scanned(store)).toEqual(sorted(rig.expected));
   expect(rig.onChange).not.toHaveBeenCalled();
+});
+
+test('a store can be read until the merge that delays its closing has ended', async () => {
+  const rig = await loaded(100);
+  let goOn = (): void => undefined;
+  const held = new Promise<void>((resolve) => {
+    goOn = resolve;
+  });
+  rig.onChange = (call) => (call === 'remove' ? held : undefined);
+  await rig.write({ entries: puts(numbers(0, 100)) });
+  await rig.merged();
+  const closed = rig.store.close();
+  await rig.merged();
+  expect(scanned(rig.store)).toHaveLength(100);
+  goOn();
+  await closed;
 });

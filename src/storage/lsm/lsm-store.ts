@@ -319,8 +319,9 @@ export class LsmStore implements OrderedStore {
 
   async close(): Promise<void> {
     await this.#writing?.catch(() => undefined);
-    this.#isClosed = true;
     await this.#merger.stop();
+    assert(this.#writing === null, 'no write begins while a store closes');
+    this.#isClosed = true;
     await this.#options.runner.close();
     this.#files.close();
   }

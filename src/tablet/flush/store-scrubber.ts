@@ -78,7 +78,10 @@ export class StoreScrubber {
     for (const range of store.damaged) this.#planHealing(range);
     store.watchDamage?.((range) => {
       if (this.#isStopped) return;
-      logger.warn({ from: hexOf(range.lo), to: hexOf(range.hi) }, 'a merge could not read some keys; they are checked');
+      logger.warn(
+        { from: hexOf(range.lo), to: hexOf(range.hi) },
+        'some stored keys could not be read; they are checked',
+      );
       if (!this.#suspects.some(({ hi }) => hi === range.hi)) this.#suspects.push(range);
       this.#plan(0);
     });
