@@ -28,7 +28,7 @@ export const manyKeys: Part = {
     const space = (name: string, when: string) => ({
       name,
       title: `files / keys and values, ${when}`,
-      rounds: sides.map((side) => [storeBytes(side) / (keys * (KEY_BYTES + DOCUMENT.length))]),
+      rounds: sides.map((side) => [filesShare(side, keys)]),
     });
     const lastTenth = Math.floor(keys * 0.9);
     await inTurns(sides, 1, (side) => load(side, 0, lastTenth));
@@ -61,8 +61,13 @@ const WRITE_FIGURES = {
   device_bytes: 'device bytes of one copy for an overwrite',
   cpu_us: 'CPU of all servers for an overwrite, µs',
   p99_ms: '99th percentile of a pipeline of overwrites, ms',
+  files: 'files / keys and values, as the overwrites end',
 } as const;
 type WriteFigure = keyof typeof WRITE_FIGURES;
+
+function filesShare(side: Side, keys: number): number {
+  return storeBytes(side) / (keys * (KEY_BYTES + DOCUMENT.length));
+}
 
 async function load({ subject }: Side, firstKey: number, end: number): Promise<number> {
   const plan = await planFor(subject, pointOf(true, PIPELINE), end);
@@ -73,20 +78,23 @@ async function load({ subject }: Side, firstKey: number, end: number): Promise<n
 
 /** Bytes and CPU include the flushes and merges that follow. */
 async function overwrite(
-  { subject, folder }: Side,
+  side: Side,
   keys: number,
   seconds: number,
 ): Promise<Record<WriteFigure | 'operations', number>> {
+  const { subject, folder } = side;
   const used = () => ({ bytes: deviceBytesWritten(folder), cpu_ms: sum(subject.pids.map(cpuOf_ms)) });
   const plan = await planFor(subject, pointOf(true, PIPELINE), keys);
   const before = used();
   const { operations, opsPerSecond, p99_us } = checked(
     await runLoad({ ...plan, seed: freshSeed() }, { warmup_ms: 0, window_ms: seconds * 1_000 }),
   );
+  const files = filesShare(side, keys);
   await subject.untilQuiet();
   const after = used();
   return {
     operations,
+    files,
     rate: opsPerSecond,
     device_bytes: (after.bytes - before.bytes) / operations / COPIES,
     cpu_us: ((after.cpu_ms - before.cpu_ms) * 1_000) / operations,
