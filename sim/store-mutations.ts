@@ -52,7 +52,7 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('skip-passes-newer-entries', 'merged-runs.ts', 'current.skip(end, most)', 'current.skip(this.#hi, most)'),
   inTests(
     'lack of descriptors',
-    mistake('store-fails-without-descriptors', 'patience.ts', 'attempts === ATTEMPTS_MAX', 'attempts === 1'),
+    mistake('store-fails-without-descriptors', 'descriptor-retry.ts', 'attempts === ATTEMPTS_MAX', 'attempts === 1'),
     'src/storage/lsm/lsm-store.property.test.ts',
   ),
   inTests('without a free byte', mistake('reserve-is-not-held', 'reserve.ts', '? 0 : bytes;', '? 0 : 0;')),

@@ -25,7 +25,7 @@ import { RECORDS_FIRST, type StoredFile, type Stripe, withFlushed, withoutCovere
 import { Merger, type StoreSizes } from './merger.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
-import { type Patience, patienceOf } from './patience.ts';
+import { type Retry, descriptorRetry } from './descriptor-retry.ts';
 import { Reserve } from './reserve.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
@@ -81,15 +81,15 @@ export class LsmStore implements OrderedStore {
   readonly #merger: Merger;
   readonly #scrub: Scrub;
   readonly #reserve: Reserve;
-  readonly #patiently: Patience;
+  readonly #retry: Retry;
   #writing: Promise<void> | null = null;
   #isClosed = false;
 
-  private constructor(options: LsmStoreOptions, state: StoreState, files: OpenFiles, patiently: Patience) {
+  private constructor(options: LsmStoreOptions, state: StoreState, files: OpenFiles, retry: Retry) {
     this.#options = options;
     this.#state = state;
     this.#files = files;
-    this.#patiently = patiently;
+    this.#retry = retry;
     this.#reserve = new Reserve({ ...options, fileBytes: options.sizes.fileBytes, state });
     this.#merger = new Merger({ ...options, state, files, reserve: this.#reserve });
     this.#reader = new StoreReader(state, files, (stripe) => this.#merger.wantClean(stripe));
@@ -101,11 +101,11 @@ export class LsmStore implements OrderedStore {
   static async open(options: LsmStoreOptions): Promise<LsmStore> {
     const { disk, folder, clock } = options;
     const files = new OpenFiles(options);
-    const patiently = patienceOf(clock, () => files.close());
+    const retry = descriptorRetry(clock, () => files.close());
     try {
       if (!options.isReadOnly) await StoreState.prepare(disk, folder);
-      const state = await StoreState.read({ disk, folder, files, patiently }, clock.monotonic_ms());
-      const store = new LsmStore(options, state, files, patiently);
+      const state = await StoreState.read({ disk, folder, files, retry }, clock.monotonic_ms());
+      const store = new LsmStore(options, state, files, retry);
       await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers().then(() => store.#reserve.open()));
       if (!store.isUnchecked) await store.#check();
       void store.#merger.wake();
@@ -178,7 +178,7 @@ export class LsmStore implements OrderedStore {
       layers: [changes instanceof TableChanges ? changes : inFiles(changes), inFiles(last)],
       records: [...(changes instanceof TableChanges ? [] : changes), ...last].filter(isRecord),
     };
-    this.#writing = this.#patiently(() => this.#write(write, inSteps, mayRest));
+    this.#writing = this.#retry(() => this.#write(write, inSteps, mayRest));
     try {
       await this.#writing;
     } catch (error) {

@@ -10,7 +10,7 @@ import { filesOf, type MergeInput, type Run, type Stripe, withMerged } from './l
 import { depthOf, isCompact, type MergeFacts, planMerge, wantsMerge, writtenBy } from './merge-policy.ts';
 import { mergedRuns } from './new-runs.ts';
 import type { OpenFiles } from './open-files.ts';
-import { isOutOfDescriptors } from './patience.ts';
+import { isOutOfDescriptors } from './descriptor-retry.ts';
 import type { Reserve, Room } from './reserve.ts';
 import { damagedFrom } from './sorted-file.ts';
 import type { StoreState } from './store-state.ts';

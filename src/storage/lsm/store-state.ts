@@ -25,7 +25,7 @@ import {
 } from './layout.ts';
 import { decodeManifest, encodeManifest, MANIFEST_NAME, type Manifest } from './manifest.ts';
 import type { OpenFiles } from './open-files.ts';
-import type { Patience } from './patience.ts';
+import type { Retry } from './descriptor-retry.ts';
 
 const RUN_NAME = /^\d+-\d+\.run$/;
 
@@ -40,7 +40,7 @@ export interface StoreStateOptions {
   readonly disk: Disk;
   readonly folder: string;
   readonly files: OpenFiles;
-  readonly patiently: Patience;
+  readonly retry: Retry;
 }
 
 export class StoreState {
@@ -53,13 +53,13 @@ export class StoreState {
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #files: OpenFiles;
-  readonly #patiently: Patience;
+  readonly #retry: Retry;
   #nextJob: number;
   #stored: Buffer;
   #commits: Promise<unknown> = Promise.resolve();
   #isCommitting = false;
 
-  private constructor({ disk, folder, files, patiently }: StoreStateOptions, stored: Buffer, now_ms: number) {
+  private constructor({ disk, folder, files, retry }: StoreStateOptions, stored: Buffer, now_ms: number) {
     const { stripes, records, nextJob } = decodeManifest(stored, now_ms);
     assertLayout(stripes);
     for (const file of filesOf(stripes).keys()) assertNew(file, nextJob);
@@ -68,7 +68,7 @@ export class StoreState {
     this.#disk = disk;
     this.#folder = folder;
     this.#files = files;
-    this.#patiently = patiently;
+    this.#retry = retry;
     this.#nextJob = nextJob;
     this.#stored = stored;
     this.#measure();
@@ -182,9 +182,9 @@ export class StoreState {
     const path = `${this.#folder}/${MANIFEST_NAME}`;
     this.#isCommitting = true;
     try {
-      await this.#patiently(() => this.#disk.replaceFile(path, stored));
+      await this.#retry(() => this.#disk.replaceFile(path, stored));
     } catch (error) {
-      const found = isDiskFull(error) ? await this.#patiently(() => this.#disk.readFile(path)).catch(() => null) : null;
+      const found = isDiskFull(error) ? await this.#retry(() => this.#disk.readFile(path)).catch(() => null) : null;
       throw found?.equals(this.#stored) ? error : this.fail(error);
     } finally {
       this.#isCommitting = false;
@@ -192,12 +192,12 @@ export class StoreState {
   }
 
   async #removeFilesOf(jobs: readonly number[]): Promise<void> {
-    for (const name of await this.#patiently(() => this.#disk.list(this.#folder)))
+    for (const name of await this.#retry(() => this.#disk.list(this.#folder)))
       if (jobs.some((job) => isFileOf(job, name))) await this.#remove(name);
   }
 
   #remove(name: string): Promise<void> {
-    return this.#patiently(() => this.#disk.remove(`${this.#folder}/${name}`));
+    return this.#retry(() => this.#disk.remove(`${this.#folder}/${name}`));
   }
 
   #measure(): void {

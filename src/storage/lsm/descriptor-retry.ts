@@ -11,10 +11,10 @@ export function isOutOfDescriptors(error: unknown): boolean {
 }
 
 /** `attempt` must be harmless to repeat, wherever it has failed. */
-export type Patience = <T>(attempt: () => Promise<T>) => Promise<T>;
+export type Retry = <T>(attempt: () => Promise<T>) => Promise<T>;
 
 /** `closeOwn` gives up the descriptors that the store keeps open for reads. */
-export function patienceOf(clock: Pick<Clock, 'after'>, closeOwn: () => void): Patience {
+export function descriptorRetry(clock: Pick<Clock, 'after'>, closeOwn: () => void): Retry {
   return async (attempt) => {
     for (let attempts = 1; ; attempts += 1) {
       try {
