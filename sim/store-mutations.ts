@@ -26,6 +26,7 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('range-reaches-beyond-its-run', 'sorted-file.ts', 'clipped(this.index.deleted, run)', 'this.index.deleted'),
   mistake('cut-forgets-newer-runs', 'layout.ts', 'runs: [...parts, output]', 'runs: [output]'),
   mistake('cut-puts-older-runs-on-top', 'layout.ts', 'runs: [...parts, output]', 'runs: [output, ...parts]'),
+  mistake('cut-between-runs-forgets-others', 'layout.ts', 'runs: stripe.runs.flatMap(', 'runs: large.flatMap('),
   mistake('flush-is-cut-without-its-ranges', 'jobs.ts', 'this.#from = end;', 'this.#from = RECORDS_FIRST;'),
   mistake('join-forgets-a-neighbour', 'layout.ts', '[...last.runs, ...stripe.runs]', 'stripe.runs'),
   mistake(
@@ -63,7 +64,7 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   ),
   inTests(
     'more room than',
-    mistake('failed-merge-goes-first', 'merger.ts', 'this.#countFailure(inputs);', 'await null;'),
+    mistake('failed-merge-goes-first', 'merger.ts', 'this.#countFailure(inputs, usableBytes);', 'await null;'),
   ),
   inTests('a writer waits', mistake('writers-stop-at-once', 'merger.ts', 'waited >= 2 ** (over - 1)', 'true')),
   inTests('not joined', mistake('join-piles-up-runs', 'layout.ts', 'before + after > runsMax', 'false')),

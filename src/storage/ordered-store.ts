@@ -73,6 +73,8 @@ export interface OrderedStore extends KeyFinder {
   ): Promise<void>;
   /** What the disk has left. */
   freeBytes?(): Promise<number>;
+  /** While the node is full, all that is deleted is to give its space back, whatever that costs. */
+  wantRoom?(isWanted: boolean): void;
   /** Room within the store that removals have left, and that the disk does not count as free. */
   reusableBytes?(): number;
   /** About what `compact` would give back. */

@@ -187,6 +187,28 @@ function partOf(run: Run, bounds: KeyRange, share: number): Run | null {
 }
 
 /**
+ * Cuts stripes between their runs of `bytes` or more that do not overlap. Keys that come in order, as those of a snapshot do, so need no
+ * merge, and none that needs room for all of them. Not during a merge.
+ */
+export function withCuts(stripes: readonly Stripe[], bytes: number): readonly Stripe[] {
+  const cut = stripes.flatMap((stripe) => {
+    const large = stripe.runs.filter((run) => weightOf(run) >= bytes).sort((a, b) => (a.lo < b.lo ? -1 : 1));
+    const bounds = [stripe.lo];
+    let end = large[0]?.hi ?? '';
+    for (const { lo, hi } of large) {
+      if (lo >= end) bounds.push(lo);
+      if (hi > end) end = hi;
+    }
+    if (bounds.length === 1) return stripe;
+    return bounds.map((lo, at): Stripe => {
+      const piece = { lo, hi: bounds[at + 1] ?? stripe.hi };
+      return { ...stripe, ...piece, runs: stripe.runs.flatMap((run) => partOf(run, piece, 1 / bounds.length) ?? []) };
+    });
+  });
+  return cut.length === stripes.length ? stripes : cut;
+}
+
+/**
  * Makes one stripe of neighbours that together hold less than `bytes` in at most `runsMax` runs, and of an empty one and the next. Not
  * during a merge.
  */

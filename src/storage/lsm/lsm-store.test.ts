@@ -4,6 +4,8 @@ import { StorageVersionError, StoreFullError, StoreWriteError } from '../errors.
 import { commonKey, rangeOfKey, storeChange } from '../ordered-store.ts';
 import { saltOf, sealBlock } from './block.ts';
 import { RECORDS_FIRST, withJoined } from './layout.ts';
+import { LocalRunner } from './local-runner.ts';
+import { giveUpReserve } from './reserve.ts';
 import {
   type Change,
   FOLDER,
@@ -214,6 +216,57 @@ describe('disk space', () => {
     expect(rig.store.sizeBytes()).toBeLessThan(0.7 * before);
   });
 
+  test('a merge that keeps finding no room is tried ever more seldom', async () => {
+    const rig = await loaded(100);
+    rig.mayMerge = false;
+    await rig.write({ entries: puts(numbers(0, 100)) });
+    await rig.merged();
+    rig.mayMerge = true;
+    let attempts = 0;
+    rig.onChange = (call, _, path) => {
+      if (call !== 'writeFile' || !path.endsWith('.run')) return;
+      attempts += 1;
+      throw failure('EDQUOT');
+    };
+    for (let second = 0; second < 60; second += 1) await rig.quiet();
+    expect(attempts).toBeLessThan(10);
+    rig.onChange = () => undefined;
+    for (let second = 0; second < 61; second += 1) await rig.quiet();
+    expect(rig.runFiles).toHaveLength(1);
+  });
+
+  test('while the node wants room, a few deletions in each stripe give theirs back', async () => {
+    const rig = await loaded(3_000);
+    await rig.write({ entries: deletions(numbers(0, 150).map((number) => 20 * number)) });
+    await rig.merged();
+    const before = rig.store.sizeBytes();
+    rig.store.wantRoom(true);
+    await rig.merged();
+    expect(before - rig.store.sizeBytes()).toBeGreaterThan(120 * ENTRY_BYTES);
+  });
+
+  test('keys that come in order get their stripes without being written again', async () => {
+    const rig = await new StoreRig(SIZES).open();
+    for (const write of numbers(0, 5)) await rig.write({ entries: puts(numbers(550 * write, 550 * (write + 1))) });
+    await rig.quiet();
+    expect([rig.store.merges, rig.store.stripes.length]).toEqual([0, 10]);
+    expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+  });
+
+  test('runs are merged among themselves where all of their stripe does not fit', async () => {
+    const rig = await loaded(250);
+    rig.mayMerge = false;
+    await rig.write({ entries: puts(numbers(0, 250)) });
+    await rig.write({ entries: puts(numbers(0, 250)) });
+    await rig.write({ entries: puts(numbers(0, 250)) });
+    for (const number of numbers(0, 6)) await rig.write({ entries: puts([number]) });
+    await rig.store.close();
+    rig.mayMerge = true;
+    await rig.open({ freeBytes: async () => 30_000 });
+    await rig.quiet();
+    expect(rig.store.stripes[0]?.runs.length).toBeLessThanOrEqual(SIZES.runsMax);
+  });
+
   test('the size of a range counts no dead versions', async () => {
     const rig = await loaded(6_000);
     await rig.write({ entries: puts(numbers(0, 6_000).filter((number) => number % 2 === 0)) });
@@ -250,6 +303,25 @@ describe('a disk without a free byte', () => {
     await rig.write({ ranges: [between(10, 3_000)], trailer: [[RECORDS_FIRST, 'done']] });
     await rig.merged();
     expect(rig.disk.freeBytes).toBeGreaterThan(2_900 * ENTRY_BYTES);
+  });
+
+  test('a deleted value that is larger than the reserve comes back, although it shares its run', async () => {
+    const rig = await new StoreRig(SIZES).open();
+    await rig.write({ entries: [...puts([1]), [key(2), noise(300_000)]] });
+    rig.fillDisk(10 * SIZES.fileBytes);
+    await rig.store.freeBytes();
+    await rig.merged();
+    rig.fillDisk();
+    await writeWhenRoom(rig, { entries: deletions([2]) });
+    await rig.quiet();
+    expect(rig.disk.freeBytes).toBeGreaterThan(250_000);
+  });
+
+  test('a start gets as much of the reserve as it asks for', async () => {
+    const rig = await filled(3_000);
+    await rig.store.close();
+    await giveUpReserve(rig.disk, FOLDER, 5_000);
+    expect([rig.disk.freeBytes >= 5_000, rig.reserveBytes > SIZES.fileBytes]).toEqual([true, true]);
   });
 
   test('puts do not take the reserve, and it is whole again after a removal', async () => {
@@ -359,6 +431,23 @@ describe('damage', () => {
     rig.store.watchDamage(late);
     const told = [[{ lo: '', hi: RECORDS_FIRST }]];
     expect([early.mock.calls, late.mock.calls]).toEqual([told, told]);
+  });
+
+  test('a file that a deleted range removes under a merge is no damage', async () => {
+    const rig = await loaded(200);
+    const told = vi.fn();
+    const { merge } = LocalRunner.prototype;
+    vi.spyOn(LocalRunner.prototype, 'merge').mockImplementationOnce(async function (this: LocalRunner, ...job) {
+      await rig.merged();
+      await rig.write({ ranges: [between(0, 200)] });
+      return merge.apply(this, job);
+    });
+    await rig.store.close();
+    (await rig.open()).store.watchDamage(told);
+    vi.restoreAllMocks();
+    await rig.write({ entries: puts(numbers(0, 200)) });
+    await rig.quiet();
+    expect([scanned(rig.store), told.mock.calls]).toEqual([[], []]);
   });
 
   test('writes and merges go on above a damaged run, which is kept', async () => {

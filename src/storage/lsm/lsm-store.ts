@@ -19,13 +19,13 @@ import {
 } from '../ordered-store.ts';
 import { TableChanges } from '../overlay/table-changes.ts';
 import { sizeOf } from './changes.ts';
+import { descriptorRetry, type Retry } from './descriptor-retry.ts';
 import type { JobRunner } from './jobs.ts';
 import { clipped, setOf } from './key-ranges.ts';
 import { RECORDS_FIRST, type StoredFile, type Stripe, withFlushed, withoutCovered, worthDeleting } from './layout.ts';
 import { Merger, type StoreSizes } from './merger.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
-import { type Retry, descriptorRetry } from './descriptor-retry.ts';
 import { Reserve } from './reserve.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
@@ -288,6 +288,10 @@ export class LsmStore implements OrderedStore {
     // Others fill the disk and empty it, and only this is asked while nothing is written.
     if (this.#reserve.wants(room)) void this.#merger.wake();
     return room.putBytes;
+  }
+
+  wantRoom(isWanted: boolean): void {
+    this.#merger.wantRoom(isWanted);
   }
 
   watchDamage(listener: (range: KeyRange) => void): void {

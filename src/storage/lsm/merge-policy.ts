@@ -26,6 +26,10 @@ export interface MergeFacts extends Pick<Room, 'usableBytes' | 'spareBytes'> {
   readonly fileBytes: number;
   /** Stripes that were last written before this count as quiet. */
   readonly quietBefore_ms: number;
+  /** Any deletion is worth a merge. */
+  readonly isShort: boolean;
+  /** Their merge has found no room, and nothing has changed since. */
+  readonly resting: Pick<ReadonlySet<Stripe>, 'has'>;
   /** No merge can read these. */
   readonly damaged: Pick<ReadonlySet<Run>, 'has'>;
   /** Stripes whose oldest run is here are to lose all their garbage: somebody has asked for that, or scans pass too much of it. */
@@ -41,19 +45,19 @@ export function planMerge(stripes: readonly Stripe[], facts: MergeFacts): MergeI
   for (const stripe of stripes) {
     const count = countToMerge(stripe, used, facts);
     const { lo, hi, runs } = stripe;
-    if (count === 0) continue;
+    if (count === 0 || facts.resting.has(stripe)) continue;
     const input = { lo, hi, runs: runs.slice(0, count), isFull: count === runs.length };
     const failures = facts.failures.get(runs.at(-1) as Run) ?? 0;
     const loss = writtenBy(input) - freedBy(input, used);
-    // Without a whole reserve, what gives most back goes first.
-    wishes.push({ key: lo, rank: facts.spareBytes > 0 ? -runs.length : loss, failures, loss, input });
+    // When room is short, what gives most back goes first.
+    wishes.push({ key: lo, rank: facts.isShort ? loss : -runs.length, failures, loss, input });
   }
   const chosen: typeof wishes = [];
   let [read, written, lost] = [0, 0, 0];
   for (const wish of wishes.sort((a, b) => a.failures - b.failures || a.rank - b.rank)) {
     if (chosen.length > 0 && wish.failures > 0) break;
     const { input, loss } = wish;
-    if (written + writtenBy(input) > facts.usableBytes) continue;
+    if (written + leastWrittenBy(input) > facts.usableBytes) continue;
     if (lost + loss > facts.spareBytes && !isMuchHidden(input)) continue;
     if (chosen.length > 0 && read + bytesOf(input.runs) > facts.fileBytes) continue;
     chosen.push(wish);
@@ -71,8 +75,19 @@ export function wantsMerge(stripes: readonly Stripe[], facts: MergeFacts): boole
 }
 
 /** About the room that a merge takes while it runs. */
-export function writtenBy({ runs, isFull }: MergeInput): number {
+export function writtenBy({ runs, isFull }: Pick<MergeInput, 'runs' | 'isFull'>): number {
   return Math.max(0, bytesOf(runs) - (isFull ? hiddenBy(runs) : 0));
+}
+
+/** A deletion is reckoned as one of an average entry, but may be that of the largest. */
+function leastWrittenBy(input: Pick<MergeInput, 'runs' | 'isFull'>): number {
+  const { runs, isFull } = input;
+  return writtenBy(input) - (isFull && hiddenBy(runs) > 0 ? largestBelow(runs) : 0);
+}
+
+/** The largest block that the newest run may hide. */
+function largestBelow(runs: readonly Run[]): number {
+  return runs.slice(1).reduce((most, { file }) => Math.max(most, file.largestBytes), 0);
 }
 
 /** What comes back when it has ended. A file that other stripes use stays. */
@@ -110,7 +125,8 @@ function countToMerge(stripe: Stripe, used: ReadonlyMap<StoredFile, number>, fac
   if (isCompact(stripe, used, facts.fileBytes)) return 0;
   const most = mergeable(runs, facts);
   const isQuiet = stripe.written_ms <= facts.quietBefore_ms;
-  if (most === runs.length && needsFullMerge(runs, isQuiet, facts)) return most;
+  const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, facts);
+  if (isFullDue && leastWrittenBy({ runs, isFull: true }) <= facts.usableBytes) return most;
   const runsMax = most > facts.runsMax ? facts.runsMax * runsFactorOf(runs) : facts.runsMax;
   if (most <= runsMax)
     return isQuiet ? runs.slice(0, most).findLastIndex((run) => pinsFile(run, used, facts.fileBytes)) + 1 : 0;
@@ -120,16 +136,15 @@ function countToMerge(stripe: Stripe, used: ReadonlyMap<StoredFile, number>, fac
 }
 
 function needsFullMerge(runs: readonly Run[], isQuiet: boolean, facts: MergeFacts): boolean {
-  const { wanted, fileBytes, spareBytes } = facts;
+  const { wanted, fileBytes, isShort } = facts;
   const oldest = runs.at(-1) as Run;
-  if (wanted.has(oldest) || (spareBytes === 0 && hiddenBy(runs) > 0)) return true;
+  if (wanted.has(oldest) || (isShort && hiddenBy(runs) > 0)) return true;
   const newer = runs.slice(0, -1);
   const garbage = bytesOf(newer) + hiddenBy(runs);
   if (!isQuiet) return garbage >= Math.max(GARBAGE_SHARE * oldest.bytes, SMALL_PART * fileBytes);
   // Each change may hide one of the largest values.
-  const largest = runs.slice(1).reduce((most, { file }) => Math.max(most, file.largestBytes), 0);
   const changes = newer.reduce((sum, { entries }) => sum + entries, 0);
-  return Math.max(garbage, changes * largest) >= QUIET_GARBAGE_SHARE * oldest.bytes;
+  return Math.max(garbage, changes * largestBelow(runs)) >= QUIET_GARBAGE_SHARE * oldest.bytes;
 }
 
 /** Above a damaged run no merge cuts the stripe, so large runs are left as they are. */

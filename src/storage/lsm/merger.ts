@@ -4,13 +4,13 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { isDiskFull, StoreDamagedError } from '../errors.ts';
 import type { KeyRange } from '../ordered-store.ts';
+import { isOutOfDescriptors } from './descriptor-retry.ts';
 import type { JobRunner } from './jobs.ts';
 import { overlapping } from './key-ranges.ts';
-import { filesOf, type MergeInput, type Run, type Stripe, withMerged } from './layout.ts';
+import { filesOf, type MergeInput, type Run, type Stripe, withCuts, withJoined, withMerged } from './layout.ts';
 import { depthOf, isCompact, type MergeFacts, planMerge, wantsMerge, writtenBy } from './merge-policy.ts';
 import { mergedRuns } from './new-runs.ts';
 import type { OpenFiles } from './open-files.ts';
-import { isOutOfDescriptors } from './descriptor-retry.ts';
 import type { Reserve, Room } from './reserve.ts';
 import { damagedFrom } from './sorted-file.ts';
 import type { StoreState } from './store-state.ts';
@@ -21,10 +21,15 @@ const SLOW_DEPTH = 2;
 const STALL_DEPTH = 3;
 /** Neighbours that hold less than this part of a file become one stripe. */
 const JOINED_PART = 1 / 4;
-/** With room for fewer files than this, garbage does not wait until its stripe is quiet. */
-const PRESSED_FILES = 8;
+/** Runs of this part of a file get stripes of their own, where they do not overlap. */
+const CUT_PART = 1 / 2;
+/** With less room than an eighth of the store, within so many files, garbage does not wait until its stripe is quiet. */
+const PRESSED_PART = 1 / 8;
+const PRESSED_FILES = { min: 8, max: 64 };
 const DAMAGED_QUIETS = 4;
 const RETRY_MS = 1_000;
+/** A merge that finds no room again and again waits twice as long each time, up to this. */
+const RETRY_MS_MAX = 60_000;
 const ENDLESS: Room = { freeBytes: Infinity, usableBytes: Infinity, spareBytes: Infinity, putBytes: Infinity };
 
 export interface StoreSizes {
@@ -60,6 +65,9 @@ export class Merger {
     },
   };
   readonly #failures = new WeakMap<Run, number>();
+  /** Until when, unless the disk has more than so much room. A stripe that changes is another object. */
+  readonly #resting = new WeakMap<Stripe, { readonly until_ms: number; readonly usableBytes: number }>();
+  #isRoomWanted = false;
   readonly #wanted = new WeakSet<Run>();
   /** The merge under way, or the look for one. It resolves with whether there was one. */
   #turn: Promise<boolean> | null = null;
@@ -89,6 +97,12 @@ export class Merger {
     if (oldest === undefined || this.#wanted.has(oldest)) return;
     this.#wanted.add(oldest);
     void this.wake();
+  }
+
+  wantRoom(isWanted: boolean): void {
+    const isNew = isWanted && !this.#isRoomWanted;
+    this.#isRoomWanted = isWanted;
+    if (isNew) void this.wake();
   }
 
   /** `listener` hears of each stripe that a merge could not read, before this call too. */
@@ -159,7 +173,13 @@ export class Merger {
     this.#isStale = false;
     if (!isOver()) await reserve.adjust();
     const room = await reserve.room();
-    await state.joinStripes(JOINED_PART * sizes.fileBytes, SLOW_DEPTH * sizes.runsMax);
+    await state.moveBounds((stripes) =>
+      withJoined(
+        withCuts(stripes, CUT_PART * sizes.fileBytes),
+        JOINED_PART * sizes.fileBytes,
+        SLOW_DEPTH * sizes.runsMax,
+      ),
+    );
     const inputs = isOver() ? [] : planMerge(state.stripes, this.#facts(room));
     const hasMerged = inputs.length > 0 && (await this.#merge(inputs, room));
     // What a merge has borrowed in vain is not left to others.
@@ -182,14 +202,23 @@ export class Merger {
   }
 
   #facts({ freeBytes, usableBytes, spareBytes }: Room): MergeFacts {
-    const { clock, sizes } = this.#options;
-    const isPressed = freeBytes < PRESSED_FILES * sizes.fileBytes;
-    const quietBefore_ms = isPressed ? Number.POSITIVE_INFINITY : clock.monotonic_ms() - sizes.quiet_ms;
+    const { clock, sizes, state } = this.#options;
+    const { fileBytes } = sizes;
+    const now_ms = clock.monotonic_ms();
+    const pressedBytes = Math.min(PRESSED_PART * state.bytes, PRESSED_FILES.max * fileBytes);
+    const isPressed = this.#isRoomWanted || freeBytes < Math.max(pressedBytes, PRESSED_FILES.min * fileBytes);
+    const quietBefore_ms = isPressed ? Number.POSITIVE_INFINITY : now_ms - sizes.quiet_ms;
+    const isResting = (stripe: Stripe): boolean => {
+      const rest = this.#compactions === 0 ? this.#resting.get(stripe) : undefined;
+      return rest !== undefined && now_ms < rest.until_ms && usableBytes <= rest.usableBytes + fileBytes / 8;
+    };
     return {
       ...sizes,
       usableBytes,
       spareBytes,
       quietBefore_ms,
+      isShort: this.#isRoomWanted || spareBytes === 0,
+      resting: { has: isResting },
       damaged: this.#damaged,
       wanted: this.#wanted,
       failures: this.#failures,
@@ -197,7 +226,7 @@ export class Merger {
   }
 
   /** False when it is no use to go on at once. */
-  async #merge(inputs: readonly MergeInput[], { freeBytes }: Room): Promise<boolean> {
+  async #merge(inputs: readonly MergeInput[], { freeBytes, usableBytes }: Room): Promise<boolean> {
     const { folder, sizes, state, files, runner, reserve } = this.#options;
     const mayRest = (): boolean => {
       if (this.#isStopped) throw new Error('the store is closed');
@@ -218,16 +247,22 @@ export class Merger {
     } catch (error) {
       if (error instanceof AssertionError) throw error;
       if (error instanceof StoreDamagedError && this.#markDamaged(inputs, error)) return true;
-      if (isDiskFull(error)) this.#countFailure(inputs);
+      if (isDiskFull(error)) this.#countFailure(inputs, usableBytes);
       else if (!this.#isStopped && !isOutOfDescriptors(error)) state.fail(error);
       return false;
     }
   }
 
-  #countFailure(inputs: readonly MergeInput[]): void {
+  #countFailure(inputs: readonly MergeInput[], usableBytes: number): void {
+    const { state, clock } = this.#options;
     for (const input of inputs) {
-      const oldest = overlapping(this.#options.state.stripes, input)[0]?.runs.at(-1);
-      if (oldest !== undefined) this.#failures.set(oldest, (this.#failures.get(oldest) ?? 0) + 1);
+      const stripe = overlapping(state.stripes, input)[0] as Stripe;
+      const oldest = stripe.runs.at(-1);
+      if (oldest === undefined) continue;
+      const before = this.#failures.get(oldest) ?? 0;
+      this.#failures.set(oldest, before + 1);
+      const rest_ms = Math.min(RETRY_MS_MAX, RETRY_MS * (2 ** before - 1));
+      this.#resting.set(stripe, { until_ms: clock.monotonic_ms() + rest_ms, usableBytes });
     }
   }
 
@@ -239,7 +274,8 @@ export class Merger {
     const hit = inputs.flatMap(({ runs }) => runs).filter(isHit);
     for (const run of hit) this.#damagedAt_ms.set(run, this.#options.clock.monotonic_ms());
     this.#depth = null;
-    for (const { lo, hi, runs } of inputs) if (runs.some(isHit)) this.#onDamage({ lo, hi });
+    // Not for a file that a deleted range has removed meanwhile.
+    for (const { lo, hi, runs } of this.#options.state.stripes) if (runs.some(isHit)) this.#onDamage({ lo, hi });
     return hit.length > 0;
   }
 

@@ -180,6 +180,17 @@ export class Reserve {
   }
 }
 
+/** Before the store is opened: removes pieces until `bytes` more are free. Deletions may have taken the last room, and a start needs some. */
+export async function giveUpReserve(disk: Disk, folder: string, bytes: number): Promise<void> {
+  let left = bytes;
+  for (const name of await disk.list(folder)) {
+    const match = PIECE_NAME.exec(name);
+    if (match === null || left <= 0) continue;
+    await disk.remove(`${folder}/${name}`);
+    left -= Number(match[2]);
+  }
+}
+
 async function isWhole(disk: Disk, { path, bytes }: Piece): Promise<boolean> {
   const file = disk.openToRead(path);
   const last = await file.read(bytes - 1, 1).finally(() => file.close());

@@ -12,6 +12,7 @@ import { assert } from '../../base/assert.ts';
 import type { Disk } from '../../base/disk.ts';
 import { DamagedError, isDiskFull, StoreWriteError } from '../errors.ts';
 import type { ByteKey } from '../ordered-store.ts';
+import type { Retry } from './descriptor-retry.ts';
 import { isFileOf } from './jobs.ts';
 import {
   assertFile,
@@ -21,11 +22,9 @@ import {
   RECORDS_FIRST,
   type StoredFile,
   type Stripe,
-  withJoined,
 } from './layout.ts';
 import { decodeManifest, encodeManifest, MANIFEST_NAME, type Manifest } from './manifest.ts';
 import type { OpenFiles } from './open-files.ts';
-import type { Retry } from './descriptor-retry.ts';
 
 const RUN_NAME = /^\d+-\d+\.run$/;
 
@@ -141,16 +140,16 @@ export class StoreState {
     }
   }
 
-  /** Joins small stripes. That changes no answer, so it waits for the next manifest. Not during a merge. */
-  joinStripes(bytes: number, runsMax: number): Promise<void> {
-    const joined = this.#commits.then(() => {
-      assert(!this.#isCommitting, 'stripes are joined between two manifests');
-      const stripes = withJoined(this.stripes, bytes, runsMax);
+  /** Joins and cuts stripes. That changes no answer, so it waits for the next manifest. Not during a merge. */
+  moveBounds(move: (stripes: readonly Stripe[]) => readonly Stripe[]): Promise<void> {
+    const moved = this.#commits.then(() => {
+      assert(!this.#isCommitting, 'bounds are moved between two manifests');
+      const stripes = move(this.stripes);
       if (stripes !== this.stripes) assertLayout(stripes, this.stripes);
       this.stripes = stripes;
     });
-    this.#commits = joined;
-    return joined;
+    this.#commits = moved;
+    return moved;
   }
 
   fail(cause: unknown): StoreWriteError {
