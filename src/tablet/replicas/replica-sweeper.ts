@@ -96,7 +96,10 @@ export class ReplicaSweeper {
       for (let from = lo; from < hi; ) {
         from = await queue.runWhenRoom(async () => {
           if (isOver()) return hi;
-          const to = store.keyAt(from, hi, TRANSACTIONS_A_PART * STORE_TRANSACTION_CHANGES_MAX) ?? hi;
+          // A migration may have begun meanwhile.
+          const to = store.deletesRanges
+            ? hi
+            : (store.keyAt(from, hi, TRANSACTIONS_A_PART * STORE_TRANSACTION_CHANGES_MAX) ?? hi);
           await store.write([{ lo: from, hi: to }], [], []);
           return to;
         });

@@ -26,7 +26,6 @@ import {
   spareSegmentsOf,
   storeEntryBytesMax,
   UNLIMITED,
-  unclaimedOf,
 } from './ledger.ts';
 import type { RoomWaits } from './room-waits.ts';
 
@@ -146,6 +145,12 @@ export class DiskRoom {
     return this.#logHas(accepted + bytes, leaves) && (leaves !== Leaves.write || this.#reserveHas(accepted + bytes));
   }
 
+  /** Entries that fit one by one may outgrow a segment together. These have to wait for the next batch. */
+  overfillsBatch(bytes: number, accepted: number): boolean {
+    const before = this.#options.wal.openBytes + accepted;
+    return before > 0 && this.#isOversized(before + bytes) && !this.#isOversized(bytes);
+  }
+
   /** The log has no room for votes and terms any more. */
   get isExhausted(): boolean {
     return this.isFull && this.#options.wal.spaceError !== null && !this.#logHas(0, Leaves.vote);
@@ -159,7 +164,8 @@ export class DiskRoom {
   #grantsSegment(): boolean {
     const { segmentBytes } = this.#options.wal;
     const ledger = this.#ledger;
-    if (unclaimedOf(ledger) - segmentBytes < KEPT_PART * reserveOf(ledger)) return false;
+    if (ledger.free_bytes < segmentBytes || balanceOf(ledger) - segmentBytes < KEPT_PART * reserveOf(ledger))
+      return false;
     this.#drawn = {
       ...this.#drawn,
       free_bytes: ledger.free_bytes - segmentBytes,
@@ -214,12 +220,13 @@ export class DiskRoom {
   }
 
   #judge(): void {
-    const { wal, logger, looked, changed } = this.#options;
+    const { wal, store, logger, looked, changed } = this.#options;
     const wasFull = this.isFull;
     this.reason = this.#error?.message ?? this.#shortage();
     const { reason, isFull } = this;
     if (isFull && !wasFull) this.#appendedAtFull = wal.appendedBytes;
     this.#headroom_bytes = balanceOf(this.#drawn) - reserveOf(this.#drawn) * (isFull ? KEPT_PART : 1);
+    store.wantRoom?.(isFull);
     looked();
     if (wasFull === isFull) return;
     if (isFull) logger.error({ reason }, 'no room on the disk: this node takes no writes until there is');

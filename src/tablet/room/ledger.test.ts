@@ -1,7 +1,8 @@
 /** A node whose WAL and store share one volume. */
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { isSpareName } from '../../storage/wal/format.ts';
 import { Outcome, Probe, put, Rig, type Station, turns } from '../host-rig.test-support.ts';
+import { DiskRoom } from './disk-room.ts';
 
 const KIB = 1024;
 const MIB = KIB * KIB;
@@ -95,6 +96,47 @@ it('a store that has taken the volume and has room within takes entries of more 
   await rig.pass(300);
   expect((await rig.run(leader, put('k', 'v'.repeat(1.5 * MIB)))).outcome).toBe(Outcome.done);
   expect(rig.stations.map(({ host }) => host.fullReason)).toEqual(['', '']);
+});
+
+it('a store that has taken the volume and has room within leaves the WAL its segments', async () => {
+  const { rig, station } = await alone();
+  const sizes = { freeBytes: async () => 8 * SEGMENT_BYTES, reusableBytes: () => 99 * MIB, sizeBytes: () => 100 * MIB };
+  Object.assign(station.store, sizes);
+  await rig.pass(300);
+  for (let n = 0; n < 40; n++) {
+    expect((await rig.run(station, put('k', VALUE))).outcome).toBe(Outcome.done);
+    expect(station.wal?.spaceError).toBe(null);
+  }
+});
+
+it('entries that outgrow a segment together are taken one after the other where no larger file has room', async () => {
+  const rig = new Rig(3, { segmentBytes: SEGMENT_BYTES });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  Object.assign(small.store, { freeBytes: async () => 0, reusableBytes: () => 99 * MIB });
+  await rig.pass(300);
+  const room = vi.spyOn(DiskRoom.prototype, 'overfillsBatch');
+  await rig.run(leader, put('a', 'v'.repeat(36 * KIB)));
+  await rig.until(() => small.tablet.raft.appliedIndex === leader.tablet.raft.appliedIndex);
+  const rooms = [...new Set(room.mock.contexts as DiskRoom[])];
+  room.mockRestore();
+  const waits = (accepted: number) => rooms.map((each) => each.overfillsBatch(36 * KIB, accepted)).sort();
+  expect([waits(0), waits(36 * KIB)]).toEqual([
+    [false, false],
+    [false, true],
+  ]);
+});
+
+it('a full node asks its store for room', async () => {
+  const { rig, station } = await alone();
+  const wantRoom = vi.fn();
+  Object.assign(station.store, { wantRoom, capacity: 0 });
+  await rig.pass(1_100);
+  expect(wantRoom).toHaveBeenLastCalledWith(true);
+  station.store.capacity = 99 * MIB;
+  await rig.pass(1_100);
+  expect(wantRoom).toHaveBeenLastCalledWith(false);
 });
 
 it('an entry that needs a WAL file of its own is refused where that has no room, and does not stall the log', async () => {

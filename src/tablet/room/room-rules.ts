@@ -46,8 +46,8 @@ export class RoomRules {
   readonly #options: RoomRulesOptions;
   /** What the tablets were last told of room; empty when that is not the same for all. */
   #judged = '';
-  /** Entries that a full node has accepted since its last turn, which the log does not have yet. */
-  #accepted = { turns: 0, bytes: 0 };
+  /** Entries that the node has accepted since its last turn, which the log does not have yet. */
+  readonly #accepted = { turns: 0, bytes: 0 };
   /** Since when a leader's writes stand still, and where. */
   readonly #stuck = new WeakMap<Tablet, { term: number; commitIndex: LogIndex; since_ms: number; attempts: number }>();
 
@@ -89,11 +89,12 @@ export class RoomRules {
     if (room.isExhausted && !tablet.raft.isLeader) return message.term > tablet.raft.term || message.entries.length > 0;
     if (message.type !== MessageType.append) return false;
     const bytes = bytesOf(message);
-    if (!room.isFull) return !this.#takes(tablet, message, bytes, 0);
+    if (bytes === 0) return false;
     const turns = this.#options.turns();
     const accepted = this.#accepted.turns === turns ? this.#accepted.bytes : 0;
-    if (!this.#takes(tablet, message, bytes, accepted)) return true;
-    this.#accepted = { turns, bytes: accepted + bytes };
+    if (room.overfillsBatch(bytes, accepted) || !this.#takes(tablet, message, bytes, accepted)) return true;
+    this.#accepted.turns = turns;
+    this.#accepted.bytes = accepted + bytes;
     return false;
   }
 
