@@ -19,6 +19,7 @@ import { addressOf, announcedOf, nameOf } from './node-address.ts';
 import { type Life, NodeAdmin } from './node-admin.ts';
 import type { NodeOptions } from './node-api.ts';
 import { assembleNode, type NodeParts } from './node-parts.ts';
+import { makeRoomToStart } from './open-store.ts';
 import { ownAddresses, warnOfOtherFamily } from './own-name.ts';
 import { untilServing } from './postgres-groups.ts';
 import { watchPreferredZone } from './preferred-primary.ts';
@@ -191,6 +192,7 @@ export class NodeLife implements Life {
     if (this.#stopped) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     this.#lock = await lockFolder(dataFolder);
     try {
+      await makeRoomToStart(dataFolder);
       await closeToOthers(dataFolder, this.#log);
       await audit?.open();
       loopDelay.start();

@@ -11,16 +11,31 @@ import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { OpenedStorage, StoreFormat } from '../cluster/membership/cluster-options.ts';
+import { type MigrationRoom, NOTHING_TO_MIGRATE } from '../cluster/membership/migration-room.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
+import { giveUpReserve } from '../storage/lsm/reserve.ts';
 import { VersionedStore } from '../storage/migration/versioned-store.ts';
+import { volumeOf, volumeSpace } from '../storage/volume-space.ts';
+import { reserveOf, UNLIMITED } from '../tablet/room/ledger.ts';
 import { RealClock } from './real-clock.ts';
+import { RealDisk } from './real-disk.ts';
 import { type Opening, storeFolder } from './store-folder.ts';
 
 export const SPARE_FOLDER = 'store.spare';
 
 /** The first cluster version whose nodes keep sorted files. */
 const SORTED_FILES_VERSION = ClusterVersion.v0_5;
+
+/** For the small files that a start replaces. */
+const START_BYTES = 1024 * 1024;
+
+/** On a volume without a free byte, the store's reserve gives some. If that fails, the start says what it lacks. */
+export async function makeRoomToStart(dataFolder: string): Promise<void> {
+  const { free_bytes = START_BYTES } = (await volumeSpace(dataFolder).catch(() => null)) ?? {};
+  if (free_bytes < START_BYTES)
+    await giveUpReserve(new RealDisk(), join(dataFolder, 'store'), START_BYTES - free_bytes).catch(() => undefined);
+}
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, SPARE_FOLDER);
@@ -54,7 +69,7 @@ export async function openStore(
     if (!isReadOnly) await mkdir(folder, { recursive: true, mode: 0o700 });
     const files = storeFolder(folder, logger, opening);
     const store = await VersionedStore.open({ folder: files, clock: new RealClock(), nextTurn, logger, failed });
-    return { store, format: formatOf(store), discardDamaged };
+    return { store, format: formatOf(store, folder), discardDamaged };
   };
   try {
     return await openAsItIs();
@@ -77,10 +92,23 @@ export async function openStore(
   }
 }
 
-function formatOf(store: VersionedStore): StoreFormat {
+function formatOf(store: VersionedStore, folder: string): StoreFormat {
   return {
     useVersion: (clusterVersion) => store.useFormat(clusterVersion >= SORTED_FILES_VERSION),
-    missingBytes: () => store.bytesMissingToMigrate(),
+    room: () => migrationRoom(store, folder),
     migration: () => store.migration,
+  };
+}
+
+/** A node whose migration took the ledger's reserve would refuse writes. */
+async function migrationRoom(store: VersionedStore, folder: string): Promise<MigrationRoom> {
+  const needed_bytes = store.bytesToMigrate;
+  if (needed_bytes === 0) return NOTHING_TO_MIGRATE;
+  const free_bytes = Math.min(await store.freeBytes(), Number.MAX_SAFE_INTEGER);
+  const reserve_bytes = reserveOf({ ...UNLIMITED, free_bytes, used_bytes: store.sizeBytes() });
+  return {
+    volume: await volumeOf(folder),
+    needed_bytes,
+    free_bytes: Math.max(0, Math.floor(free_bytes - reserve_bytes)),
   };
 }

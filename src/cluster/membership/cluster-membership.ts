@@ -20,6 +20,7 @@ import { LeavingDoors } from './leaving-doors.ts';
 import type { LocalNode } from './local-node.ts';
 import { MemberAddresses } from './member-addresses.ts';
 import { MemberLinks } from './member-links.ts';
+import { NOTHING_TO_MIGRATE } from './migration-room.ts';
 import { finishRecovery } from './recovery/recovery-start.ts';
 import { SpareKeeper } from './recovery/spare-keeper.ts';
 import { RemovalWatch } from './removal-watch.ts';
@@ -88,7 +89,7 @@ export class ClusterMembership {
       metadata: group,
       identity: current,
       heldVersion: options.heldVersion,
-      missingBytes: async () => (await node.storage?.format?.missingBytes()) ?? 0,
+      migrationRoom: async () => (await node.storage?.format?.room()) ?? NOTHING_TO_MIGRATE,
       versionOf: (peer) => transport.versionOf(peer),
       epochOf: (peer) => transport.link(peer)?.epoch ?? 0,
       rpc: peers.rpc,

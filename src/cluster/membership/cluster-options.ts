@@ -12,6 +12,7 @@ import type { Wal } from '../../storage/wal/wal.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { ClusterSecret } from '../transport/cluster-secret.ts';
 import type { JoinRequest } from './cluster-messages.ts';
+import type { MigrationRoom } from './migration-room.ts';
 import type { RecoverSections } from './recovery/recovered-metadata.ts';
 import type { Spares } from './recovery/spare-keeper.ts';
 import type { DivideOffline } from './recovery/successors.ts';
@@ -102,8 +103,7 @@ export interface OpenedStorage {
 export interface StoreFormat {
   /** With the version that `node.json` durably has: before the first write, and whenever it may have risen. */
   readonly useVersion: (clusterVersion: number) => Promise<void>;
-  /** How much more free space the node needs for the newest version. */
-  readonly missingBytes: () => Promise<number>;
+  readonly room: () => Promise<MigrationRoom>;
   readonly migration: () => MigrationStatus | null;
 }
 

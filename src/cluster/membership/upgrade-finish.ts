@@ -16,9 +16,10 @@ import { ClusterVersion, lackOfRoom, MAKE_ROOM_TO_MIGRATE, NEWEST_VERSION, relea
 import { delay, type MetadataGroup } from '../metadata/group.ts';
 import type { NodeRecord } from '../metadata/metadata.ts';
 import type { Procedure, Rpc } from '../transport/rpc.ts';
-import type { LackOfRoom, NodeId } from '../view.ts';
+import type { NodeId } from '../view.ts';
 import type { IdentityKeeper } from './identity-keeper.ts';
-import { MISSING_BYTES, type VersionWatch } from './version-watch.ts';
+import { lackingRoom, MIGRATION_ROOM, type MigrationRoom } from './migration-room.ts';
+import type { VersionWatch } from './version-watch.ts';
 
 const ASK_TIMEOUT_MS = 2_000;
 const RAISE_TIMEOUT_MS = 3_000;
@@ -95,12 +96,13 @@ export class UpgradeFinish {
 
   async #refuseUnlessAllAnswer(): Promise<void> {
     const { rpc, version } = this.#options;
-    const lacking: LackOfRoom[] = [];
+    const rooms: (MigrationRoom & { name: string })[] = [];
     const silent = await this.#silentMembers(async ({ id, name }) => {
-      const missing_bytes = await rpc.call(id, MISSING_BYTES, true, ASK_TIMEOUT_MS);
-      if (missing_bytes !== null && missing_bytes > 0) lacking.push({ name, missing_bytes });
-      return missing_bytes;
+      const room = await rpc.call(id, MIGRATION_ROOM, true, ASK_TIMEOUT_MS);
+      if (room !== null) rooms.push({ ...room, name });
+      return room;
     });
+    const lacking = lackingRoom(rooms);
     if (silent.length === 0 && lacking.length === 0) return;
     if (silent.length === 0) throw notFinished(lackOfRoom(lacking), MAKE_ROOM_TO_MIGRATE);
     const causes = silent.map(({ id, name }) => {

@@ -1,13 +1,14 @@
 /** What the cluster version does, for each mix of releases and holds. The watch under test runs on the metadata leader, n1. */
 import { expect, test } from 'vitest';
 import { NEWEST_VERSION } from '../cluster-version.ts';
-import { MISSING_BYTES, VersionWatch, type VersionWatchOptions } from './version-watch.ts';
+import { MIGRATION_ROOM, type MigrationRoom, NOTHING_TO_MIGRATE } from './migration-room.ts';
+import { VersionWatch, type VersionWatchOptions } from './version-watch.ts';
 
 /** `speaks` is 0 for a dead member. Without the option, a release holds its own version. */
 interface Member {
   readonly speaks: number;
   readonly holds?: number;
-  readonly missing_bytes?: number;
+  readonly room?: MigrationRoom;
 }
 
 const NEW = { speaks: NEWEST_VERSION };
@@ -30,9 +31,9 @@ async function settle(version: number, ...members: [Member, ...Member[]]): Promi
     rpc: {
       serve: () => undefined,
       call: async (node: number, procedure: { since: number }) => {
-        const { speaks, holds = speaks, missing_bytes = 0 } = memberOf(node);
+        const { speaks, holds = speaks, room = NOTHING_TO_MIGRATE } = memberOf(node);
         if (speaks < procedure.since) return null;
-        return procedure === MISSING_BYTES ? missing_bytes : holds;
+        return procedure === MIGRATION_ROOM ? room : holds;
       },
     },
     metadata: {
@@ -73,9 +74,16 @@ test('the version rises as far as the lowest hold, and stays there', async () =>
 });
 
 test('the version rises no further than 4 while a member lacks the room to migrate its store', async () => {
-  const watch = await settle(3, NEW, { ...NEW, missing_bytes: 7 });
+  const watch = await settle(3, NEW, { ...NEW, room: { volume: 'a', needed_bytes: 10, free_bytes: 3 } });
   expect(watch.pending).toMatchObject({ from: 4, waitsFor: [], lackingRoom: [{ name: 'n2', missing_bytes: 7 }] });
   expect(watch.isAboutToRise()).toBe(false);
+});
+
+test('members that share a volume need room for all their stores', async () => {
+  const on = (volume: string) => ({ ...NEW, room: { volume, needed_bytes: 10, free_bytes: 15 } });
+  expect((await settle(4, on('a'), on('b'), on('c'))).current).toBe(NEWEST_VERSION);
+  const lackingRoom = ['n2', 'n3'].map((name) => ({ name, missing_bytes: 5 }));
+  expect((await settle(4, on('a'), on('b'), on('b'))).pending).toMatchObject({ from: 4, lackingRoom });
 });
 
 test('a dead member keeps the version where it is', async () => {

@@ -14,6 +14,7 @@ import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata
 import type { Procedure, Rpc } from '../transport/rpc.ts';
 import type { LackOfRoom, NodeId, PendingUpgrade } from '../view.ts';
 import type { Identity } from './identity.ts';
+import { lackingRoom, MIGRATION_ROOM, type MigrationRoom } from './migration-room.ts';
 
 /** The leader may not reach all members that this node reaches, or may have a full disk. */
 const RISE_PATIENCE_MS = 5_000;
@@ -30,14 +31,6 @@ const HELD_VERSION: Procedure<boolean, number> = {
   result: count,
 };
 
-/** How much more free space a member needs to migrate its store. */
-export const MISSING_BYTES: Procedure<boolean, number> = {
-  name: 'version.missing-bytes',
-  since: ClusterVersion.v0_5,
-  argument: flag,
-  result: count,
-};
-
 export interface VersionWatchOptions {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -45,7 +38,7 @@ export interface VersionWatchOptions {
   readonly metadata: MetadataGroup;
   readonly identity: () => Identity;
   readonly heldVersion: number | undefined;
-  readonly missingBytes: () => Promise<number>;
+  readonly migrationRoom: () => Promise<MigrationRoom>;
   /** The newest version that a peer speaks; 0 while it is not connected. */
   readonly versionOf: (node: NodeId) => number;
   /** The life of a peer that is, or was last, connected. */
@@ -59,7 +52,7 @@ export class VersionWatch {
   readonly #heldVersion: number;
   readonly #holds = new Map<NodeId, { readonly epoch: number; readonly version: number }>();
   readonly #asking = new Set<NodeId>();
-  readonly #rooms = new Map<NodeId, { readonly at_ms: number; readonly missing_bytes: number }>();
+  readonly #rooms = new Map<NodeId, MigrationRoom & { readonly at_ms: number; readonly name: string }>();
   readonly #askingForRoom = new Set<NodeId>();
   #isWriting = false;
   #hasToldOfEnd = false;
@@ -70,7 +63,7 @@ export class VersionWatch {
     this.#options = options;
     this.#heldVersion = options.heldVersion ?? NEWEST_VERSION;
     options.rpc.serve(HELD_VERSION, () => this.#heldVersion);
-    options.rpc.serve(MISSING_BYTES, options.missingBytes);
+    options.rpc.serve(MIGRATION_ROOM, options.migrationRoom);
   }
 
   /** After a restart, the identity may know more than the metadata that has been applied so far. */
@@ -89,16 +82,13 @@ export class VersionWatch {
     const members = [...this.#options.metadata.state.nodes.values()];
     const namesOf = (isMeant: (node: NodeId) => boolean): string[] =>
       members.filter(({ id }) => isMeant(id)).map(({ name }) => name);
-    const lackingRoom = members.flatMap(({ id, name }): LackOfRoom[] => {
-      const missing_bytes = this.#rooms.get(id)?.missing_bytes ?? 0;
-      return missing_bytes > 0 ? [{ name, missing_bytes }] : [];
-    });
+    const lacking = this.#lacking();
     return {
       from,
       waitsFor: namesOf((node) => this.spokenBy(node) <= from),
       older: namesOf((node) => this.spokenBy(node) > 0 && this.spokenBy(node) < NEWEST_VERSION),
       heldBy: namesOf((node) => this.#heldBy(node) === from),
-      ...(lackingRoom.length > 0 && { lackingRoom }),
+      ...(lacking.length > 0 && { lackingRoom: lacking }),
     };
   }
 
@@ -179,7 +169,7 @@ export class VersionWatch {
     if (spoken < HELD_VERSION.since) return spoken;
     const room = this.#rooms.get(node);
     const isKnown = room !== undefined && this.#options.clock.monotonic_ms() - room.at_ms < ROOM_AGE_MS_MAX;
-    const hasRoom = isKnown ? room.missing_bytes === 0 : untold > 0;
+    const hasRoom = isKnown ? !this.#lacking().some(({ name }) => name === room.name) : untold > 0;
     return Math.min(spoken, this.#heldBy(node) ?? untold, hasRoom ? NEWEST_VERSION : ClusterVersion.v0_4);
   }
 
@@ -209,18 +199,23 @@ export class VersionWatch {
     changed();
   }
 
-  async #askForRoom({ id }: NodeRecord): Promise<void> {
+  #lacking(): LackOfRoom[] {
+    return lackingRoom([...this.#options.metadata.state.nodes.keys()].flatMap((node) => this.#rooms.get(node) ?? []));
+  }
+
+  async #askForRoom({ id, name }: NodeRecord): Promise<void> {
     const { rpc, clock, changed } = this.#options;
     const known = this.#rooms.get(id);
     const at_ms = clock.monotonic_ms();
     if (this.#askingForRoom.has(id) || (known !== undefined && at_ms - known.at_ms < ROOM_INTERVAL_MS)) return;
     this.#askingForRoom.add(id);
-    const missing_bytes = await rpc.call(id, MISSING_BYTES, true, ASK_TIMEOUT_MS);
+    const room = await rpc.call(id, MIGRATION_ROOM, true, ASK_TIMEOUT_MS);
     this.#askingForRoom.delete(id);
-    if (missing_bytes === null) this.#rooms.delete(id);
-    else this.#rooms.set(id, { at_ms, missing_bytes });
-    // A new view costs the doors their caches, and the number changes with every write.
-    if ((missing_bytes ?? 0) > 0 !== (known?.missing_bytes ?? 0) > 0) changed();
+    const before = this.#lacking().length;
+    if (room === null) this.#rooms.delete(id);
+    else this.#rooms.set(id, { ...room, at_ms, name });
+    // A new view costs the doors their caches, and the numbers change with every write.
+    if (this.#lacking().length !== before) changed();
   }
 }
 

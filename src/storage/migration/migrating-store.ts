@@ -36,6 +36,10 @@ const TURN_BYTES = threshold('storage.migration-turn-bytes', 1024 * 1024, 1_024)
 const ENTRY_COST_BYTES = 2_048;
 /** On a full disk, so many deletions are tried at a time. */
 const DELETIONS_A_STEP = 4_096;
+/** About 2 ms of the serving thread. */
+const LOOKUPS_A_TURN = 200;
+/** What is left to copy counts as nothing, beside an old file that is so many times larger. */
+const LAST_PART = 100;
 /** With so many, the old file is given up as a whole, as it is when it is opened. */
 const DAMAGED_KEYS_MAX = 1_000;
 /** The migration's own keys, which nobody else sees or deletes. */
@@ -70,7 +74,8 @@ export class MigratingStore implements OrderedStore {
     this.#nextTurn = nextTurn;
     this.isUnchecked = sorted.isUnchecked === true;
     const inOld = file?.damaged.filter(({ lo }) => this.#isOnlyOld(lo)) ?? [];
-    this.damaged = [...this.#damageOf(sorted.damaged, { lo: '', hi: END }), ...inOld];
+    // A node that has no peers does not start with known damage, so what an earlier life has found is left to the scrub.
+    this.damaged = this.isUnchecked ? inOld : [...this.#damageOf(sorted.damaged, { lo: '', hi: END }), ...inOld];
   }
 
   get progress(): Progress {
@@ -122,6 +127,34 @@ export class MigratingStore implements OrderedStore {
   }
 
   count(lo: ByteKey, hi: ByteKey): number {
+    let count = 0;
+    for (const piece of this.#piecesOf(lo, hi)) count += this.#countIn(piece);
+    return count;
+  }
+
+  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
+    let left = index;
+    for (const piece of this.#piecesOf(lo, hi)) {
+      const found = this.#keyIn(piece, left);
+      if (found !== undefined) return found;
+      left -= this.#countIn(piece);
+    }
+    return undefined;
+  }
+
+  /** A stream or a queue is in the sorted files up to the cursor and from its first new entry on, and between them in the old file. */
+  *#piecesOf(lo: ByteKey, hi: ByteKey): Generator<KeyRange> {
+    const { cursor } = this.progress;
+    if (lo >= hi) return;
+    if (hi > MARKS.lo || hi <= cursor) return yield { lo, hi };
+    if (lo < cursor) yield { lo, hi: cursor };
+    const from = lo < cursor ? cursor : lo;
+    const firstNew = this.sorted.firstKey(from, hi);
+    yield* this.#old.partsOf({ lo: from, hi: firstNew ?? hi });
+    if (firstNew !== undefined) yield { lo: firstNew, hi };
+  }
+
+  #countIn({ lo, hi }: KeyRange): number {
     const only = this.#onlyStoreOf({ lo, hi });
     if (only !== null) return only.count(lo, hi);
     let count = 0;
@@ -129,7 +162,7 @@ export class MigratingStore implements OrderedStore {
     return count;
   }
 
-  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
+  #keyIn({ lo, hi }: KeyRange, index: number): ByteKey | undefined {
     const only = this.#onlyStoreOf({ lo, hi });
     if (only !== null) return only.keyAt(lo, hi, index);
     let found: ByteKey | undefined;
@@ -171,11 +204,14 @@ export class MigratingStore implements OrderedStore {
   async #deleteOnly(ranges: readonly KeyRange[], changes: readonly StoreChange[]): Promise<void> {
     const hasKeys = ({ lo, hi }: KeyRange): boolean => this.firstKey(lo, hi) !== undefined;
     const deleted = ranges.filter(hasKeys);
-    const deletions = changes.filter(({ key, source }) => source === null && hasKeys(rangeOfKey(key)));
     if (deleted.length > 0) await this.#change(deleted, [], [], []);
-    for (let at = 0; at < deletions.length; at += DELETIONS_A_STEP) {
-      const some = deletions.slice(at, at + DELETIONS_A_STEP);
+    let some: StoreChange[] = [];
+    for (const [at, change] of changes.entries()) {
+      if (at % LOOKUPS_A_TURN === 0) await this.#nextTurn();
+      if (change.source === null && hasKeys(rangeOfKey(change.key))) some.push(change);
+      if (some.length === 0 || (some.length < DELETIONS_A_STEP && at < changes.length - 1)) continue;
       await this.#change([], some, [], some);
+      some = [];
     }
   }
 
@@ -189,8 +225,11 @@ export class MigratingStore implements OrderedStore {
   ): Promise<void> {
     const old = this.#old;
     const { file, progress } = old;
-    const deletions = all.flatMap(({ key, source }) => (source === null ? [rangeOfKey(key)] : []));
-    const deleted = [...ranges, ...deletions].flatMap((range) => [...old.partsOf(range)]);
+    const deleted = ranges.flatMap((range) => [...old.partsOf(range)]);
+    for (const [at, { key, source }] of all.entries()) {
+      if (source === null) deleted.push(...old.partsOf(rangeOfKey(key)));
+      if (at % DELETIONS_A_STEP === DELETIONS_A_STEP - 1) await this.#nextTurn();
+    }
     deleted.sort((a, b) => (a.lo < b.lo ? -1 : 1));
     const marks = file === null ? { keys: [], ranges: [] } : await marksFor(deleted, file, this.#nextTurn);
     const damaged = stillDamaged(progress.damaged, ranges, all);
@@ -231,9 +270,7 @@ export class MigratingStore implements OrderedStore {
       else newer.add(key);
     });
     if (copies.length > 0) {
-      const bytes = copies.reduce((sum, { key, to }) => sum + key.length + to, spared_bytes);
-      if (bytes > (await this.freeBytes())) throw new StoreFullError('that is being migrated', bytes);
-      await this.sorted.write([], copies, [progressRecord(progress)]);
+      await this.#storeCopies(copies, file, spared_bytes);
       await this.#readBack(sound, newer).catch(async (error: unknown) => {
         // Without marks, so that the old file counts again.
         const removals = copies.map(({ key }) => [key, null] as const);
@@ -242,6 +279,18 @@ export class MigratingStore implements OrderedStore {
       });
     }
     old.progress = { ...progress, cursor: range.hi, passed, damaged };
+  }
+
+  /** The end gives the whole old file back. So a migration that can reach it spares nothing, and its last bit may use the store's reserve. */
+  async #storeCopies(copies: readonly StoreChange[], file: OldStore, spared_bytes: number): Promise<void> {
+    const record = progressRecord(this.progress);
+    const bytes = copies.reduce((sum, { key, to }) => sum + key.length + to, spared_bytes);
+    const free_bytes = await this.freeBytes();
+    if (bytes <= free_bytes) return this.sorted.write([], copies, [record]);
+    const left_bytes = await file.estimateBytes([...this.#old.partsOf({ lo: '', hi: END })]);
+    if (left_bytes > Math.max(free_bytes, file.sizeBytes() / LAST_PART))
+      throw new StoreFullError('that is being migrated', bytes);
+    return this.sorted.write([], [], [...copies.map(({ key, source }) => [key, source] as const), record]);
   }
 
   /** A fault in writing would hit all replicas alike, and the old file is the last copy that it cannot have touched. */
@@ -310,6 +359,10 @@ export class MigratingStore implements OrderedStore {
 
   async freeBytes(): Promise<number> {
     return (await this.sorted.freeBytes?.()) ?? Number.POSITIVE_INFINITY;
+  }
+
+  wantRoom(isWanted: boolean): void {
+    this.sorted.wantRoom?.(isWanted);
   }
 
   sizeBytes(): number {

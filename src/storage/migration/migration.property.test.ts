@@ -4,6 +4,7 @@ import { silentLogger } from '../../base/log.ts';
 import { Prng } from '../../base/prng.ts';
 import { shrinkThresholds } from '../../base/thresholds.ts';
 import { DamagedError, StoreDamagedError, StoreFullError } from '../errors.ts';
+import { RECORDS_FIRST } from '../lsm/layout.ts';
 import {
   ALL,
   after,
@@ -22,11 +23,15 @@ import {
 import { MemoryDisk } from '../memory-disk.test-support.ts';
 import { MemoryStore } from '../memory-store.test-support.ts';
 import { type ByteKey, KEY_BYTES_MAX, rangeOfKey, type ScrubbedPart, storeChange } from '../ordered-store.ts';
+import { MigratingStore } from './migrating-store.ts';
 import type { OldStore } from './old-store.ts';
 import { END } from './progress.ts';
 import { VersionedStore } from './versioned-store.ts';
 
-afterEach(() => shrinkThresholds(null));
+afterEach(() => {
+  shrinkThresholds(null);
+  vi.restoreAllMocks();
+});
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
@@ -61,6 +66,8 @@ class Rig {
   expected: Contents = new Map();
   readonly failures: Error[] = [];
   nextTurn = (): Promise<void> => Promise.resolve();
+  checkedBytesMax = Number.POSITIVE_INFINITY;
+  readonly rests_ms: number[] = [];
 
   constructor(old: OldFile | null = new OldFile(), disk = new MemoryDisk()) {
     this.old = old;
@@ -69,7 +76,8 @@ class Rig {
 
   async open(): Promise<this> {
     const { files } = this;
-    const after = (_: number, callback: () => void) => {
+    const after = (delay_ms: number, callback: () => void) => {
+      this.rests_ms.push(delay_ms);
       const immediate = setImmediate(callback);
       return { cancel: () => clearImmediate(immediate) };
     };
@@ -83,9 +91,9 @@ class Rig {
           this.old = null;
           await files.onChange('remove', true, 'old');
         },
-        openSorted: async () => (await files.open()).store,
+        openSorted: async () => (await files.open({ checkedBytesMax: this.checkedBytesMax })).store,
       },
-      clock: { monotonic_ms: () => 0, after },
+      clock: { monotonic_ms: () => files.now_ms, after },
       nextTurn: () => this.nextTurn(),
       logger: silentLogger,
       failed: (error) => this.failures.push(error),
@@ -302,6 +310,120 @@ test('without room it waits and says so, deletions go on, and so does it once th
   rig.files.disk.capacity = Number.POSITIVE_INFINITY;
   freeBytes.mockRestore();
   await rig.expectMigrated();
+});
+
+test('it does not begin without room to end, and ends without room once nearly all is deleted', async () => {
+  const rig = await rigWith(elements(100, 'x'.repeat(100)));
+  const old = Object.assign(rig.old as OldFile, { sizeBytes: () => 1e9, steps: 0 });
+  const freeBytes = vi.spyOn(old, 'freeBytes').mockResolvedValue(5e8);
+  await rig.store.useFormat(true);
+  await rig.until(() => rig.store.migration?.problem !== undefined);
+  expect(rig.store.deletesRanges).toBe(false);
+  freeBytes.mockRestore();
+  await rig.begin(0);
+  vi.spyOn(rig.files.store, 'freeBytes').mockResolvedValue(0);
+  await rig.write({ ranges: [{ lo: element(0), hi: element(98) }] });
+  old.steps = Number.POSITIVE_INFINITY;
+  await rig.expectMigrated();
+});
+
+test('deletions on a full disk are looked up in short turns', async () => {
+  const rig = await rigWith(elements(10, 'value'));
+  await rig.begin(0);
+  const lookups = vi.spyOn(MigratingStore.prototype, 'firstKey');
+  let most = 0;
+  rig.nextTurn = async () => {
+    most = Math.max(most, lookups.mock.calls.length);
+    lookups.mockClear();
+  };
+  vi.spyOn(rig.files.store, 'write').mockRejectedValueOnce(new StoreFullError(FOLDER, 1));
+  await expect(rig.write({ entries: elements(1_000, null), inSteps: true })).rejects.toThrow(StoreFullError);
+  await rig.nextTurn();
+  expect([most <= 200, scanned(rig.store)]).toEqual([true, []]);
+  await rig.store.close();
+});
+
+test('no mark stays when the node stops between the last step and the removal of the old file', async () => {
+  const rig = await rigWith(elements(10, 'value'));
+  await rig.begin(0);
+  await rig.write({ entries: [[element(3), null]] });
+  const giveUp = vi.spyOn(MigratingStore.prototype, 'giveUpFile').mockRejectedValue(new Error('the test holds it'));
+  (rig.old as OldFile).steps = 1;
+  await rig.until(() => giveUp.mock.calls.length > 0);
+  await rig.write({ entries: [[element(4), 'new']] });
+  await rig.restart();
+  await rig.expectMigrated();
+});
+
+test('a step does not rest for the time that it has waited for a flush', async () => {
+  const rig = await rigWith(elements(30, 'value'));
+  await rig.begin(0);
+  rig.files.onChange = async () => {
+    rig.files.onChange = () => undefined;
+    (rig.old as OldFile).steps = 1;
+    await rig.until(() => rig.old?.steps === 0);
+    await turn();
+    rig.files.now_ms += 30_000;
+    rig.rests_ms.length = 0;
+    void rig.write({ entries: [[element(2), 'next']] });
+  };
+  await rig.write({ entries: [[element(1), 'slow']] });
+  await rig.until(() => rig.rests_ms.length > 0);
+  expect(rig.rests_ms[0]).toBeLessThan(30_000);
+  await rig.store.close();
+});
+
+test('a stream with old, copied and new entries is counted without reading the old ones', async () => {
+  const rig = await rigWith(elements(300, 'entry'));
+  const old = rig.old as OldFile;
+  await rig.begin(2);
+  await rig.until(() => rig.store.migration?.percent === 8);
+  await rig.write({ ranges: [{ lo: element(0), hi: element(100) }], entries: [[element(300), 'new']] });
+  old.scanned = 0;
+  const answers = [rig.store.count(element(0), element(999)), rig.store.keyAt(element(0), element(999), 200)];
+  expect([...answers, old.scanned]).toEqual([201, element(300), 0]);
+  await rig.store.close();
+});
+
+test('a damaged value that was passed does not keep a large store from opening as sound', async () => {
+  const rig = await rigWith(elements(10, 'value'));
+  rig.old?.rotten.add(element(1));
+  await rig.begin();
+  await rig.until(() => rig.old === null);
+  rig.checkedBytesMax = 0;
+  await rig.restart();
+  const told = vi.fn();
+  rig.store.watchDamage(told);
+  expect([rig.store.damaged, told.mock.calls]).toEqual([[], [[rangeOfKey(element(1))]]]);
+  await rig.store.close();
+});
+
+async function withDamagedMarks(keys: readonly ByteKey[]): Promise<Rig> {
+  const rig = await rigWith([...elements(100, 'value'), ...keys.map((key): Change => [key, 'value'])]);
+  await rig.begin(0);
+  await rig.write({ entries: keys.map((key) => [key, null]) });
+  rig.files.disk.flipBit(rig.files.runFiles.at(-1) as string, 3);
+  return rig;
+}
+
+test('a store is damaged when the mark of a record is', async () => {
+  const rig = await withDamagedMarks([`${RECORDS_FIRST}1`]);
+  await rig.store.close();
+  await expect(rig.open()).rejects.toMatchObject({ cause: expect.any(DamagedError) });
+});
+
+test('damaged marks are no damage once all that they may hide is deleted', async () => {
+  const rig = await withDamagedMarks([element(10), keyOf(1, 1, 'z')]);
+  await rig.write({ ranges: [{ lo: keyOf(0, 1), hi: keyOf(0, 2) }] });
+  await rig.write({ ranges: [{ lo: keyOf(1, 1), hi: keyOf(1, 2) }] });
+  const damaged = [];
+  for (let from: ByteKey | null = ''; from !== null; ) {
+    const part: ScrubbedPart = await rig.store.scrub(from, 1e6);
+    damaged.push(...part.damaged);
+    from = part.next;
+  }
+  expect(damaged).toEqual([]);
+  await rig.store.close();
 });
 
 test('a copy that differs from the old file is taken back', async () => {

@@ -1,5 +1,6 @@
 /** What still counts of the old file: its unmarked keys from the cursor on, and below it those whose values were damaged. */
 import { DamagedError, StoreDamagedError } from '../errors.ts';
+import { RECORDS_FIRST } from '../lsm/layout.ts';
 import { damagedFrom } from '../lsm/sorted-file.ts';
 import { type ByteKey, common, type KeyRange, type OrderedStore, rangeOfKey, type Visitor } from '../ordered-store.ts';
 import { gapsOf, RangeSet } from '../overlay/range-set.ts';
@@ -15,7 +16,7 @@ export class OldKeys {
   /** The marked ranges, and rows of marked keys that reads have passed: a queue's head stays cheap. The old file never changes. */
   readonly #deleted = new RangeSet();
 
-  /** Throws `DamagedError` when it is not known which ranges are deleted. */
+  /** Throws `DamagedError` when it is not known which ranges or which records of replicas are deleted. */
   constructor(sorted: OrderedStore, file: OldStore | null, progress: Progress) {
     this.progress = progress;
     this.file = file;
@@ -25,6 +26,7 @@ export class OldKeys {
         this.delete(decodeRanges(value));
         return true;
       });
+      sorted.scan(KEY_MARKS.lo + RECORDS_FIRST, KEY_MARKS.hi, false, () => true);
     } catch (error) {
       throw error instanceof DamagedError ? new DamagedError('the marks of its migration are damaged') : error;
     }
@@ -62,7 +64,7 @@ export class OldKeys {
   /** The keys that cannot be read when these marks cannot. */
   hiddenBy(damage: KeyRange): KeyRange[] {
     const marks = common(damage, KEY_MARKS);
-    return marks === null ? [] : [...this.partsOf(markedBy(marks))];
+    return marks === null ? [] : [...this.partsOf(markedBy(marks))].filter((part) => this.firstKey(part) !== undefined);
   }
 
   get(key: ByteKey): Buffer | undefined {

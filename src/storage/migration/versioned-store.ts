@@ -32,6 +32,7 @@ import {
   type ScrubbedPart,
   type Visitor,
 } from '../ordered-store.ts';
+import { MARKS } from './marks.ts';
 import { MigratingStore } from './migrating-store.ts';
 import type { OldStore } from './old-store.ts';
 import { END, progressRecord, readProgress } from './progress.ts';
@@ -82,6 +83,8 @@ export class VersionedStore implements Required<OrderedStore> {
   /** Writes and the steps of a migration take turns. */
   #turns: Promise<unknown> = Promise.resolve();
   #waiting = 0;
+  /** Later by the time that the step has waited for its turn. */
+  #stepBegin_ms = 0;
   /** Ends the migration's rest. */
   #wake: () => void = () => undefined;
   #suspected: (range: KeyRange) => void = () => undefined;
@@ -144,29 +147,27 @@ export class VersionedStore implements Required<OrderedStore> {
     return current.file && { percent: Math.floor((100 * passed) / Math.max(1, total)), ...problem };
   }
 
-  /** How much more free space a migration would need. Sorted files are no larger than the pages in use, and most are far smaller. */
-  async bytesMissingToMigrate(): Promise<number> {
+  /** The free space that a migration would need. Sorted files are no larger than the pages in use, and most are far smaller. */
+  get bytesToMigrate(): number {
     const old = this.#old;
-    if (old === null) return 0;
-    const needed = old.sizeBytes() - (old.reusableBytes?.() ?? 0) + 2 * sparedBeside(old);
-    return Math.max(0, Math.ceil(needed - (await this.freeBytes())));
+    return old === null ? 0 : Math.ceil(old.sizeBytes() - (old.reusableBytes?.() ?? 0) + 2 * sparedBeside(old));
   }
 
   async #migrate(): Promise<void> {
     const { clock, logger, failed } = this.#options;
     logger.info({ size_bytes: this.sizeBytes() }, 'migrating the store to sorted files');
     while (!this.#isClosed && (this.#old !== null || this.#current instanceof MigratingStore)) {
-      const begin_ms = clock.monotonic_ms();
+      this.#stepBegin_ms = clock.monotonic_ms();
       try {
         await this.#step();
         this.#problem = undefined;
         // Writers that have waited get as much time as the step has taken.
-        if (this.#waiting > 0) await this.#rest(clock.monotonic_ms() - begin_ms);
+        if (this.#waiting > 0) await this.#rest(clock.monotonic_ms() - this.#stepBegin_ms);
       } catch (error) {
         const fatal = this.#fatalOf(error as Error);
         this.#report(isOutOfRoom(error) ? NO_ROOM : (error as Error).message);
         if (fatal !== null) return failed(fatal);
-        await this.#rest(RETRY_MS + RETRY_FACTOR * (clock.monotonic_ms() - begin_ms));
+        await this.#rest(RETRY_MS + RETRY_FACTOR * (clock.monotonic_ms() - this.#stepBegin_ms));
       }
     }
   }
@@ -178,7 +179,11 @@ export class VersionedStore implements Required<OrderedStore> {
     if (file === null || progress.cursor === END) return this.#end(current);
     const checked = await file.check(progress.cursor, STEP_BYTES.value);
     try {
-      await this.#inTurn(() => current.copy(checked, sparedBeside(file)));
+      const asked_ms = this.#options.clock.monotonic_ms();
+      await this.#inTurn(() => {
+        this.#stepBegin_ms += this.#options.clock.monotonic_ms() - asked_ms;
+        return current.copy(checked, sparedBeside(file));
+      });
     } catch (error) {
       if (error instanceof StoreDamagedError) this.#suspected(rangeOfKey(damagedFrom(error)));
       throw error;
@@ -186,11 +191,12 @@ export class VersionedStore implements Required<OrderedStore> {
     for (const range of checked.damaged) this.#suspected(range);
   }
 
-  /** On a full disk the old file stays in use, since it has room of its own for deletions. */
+  /** Without room to end, the old file stays in use, since it has room of its own for deletions. */
   async #begin(old: OldStore): Promise<void> {
     const { folder, nextTurn } = this.#options;
     await old.stopCompacting();
-    if ((await this.freeBytes()) < sparedBeside(old)) throw new StoreFullError(folder.path, sparedBeside(old));
+    const needed = this.bytesToMigrate - sparedBeside(old);
+    if ((await this.freeBytes()) < needed) throw new StoreFullError(folder.path, needed);
     await this.#inTurn(async () => {
       const sorted = await folder.openSorted();
       const progress = { cursor: '', passed: 0, total: old.entryCount, damaged: [], writes: 0 };
@@ -215,7 +221,7 @@ export class VersionedStore implements Required<OrderedStore> {
       await this.#rest(RETRY_MS);
     }
     await this.#inTurn(async () => {
-      await migrating.sorted.write([], [], [progressRecord(null)]);
+      await migrating.sorted.write([MARKS], [], [progressRecord(null)]);
       this.#current = migrating.sorted;
     });
   }
@@ -292,6 +298,10 @@ export class VersionedStore implements Required<OrderedStore> {
 
   async freeBytes(): Promise<number> {
     return (await this.#current.freeBytes?.()) ?? Number.POSITIVE_INFINITY;
+  }
+
+  wantRoom(isWanted: boolean): void {
+    this.#current.wantRoom?.(isWanted);
   }
 
   reusableBytes(): number {
