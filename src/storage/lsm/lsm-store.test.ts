@@ -253,6 +253,25 @@ describe('disk space', () => {
     expect(scanned(rig.store)).toEqual(sorted(rig.expected));
   });
 
+  test('a compaction that only has to cut a stripe ends well', async () => {
+    const rig = await loaded(10);
+    let compacted: Promise<void> | undefined;
+    const { merge } = LocalRunner.prototype;
+    vi.spyOn(LocalRunner.prototype, 'merge').mockImplementationOnce(async function (this: LocalRunner, ...job) {
+      await rig.merged();
+      await rig.write({ entries: puts(numbers(1_000, 1_200)) });
+      compacted = rig.store.compact();
+      return merge.apply(this, job);
+    });
+    await rig.store.close();
+    await rig.open();
+    vi.restoreAllMocks();
+    await rig.write({ entries: puts(numbers(0, 200)) });
+    await expect.poll(() => compacted !== undefined).toBe(true);
+    await compacted;
+    expect(rig.store.stripes).toHaveLength(2);
+  });
+
   test('runs are merged among themselves where all of their stripe does not fit', async () => {
     const rig = await loaded(250);
     rig.mayMerge = false;

@@ -136,7 +136,10 @@ export class Merger {
       this.#damagedAt_ms = new WeakMap();
       for (let stripes = left((run) => before.has(run)); stripes.length > 0; stripes = left((run) => before.has(run))) {
         for (const { runs } of stripes) this.#wanted.add(runs.at(-1) as Run);
-        if (!(await this.wake()) && !(await this.wake())) throw this.#whyNot(stripes);
+        const hasMerged = (await this.wake()) || (await this.wake());
+        // A turn may only have cut them.
+        if (!hasMerged && left((run) => before.has(run)).some((stripe) => stripes.includes(stripe)))
+          throw this.#whyNot(stripes);
       }
     } finally {
       this.#compactions -= 1;

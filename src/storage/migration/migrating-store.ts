@@ -38,8 +38,9 @@ const ENTRY_COST_BYTES = 2_048;
 const DELETIONS_A_STEP = 4_096;
 /** About 2 ms of the serving thread. */
 const LOOKUPS_A_TURN = 200;
-/** What is left to copy counts as nothing, beside an old file that is so many times larger. */
+/** What is left to copy counts as nothing, beside an old file that is so many times larger, and within the store's reserve. */
 const LAST_PART = 100;
+const LAST_BYTES_MAX = 8 * 1024 * 1024;
 /** With so many, the old file is given up as a whole, as it is when it is opened. */
 const DAMAGED_KEYS_MAX = 1_000;
 /** The migration's own keys, which nobody else sees or deletes. */
@@ -288,7 +289,7 @@ export class MigratingStore implements OrderedStore {
     const free_bytes = await this.freeBytes();
     if (bytes <= free_bytes) return this.sorted.write([], copies, [record]);
     const left_bytes = await file.estimateBytes([...this.#old.partsOf({ lo: '', hi: END })]);
-    if (left_bytes > Math.max(free_bytes, file.sizeBytes() / LAST_PART))
+    if (left_bytes > Math.max(free_bytes, Math.min(file.sizeBytes() / LAST_PART, LAST_BYTES_MAX)))
       throw new StoreFullError('that is being migrated', bytes);
     return this.sorted.write([], [], [...copies.map(({ key, source }) => [key, source] as const), record]);
   }

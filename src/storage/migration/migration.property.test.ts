@@ -323,7 +323,10 @@ test('it does not begin without room to end, and ends without room once nearly a
   await rig.begin(0);
   vi.spyOn(rig.files.store, 'freeBytes').mockResolvedValue(0);
   await rig.write({ ranges: [{ lo: element(0), hi: element(98) }] });
+  const left = vi.spyOn(old, 'estimateBytes').mockResolvedValue(9e6);
   old.steps = Number.POSITIVE_INFINITY;
+  await rig.until(() => rig.store.migration?.problem === 'the disk has no room for it' && left.mock.calls.length > 0);
+  left.mockRestore();
   await rig.expectMigrated();
 });
 
@@ -398,11 +401,16 @@ test('a damaged value that was passed does not keep a large store from opening a
   await rig.store.close();
 });
 
-async function withDamagedMarks(keys: readonly ByteKey[]): Promise<Rig> {
+async function withDamagedMarks(keys: readonly ByteKey[], isLost = false): Promise<Rig> {
   const rig = await rigWith([...elements(100, 'value'), ...keys.map((key): Change => [key, 'value'])]);
   await rig.begin(0);
   await rig.write({ entries: keys.map((key) => [key, null]) });
-  rig.files.disk.flipBit(rig.files.runFiles.at(-1) as string, 3);
+  const marks = rig.files.runFiles.at(-1) as string;
+  if (!isLost) rig.files.disk.flipBit(marks, 3);
+  else {
+    rig.files.disk.files.delete(marks);
+    await rig.restart();
+  }
   return rig;
 }
 
@@ -412,19 +420,22 @@ test('a store is damaged when the mark of a record is', async () => {
   await expect(rig.open()).rejects.toMatchObject({ cause: expect.any(DamagedError) });
 });
 
-test('damaged marks are no damage once all that they may hide is deleted', async () => {
-  const rig = await withDamagedMarks([element(10), keyOf(1, 1, 'z')]);
-  await rig.write({ ranges: [{ lo: keyOf(0, 1), hi: keyOf(0, 2) }] });
-  await rig.write({ ranges: [{ lo: keyOf(1, 1), hi: keyOf(1, 2) }] });
-  const damaged = [];
-  for (let from: ByteKey | null = ''; from !== null; ) {
-    const part: ScrubbedPart = await rig.store.scrub(from, 1e6);
-    damaged.push(...part.damaged);
-    from = part.next;
-  }
-  expect(damaged).toEqual([]);
-  await rig.store.close();
-});
+test.each([false, true])(
+  'damaged marks are no damage once all that they may hide is deleted; lost: %s',
+  async (isLost) => {
+    const rig = await withDamagedMarks([element(10), keyOf(1, 1, 'z')], isLost);
+    await rig.write({ ranges: [{ lo: keyOf(0, 1), hi: keyOf(0, 2) }] });
+    await rig.write({ ranges: [{ lo: keyOf(1, 1), hi: keyOf(1, 2) }] });
+    const damaged = [];
+    for (let from: ByteKey | null = ''; from !== null; ) {
+      const part: ScrubbedPart = await rig.store.scrub(from, 1e6);
+      damaged.push(...part.damaged);
+      from = part.next;
+    }
+    expect([damaged, rig.store.get(keyOf(0, 5, 'absent'))]).toEqual([[], undefined]);
+    await rig.store.close();
+  },
+);
 
 test('a copy that differs from the old file is taken back', async () => {
   const rig = await rigWith(elements(30, 'right'));

@@ -69,7 +69,14 @@ export class OldKeys {
 
   get(key: ByteKey): Buffer | undefined {
     if (this.progress.damaged.includes(key)) throw damagedValue(key);
-    return this.counts(key) ? this.file?.get(key) : undefined;
+    try {
+      if (!this.counts(key)) return undefined;
+    } catch (error) {
+      // Whether a key is marked does not matter when the old file lacks it.
+      if (error instanceof StoreDamagedError && this.file?.firstKey(key, `${key}\0`) === undefined) return undefined;
+      throw error;
+    }
+    return this.file?.get(key);
   }
 
   /** False when the visitor has ended it. */
