@@ -5,18 +5,20 @@
 
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdtempSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, test } from 'vitest';
+import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill, free } from '../support/ballast.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from '../support/load.ts';
+import { untilMigrated } from '../support/migration.ts';
 import { works } from '../support/probes.ts';
 import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 
@@ -311,6 +313,41 @@ lane('data that is deleted', () => {
       expect(node.crashes).toEqual([]);
     },
     300_000,
+  );
+
+  test.runIf(canMount)(
+    'an upgrade that lacks the room to migrate ends once data is deleted, and the new store starts without a free byte',
+    async () => {
+      const running = await clusterOnSmallDisks(1, 200, [], { 'hold-cluster-version': 4 });
+      const node = running.nodes[0] as ClusterNode;
+      const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
+      let client = connect();
+      onTestFinished(() => client.close());
+      const command = (...words: string[]) => folkmoot(...words, `--host=${node.host}:${node.ports.admin}`);
+      const findings = async () =>
+        (JSON.parse((await command('doctor', '--json')).stdout) as DoctorReport).findings.map(({ code }) => code);
+      const value = randomText(100_000);
+      const keys = Array.from({ length: 450 }, (_, number) => `k${number}`);
+      for (const key of keys) expect(await client.send('SET', key, value)).toBe('OK');
+      await poll(findings, { timeout: 60_000 }).toContain('upgrade-lacks-room');
+      expect((await command('upgrade', 'finish')).stderr).toMatch(/too little free disk space.*node-1 needs/s);
+
+      await client.send('UNLINK', ...keys.slice(50));
+      await poll(async () => (await command('upgrade', 'finish')).code, { timeout: 60_000 }).toBe(0);
+      const folder = join(`/proc/${node.pid}/root`, node.dataFolder);
+      await untilMigrated(folder);
+      const hasReserve = () => readdirSync(join(folder, 'store')).some((name) => name.endsWith('.reserve'));
+      await poll(hasReserve, { timeout: 60_000 }).toBe(true);
+      await fill(node);
+      await running.kill(node);
+      await running.start(node);
+      client = connect();
+      expect([await client.send('EXISTS', ...keys), String(await client.send('GET', 'k7')) === value]).toEqual([
+        50,
+        true,
+      ]);
+    },
+    180_000,
   );
 
   test.runIf(canMount)(

@@ -244,6 +244,8 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     const status = async (node: number) => (await command(THIS_BUILD, member(node), 'status')).stdout;
     expect(await status(0)).toContain('node-1 is migrating its store: 0 % done; it waits, as the disk has no room');
     expect(await status(2)).toMatch(/node-3 is migrating its store: \d+ % done\n/);
+    const { findings } = JSON.parse((await command(THIS_BUILD, member(1), 'doctor', '--json')).stdout) as DoctorReport;
+    expect(findings).toContainEqual(expect.objectContaining({ code: 'store-migrating', severity: 'warning' }));
     await nodes.kill(2);
     await start(2, THIS_BUILD, HOLD).ready(WAIT_MS);
     await untilMigrated(nodes.dataOf(1), nodes.dataOf(2));

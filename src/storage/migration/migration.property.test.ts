@@ -47,6 +47,10 @@ class OldFile extends MemoryStore implements OldStore {
     return this.entries.size + this.hiddenEntries;
   }
 
+  get usedBytes(): number {
+    return this.sizeBytes();
+  }
+
   async check(from: ByteKey): Promise<ScrubbedPart> {
     await turn();
     if (this.steps < 1) throw new Error('the test holds it');

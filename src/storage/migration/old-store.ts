@@ -4,6 +4,8 @@ import type { ByteKey, OrderedStore, ScrubbedPart } from '../ordered-store.ts';
 export interface OldStore extends OrderedStore {
   /** As its root says, whatever its pages hold. */
   readonly entryCount: number;
+  /** The part of the file that holds data. */
+  readonly usedBytes: number;
   /** As `scrub`, at full speed. */
   check(from: ByteKey, bytes: number): Promise<ScrubbedPart>;
   /** The next start checks it whole. */

@@ -39,7 +39,7 @@ import { END, progressRecord, readProgress } from './progress.ts';
 
 /** Of the old file. Flushes wait for one step at most. */
 const STEP_BYTES = threshold('storage.migration-step-bytes', 4 * 1024 * 1024, 4_096);
-/** A migration leaves so much of the disk to the node's own writes, or the size of the old file if that is less. */
+/** A migration leaves so much of the disk to the node's own writes, or what is in use of the old file if that is less. */
 const SPARED_BYTES = 64 * 1024 * 1024;
 const RETRY_MS = 1_000;
 /** After a step that has failed, so many times its length is added to that. */
@@ -150,7 +150,7 @@ export class VersionedStore implements Required<OrderedStore> {
   /** The free space that a migration would need. Sorted files are no larger than the pages in use, and most are far smaller. */
   get bytesToMigrate(): number {
     const old = this.#old;
-    return old === null ? 0 : Math.ceil(old.sizeBytes() - (old.reusableBytes?.() ?? 0) + 2 * sparedBeside(old));
+    return old === null ? 0 : Math.ceil(old.usedBytes + 2 * sparedBeside(old));
   }
 
   async #migrate(): Promise<void> {
@@ -359,7 +359,7 @@ export class VersionedStore implements Required<OrderedStore> {
 }
 
 function sparedBeside(old: OldStore): number {
-  return Math.min(SPARED_BYTES, old.sizeBytes());
+  return Math.min(SPARED_BYTES, old.usedBytes);
 }
 
 function isOutOfRoom(error: unknown): boolean {

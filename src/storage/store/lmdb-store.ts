@@ -377,6 +377,7 @@ export class LmdbStore implements OrderedStore {
 
   /** The part of the file that holds data. */
   get usedBytes(): number {
+    if (this.#closed) return this.sizeBytes();
     const stats = statsOf(this.#database);
     return (stats.lastPageNumber + 1) * stats.pageSize - freePageBytes(stats);
   }

@@ -147,6 +147,10 @@ export class NodeStore implements OldStore {
     return this.#current.check(from, bytes);
   }
 
+  get usedBytes(): number {
+    return this.#current.usedBytes;
+  }
+
   get entryCount(): number {
     return this.#current.entryCount;
   }
