@@ -11,7 +11,8 @@ import { RedisCluster } from '../servers/redis-cluster.ts';
 import { Profiler } from './profiler.ts';
 
 const REDIS_PROGRAM = process.env['REDIS_8_BIN'] ?? REDIS_SERVER;
-const QUIET_TIMEOUT_MS = 60_000;
+/** After a load of ten million keys, the merges of three nodes on two cores take minutes. */
+const QUIET_TIMEOUT_MS = 600_000;
 const QUIET_CORES = 0.25;
 const QUIET_FOR_MS = 300;
 
