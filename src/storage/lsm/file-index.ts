@@ -3,6 +3,7 @@
  * (docs/internals/store-format.md). It is searched as it was read, so the garbage collector sees a few objects for a whole file.
  */
 import type { ByteKey, KeyRange } from '../ordered-store.ts';
+import { BlockFinder } from './block-finder.ts';
 import { FieldReader, FieldWriter } from './fields.ts';
 import { buildFilter, mayContain } from './filter.ts';
 import { KeyBytes } from './key-bytes.ts';
@@ -58,6 +59,7 @@ export class FileIndex {
   readonly #rows: DataView;
   readonly #keys: Buffer;
   readonly #filter: Buffer;
+  #finder: BlockFinder | undefined;
 
   constructor(contents: Buffer) {
     const fields = new FieldReader(contents);
@@ -75,14 +77,23 @@ export class FileIndex {
 
   /** The first block whose last key is not before `key`, or `blocks`. */
   blockFrom(key: KeyBytes): number {
-    let low = 0;
-    let high = this.blocks;
+    this.#finder ??= this.#newFinder();
+    let { low, high } = this.#finder.narrow(key);
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (this.compareWithLast(key, middle) > 0) low = middle + 1;
       else high = middle;
     }
     return low;
+  }
+
+  #newFinder(): BlockFinder {
+    return new BlockFinder({
+      keys: this.#keys,
+      blocks: this.blocks,
+      start: (block) => this.#sum(block, Column.firstKey),
+      end: (block) => this.#sum(block, Column.lastKey),
+    });
   }
 
   /** How many blocks have a key before `key`. */
