@@ -3,8 +3,9 @@
  * Linux.
  */
 
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync, statfsSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -338,8 +339,18 @@ lane('data that is deleted', () => {
       await untilMigrated(folder);
       const hasReserve = () => readdirSync(join(folder, 'store')).some((name) => name.endsWith('.reserve'));
       await poll(hasReserve, { timeout: 60_000 }).toBe(true);
-      await fill(node);
+      // The mount has to outlive the node, which gives up files when its disk fills.
+      const holder = spawn('nsenter', ['-m', '-t', String(node.pid), 'sh', '-c', 'echo && exec cat']);
+      onTestFinished(() => void holder.kill());
+      await once(holder.stdout, 'data');
       await running.kill(node);
+      const mounted = join(`/proc/${holder.pid}/root`, node.dataFolder);
+      rmSync(join(mounted, 'process.lock'), { force: true });
+      spawnSync('sync', ['-f', mounted]);
+      spawnSync('fallocate', ['-l', String(DISK_BYTES), join(mounted, 'taken')]);
+      expect(statfsSync(mounted).bavail).toBeLessThan(16);
+      holder.kill();
+      await once(holder, 'exit');
       await running.start(node);
       client = connect();
       expect([await client.send('EXISTS', ...keys), String(await client.send('GET', 'k7')) === value]).toEqual([
