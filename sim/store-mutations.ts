@@ -32,8 +32,8 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake(
     'manifest-forgets-new-runs',
     'manifest.ts',
-    'list([...stripes],',
-    'list(stripes.map((s) => ({ ...s, runs: s.runs.slice(-2) })),',
+    '#stripes.encode(stripes)',
+    '#stripes.encode(stripes.map((s) => ({ ...s, runs: s.runs.slice(-2) })))',
   ),
   mistake('manifest-forgets-the-next-job', 'manifest.ts', 'out.text(String(nextJob));', "out.text('1');"),
   mistake(

@@ -66,8 +66,17 @@ export interface MergeInput extends KeyRange {
 
 export const EMPTY_STRIPES: readonly Stripe[] = [{ lo: '', hi: RECORDS_FIRST, runs: [], written_ms: 0 }];
 
-export function bytesOf(runs: readonly Amount[]): number {
-  return runs.reduce((sum, { bytes }) => sum + bytes, 0);
+/** All runs and stripes are made by these two. Made by spreading they get many shapes, and a pass over them is several times slower. */
+export function runOf({ lo, hi }: KeyRange, file: StoredFile, amount: Amount, hiddenBytes: number): Run {
+  return { lo, hi, file, bytes: amount.bytes, rawBytes: amount.rawBytes, entries: amount.entries, hiddenBytes };
+}
+
+export function stripeOf({ lo, hi }: KeyRange, { runs, written_ms }: Pick<Stripe, 'runs' | 'written_ms'>): Stripe {
+  return { lo, hi, runs, written_ms };
+}
+
+export function bytesOf(items: readonly Pick<Amount, 'bytes'>[]): number {
+  return items.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
 /** What files and stripes are cut by. Data that compresses very well takes little room, and as long to merge as any. */
@@ -80,16 +89,80 @@ export function extentsOf(run: Run): KeyRange[] {
   return clipped(run.file.extents, run);
 }
 
-const knownFiles = new WeakMap<readonly Stripe[], ReadonlyMap<StoredFile, number>>();
+/** For each file that is in use, the bytes and the number of its runs. */
+interface FileUse {
+  readonly bytes: Map<StoredFile, number>;
+  readonly runs: Map<StoredFile, number>;
+}
 
-/** Each file that is in use, with the bytes of it that are. */
+const knownUse = new WeakMap<readonly Stripe[], FileUse>();
+
+/** Each file that is in use, with the bytes of it that are. The map is not to be kept beyond the next change of the layout. */
 export function filesOf(stripes: readonly Stripe[]): ReadonlyMap<StoredFile, number> {
-  const known = knownFiles.get(stripes);
-  if (known !== undefined) return known;
-  const files = new Map<StoredFile, number>();
-  for (const { runs } of stripes) for (const { file, bytes } of runs) files.set(file, (files.get(file) ?? 0) + bytes);
-  knownFiles.set(stripes, files);
-  return files;
+  return fileUseOf(stripes).bytes;
+}
+
+function fileUseOf(stripes: readonly Stripe[]): FileUse {
+  let use = knownUse.get(stripes);
+  if (use !== undefined) return use;
+  use = { bytes: new Map(), runs: new Map() };
+  for (const { runs } of stripes) for (const run of runs) count(use, run.file, run.bytes, 1);
+  knownUse.set(stripes, use);
+  return use;
+}
+
+function count(use: FileUse, file: StoredFile, bytes: number, runs: number): void {
+  use.bytes.set(file, (use.bytes.get(file) ?? 0) + bytes);
+  use.runs.set(file, (use.runs.get(file) ?? 0) + runs);
+}
+
+export interface LayoutChange {
+  /** The files that only the new layout uses, and those that only the old one does. */
+  readonly added: readonly StoredFile[];
+  readonly dropped: readonly StoredFile[];
+  /** The new layout takes the old one's place, and its `filesOf` is made from that one's. */
+  apply(): void;
+}
+
+/** Asserts the invariants of `after`. Stripes that both have are not looked into. */
+export function changeOf(before: readonly Stripe[], after: readonly Stripe[]): LayoutChange {
+  const use = fileUseOf(before);
+  const difference: FileUse = { bytes: new Map(), runs: new Map() };
+  const note = ({ runs }: Stripe, sign: number): void => {
+    for (const { file, bytes } of runs) count(difference, file, sign * bytes, sign);
+  };
+  let old = 0;
+  let isInStep = true;
+  for (let at = 0; at < after.length; at += 1) {
+    const stripe = after[at] as Stripe;
+    if (isInStep && before[old] === stripe) {
+      old += 1;
+      continue;
+    }
+    assert(stripe.lo === (after[at - 1]?.hi ?? ''), 'each stripe begins where the one before ends');
+    for (; old < before.length && (before[old] as Stripe).lo < stripe.lo; old += 1) note(before[old] as Stripe, -1);
+    isInStep = before[old] === stripe;
+    if (isInStep) old += 1;
+    else {
+      assertStripe(stripe);
+      note(stripe, 1);
+    }
+  }
+  for (const stripe of before.slice(old)) note(stripe, -1);
+  assert(after.at(-1)?.hi === RECORDS_FIRST, 'the stripes cover all keys but the records');
+  const files = [...difference.runs.keys()];
+  const dropped = files.filter((file) => use.runs.get(file) === -(difference.runs.get(file) as number));
+  const apply = (): void => {
+    for (const [file, runs] of difference.runs) count(use, file, difference.bytes.get(file) as number, runs);
+    for (const file of dropped) {
+      assert(use.bytes.get(file) === 0, 'a file without a run has no bytes in use');
+      use.bytes.delete(file);
+      use.runs.delete(file);
+    }
+    knownUse.delete(before);
+    knownUse.set(after, use);
+  };
+  return { added: files.filter((file) => !use.runs.has(file)), dropped, apply };
 }
 
 /** The parts of deleted ranges in which a stripe may have keys. The others need not be stored. */
@@ -111,11 +184,25 @@ export function withoutCovered(stripes: readonly Stripe[], deleted: readonly Key
     const range = deleted[firstAfter(deleted, lo)];
     return range !== undefined && range.lo <= lo && hi <= range.hi;
   };
-  return stripes.map((stripe) => {
-    if (!touches(deleted, stripe)) return stripe;
+  return withChanged(stripes, deleted, (stripe) => {
     const runs = stripe.runs.filter((run) => !extentsOf(run).every(isCovered));
-    return runs.length === stripe.runs.length ? stripe : { ...stripe, runs };
+    return runs.length === stripe.runs.length ? stripe : stripeOf(stripe, { ...stripe, runs });
   });
+}
+
+/** Changes each stripe once that has a key of `ranges`, which ascend. */
+function withChanged(
+  stripes: readonly Stripe[],
+  ranges: readonly KeyRange[],
+  change: (stripe: Stripe) => Stripe,
+): readonly Stripe[] {
+  const changed = stripes.slice();
+  let at = 0;
+  for (const { lo, hi } of ranges) {
+    for (at = Math.max(at, firstAfter(stripes, lo)); at < stripes.length && (stripes[at] as Stripe).lo < hi; at += 1)
+      changed[at] = change(stripes[at] as Stripe);
+  }
+  return changed;
 }
 
 /** With a file on top. `runIn` gives its run for a stripe, or null where it says nothing that matters. */
@@ -125,10 +212,9 @@ export function withFlushed(
   runIn: (stripe: Stripe) => Run | null,
   now_ms: number,
 ): readonly Stripe[] {
-  const concerned = new Set(file.extents.flatMap((extent) => overlapping(stripes, extent)));
-  return stripes.map((stripe) => {
-    const run = concerned.has(stripe) ? runIn(stripe) : null;
-    return run === null ? stripe : { ...stripe, runs: [run, ...stripe.runs], written_ms: now_ms };
+  return withChanged(stripes, file.extents, (stripe) => {
+    const run = runIn(stripe);
+    return run === null ? stripe : stripeOf(stripe, { runs: [run, ...stripe.runs], written_ms: now_ms });
   });
 }
 
@@ -138,18 +224,17 @@ export function withMerged(
   inputs: readonly MergeInput[],
   outputsOf: (input: MergeInput) => readonly Run[],
 ): readonly Stripe[] {
-  const merged: Stripe[] = [];
-  let next = 0;
-  for (const stripe of stripes) {
-    const input = inputs[next];
-    if (input?.lo !== stripe.lo) {
-      merged.push(stripe);
-      continue;
-    }
-    merged.push(...stripesAfter(stripe, input, outputsOf(input)));
-    next += 1;
+  const parts: (readonly Stripe[])[] = [];
+  let from = 0;
+  for (const input of inputs) {
+    const at = firstAfter(stripes, input.lo);
+    const stripe = stripes[at];
+    assert(at >= from && stripe?.lo === input.lo, 'the inputs of a merge ascend, and each is of a stripe');
+    parts.push(stripes.slice(from, at), stripesAfter(stripe, input, outputsOf(input)));
+    from = at + 1;
   }
-  assert(next === inputs.length, 'the inputs of a merge ascend, and each is of a stripe');
+  const merged: Stripe[] = [];
+  for (const part of [...parts, stripes.slice(from)]) for (const stripe of part) merged.push(stripe);
   return merged;
 }
 
@@ -162,11 +247,12 @@ function stripesAfter(stripe: Stripe, input: MergeInput, outputs: readonly Run[]
   const newer = stripe.runs.slice(0, first);
   const older = stripe.runs.slice(first + input.runs.length);
   assert(!input.isFull || older.length === 0, 'deletions are dropped only where nothing is below them');
-  if (!input.isFull || outputs.length <= 1) return [{ ...stripe, runs: [...newer, ...outputs, ...older] }];
+  if (!input.isFull || outputs.length <= 1)
+    return [stripeOf(stripe, { ...stripe, runs: [...newer, ...outputs, ...older] })];
   return outputs.map((output, at): Stripe => {
     const bounds = { lo: at === 0 ? stripe.lo : output.lo, hi: outputs[at + 1]?.lo ?? stripe.hi };
     const parts = newer.flatMap((run) => partOf(run, bounds, 1 / outputs.length) ?? []);
-    return { ...stripe, ...bounds, runs: [...parts, output] };
+    return stripeOf(bounds, { ...stripe, runs: [...parts, output] });
   });
 }
 
@@ -175,15 +261,8 @@ function partOf(run: Run, bounds: KeyRange, share: number): Run | null {
   if (hull === null) return null;
   if (bounds.lo <= run.lo && run.hi <= bounds.hi) return run;
   const part = (amount: number): number => Math.ceil(amount * share);
-  const { file, bytes, rawBytes, entries, hiddenBytes } = run;
-  return {
-    ...hull,
-    file,
-    bytes: part(bytes),
-    rawBytes: part(rawBytes),
-    entries: part(entries),
-    hiddenBytes: part(hiddenBytes),
-  };
+  const amount = { bytes: part(run.bytes), rawBytes: part(run.rawBytes), entries: part(run.entries) };
+  return runOf(hull, run.file, amount, part(run.hiddenBytes));
 }
 
 /**
@@ -191,7 +270,9 @@ function partOf(run: Run, bounds: KeyRange, share: number): Run | null {
  * merge, and none that needs room for all of them. Not during a merge.
  */
 export function withCuts(stripes: readonly Stripe[], bytes: number): readonly Stripe[] {
+  if (!stripes.some((stripe) => hasLargeRuns(stripe, bytes))) return stripes;
   const cut = stripes.flatMap((stripe) => {
+    if (!hasLargeRuns(stripe, bytes)) return stripe;
     const large = stripe.runs.filter((run) => weightOf(run) >= bytes).sort((a, b) => (a.lo < b.lo ? -1 : 1));
     const bounds = [stripe.lo];
     let end = large[0]?.hi ?? '';
@@ -202,10 +283,19 @@ export function withCuts(stripes: readonly Stripe[], bytes: number): readonly St
     if (bounds.length === 1) return stripe;
     return bounds.map((lo, at): Stripe => {
       const piece = { lo, hi: bounds[at + 1] ?? stripe.hi };
-      return { ...stripe, ...piece, runs: stripe.runs.flatMap((run) => partOf(run, piece, 1 / bounds.length) ?? []) };
+      return stripeOf(piece, {
+        ...stripe,
+        runs: stripe.runs.flatMap((run) => partOf(run, piece, 1 / bounds.length) ?? []),
+      });
     });
   });
   return cut.length === stripes.length ? stripes : cut;
+}
+
+function hasLargeRuns({ runs }: Stripe, bytes: number): boolean {
+  let large = 0;
+  for (const run of runs) if (weightOf(run) >= bytes) large += 1;
+  return large > 1;
 }
 
 /**
@@ -217,32 +307,24 @@ export function withJoined(stripes: readonly Stripe[], bytes: number, runsMax: n
   let weight = 0;
   for (const stripe of stripes) {
     const last = joined.at(-1);
-    const own = stripe.runs.reduce((sum, run) => sum + weightOf(run), 0);
-    const [before, after] = [last?.runs.length ?? 0, stripe.runs.length];
+    let own = 0;
+    for (const run of stripe.runs) own += weightOf(run);
+    const before = last?.runs.length ?? 0;
+    const after = stripe.runs.length;
     if (last === undefined || (before > 0 && after > 0 && (weight + own >= bytes || before + after > runsMax))) {
       joined.push(stripe);
       weight = own;
       continue;
     }
     const written_ms = Math.max(last.written_ms, stripe.written_ms);
-    joined.splice(-1, 1, { lo: last.lo, hi: stripe.hi, runs: [...last.runs, ...stripe.runs], written_ms });
+    joined.splice(
+      -1,
+      1,
+      stripeOf({ lo: last.lo, hi: stripe.hi }, { runs: [...last.runs, ...stripe.runs], written_ms }),
+    );
     weight += own;
   }
   return joined.length === stripes.length ? stripes : joined;
-}
-
-/** What `before` has too is not looked into again. */
-export function assertLayout(stripes: readonly Stripe[], before: readonly Stripe[] = []): void {
-  let end = '';
-  let old = 0;
-  for (const stripe of stripes) {
-    assert(stripe.lo === end, 'each stripe begins where the one before ends');
-    end = stripe.hi;
-    while (old < before.length && before[old] !== stripe && (before[old] as Stripe).lo < stripe.lo) old += 1;
-    if (before[old] === stripe) old += 1;
-    else assertStripe(stripe);
-  }
-  assert(end === RECORDS_FIRST, 'the stripes cover all keys but the records');
 }
 
 function assertStripe({ lo, hi, runs }: Stripe): void {

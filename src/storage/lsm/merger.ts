@@ -56,12 +56,13 @@ export class Merger {
   merges = 0;
   readonly #options: MergerOptions;
   /** When a merge could not read the run. The error may pass, or a deleted range hide the damage, so it is tried again later. */
-  #damagedAt_ms = new WeakMap<Run, number>();
+  #damagedAt_ms: WeakMap<Run, number> | null = null;
   readonly #damaged = {
     has: (run: Run): boolean => {
+      const at_ms = this.#damagedAt_ms?.get(run);
+      if (at_ms === undefined) return false;
       const { clock, sizes } = this.#options;
-      const at_ms = this.#damagedAt_ms.get(run);
-      return at_ms !== undefined && clock.monotonic_ms() - at_ms < DAMAGED_QUIETS * sizes.quiet_ms;
+      return clock.monotonic_ms() - at_ms < DAMAGED_QUIETS * sizes.quiet_ms;
     },
   };
   readonly #failures = new WeakMap<Run, number>();
@@ -133,7 +134,7 @@ export class Merger {
     try {
       // A turn that is under way was planned without them.
       await this.#turn;
-      this.#damagedAt_ms = new WeakMap();
+      this.#damagedAt_ms = null;
       for (let stripes = left((run) => before.has(run)); stripes.length > 0; stripes = left((run) => before.has(run))) {
         for (const { runs } of stripes) this.#wanted.add(runs.at(-1) as Run);
         const hasMerged = (await this.wake()) || (await this.wake());
@@ -199,7 +200,7 @@ export class Merger {
     const { state, clock, sizes } = this.#options;
     const facts = this.#facts(ENDLESS);
     const isWantedBy = (quietBefore_ms: number): boolean => wantsMerge(state.stripes, { ...facts, quietBefore_ms });
-    const hasDamage = state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
+    const hasDamage = this.#damagedAt_ms !== null && state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
     if (!hasDamage && !isWantedBy(Number.POSITIVE_INFINITY)) return;
     this.#timer = clock.after(isWantedBy(facts.quietBefore_ms) ? RETRY_MS : sizes.quiet_ms / 2, () => void this.wake());
   }
@@ -275,6 +276,7 @@ export class Merger {
     const isHit = (run: Run): boolean =>
       this.#options.files.pathOf(run.file) === error.path && run.lo <= key && key < run.hi;
     const hit = inputs.flatMap(({ runs }) => runs).filter(isHit);
+    this.#damagedAt_ms ??= new WeakMap();
     for (const run of hit) this.#damagedAt_ms.set(run, this.#options.clock.monotonic_ms());
     this.#depth = null;
     // Not for a file that a deleted range has removed meanwhile.

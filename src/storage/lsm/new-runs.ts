@@ -2,7 +2,7 @@
 import { StoreDamagedError } from '../errors.ts';
 import { common, type KeyRange } from '../ordered-store.ts';
 import { clipped, hullOf } from './key-ranges.ts';
-import { bytesOf, concerns, type MergeInput, type Run, type StoredFile, type Stripe } from './layout.ts';
+import { bytesOf, concerns, type MergeInput, type Run, runOf, type StoredFile, type Stripe } from './layout.ts';
 import type { OpenFiles } from './open-files.ts';
 import { RunCursor } from './run-cursor.ts';
 
@@ -24,7 +24,7 @@ export function flushedRun(files: OpenFiles, stored: StoredFile, stripe: Stripe)
       older.reduce((sum, { entries }) => sum + entries, 0),
     );
   const inRanges = older.reduce((sum, each) => sum + bytesWithin(files, each, deleted), 0);
-  return { ...run, hiddenBytes: Math.ceil(tombstones * (TOMBSTONE_BYTES + entryBytes) + inRanges) };
+  return runOf(run, stored, run, Math.ceil(tombstones * (TOMBSTONE_BYTES + entryBytes) + inRanges));
 }
 
 /** The runs that take the place of the input's. */
@@ -33,7 +33,7 @@ export function mergedRuns(files: OpenFiles, outputs: readonly StoredFile[], inp
   const hiddenBytes = input.isFull ? 0 : input.runs.reduce((sum, run) => sum + run.hiddenBytes, 0);
   return runs
     .filter(({ run, deleted }) => run.entries + deleted.length > 0)
-    .map(({ run }, at) => ({ ...run, hiddenBytes: at === 0 ? hiddenBytes : 0 }));
+    .map(({ run }, at) => runOf(run, run.file, run, at === 0 ? hiddenBytes : 0));
 }
 
 interface Contents {
@@ -52,7 +52,7 @@ function contentsOf(files: OpenFiles, stored: StoredFile, bounds: KeyRange): Con
   const { tombstones, ...amount } = file.index.totalsOf(first, isAcross ? first : end);
   const deleted = clipped(file.index.deleted, hull);
   const bytes = deleted.reduce((sum, { lo, hi }) => sum + lo.length + hi.length, amount.bytes);
-  return { run: { ...hull, file: stored, ...amount, bytes, hiddenBytes: 0 }, tombstones, deleted };
+  return { run: runOf(hull, stored, { ...amount, bytes }, 0), tombstones, deleted };
 }
 
 /** A range within one block counts as nothing, since there may be thousands of them. */

@@ -16,14 +16,15 @@ import type { Retry } from './descriptor-retry.ts';
 import { isFileOf } from './jobs.ts';
 import {
   assertFile,
-  assertLayout,
+  bytesOf,
+  changeOf,
   EMPTY_STRIPES,
   filesOf,
   RECORDS_FIRST,
   type StoredFile,
   type Stripe,
 } from './layout.ts';
-import { decodeManifest, encodeManifest, MANIFEST_NAME, type Manifest } from './manifest.ts';
+import { decodeManifest, MANIFEST_NAME, type Manifest, ManifestEncoder } from './manifest.ts';
 import type { OpenFiles } from './open-files.ts';
 
 const RUN_NAME = /^\d+-\d+\.run$/;
@@ -53,6 +54,9 @@ export class StoreState {
   readonly #folder: string;
   readonly #files: OpenFiles;
   readonly #retry: Retry;
+  readonly #encoder = new ManifestEncoder();
+  /** In the order of the manifest, where new ones come last. */
+  #used: readonly StoredFile[];
   #nextJob: number;
   #stored: Buffer;
   #commits: Promise<unknown> = Promise.resolve();
@@ -60,8 +64,9 @@ export class StoreState {
 
   private constructor({ disk, folder, files, retry }: StoreStateOptions, stored: Buffer, now_ms: number) {
     const { stripes, records, nextJob } = decodeManifest(stored, now_ms);
-    assertLayout(stripes);
-    for (const file of filesOf(stripes).keys()) assertNew(file, nextJob);
+    const change = changeOf([], stripes);
+    change.apply();
+    for (const file of change.added) assertNew(file, nextJob);
     this.stripes = stripes;
     this.records = records;
     this.#disk = disk;
@@ -70,7 +75,8 @@ export class StoreState {
     this.#retry = retry;
     this.#nextJob = nextJob;
     this.#stored = stored;
-    this.#measure();
+    this.#used = change.added;
+    this.bytes = stored.length + bytesOf(change.added);
   }
 
   /** Makes an empty store where there is none, and makes durable the manifest of one that is there. */
@@ -145,7 +151,10 @@ export class StoreState {
     const moved = this.#commits.then(() => {
       assert(!this.#isCommitting, 'bounds are moved between two manifests');
       const stripes = move(this.stripes);
-      if (stripes !== this.stripes) assertLayout(stripes, this.stripes);
+      if (stripes === this.stripes) return;
+      const { added, dropped, apply } = changeOf(this.stripes, stripes);
+      assert(added.length + dropped.length === 0, 'other bounds use the same files');
+      apply();
       this.stripes = stripes;
     });
     this.#commits = moved;
@@ -161,18 +170,21 @@ export class StoreState {
   async #commit(contents: Partial<Contents>, made: readonly StoredFile[]): Promise<StoredFile[]> {
     if (this.failure !== null) throw this.failure;
     const { stripes = this.stripes, records = this.records } = contents;
-    assertLayout(stripes, this.stripes);
+    const { added, dropped, apply } = changeOf(this.stripes, stripes);
     for (const key of records.keys()) assert(key >= RECORDS_FIRST, 'only records are kept in the manifest');
-    const before = filesOf(this.stripes);
-    const after = filesOf(stripes);
-    const unused = [...before.keys(), ...made].filter((file) => !after.has(file));
-    assert(after.size === before.size + made.length - unused.length, 'a manifest names only files that are durable');
-    const stored = encodeManifest({ nextJob: this.#nextJob, stripes, records });
+    for (const file of added) assert(made.includes(file), 'a manifest names only files that are durable');
+    const unused = [...dropped, ...made.filter((file) => !added.includes(file))];
+    const gone = new Set(dropped);
+    const used = (gone.size === 0 ? this.#used : this.#used.filter((file) => !gone.has(file))).concat(added);
+    const stored = this.#encoder.encode({ nextJob: this.#nextJob, stripes, records }, used);
     await this.#replaceManifest(stored);
+    apply();
+    assert(filesOf(stripes).size === used.length, 'a manifest lists the files of its runs');
+    this.bytes += stored.length - this.#stored.length + bytesOf(added) - bytesOf(dropped);
     this.stripes = stripes;
     this.records = records;
     this.#stored = stored;
-    this.#measure();
+    this.#used = used;
     return unused;
   }
 
@@ -198,11 +210,6 @@ export class StoreState {
   #remove(name: string): Promise<void> {
     return this.#retry(() => this.#disk.remove(`${this.#folder}/${name}`));
   }
-
-  #measure(): void {
-    this.bytes = this.#stored.length;
-    for (const { bytes } of filesOf(this.stripes).keys()) this.bytes += bytes;
-  }
 }
 
 function assertNew(file: StoredFile, nextJob: number): void {
@@ -211,5 +218,5 @@ function assertNew(file: StoredFile, nextJob: number): void {
 }
 
 function emptyManifest(): Buffer {
-  return encodeManifest({ nextJob: 1, stripes: EMPTY_STRIPES, records: new Map() });
+  return new ManifestEncoder().encode({ nextJob: 1, stripes: EMPTY_STRIPES, records: new Map() }, []);
 }
