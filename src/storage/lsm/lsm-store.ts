@@ -26,6 +26,7 @@ import { RECORDS_FIRST, type StoredFile, type Stripe, withFlushed, withoutCovere
 import { Merger, type StoreSizes } from './merger.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
+import { ReadBackError, readBack } from './read-back.ts';
 import { Reserve } from './reserve.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
@@ -68,7 +69,11 @@ interface Write {
   readonly deleted: readonly KeyRange[];
   readonly layers: readonly (TableChanges | readonly StoreChange[])[];
   readonly records: readonly StoreChange[];
+  /** Sees the new files before they count. When it rejects, they never do. */
+  readonly check?: (made: readonly StoredFile[]) => Promise<void>;
 }
+
+type Trailer = Parameters<OrderedStore['write']>[2];
 
 export class LsmStore implements OrderedStore {
   damaged: readonly KeyRange[] = [];
@@ -163,26 +168,33 @@ export class LsmStore implements OrderedStore {
   async write(
     ranges: readonly KeyRange[],
     entries: Iterable<StoreChange>,
-    trailer: readonly (readonly [ByteKey, Uint8Array | null])[],
+    trailer: Trailer,
     inSteps = false,
     mayRest: MayRest = () => false,
   ): Promise<void> {
+    await this.#run(writeOf(ranges, entries, trailer), inSteps, mayRest);
+  }
+
+  /** As `write`, of puts that ascend. Its files are read back before they count; when they differ, it rejects with `ReadBackError`. */
+  writeChecked(puts: readonly StoreChange[], trailer: Trailer, nextTurn: () => Promise<unknown>): Promise<void> {
+    const { disk, folder, sizes } = this.#options;
+    const write = writeOf([], puts, trailer);
+    const inFiles = ([] as StoreChange[]).concat(...(write.layers as StoreChange[][]));
+    const reading = { disk, folder, indexBytesMax: sizes.fileBytes, descriptorsMax: 1, nextTurn };
+    const check: Write['check'] = (made) => readBack(made, inFiles, { ...reading, bounds: this.#state.stripes });
+    return this.#run({ ...write, check }, false, () => false);
+  }
+
+  async #run(write: Write, inSteps: boolean, mayRest: MayRest): Promise<void> {
     assert(!this.#isClosed && this.#writing === null, 'one write at a time, on an open store');
     assert(!this.#options.isReadOnly, 'a store that was opened for reading is not written');
-    const changes = entries instanceof TableChanges ? entries : [...entries];
-    const last = trailer.map(([key, value]) => storeChange(key, value));
-    const isRecord = ({ key }: StoreChange): boolean => key >= RECORDS_FIRST;
-    const inFiles = (list: readonly StoreChange[]): StoreChange[] => list.filter((change) => !isRecord(change));
-    const write: Write = {
-      deleted: setOf(ranges).toArray(),
-      layers: [changes instanceof TableChanges ? changes : inFiles(changes), inFiles(last)],
-      records: [...(changes instanceof TableChanges ? [] : changes), ...last].filter(isRecord),
-    };
+    const [changes = []] = write.layers;
     this.#writing = this.#retry(() => this.#write(write, inSteps, mayRest));
     try {
       await this.#writing;
     } catch (error) {
-      if (error instanceof AssertionError || error instanceof StoreFullError) throw error;
+      if (error instanceof AssertionError || error instanceof StoreFullError || error instanceof ReadBackError)
+        throw error;
       if (isDiskFull(error)) throw new StoreFullError(this.#options.folder, sizeOf(changes).bytes, error);
       throw this.#state.fail(error);
     } finally {
@@ -253,7 +265,7 @@ export class LsmStore implements OrderedStore {
     return this.#reader.firstKey(lo, hi) !== undefined;
   }
 
-  async #commit({ deleted, layers, records }: Write, mayRest: MayRest): Promise<void> {
+  async #commit({ deleted, layers, records, check }: Write, mayRest: MayRest): Promise<void> {
     const { folder, sizes, runner, clock } = this.#options;
     const state = this.#state;
     const stored = worthDeleting(state.stripes, clipped(deleted, { lo: '', hi: RECORDS_FIRST }));
@@ -264,6 +276,7 @@ export class LsmStore implements OrderedStore {
         if (own.length + sizeOf(changes).count === 0) continue;
         made.push(...(await runner.flush({ ...sizes, folder, number: job(), deleted: own }, changes, mayRest)));
       }
+      if (check !== undefined) await check(made);
       return made;
     };
     if (
@@ -309,7 +322,8 @@ export class LsmStore implements OrderedStore {
   /** What deletions hide, and the parts of files that are not in use. Overwritten values are not known before they are merged. */
   garbageBytes(): number {
     const { stripes, bytes, manifestBytes } = this.#state;
-    const used = stripes.flatMap(({ runs }) => runs).reduce((sum, run) => sum + run.bytes - run.hiddenBytes, 0);
+    let used = 0;
+    for (const { runs } of stripes) for (const run of runs) used += run.bytes - run.hiddenBytes;
     return Math.max(0, bytes - manifestBytes - Math.max(0, used));
   }
 
@@ -329,6 +343,18 @@ export class LsmStore implements OrderedStore {
     await this.#options.runner.close();
     this.#files.close();
   }
+}
+
+function writeOf(ranges: readonly KeyRange[], entries: Iterable<StoreChange>, trailer: Trailer): Write {
+  const changes = entries instanceof TableChanges ? entries : [...entries];
+  const last = trailer.map(([key, value]) => storeChange(key, value));
+  const isRecord = ({ key }: StoreChange): boolean => key >= RECORDS_FIRST;
+  const inFiles = (list: readonly StoreChange[]): StoreChange[] => list.filter((change) => !isRecord(change));
+  return {
+    deleted: setOf(ranges).toArray(),
+    layers: [changes instanceof TableChanges ? changes : inFiles(changes), inFiles(last)],
+    records: [...(changes instanceof TableChanges ? [] : changes), ...last].filter(isRecord),
+  };
 }
 
 function changedRecords(

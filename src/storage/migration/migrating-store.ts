@@ -3,15 +3,18 @@
  *
  * Invariants:
  *  1. What the sorted files have of a key counts. Otherwise the old file does, from the cursor on and unless the key is marked.
- *  2. A deletion and its mark are one write. Marks are removed only once the cursor is at the end.
- *  3. Each write stores the progress. So the cursor in memory may be ahead of the stored one: no unmarked deletion lies between them.
- *  4. Copying changes no answer. The cursor passes only what has been checked in the old file, copied, and read back.
+ *  2. A deletion and its mark are one write. Nobody else writes marks, and they are removed only once the cursor is at the end.
+ *  3. Each write stores the progress. The cursor in memory may be ahead of the stored one where there was nothing to copy: no unmarked
+ *     deletion lies between them.
+ *  4. Copying changes no answer. Copies count only once they have been checked in the old file and read back, and the cursor passes
+ *     them in the same write.
  *  5. A damaged value that the cursor has passed stays an error until its key is written or deleted.
  */
 import { assert } from '../../base/assert.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { DamagedError, StoreFullError } from '../errors.ts';
 import { setOf } from '../lsm/key-ranges.ts';
+import type { LsmStore } from '../lsm/lsm-store.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -26,14 +29,16 @@ import {
 import { collectChanges } from '../overlay/collect-changes.ts';
 import { gapsOf } from '../overlay/range-set.ts';
 import { TableChanges } from '../overlay/table-changes.ts';
-import { MARKS, markEntries, marksFor } from './marks.ts';
-import { OldKeys, unlessDamaged } from './old-keys.ts';
+import { isMark, MARKS, markEntries, marksFor, unlessDamaged } from './marks.ts';
+import { OldKeys } from './old-keys.ts';
 import type { OldStore } from './old-store.ts';
 import { END, type Progress, progressRecord, readProgress } from './progress.ts';
 
-/** About 2 ms of the serving thread. An entry costs about as much as so many bytes of its value. */
-const TURN_BYTES = threshold('storage.migration-turn-bytes', 1024 * 1024, 1_024);
-const ENTRY_COST_BYTES = 2_048;
+/** About 5 ms of the serving thread. An entry costs about as much as so many bytes of its value. */
+const TURN_BYTES = threshold('storage.migration-turn-bytes', 2 * 1024 * 1024, 1_024);
+const ENTRY_COST_BYTES = 1_024;
+/** Bounds the memory of a step, and the time for which flushes wait. */
+const STEP_KEYS = threshold('storage.migration-step-keys', 40_000, 8);
 /** On a full disk, so many deletions are tried at a time. */
 const DELETIONS_A_STEP = 4_096;
 /** About 2 ms of the serving thread. */
@@ -58,14 +63,14 @@ export class MigratingStore implements OrderedStore {
   readonly damaged: readonly KeyRange[];
   readonly isUnchecked: boolean;
   readonly deletesRanges = true;
-  readonly sorted: OrderedStore;
+  readonly sorted: LsmStore;
   readonly #keys: OldKeys;
   readonly #nextTurn: () => Promise<void>;
   /** Of the write under way. Reads see that write before it resolves, and so have to look whether it is there. */
   #pending: Effect | null = null;
 
   /** Throws `DamagedError` when the old file is not the one that `progress` is about. */
-  constructor(sorted: OrderedStore, file: OldStore | null, progress: Progress, nextTurn: () => Promise<void>) {
+  constructor(sorted: LsmStore, file: OldStore | null, progress: Progress, nextTurn: () => Promise<void>) {
     if (progress.cursor !== END && file?.entryCount !== progress.total)
       throw new DamagedError(
         `the file that it was being migrated from ${file === null ? 'is missing' : 'has changed'}`,
@@ -73,7 +78,7 @@ export class MigratingStore implements OrderedStore {
     this.sorted = sorted;
     this.#keys = new OldKeys(sorted, file, progress);
     this.#nextTurn = nextTurn;
-    this.isUnchecked = sorted.isUnchecked === true;
+    this.isUnchecked = sorted.isUnchecked;
     const inOld = file?.damaged.filter(({ lo }) => this.#isOnlyOld(lo)) ?? [];
     // A node that has no peers does not start with known damage, so what an earlier life has found is left to the scrub.
     this.damaged = this.isUnchecked ? inOld : [...this.#damageOf(sorted.damaged, { lo: '', hi: END }), ...inOld];
@@ -228,11 +233,13 @@ export class MigratingStore implements OrderedStore {
     const { file, progress } = old;
     const deleted = ranges.flatMap((range) => [...old.partsOf(range)]);
     for (const [at, { key, source }] of all.entries()) {
+      assert(!isMark(key) && key !== END, 'only the migration writes its marks and its progress');
       if (source === null) deleted.push(...old.partsOf(rangeOfKey(key)));
       if (at % DELETIONS_A_STEP === DELETIONS_A_STEP - 1) await this.#nextTurn();
     }
     deleted.sort((a, b) => (a.lo < b.lo ? -1 : 1));
     const marks = file === null ? { keys: [], ranges: [] } : await marksFor(deleted, file, this.#nextTurn);
+    assert(marks.keys.length + marks.ranges.length === 0 || progress.cursor !== END, 'no mark is made after the end');
     const damaged = stillDamaged(progress.damaged, ranges, all);
     const effect = { progress: { ...progress, damaged, writes: progress.writes + 1 }, deleted: marks.ranges };
     const last = [...trailer, ...markEntries(marks, effect.progress.writes), progressRecord(effect.progress)];
@@ -247,16 +254,19 @@ export class MigratingStore implements OrderedStore {
   }
 
   /**
-   * Moves the cursor past a part of the old file that has just been checked, if that leaves `spared_bytes` of the disk. Not during a
+   * Moves the cursor on within a part of the old file that has been checked, if that leaves `spared_bytes` of the disk. Not during a
    * write. Rejects with a bare `DamagedError` when the old file cannot be believed.
    */
   async copy(checked: ScrubbedPart, spared_bytes: number): Promise<void> {
     const old = this.#old;
     const { file, progress } = old;
     assert(file !== null && progress.cursor !== END, 'there is something left to copy');
-    const range = { lo: progress.cursor, hi: checked.next ?? END };
+    const end = checked.next ?? END;
+    const range = { lo: progress.cursor, hi: file.keyAt(progress.cursor, end, STEP_KEYS.value) ?? end };
     const passed = progress.passed + file.count(range.lo, range.hi);
-    const found = checked.damaged.map(({ lo }) => lo).filter((key) => key >= range.lo && this.#isOnlyOld(key));
+    const found = checked.damaged
+      .map(({ lo }) => lo)
+      .filter((key) => range.lo <= key && key < range.hi && this.#isOnlyOld(key));
     const damaged = [...progress.damaged, ...found];
     if (Math.max(damaged.length, checked.damaged.length) >= DAMAGED_KEYS_MAX)
       throw new DamagedError('more than 1,000 values are damaged');
@@ -265,41 +275,29 @@ export class MigratingStore implements OrderedStore {
       throw new DamagedError(`it holds ${passed} entries instead of ${progress.total}`);
     const sound = [...gapsOf([setOf(checked.damaged)], range.lo, range.hi)];
     const copies: StoreChange[] = [];
-    const newer = new Set<ByteKey>();
     await this.#walkOld(sound, (key, value) => {
       if (this.sorted.get(key) === undefined) copies.push(storeChange(key, value));
-      else newer.add(key);
     });
-    if (copies.length > 0) {
-      await this.#storeCopies(copies, file, spared_bytes);
-      await this.#readBack(sound, newer).catch(async (error: unknown) => {
-        // Without marks, so that the old file counts again.
-        const removals = copies.map(({ key }) => [key, null] as const);
-        await this.sorted.write([], [], removals);
-        throw error;
-      });
-    }
-    old.progress = { ...progress, cursor: range.hi, passed, damaged };
+    const moved = { ...progress, cursor: range.hi, passed, damaged };
+    if (copies.length > 0) await this.#storeCopies(copies, moved, spared_bytes);
+    old.progress = moved;
   }
 
-  /** The end gives the whole old file back. So a migration that can reach it spares nothing, and its last bit may use the store's reserve. */
-  async #storeCopies(copies: readonly StoreChange[], file: OldStore, spared_bytes: number): Promise<void> {
-    const record = progressRecord(this.progress);
+  /**
+   * They are read back, because a fault in writing would hit all replicas alike. The end gives the whole old file back, so a migration
+   * that can reach it spares nothing, and its last bit may use the store's reserve.
+   */
+  async #storeCopies(copies: readonly StoreChange[], moved: Progress, spared_bytes: number): Promise<void> {
+    const file = this.file as OldStore;
+    const record = progressRecord(moved);
     const bytes = copies.reduce((sum, { key, to }) => sum + key.length + to, spared_bytes);
     const free_bytes = await this.freeBytes();
-    if (bytes <= free_bytes) return this.sorted.write([], copies, [record]);
+    if (bytes <= free_bytes) return this.sorted.writeChecked(copies, [record], this.#nextTurn);
     const left_bytes = await file.estimateBytes([...this.#old.partsOf({ lo: '', hi: END })]);
     if (left_bytes > Math.max(free_bytes, Math.min(file.sizeBytes() / LAST_PART, LAST_BYTES_MAX)))
       throw new StoreFullError('that is being migrated', bytes);
-    return this.sorted.write([], [], [...copies.map(({ key, source }) => [key, source] as const), record]);
-  }
-
-  /** A fault in writing would hit all replicas alike, and the old file is the last copy that it cannot have touched. */
-  #readBack(ranges: readonly KeyRange[], newer: ReadonlySet<ByteKey>): Promise<void> {
-    return this.#walkOld(ranges, (key, value) => {
-      if (newer.has(key) || this.sorted.get(key)?.equals(value) === true) return;
-      throw new Error(`the copy of key ${Buffer.from(key, 'latin1').toString('hex')} differs from the old file`);
-    });
+    const trailer = copies.map(({ key, source }) => [key, source] as const);
+    return this.sorted.writeChecked([], [...trailer, record], this.#nextTurn);
   }
 
   async #walkOld(ranges: readonly KeyRange[], visit: (key: ByteKey, value: Buffer) => void): Promise<void> {
@@ -308,9 +306,10 @@ export class MigratingStore implements OrderedStore {
         let cost = 0;
         isDone = this.#old.scan({ lo, hi }, false, (key, value) => {
           visit(key, value);
-          lo = `${key}\0`;
           cost += ENTRY_COST_BYTES + value.length;
-          return cost < TURN_BYTES.value;
+          if (cost < TURN_BYTES.value) return true;
+          lo = `${key}\0`;
+          return false;
         });
       }
     }
@@ -332,12 +331,12 @@ export class MigratingStore implements OrderedStore {
 
   /** Of the sorted files. The old file is checked as it is copied. */
   async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
-    const part = (await this.sorted.scrub?.(from, bytes)) ?? { next: null, bytes: 0, damaged: [] };
+    const part = await this.sorted.scrub(from, bytes);
     return { ...part, damaged: this.#damageOf(part.damaged, { lo: from, hi: part.next ?? END }) };
   }
 
   watchDamage(listener: (range: KeyRange) => void): void {
-    this.sorted.watchDamage?.(listener);
+    this.sorted.watchDamage(listener);
   }
 
   /** In terms of the keys that others see, and with the damaged values that the cursor has passed `within` a range. */
@@ -358,12 +357,12 @@ export class MigratingStore implements OrderedStore {
     return (oldBytes ?? 0) + (await this.sorted.estimateBytes(ranges));
   }
 
-  async freeBytes(): Promise<number> {
-    return (await this.sorted.freeBytes?.()) ?? Number.POSITIVE_INFINITY;
+  freeBytes(): Promise<number> {
+    return this.sorted.freeBytes();
   }
 
   wantRoom(isWanted: boolean): void {
-    this.sorted.wantRoom?.(isWanted);
+    this.sorted.wantRoom(isWanted);
   }
 
   sizeBytes(): number {

@@ -4,6 +4,7 @@ import { silentLogger } from '../../base/log.ts';
 import { Prng } from '../../base/prng.ts';
 import { shrinkThresholds } from '../../base/thresholds.ts';
 import { DamagedError, StoreDamagedError, StoreFullError } from '../errors.ts';
+import { FileBuilder } from '../lsm/file-builder.ts';
 import { RECORDS_FIRST } from '../lsm/layout.ts';
 import {
   ALL,
@@ -441,22 +442,51 @@ test.each([false, true])(
   },
 );
 
-test('a copy that differs from the old file is taken back', async () => {
+/** The files that are written from now on have a wrong value for this key, with right checksums. */
+function miswrite(key: ByteKey) {
+  const { add } = FileBuilder.prototype;
+  return vi.spyOn(FileBuilder.prototype, 'add').mockImplementation(function (this: FileBuilder, each, value) {
+    add.call(this, each, each === key && value !== null ? Buffer.from('wrong') : value);
+  });
+}
+
+test('a copy that differs from the old file never counts, wherever the power is cut', async () => {
   const rig = await rigWith(elements(30, 'right'));
   const old = rig.old as OldFile;
   await rig.begin(0);
-  const { store } = rig.files;
-  const write = store.write.bind(store);
-  const faulty = vi.spyOn(store, 'write').mockImplementation((ranges, entries, ...rest) => {
-    const cut = [...entries].map((change) => (change.key === element(15) ? { ...change, to: 1 } : change));
-    return write(ranges, cut, ...rest);
-  });
+  const faulty = miswrite(element(15));
+  const disks: MemoryDisk[] = [];
+  rig.files.onChange = () => disks.push(rig.files.disk.clone());
   old.steps = 2;
-  await rig.until(() => rig.store.migration?.problem?.includes('differs from the old file') === true);
+  await rig.until(() => rig.store.migration?.problem?.includes('differs') === true);
   expect([scanned(rig.store), rig.store.migration?.percent]).toEqual([sorted(rig.expected), 40]);
   faulty.mockRestore();
+  rig.files.onChange = () => undefined;
   old.steps = Number.POSITIVE_INFINITY;
   await rig.expectMigrated();
+  for (const disk of disks) {
+    const cut = await new Rig(old, disk).open();
+    cut.expected = rig.expected;
+    await cut.store.useFormat(true);
+    await cut.expectMigrated();
+  }
+});
+
+test('a flush does not rest while a step waits for it', async () => {
+  const rig = await rigWith(elements(30, 'value'));
+  const old = rig.old as OldFile;
+  await rig.begin(0);
+  const answers: unknown[] = [];
+  vi.spyOn(rig.files.store, 'write').mockImplementationOnce(async (_ranges, _entries, _trailer, _inSteps, mayRest) => {
+    answers.push(mayRest?.(0));
+    old.steps = 1;
+    await rig.until(() => old.steps === 0);
+    await turn();
+    answers.push(mayRest?.(0));
+  });
+  await rig.store.write([], [], [], false, () => true);
+  expect(answers).toEqual([true, false]);
+  await rig.store.close();
 });
 
 test.each(['a damaged page', 'entries that no scan finds'])(

@@ -4,7 +4,7 @@ import { RECORDS_FIRST } from '../lsm/layout.ts';
 import { damagedFrom } from '../lsm/sorted-file.ts';
 import { type ByteKey, common, type KeyRange, type OrderedStore, rangeOfKey, type Visitor } from '../ordered-store.ts';
 import { gapsOf, RangeSet } from '../overlay/range-set.ts';
-import { decodeRanges, KEY_MARKS, markedBy, markOf, RANGE_KEYS_MIN, RANGE_MARKS } from './marks.ts';
+import { decodeRanges, KEY_MARKS, markedBy, markOf, RANGE_KEYS_MIN, RANGE_MARKS, unlessDamaged } from './marks.ts';
 import type { OldStore } from './old-store.ts';
 import { END, type Progress } from './progress.ts';
 
@@ -102,28 +102,31 @@ export class OldKeys {
   }
 
   #scanPart(part: KeyRange, reverse: boolean, visit: Visitor): boolean {
-    let left = part;
+    let last: ByteKey | null = null;
     let passed = 0;
     let goesOn = true;
-    const before = (key: ByteKey): KeyRange => (reverse ? { lo: `${key}\0`, hi: left.hi } : { lo: left.lo, hi: key });
-    const after = (key: ByteKey): KeyRange => (reverse ? { lo: left.lo, hi: key } : { lo: `${key}\0`, hi: left.hi });
+    const left = (): KeyRange => {
+      if (last === null) return part;
+      return reverse ? { lo: part.lo, hi: last } : { lo: `${last}\0`, hi: part.hi };
+    };
+    const before = (key: ByteKey): KeyRange => (reverse ? { ...left(), lo: `${key}\0` } : { ...left(), hi: key });
     try {
       this.file?.scan(part.lo, part.hi, reverse, (key, value) => {
         if (this.#isMarked(key)) return ++passed > 0;
         if (passed >= RANGE_KEYS_MIN.value) this.delete([before(key)]);
         passed = 0;
-        left = after(key);
+        last = key;
         goesOn = visit(key, value);
         return goesOn;
       });
     } catch (error) {
       // The old file refuses a damaged value before its mark can be looked at.
       const key = error instanceof StoreDamagedError ? damagedFrom(error) : null;
-      if (key === null || common(left, rangeOfKey(key)) === null || !this.#isKnownAsMarked(key)) throw error;
+      if (key === null || common(left(), rangeOfKey(key)) === null || !this.#isKnownAsMarked(key)) throw error;
       this.delete([rangeOfKey(key)]);
-      return this.scan(left, reverse, visit);
+      return this.scan(left(), reverse, visit);
     }
-    if (passed >= RANGE_KEYS_MIN.value) this.delete([left]);
+    if (passed >= RANGE_KEYS_MIN.value) this.delete([left()]);
     return goesOn;
   }
 
@@ -134,15 +137,6 @@ export class OldKeys {
 
   #isKnownAsMarked(key: ByteKey): boolean {
     return unlessDamaged(() => this.#isMarked(key), false);
-  }
-}
-
-export function unlessDamaged<T>(read: () => T, otherwise: T): T {
-  try {
-    return read();
-  } catch (error) {
-    if (error instanceof StoreDamagedError) return otherwise;
-    throw error;
   }
 }
 

@@ -23,6 +23,7 @@ import {
   StoreWriteError,
 } from '../errors.ts';
 import { RECORDS_FIRST } from '../lsm/layout.ts';
+import type { LsmStore } from '../lsm/lsm-store.ts';
 import { damagedFrom } from '../lsm/sorted-file.ts';
 import {
   type ByteKey,
@@ -37,8 +38,10 @@ import { MigratingStore } from './migrating-store.ts';
 import type { OldStore } from './old-store.ts';
 import { END, progressRecord, readProgress } from './progress.ts';
 
-/** Of the old file. Flushes wait for one step at most. */
-const STEP_BYTES = threshold('storage.migration-step-bytes', 4 * 1024 * 1024, 4_096);
+/** Of the old file. Flushes wait for one step at most, but each step costs a file, a manifest and their syncs. */
+const STEP_BYTES = threshold('storage.migration-step-bytes', 16 * 1024 * 1024, 4_096);
+/** The first step, and one after a failure, take this part of that: they need less room, and less is done in vain. */
+const FIRST_STEP_PART = 1 / 4;
 /** A migration leaves so much of the disk to the node's own writes, or what is in use of the old file if that is less. */
 const SPARED_BYTES = 64 * 1024 * 1024;
 const RETRY_MS = 1_000;
@@ -53,7 +56,7 @@ export interface StoreFolder {
   openOld(mayWrite: boolean): Promise<OldStore>;
   /** Durably. */
   removeOld(): Promise<void>;
-  openSorted(): Promise<OrderedStore>;
+  openSorted(): Promise<LsmStore>;
 }
 
 export interface VersionedStoreOptions {
@@ -83,6 +86,10 @@ export class VersionedStore implements Required<OrderedStore> {
   /** Writes and the steps of a migration take turns. */
   #turns: Promise<unknown> = Promise.resolve();
   #waiting = 0;
+  #isStepWaiting = false;
+  #stepPart = FIRST_STEP_PART;
+  /** A part of the old file that has been checked, and has more keys than the last step took. */
+  #checked: ScrubbedPart | null = null;
   /** Later by the time that the step has waited for its turn. */
   #stepBegin_ms = 0;
   /** Ends the migration's rest. */
@@ -177,10 +184,14 @@ export class VersionedStore implements Required<OrderedStore> {
     if (!(current instanceof MigratingStore)) return this.#begin(this.#old as OldStore);
     const { file, progress } = current;
     if (file === null || progress.cursor === END) return this.#end(current);
-    const checked = await file.check(progress.cursor, STEP_BYTES.value);
+    const checked = this.#checked ?? (await file.check(progress.cursor, this.#stepPart * STEP_BYTES.value));
+    this.#checked = null;
+    this.#stepPart = FIRST_STEP_PART;
     try {
       const asked_ms = this.#options.clock.monotonic_ms();
+      this.#isStepWaiting = true;
       await this.#inTurn(() => {
+        this.#isStepWaiting = false;
         this.#stepBegin_ms += this.#options.clock.monotonic_ms() - asked_ms;
         return current.copy(checked, sparedBeside(file));
       });
@@ -188,6 +199,8 @@ export class VersionedStore implements Required<OrderedStore> {
       if (error instanceof StoreDamagedError) this.#suspected(rangeOfKey(damagedFrom(error)));
       throw error;
     }
+    this.#stepPart = 1;
+    if (current.progress.cursor !== (checked.next ?? END)) this.#checked = checked;
     for (const range of checked.damaged) this.#suspected(range);
   }
 
@@ -289,9 +302,10 @@ export class VersionedStore implements Required<OrderedStore> {
     return this.#current.keyAt(lo, hi, index);
   }
 
-  write(...write: Parameters<OrderedStore['write']>): Promise<void> {
+  write(...[ranges, entries, trailer, inSteps, mayRest]: Parameters<OrderedStore['write']>): Promise<void> {
+    const unlessAwaited = mayRest && ((written: number) => mayRest(written) && !this.#isStepWaiting);
     this.#waiting += 1;
-    return this.#inTurn(() => this.#current.write(...write)).finally(() => {
+    return this.#inTurn(() => this.#current.write(ranges, entries, trailer, inSteps, unlessAwaited)).finally(() => {
       this.#waiting -= 1;
     });
   }
