@@ -18,18 +18,25 @@ import { sum } from './statistics.ts';
 const flags = Flags.parse('Migrates a loaded cluster to sorted files, kills a node meanwhile, and checks every key.', {
   keys: { default: '10000000', help: 'with values of 200 bytes' },
   clients: { default: '8', help: 'each sends one command of ten keys at a time' },
+  rate: {
+    default: '1000',
+    help: 'keys a second that all clients use at most; the migration gets the processors’ other time',
+  },
   'kill-at': { default: '40', help: 'percent of the third node’s migration' },
 });
 
 /** So many keys share a slot, and are filled and checked by one command. */
 const GROUP_KEYS = 100;
 const COMMAND_KEYS = 10;
-const LANES = 16;
+const LANES = 48;
 const VALUE_BYTES = 200;
 const TIMEOUT_MS = 600_000;
 const BEFORE_MS = 3_000;
 const UNFLUSHED_KEYS_MAX = 1_000;
 const DELETED = 0;
+const WATCH_MS = 250;
+/** Values are cut from it, so they cost next to nothing and compress like JSON. */
+const FIELDS = Array.from({ length: 2 ** 16 }, () => `,"field":"${Math.random().toString(36).slice(2, 9)}"`).join('');
 
 const groups = Math.ceil(flags.number('keys') / GROUP_KEYS);
 /** Which value each key has. */
@@ -43,7 +50,7 @@ let longest_ms = 0;
 let isLoaded = true;
 
 try {
-  await forGroups((keys) => send('MSET', keys));
+  await timed('filled', () => forGroups((keys) => send('MSET', keys)));
   await untilInPlace();
   for (const node of cluster.nodes)
     while ((await metricOf(node, 'overlay_cells')) > UNFLUSHED_KEYS_MAX) await pause(250);
@@ -53,7 +60,7 @@ try {
   isLoaded = false;
   await load;
   await untilInPlace();
-  for (const node of cluster.nodes) await check(node);
+  await timed('checked', check);
   const crashes = cluster.nodes.flatMap((node) => node.crashes);
   if (crashes.length > 0) throw new Error(crashes.join('\n'));
 } finally {
@@ -69,15 +76,15 @@ async function migrate(): Promise<void> {
     let isToBeKilled = at === 2;
     let peak_mb = 0;
     while (readdirSync(join(node.dataFolder, 'store')).includes('data.mdb')) {
-      const { migration } = (await cluster.status(node)).nodes.find(({ id }) => id === node.id) ?? {};
+      const { migration } = (isToBeKilled && (await cluster.status(node)).nodes.find(({ id }) => id === node.id)) || {};
       peak_mb = Math.max(peak_mb, ownMemoryMb(node));
-      if (isToBeKilled && migration !== undefined && migration.percent >= flags.number('kill-at')) {
+      if (migration !== undefined && migration.percent >= flags.number('kill-at')) {
         await cluster.kill(node);
         console.log(`${node.name}: killed at ${migration.percent} %`);
         await cluster.start(node);
         isToBeKilled = false;
       }
-      await pause(100);
+      await pause(WATCH_MS);
     }
     if (isToBeKilled) throw new Error(`${node.name} was done before it could be killed: give more keys`);
     const seconds = ((performance.now() - begin_ms) / 1_000).toFixed(1);
@@ -86,6 +93,12 @@ async function migrate(): Promise<void> {
     );
   };
   await Promise.all(cluster.nodes.map(watch));
+}
+
+async function timed(what: string, run: () => Promise<unknown>): Promise<void> {
+  const begin_ms = performance.now();
+  await run();
+  console.log(`${what} in ${((performance.now() - begin_ms) / 1_000).toFixed(1)} s`);
 }
 
 async function measured(when: string, run: () => Promise<unknown>): Promise<void> {
@@ -99,6 +112,7 @@ async function measured(when: string, run: () => Promise<unknown>): Promise<void
 /** Each client has groups of its own, so it knows what they hold. */
 async function work(lane: number): Promise<void> {
   const lanes = flags.number('clients');
+  const interval_ms = (1_000 * COMMAND_KEYS * lanes) / flags.number('rate');
   const below = (end: number): number => Math.floor(Math.random() * end);
   for (let version = 2; isLoaded; version += 1) {
     const first = (below(Math.floor(groups / lanes)) * lanes + lane) * GROUP_KEYS + below(GROUP_KEYS - COMMAND_KEYS);
@@ -109,13 +123,18 @@ async function work(lane: number): Promise<void> {
     const reply = await send(command, keys);
     longest_ms = Math.max(longest_ms, performance.now() - begin_ms);
     commands += 1;
-    if (command === 'MGET') expectValues('the cluster', keys, reply);
+    if (command === 'MGET') expectValues('the cluster', keys, keys.map(valueFor), reply);
+    await pause(Math.max(0, begin_ms + interval_ms - performance.now()));
   }
 }
 
 /** Repeats it until it is known to be done. */
 async function send(command: 'MSET' | 'DEL' | 'MGET', keys: readonly number[]): Promise<RespValue> {
-  const words = keys.flatMap((key) => (command === 'MSET' ? [nameOf(key), valueFor(key) ?? ''] : [nameOf(key)]));
+  const words: string[] = [];
+  for (const key of keys) {
+    words.push(nameOf(key));
+    if (command === 'MSET') words.push(valueFor(key) ?? '');
+  }
   for (const deadline_ms = performance.now() + TIMEOUT_MS; ; await pause(10)) {
     const reply = await client.execute(words[0] as string, command, ...words).catch((error: unknown) => {
       if (error instanceof OutcomeUnknown) return new RespError(error.message);
@@ -126,18 +145,35 @@ async function send(command: 'MSET' | 'DEL' | 'MGET', keys: readonly number[]): 
   }
 }
 
-async function check(node: ClusterNode): Promise<void> {
-  const connection = new RespConnection(node.host, node.ports.redis, { timeout_ms: TIMEOUT_MS });
-  await connection.send('READONLY');
-  await forGroups(async (keys) => expectValues(node.name, keys, await connection.send('MGET', ...keys.map(nameOf))));
-  connection.close();
-  const lost = await metricOf(node, 'replicas_lost_total');
-  if (lost !== 0) throw new Error(`${node.name} has lost ${lost} replicas`);
-  console.log(`${node.name}: all ${versions.length} keys are right`);
+async function check(): Promise<void> {
+  const readers = cluster.nodes.map(({ name, host, ports }) => ({
+    name,
+    connection: new RespConnection(host, ports.redis, { timeout_ms: TIMEOUT_MS, encoding: 'latin1' }),
+  }));
+  for (const { connection } of readers) await connection.send('READONLY');
+  await forGroups((keys) => {
+    const [names, values] = [keys.map(nameOf), keys.map(valueFor)];
+    return Promise.all(
+      readers.map(async ({ name, connection }) =>
+        expectValues(name, keys, values, await connection.send('MGET', ...names)),
+      ),
+    );
+  });
+  for (const { connection } of readers) connection.close();
+  for (const node of cluster.nodes) {
+    const lost = await metricOf(node, 'replicas_lost_total');
+    if (lost !== 0) throw new Error(`${node.name} has lost ${lost} replicas`);
+    console.log(`${node.name}: all ${versions.length} keys are right`);
+  }
 }
 
-function expectValues(where: string, keys: readonly number[], reply: RespValue): void {
-  const wrong = keys.find((key, at) => !Array.isArray(reply) || reply[at] !== valueFor(key));
+function expectValues(
+  where: string,
+  keys: readonly number[],
+  values: readonly (string | null)[],
+  reply: RespValue,
+): void {
+  const wrong = keys.find((_, at) => !Array.isArray(reply) || reply[at] !== values[at]);
   if (wrong !== undefined) throw new Error(`${where} has ${nameOf(wrong)} wrong: ${JSON.stringify(reply)}`);
 }
 
@@ -168,12 +204,9 @@ function nameOf(key: number): string {
 function valueFor(key: number): string | null {
   const version = versions[key] ?? DELETED;
   if (version === DELETED) return null;
-  let text = `${key}/${version}`;
-  for (let state = key ^ (version << 24); text.length < VALUE_BYTES; ) {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
-    text += `,"field":"${state.toString(36)}"`;
-  }
-  return text.slice(0, VALUE_BYTES);
+  const head = `${key}/${version}`;
+  const from = (Math.imul(key ^ (version << 24), 0x9e37_79b1) >>> 0) % (FIELDS.length - VALUE_BYTES);
+  return head + FIELDS.slice(from, from + VALUE_BYTES - head.length);
 }
 
 function adminOf({ host, ports }: ClusterNode): AdminClient {
