@@ -74,7 +74,7 @@ export class RowItems {
         if (!this.#tableSpaces.has(spaceOfKey(row)) || !isIn(overlap, row)) continue;
         yield item(expiryKey(to, momentOfExpiryKey(key), this.#moved(row)), value);
       }
-      for (const { space } of this.#tables.flatMap(({ indexes }) => indexes)) {
+      for (const space of [Space.expiry, ...this.#tables.flatMap(({ indexes }) => indexes.map(({ space }) => space))]) {
         const value = keys.get(indexWorkKey(from, space));
         if (value !== undefined) yield item(indexWorkKey(to, this.#newSpace(space)), value);
       }

@@ -20,6 +20,7 @@ import { BatchSweep } from './batch-sweep.ts';
 import { MigrationSweep } from './decimal-migration.ts';
 import { DeletionSweep } from './deletion-sweep.ts';
 import { DropSweep } from './drop-sweep.ts';
+import { ExpiryCheck } from './expiry-check.ts';
 import { ExpirySweep } from './expiry-sweep.ts';
 import { IndexSweep } from './index-sweep.ts';
 import { KeySweep } from './key-sweep.ts';
@@ -149,6 +150,7 @@ export class RowBackground extends Background {
       ['cql_tombstones', new RecentDeletionSweep(clock, slotFirst)],
       ['cql_tombstones', new TombstoneSweep(tables, slotFirst)],
       withViews('cql_expiry', new ExpirySweep(section, tables, this.#remains)),
+      ['cql_expiry', new ExpiryCheck(section)],
       withViews(Woken.deletions, new DeletionSweep(tables, section), (id) => views.deleted(slotFirst, id)),
       ['cql_drop', drops],
       ['cql_indexes', indexes],

@@ -7,6 +7,7 @@
  */
 
 import { threshold } from '../../../base/thresholds.ts';
+import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep, TabletRange } from '../../common/background.ts';
@@ -109,7 +110,12 @@ export class IndexSweep implements Sweep {
     const { slotFirst } = this.#tablet;
     const asked: ByteKey[] = [];
     const head = indexWorkHead(slotFirst);
-    transaction.scan(head, afterPrefix(head), false, (key) => asked.push(key) < CHECKS_MAX.value);
+    transaction.scan(
+      indexWorkKey(slotFirst, TABLE_SPACE_FIRST),
+      afterPrefix(head),
+      false,
+      (key) => asked.push(key) < CHECKS_MAX.value,
+    );
     for (const key of asked) {
       const space = Buffer.from(key.slice(head.length), 'latin1').readUInt32BE(0);
       const found = this.#services.tables.indexOfSpace(space);

@@ -5,7 +5,7 @@ import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
 import { spaceBytes } from '../rows/layout.ts';
-import { momentOfExpiryKey, Space, tombstoneHead } from '../rows/tablet-keys.ts';
+import { indexWorkHead, momentOfExpiryKey, Space, tombstoneHead } from '../rows/tablet-keys.ts';
 import { WrittenStamps } from '../rows/written-stamps.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import { DeletionSweep } from './deletion-sweep.ts';
@@ -208,19 +208,53 @@ it.each([
   await expect.poll(() => stored(spaceBytes(Space.expiry)).length, PATIENCE).toBe(1 + left);
 });
 
+/** Transactions count as on a full disk for as long as `isFull` says so. */
+function fillDisk(isFull: () => boolean): void {
+  const { begin } = LeaderTransaction.prototype;
+  vi.spyOn(LeaderTransaction.prototype, 'begin').mockImplementation(function (this: LeaderTransaction, refusal) {
+    begin.call(this, refusal);
+    this.isOnReserve = isFull();
+  });
+}
+
+const SOON = { timeout: 15_000, interval: 100 };
+
+it.each([100, 5_100])('expiry entries go with a range that begins with %i rows without a TTL', async (count) => {
+  const { run, stored } = await start();
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(count)})`, 100);
+  await run('UPDATE t USING TTL 100000 SET v = 1 WHERE k IN (1, 2) AND c IN (9000, 9001)', 100);
+  await run('DELETE FROM t WHERE k = 1');
+  await expect.poll(() => stored(spaceBytes(Space.expiry)).length, SOON).toBe(2);
+});
+
+it('expiry entries that lie between others go when a full disk has room again, also under a new leader', async () => {
+  const { run, stored, rowKeys, clock, elect } = await start();
+  for (let c = 0; c < 20; c += 1) {
+    await run(`UPDATE t USING TTL 100000 SET v = 1 WHERE k IN (1, 2) AND c = ${c}`);
+    clock.offset_ms += 1_000;
+  }
+  let isFull = true;
+  fillDisk(() => isFull);
+  await run('DELETE FROM t WHERE k = 1');
+  await elect();
+  expect([rowKeys(), stored(spaceBytes(Space.expiry)).length]).toEqual([20, 40]);
+  isFull = false;
+  await expect.poll(() => stored(spaceBytes(Space.expiry)).length, SOON).toBe(20);
+  await expect.poll(() => stored(indexWorkHead(0)), SOON).toEqual([]);
+  clock.offset_ms += 100_000_000;
+  await expect.poll(rowKeys, SOON).toBe(0);
+});
+
 it.each(['full disk', 'version 3'])(
   'rows that expire go as one range where there is no room for more: %s',
   async (why) => {
-    const { run, rowKeys } = await start(why === 'version 3' ? 3 : 4);
+    const { run, stored, rowKeys } = await start(why === 'version 3' ? 3 : 4);
     await run(`UPDATE t USING TTL 100000 SET v = 1 WHERE k = 1 AND c IN (${upTo(500)})`, 100);
-    const { begin } = LeaderTransaction.prototype;
-    vi.spyOn(LeaderTransaction.prototype, 'begin').mockImplementation(function (this: LeaderTransaction, refusal) {
-      begin.call(this, refusal);
-      this.isOnReserve = why === 'full disk';
-    });
+    fillDisk(() => why === 'full disk');
     const deletions = vi.spyOn(LeaderTransaction.prototype, 'delete');
     await run(why === 'full disk' ? 'TRUNCATE t' : 'DELETE FROM t USING TIMESTAMP 200 WHERE k = 1');
     await expect.poll(rowKeys, PATIENCE).toBe(0);
+    if (why === 'full disk') await expect.poll(() => stored(spaceBytes(Space.expiry)).length, SOON).toBe(0);
     expect(deletions.mock.calls.length).toBeLessThan(50);
   },
 );

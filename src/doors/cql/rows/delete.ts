@@ -10,7 +10,7 @@ import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowChange, Stamp, Upsert } from './commands.ts';
 import type { DeferredDeletions } from './deferred-deletions.ts';
-import { ExpiryEntries, moveExpiryEntry } from './expiry.ts';
+import { askForExpiryCheck, ExpiryEntries, hasExpiryEntries, moveExpiryEntry } from './expiry.ts';
 import { firstKeys } from './first-key.ts';
 import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
 import { ELEMENT, partitionEnd, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
@@ -18,7 +18,6 @@ import type { Piece } from './range-tombstones.ts';
 import {
   elementEnd_ms,
   elementStamp,
-  entryOfRow_ms,
   isElementExplicit,
   isElementValue,
   RowEncoder,
@@ -42,8 +41,6 @@ const ELEMENTS_ONE_BY_ONE = threshold('cql.delete.elements', 64);
 const COST_WITH_ENTRIES = 16;
 /** Of a deferred deletion. */
 const KEYS_A_STEP = threshold('cql.delete.keysPerStep', 256);
-/** A static row and a few rows. */
-const KEYS_PROBED = 4;
 const INDEX_CHECK = Buffer.from([0]);
 
 const row = new StoredRow();
@@ -73,8 +70,9 @@ export function deleteRows(
   // Null: no one stamp says what goes.
   const upTo = isTotal ? STAMP_MAX : place.beats === undefined ? stamp : null;
   const mayDefer = deferred !== null && upTo !== null;
-  const expires = mayDefer && isTotal && beginsWithExpiring(transaction, lo, hi);
-  if (mayDefer && (!isTotal || hasEntries(table) || expires) && !takeKeys(deferred, table, lo, hi)) {
+  const expires = mayDefer && isTotal && hasExpiryEntries(transaction, place.slotFirst);
+  const isRead = !isTotal || hasEntries(table) || (expires && transaction.isOnReserve !== true);
+  if (mayDefer && isRead && !takeKeys(deferred, table, lo, hi)) {
     deferred.defer(lo, hi, upTo);
     if (newer === null) return;
     deferred.defer(lo, newer.lo, STAMP_MAX);
@@ -95,17 +93,6 @@ function newerPart(transaction: Transaction, place: RowPlace, range: KeyRange, s
   if (ceilings === undefined || place.stamp === undefined || table.clustering.length === 0) return range;
   if (rowsWithin(transaction, range.lo, range.hi, ROWS_ALWAYS_READ.value) !== null) return range;
   return place.isNewest === true ? null : ceilings.newerPart(transaction, place, range, stamp);
-}
-
-/** Only then is a range worth reading for its entries in the expiry index. Those that stay go when they are due. */
-function beginsWithExpiring(transaction: Transaction, lo: ByteKey, hi: ByteKey): boolean {
-  let expires = false;
-  let left = KEYS_PROBED;
-  transaction.scan(lo, hi, false, (_, value) => {
-    expires = entryOfRow_ms(value) > 0;
-    return !expires && --left > 0;
-  });
-  return expires;
 }
 
 /** False when the range has more keys than the command may still visit. */
@@ -274,8 +261,8 @@ function deleteOlder(
     } else if (run.length <= countMax) run.push(key);
   });
   endRun(hi);
-  for (const range of ranges)
-    removeAll(transaction, place, ...range, isBounded && beginsWithExpiring(transaction, ...range));
+  const expires = isBounded && ranges.length > 0 && hasExpiryEntries(transaction, place.slotFirst);
+  for (const range of ranges) removeAll(transaction, place, ...range, expires);
   for (const key of rows) deleteIndexedRow(transaction, place, partition, key.slice(0, -1), stamp);
 }
 
@@ -305,7 +292,7 @@ function oneByOneMax({ views, indexes }: Table): number {
   return indexes.length > 0 ? INDEXED_ROWS_MAX.value : ROWS_ONE_BY_ONE.value;
 }
 
-/** `expires`: the range is read first, for its entries in the expiry index. */
+/** `expires`: the range may have entries in the expiry index. It is read for them, unless the disk is full. */
 function removeAll(
   transaction: Transaction,
   { table, slotFirst }: RowPlace,
@@ -313,7 +300,8 @@ function removeAll(
   hi: ByteKey,
   expires: boolean,
 ): void {
-  if (expires) {
+  if (expires && transaction.isOnReserve === true) askForExpiryCheck(transaction, slotFirst);
+  else if (expires) {
     const entries = new ExpiryEntries(slotFirst);
     transaction.scan(lo, hi, false, (key, value) => {
       entries.note(key, value);

@@ -6,12 +6,29 @@
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { firstKey } from './first-key.ts';
 import { entryOfRow_ms } from './row-value.ts';
-import { expiryKey } from './tablet-keys.ts';
+import { expiryBound, expiryKey, indexWorkKey, Space } from './tablet-keys.ts';
 
 export const TIDY_DELAY_MS_MAX = 60_000;
 
 const NO_VALUE = Buffer.alloc(0);
+const CHECK_ASKED = Buffer.from([0]);
+export const CHECK_BEGUN = Buffer.from([1]);
+
+export function hasExpiryEntries(transaction: Transaction, slotFirst: number): boolean {
+  return firstKey(transaction, expiryBound(slotFirst, 0), expiryBound(slotFirst + 1, 0)) !== undefined;
+}
+
+/** Older releases take it for the record of an index that was dropped, and delete it. */
+export function expiryCheckKey(slotFirst: number): ByteKey {
+  return indexWorkKey(slotFirst, Space.expiry);
+}
+
+/** Rows go without their entries, which the background is to look for (routing/expiry-check.ts). */
+export function askForExpiryCheck(transaction: Transaction, slotFirst: number): void {
+  transaction.put(expiryCheckKey(slotFirst), CHECK_ASKED);
+}
 
 /** Moments of 0 are none. */
 export function moveExpiryEntry(
@@ -40,9 +57,9 @@ export class ExpiryEntries {
     return moment_ms > 0;
   }
 
-  /** Not on a full disk, where the log has room for ranges, but not for a deletion for each row. */
+  /** Later on a full disk, where the log has room for ranges, but not for a deletion for each row. */
   remove(transaction: Transaction): void {
-    if (transaction.isOnReserve === true) return;
-    for (const key of this.#keys) transaction.delete(key);
+    if (transaction.isOnReserve !== true) for (const key of this.#keys) transaction.delete(key);
+    else if (this.#keys.length > 0) askForExpiryCheck(transaction, this.#slotFirst);
   }
 }

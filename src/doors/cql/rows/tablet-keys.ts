@@ -5,7 +5,7 @@
  *
  *   space 16 | slot u16 | moment u48 | space of the table, then its row's key from the slot on   expiry index, no value
  *   space 19 | slot u16 | 'v'                                      schema version that a leader must have applied, u48
- *   space 19 | slot u16 | 'i' space of the index u32               an index that may have entries of rows that are gone
+ *   space 19 | slot u16 | 'i' space of the index u32               an index that may have entries of rows that are gone; 16: the expiry index
  *   space 19 | slot u16 | 't' space of the table u32               the greatest stamp of clients that was ahead of time, i64
  *   space 19 | slot u16 | 'h' space of the table u32               high-water mark of its other stamps, i64 (stamp-ceilings.ts)
  *   space 19 | slot u16 | 'k' space of the table u32               its rows have the keys that their values have now (renew-keys.ts)
