@@ -9,7 +9,9 @@ import type { Room } from './reserve.ts';
 /** What may lie above the oldest run or be hidden in it, as a share of it. An overwrite then rewrites 1 + 1 / 0.7 times its bytes there. */
 const GARBAGE_SHARE = 0.7;
 const QUIET_GARBAGE_SHARE = 1 / 8;
-/** Less than this part of a file is not worth a merge while writes go on. */
+/** While writes go on, garbage is not worth a merge below this part of a file, nor of the stripe's share of the room that is left. */
+const SLACK_PART = 1 / 4;
+/** Less than this part of a file is not worth moving what shares the file with it. */
 const SMALL_PART = 1 / 16;
 /** A run joins a merge when it is not much larger than the newer ones together, so that each byte is merged few times. */
 const SIMILAR = 1.1;
@@ -43,7 +45,7 @@ export function planMerge(stripes: readonly Stripe[], facts: MergeFacts): MergeI
   const used = filesOf(stripes);
   const wishes = [];
   for (const stripe of stripes) {
-    const count = countToMerge(stripe, used, facts);
+    const count = countToMerge(stripe, used, slackOf(stripes, facts), facts);
     const { lo, hi, runs } = stripe;
     if (count === 0 || facts.resting.has(stripe)) continue;
     const input = { lo, hi, runs: runs.slice(0, count), isFull: count === runs.length };
@@ -71,7 +73,11 @@ export function planMerge(stripes: readonly Stripe[], facts: MergeFacts): MergeI
 /** Whether any stripe is to be merged, if there is room. */
 export function wantsMerge(stripes: readonly Stripe[], facts: MergeFacts): boolean {
   const used = filesOf(stripes);
-  return stripes.some((stripe) => countToMerge(stripe, used, facts) > 0);
+  return stripes.some((stripe) => countToMerge(stripe, used, slackOf(stripes, facts), facts) > 0);
+}
+
+function slackOf(stripes: readonly Stripe[], { fileBytes, spareBytes }: MergeFacts): number {
+  return SLACK_PART * Math.min(fileBytes, spareBytes / stripes.length);
 }
 
 /** About the room that a merge takes while it runs. */
@@ -120,12 +126,17 @@ export function isCompact({ runs }: Stripe, used: ReadonlyMap<StoredFile, number
   return runs.length <= 1 && hiddenBy(runs) === 0 && !runs.some((run) => pinsFile(run, used, fileBytes));
 }
 
-function countToMerge(stripe: Stripe, used: ReadonlyMap<StoredFile, number>, facts: MergeFacts): number {
+function countToMerge(
+  stripe: Stripe,
+  used: ReadonlyMap<StoredFile, number>,
+  slackBytes: number,
+  facts: MergeFacts,
+): number {
   const { runs } = stripe;
   if (isCompact(stripe, used, facts.fileBytes)) return 0;
   const most = mergeable(runs, facts);
   const isQuiet = stripe.written_ms <= facts.quietBefore_ms;
-  const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, facts);
+  const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, slackBytes, facts);
   if (isFullDue && leastWrittenBy({ runs, isFull: true }) <= facts.usableBytes) return most;
   const runsMax = most > facts.runsMax ? facts.runsMax * runsFactorOf(runs) : facts.runsMax;
   if (most <= runsMax)
@@ -135,13 +146,13 @@ function countToMerge(stripe: Stripe, used: ReadonlyMap<StoredFile, number>, fac
   return count;
 }
 
-function needsFullMerge(runs: readonly Run[], isQuiet: boolean, facts: MergeFacts): boolean {
-  const { wanted, fileBytes, isShort } = facts;
+function needsFullMerge(runs: readonly Run[], isQuiet: boolean, slackBytes: number, facts: MergeFacts): boolean {
+  const { wanted, isShort } = facts;
   const oldest = runs.at(-1) as Run;
   if (wanted.has(oldest) || (isShort && hiddenBy(runs) > 0)) return true;
   const newer = runs.slice(0, -1);
   const garbage = bytesOf(newer) + hiddenBy(runs);
-  if (!isQuiet) return garbage >= Math.max(GARBAGE_SHARE * oldest.bytes, SMALL_PART * fileBytes);
+  if (!isQuiet) return garbage >= Math.max(GARBAGE_SHARE * oldest.bytes, slackBytes);
   // Each change may hide one of the largest values.
   const changes = newer.reduce((sum, { entries }) => sum + entries, 0);
   return Math.max(garbage, changes * largestBelow(runs)) >= QUIET_GARBAGE_SHARE * oldest.bytes;
