@@ -17,12 +17,9 @@ export function decodeLz4(source: DataView, from: number, end: number, target: D
     const token = source.getUint8(at++);
     let length = token >> 4;
     for (let goesOn = length === LONG; goesOn; goesOn = source.getUint8(at++) === 0xff) length += source.getUint8(at);
-    for (let done = 0; done < length; done += 8) {
-      target.setInt32(out + done, source.getInt32(at + done, true), true);
-      target.setInt32(out + done + 4, source.getInt32(at + done + 4, true), true);
-    }
-    at += length;
-    out += length;
+    copyWords(source, at, target, out, length);
+    at = (at + length) | 0;
+    out = (out + length) | 0;
     if (at >= end) return out;
 
     const match = out - source.getUint16(at, true);
@@ -32,11 +29,17 @@ export function decodeLz4(source: DataView, from: number, end: number, target: D
     length += MATCH_BYTES_MIN;
     if (out - match < 4)
       for (let done = 0; done < length; done += 1) target.setUint8(out + done, target.getUint8(match + done));
-    else
-      for (let done = 0; done < length; done += 8) {
-        target.setInt32(out + done, target.getInt32(match + done, true), true);
-        target.setInt32(out + done + 4, target.getInt32(match + done + 4, true), true);
-      }
-    out += length;
+    else copyWords(target, match, target, out, length);
+    out = (out + length) | 0;
   }
+}
+
+/** Eight bytes at least: a test for none would be mispredicted too often. */
+function copyWords(source: DataView, from: number, target: DataView, to: number, length: number): void {
+  let done = 0;
+  do {
+    target.setInt32((to + done) | 0, source.getInt32((from + done) | 0, true), true);
+    target.setInt32((to + done + 4) | 0, source.getInt32((from + done + 4) | 0, true), true);
+    done = (done + 8) | 0;
+  } while (done < length);
 }

@@ -61,13 +61,15 @@ export class SortedFile {
     const { index } = this;
     if (!index.mayHave(key.hash)) return undefined;
     const block = index.blockFrom(key);
-    if (block === index.blocks || index.compareWithFirst(key, block) < 0) return undefined;
-    if (index.isOneValue(block)) return this.valueOf(block);
+    if (block === index.blocks) return undefined;
+    if (index.isOneValue(block)) return index.compareWithFirst(key, block) < 0 ? undefined : this.valueOf(block);
     const cache = this.#source.probed;
     if (block !== this.#probedBlock || !cache.has(this.#probedAt)) {
       this.#probedAt = this.#load(cache, block);
       this.#probedBlock = block;
-      if (this.#probedAt === NOT_CACHED) this.#fail(block, rangeOfKey(text));
+      // Only here it matters whether the key lies before the block, and asking misses the processor's cache.
+      if (this.#probedAt === NOT_CACHED)
+        return index.compareWithFirst(key, block) < 0 ? undefined : this.#fail(block, rangeOfKey(text));
     }
     if (!reader.open(cache, this.#probedAt).seek(key)) return undefined;
     reader.read();
