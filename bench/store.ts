@@ -19,7 +19,7 @@ const flags = Flags.parse(
   `Measures the built working tree beside an earlier commit, Redis Cluster (REDIS_8_BIN) and Kvrocks (KVROCKS_BIN).
 Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
   {
-    commit: { default: 'f191d625', help: 'the earlier commit' },
+    commit: { default: 'f191d625', help: 'the earlier commit, or none' },
     peers: { default: 'redis,kvrocks', help: 'which of them take part' },
     keys: { default: '10000000', help: 'keys of 16 + 200 bytes; the other parts have a tenth as many elements' },
     rounds: { default: '7', help: 'turns of each side in a row of reads' },
@@ -40,7 +40,7 @@ async function startSides({ hasPeers }: Part, data: string): Promise<Side[]> {
   const peers = hasPeers ? flags.list('peers') : [];
   const starts = {
     tree: (own: string) => startTree(ROOT, own, ''),
-    commit: (own: string) => startCommit(flags.text('commit'), own),
+    ...(flags.text('commit') !== 'none' && { commit: (own: string) => startCommit(flags.text('commit'), own) }),
     ...(peers.includes('redis') && { redis: startRedis }),
     ...(peers.includes('kvrocks') && { kvrocks: startKvrocks }),
   };

@@ -7,7 +7,7 @@ import { type Point, planFor } from '../measure/points.ts';
 import { cpuOf_ms } from '../measure/processes.ts';
 import { CLIENTS } from '../speed/work.ts';
 import { sum } from '../statistics.ts';
-import { COPIES, freshSeed, inTurns, type Part, type Side, storeBytes } from './part.ts';
+import { COPIES, cacheFiles, freshSeed, inTurns, type Part, type Side, storeBytes } from './part.ts';
 
 const PIPELINE = 16;
 const FILL_TIMEOUT_MS = 3_600_000;
@@ -37,6 +37,7 @@ export const manyKeys: Part = {
     await Promise.all(sides.map(({ subject }) => subject.untilQuiet()));
     yield space('loaded', 'after loading');
     for (const pipeline of [1, PIPELINE]) {
+      await inTurns(sides, 1, cacheFiles);
       const rates = await inTurns(sides, rounds, async ({ subject }) => {
         return checked(
           await runLoad({ ...(await planFor(subject, pointOf(false, pipeline), keys)), seed: freshSeed() }, READ_TIMES),

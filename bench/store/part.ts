@@ -1,12 +1,14 @@
 /** What the parts of `npm run bench -- store` share. */
-import { readdirSync, statSync } from 'node:fs';
+import { createReadStream, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { finished } from 'node:stream/promises';
 import type { ComparedRow } from '../comparison.ts';
 import type { Subject } from '../speed/subjects.ts';
 import { sum } from '../statistics.ts';
 
 /** Every side keeps each key three times. */
 export const COPIES = 3;
+const READ_BYTES = 1024 * 1024;
 
 export interface Side {
   readonly subject: Subject;
@@ -41,10 +43,24 @@ export async function inTurns<Figure>(
 /** Of one copy, without the log. NaN for Redis, which has no store. */
 export function storeBytes({ folder, subject }: Side): number {
   if (subject.kind === 'redis') return Number.NaN;
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((path) =>
-    /\/store\/|\.(sst|blob)$/.test(path),
-  );
-  return sum(files.map((path) => statSync(join(folder, path), { throwIfNoEntry: false })?.size ?? 0)) / COPIES;
+  return sum(storeFiles(folder).map((path) => statSync(path, { throwIfNoEntry: false })?.size ?? 0)) / COPIES;
+}
+
+/** Reads its files once. Some kernels drop pages that lie idle, as those of one side do for the minutes that the next is loaded. */
+export async function cacheFiles({ folder }: Side): Promise<void> {
+  for (const path of storeFiles(folder)) {
+    await finished(createReadStream(path, { highWaterMark: READ_BYTES }).resume()).catch(
+      (error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT' && error.code !== 'EISDIR') throw error;
+      },
+    );
+  }
+}
+
+function storeFiles(folder: string): string[] {
+  return readdirSync(folder, { recursive: true, encoding: 'utf8' })
+    .filter((path) => /\/store\/|\.(sst|blob)$/.test(path))
+    .map((path) => join(folder, path));
 }
 
 /** With the seed of the turn before, a turn would meet the same keys, and find them in a cache. */
