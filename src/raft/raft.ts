@@ -41,14 +41,7 @@ import { propose } from './proposals.ts';
 import { isQuiet } from './quiet.ts';
 import { flushReadRound, readIndex, tickReads } from './reads.ts';
 import type { AppendTicket, Ready } from './ready.ts';
-import {
-  advanceSnapshot,
-  beginSnapshot,
-  noteOwnStable,
-  reportSnapshot,
-  reportUnreachable,
-  tickHeartbeats,
-} from './replication.ts';
+import { beginSnapshot, noteOwnStable, reportSnapshot, reportUnreachable, tickHeartbeats } from './replication.ts';
 import { broadcastHeartbeats, flushAppends, lowestNeeded, lowestSentCommit } from './sending.ts';
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';
@@ -413,17 +406,11 @@ export class Raft {
     return isNews;
   }
 
-  /** The host sends a snapshot of the applied `index` that `id` has asked for, and reports it like any other. */
-  beginSnapshot(id: ReplicaId, index: LogIndex): void {
-    beginSnapshot(this.#core, id, index);
+  /** A snapshot for `id`, which was `wanted` at that index, leaves now and is to be of the applied `index`. False: it stays as it is. */
+  beginSnapshot(id: ReplicaId, wanted: LogIndex, index: LogIndex): boolean {
+    const isBegun = beginSnapshot(this.#core, id, wanted, index);
     this.#core.invariants();
-  }
-
-  /** The snapshot for `id`, which has not left yet, is to be of the applied `index` instead. False: it stays as it is. */
-  advanceSnapshot(id: ReplicaId, index: LogIndex): boolean {
-    const isAdvanced = advanceSnapshot(this.#core, id, index);
-    this.#core.invariants();
-    return isAdvanced;
+    return isBegun;
   }
 
   /** A snapshot for `id` was delivered, or was not. Must be called for each one, or `id` gets no entries any more. */

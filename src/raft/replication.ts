@@ -92,21 +92,14 @@ export function reportUnreachable(core: RaftCore, id: ReplicaId): boolean {
 }
 
 /**
- * The follower has asked for a snapshot. Replication goes on behind it, as behind one that was needed here: a probe before it may find
- * the entries gone, and bring on another. A follower that has acknowledged all of it is behind it already.
+ * Replication goes on behind the snapshot, whoever wanted it: a probe before it may find the entries gone, and bring on another.
+ * A follower that has caught up meanwhile keeps its place in the log.
  */
-export function beginSnapshot(core: RaftCore, id: ReplicaId, index: LogIndex): void {
+export function beginSnapshot(core: RaftCore, id: ReplicaId, wanted: LogIndex, index: LogIndex): boolean {
   const progress = core.tracker.get(id);
-  assert(core.isLeader && index <= core.log.committed, 'raft: a leader sends a snapshot of what is committed');
-  if (progress === undefined || progress.state === ProgressState.snapshot || index <= progress.match) return;
-  progress.becomeSnapshot(index);
-}
-
-/** Only for a follower that gets no entries anyway: one that is probed may catch up by the log, and keeps its place in it. */
-export function advanceSnapshot(core: RaftCore, id: ReplicaId, index: LogIndex): boolean {
-  const progress = core.tracker.get(id);
-  if (!core.isLeader || progress?.state !== ProgressState.snapshot || index < progress.pendingSnapshot) return false;
-  assert(index <= core.log.committed, 'raft: a snapshot holds only what is committed');
+  if (!core.isLeader || progress === undefined || index < progress.pendingSnapshot) return false;
+  if (progress.state !== ProgressState.snapshot && wanted <= progress.match) return false;
+  assert(wanted <= index && index <= core.log.committed, 'raft: a snapshot holds only what is committed');
   progress.becomeSnapshot(index);
   return true;
 }

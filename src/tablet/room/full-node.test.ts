@@ -1,7 +1,8 @@
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { ConfChangeType } from '../../raft/types.ts';
 import { Outcome, Probe, put, Rig, type Station, TABLET, turns } from '../host-rig.test-support.ts';
 import { replicaId } from '../replica-id.ts';
+import { SnapshotSender } from '../snapshots/sender.ts';
 
 const VALUE = 'v'.repeat(4_000);
 const KEYS = 60;
@@ -54,6 +55,18 @@ it.each([
     expect([rig.appliedAt(3, 'a'), rig.appliedAt(3, 'k0'), small.failures]).toEqual(['kept', undefined, []]);
   },
 );
+
+it('a full follower whose snapshot waits for its turn catches up from the log when it gets room', async () => {
+  const rig = new Rig(3);
+  const { leader, small } = await withFullFollower(rig);
+  const queued = vi.spyOn(SnapshotSender.prototype, 'start').mockReturnValue();
+  onTestFinished(() => queued.mockRestore());
+  await rig.run(leader, deleteAll());
+  await rig.until(() => queued.mock.calls.length > 0);
+  small.store.capacity = Number.POSITIVE_INFINITY;
+  small.disk.capacity = Number.POSITIVE_INFINITY;
+  await rig.until(() => small.tablet.raft.appliedIndex === leader.tablet.raft.lastIndex, 5_000);
+});
 
 it('a full follower names no limit to a cluster that would not understand it', async () => {
   const rig = new Rig(3, { mayLimitSnapshots: false });

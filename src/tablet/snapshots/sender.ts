@@ -145,17 +145,20 @@ export class SnapshotSender {
     this.#next();
   }
 
-  /** While it waited, the log after its index may have been dropped. The whole copy would then be of no use. */
-  #bringUpToDate(transfer: Transfer): void {
+  /**
+   * A replica that has asked for a snapshot gets entries until it leaves. While it waited, the log after its index may have been dropped,
+   * and the whole copy would then be of no use.
+   */
+  #begin(transfer: Transfer): void {
     const { tablet, message } = transfer;
     const index = tablet.overlay.appliedIndex;
-    if (message.term !== tablet.raft.term || !tablet.raft.advanceSnapshot(message.to, index)) return;
+    if (message.term !== tablet.raft.term || !tablet.raft.beginSnapshot(message.to, transfer.index, index)) return;
     transfer.index = index;
     transfer.message = { ...message, snapshot: { index, term: tablet.appliedTerm, confState: tablet.confState } };
   }
 
   #run(transfer: Transfer): void {
-    this.#bringUpToDate(transfer);
+    this.#begin(transfer);
     const { tablet, message } = transfer;
     const header = new RaftFrameWriter();
     header.add(tablet.id, message);

@@ -261,7 +261,6 @@ export class SnapshotTraffic {
       return;
     }
     const snapshot = { index: raft.appliedIndex, term: tablet.appliedTerm, confState: tablet.confState };
-    raft.beginSnapshot(to, snapshot.index);
     this.#options.senders.start(tablet, {
       type: MessageType.snapshot,
       to,
