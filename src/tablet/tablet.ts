@@ -129,6 +129,8 @@ export class Tablet {
   lastWriteIndex = 0;
   /** Whether the log still takes so many bytes of operations that use its reserve. Set by the host. */
   reserveTakes: (bytes: number) => boolean = () => false;
+  /** Takes room in the node's log for an entry of so many bytes; false when there is none now. Set by the host. */
+  admit: (bytes: number) => boolean = () => true;
   /** False while all tablets of this node together hold too much for the store: writes are refused. */
   hasMemory = true;
   /** The largest entry that this node's disk has room for. */
@@ -165,6 +167,8 @@ export class Tablet {
   #askedReads: ConfirmedRead[] = [];
   /** Sequence of the newest batch when `expire` ran last. */
   #sequenceAtTick = 0;
+  /** Sequence of the last batch for which the log had no room. */
+  #sequenceNotAdmitted = 0;
   #readContext = 0;
   /** The batch of requests during which the lease was last found to hold, and the time by which expiry was judged then. */
   #leasedIn = Number.NaN;
@@ -382,7 +386,7 @@ export class Tablet {
     if (usesReserve) return this.reserveTakes(inFlightBytes + 1) ? Outcome.done : Outcome.full;
     const isOver =
       inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.heldBytes > this.#limits.overlayBytesMax;
-    return isOver || !this.hasMemory ? Outcome.overloaded : Outcome.done;
+    return isOver || !this.hasMemory || this.waitsForLog ? Outcome.overloaded : Outcome.done;
   }
 
   /** Serves a read from what is applied here, however old; false when this replica's state is not fit to be read. */
@@ -448,30 +452,33 @@ export class Tablet {
 
   #proposeOpenBatch(): void {
     const batch = this.#transaction.batch;
-    if (batch !== null && !this.#waitsForRoom(batch)) {
-      const operations = this.#openOperations;
-      const prompt = this.#openPrompt;
-      this.#openOperations = [];
-      this.#openPrompt = [];
-      this.#transaction.batch = null;
-      const data = batch.seal();
-      const index = this.raft.propose(data);
-      if (index > 0) {
-        this.#inFlight.push({
-          batch,
-          operations,
-          prompt,
-          sequence: this.#transaction.batchSequence,
-          bytes: data.length,
-          proposedAt_ms: this.#host.clock.monotonic_ms(),
-          index,
-          term: this.raft.term,
-        });
-        this.#inFlightBytes += data.length;
-      } else {
-        this.#log.warn({ tablet: this.id, reason: index }, 'a batch was refused after it was evaluated');
-        this.#dropped([...operations, ...prompt]);
-      }
+    if (batch === null || this.#waitsForRoom(batch)) return;
+    if (!this.admit(batch.bytes)) {
+      this.#sequenceNotAdmitted = this.#transaction.batchSequence;
+      return;
+    }
+    const operations = this.#openOperations;
+    const prompt = this.#openPrompt;
+    this.#openOperations = [];
+    this.#openPrompt = [];
+    this.#transaction.batch = null;
+    const data = batch.seal();
+    const index = this.raft.propose(data);
+    if (index > 0) {
+      this.#inFlight.push({
+        batch,
+        operations,
+        prompt,
+        sequence: this.#transaction.batchSequence,
+        bytes: data.length,
+        proposedAt_ms: this.#host.clock.monotonic_ms(),
+        index,
+        term: this.raft.term,
+      });
+      this.#inFlightBytes += data.length;
+    } else {
+      this.#log.warn({ tablet: this.id, reason: index }, 'a batch was refused after it was evaluated');
+      this.#dropped([...operations, ...prompt]);
     }
   }
 
@@ -503,6 +510,11 @@ export class Tablet {
   /** Whether this turn, or an earlier one, has evaluated writes that are not proposed yet. */
   get hasOpenBatch(): boolean {
     return this.#transaction.batch !== null;
+  }
+
+  /** The open batch has found no room in the node's log, and takes no more writes. */
+  get waitsForLog(): boolean {
+    return this.#sequenceNotAdmitted === this.#transaction.batchSequence && this.hasOpenBatch;
   }
 
   /** Asks a quorum about the reads of this turn that ran without a lease. */
@@ -586,6 +598,7 @@ export class Tablet {
     const sequence = this.#transaction.batchSequence;
     if (this.hasOpenBatch && sequence === this.#sequenceAtTick) {
       this.seal();
+      if (this.waitsForLog) this.#dropOpenBatch();
       this.#host.markDirty(this);
     }
     this.#sequenceAtTick = sequence;

@@ -187,7 +187,6 @@ export class TurnDriver implements TabletHostLink {
   #run(): void {
     this.#scheduled = false;
     if (this.#stopped) return;
-    this.#counters.turns += 1;
     const wal = this.#wal;
     // One seal for each write of the log: in the turn after its end, also when the next one has begun already.
     const diskIsBusy = wal.isWriting && !this.#writeEnded;
@@ -201,7 +200,8 @@ export class TurnDriver implements TabletHostLink {
       if (!tablet.hasOpenBatch || !diskIsBusy) {
         // Also without a batch: a handover may have waited for reads.
         tablet.seal();
-      } else {
+      }
+      if (tablet.hasOpenBatch && (diskIsBusy || tablet.waitsForLog) && !tablet.dirty) {
         // What arrives until the disk is free is one entry, one write and one frame instead of several.
         tablet.dirty = true;
         this.#unsealed.push(tablet);
@@ -210,6 +210,7 @@ export class TurnDriver implements TabletHostLink {
       while (raft.hasReady()) this.#takeReady(tablet, raft);
       this.#commitNews.note(tablet);
     }
+    this.#counters.turns += 1;
     this.#dirty = this.#unsealed;
     this.#unsealed = [];
     // Not behind a write in flight: the next one would begin at its end, without the batches that are sealed then.

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ArrivalChecksums } from '../../base/arrival-checksums.ts';
 import { Prng } from '../../base/prng.ts';
 import { MemoryDisk } from '../memory-disk.test-support.ts';
+import { CHECKPOINT_AT } from './format.ts';
 import { entry, FOLDER, indexes, openWal, SMALL_SEGMENT, turns } from './wal.test-support.ts';
 
 describe('a write-ahead log', () => {
@@ -10,10 +11,10 @@ describe('a write-ahead log', () => {
     const { wal, durable } = await openWal(disk);
     wal.appendEntry(1, entry(1, 1));
     await durable();
-    await expect.poll(() => wal.roomBytes).toBeGreaterThanOrEqual(wal.segmentBytes);
+    await expect.poll(() => wal.roomBytes).toBe(wal.segmentBytes - CHECKPOINT_AT);
     const room = wal.roomBytes;
     disk.capacity = 0;
-    wal.appendEntry(1, { ...entry(2, 1), data: Buffer.alloc(room - 16 * 1024) });
+    wal.appendEntry(1, { ...entry(2, 1), data: Buffer.alloc(room - 1024) });
     wal.flush();
     await expect.poll(() => wal.durableBatch === wal.newestBatch || wal.isStalled).toBe(true);
     expect(wal.isStalled).toBe(false);

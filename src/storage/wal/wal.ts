@@ -182,7 +182,7 @@ export class Wal {
     if (this.#roomError !== null) return 0;
     const file = this.#files[this.#files.length - 1];
     const left = file === undefined ? 0 : file.file.size - this.#position;
-    return Math.max(0, Math.max(left, this.#segments.preparedBytes) - this.openBytes);
+    return Math.max(0, Math.max(left, this.#segments.preparedBytes - CHECKPOINT_AT) - this.openBytes);
   }
 
   /** So many freed segments are kept for use again; more are removed. */

@@ -4,9 +4,11 @@
  *   isFull       the balance is below the reserve, or something has found no room: others are to lead, and to know it, and what is led
  *                here is refused when too few replicas have room
  *   takes(n)     a full node still has room for n more bytes of that kind
+ *   logTakes(n)  the log can write n more bytes now
  *
  * Invariants, as long as nobody else takes from the volume:
- *   1. What the node has accepted fits into its store, unless more is in flight than the reserve.
+ *   1. A node that is not full has its reserve beside all that it has accepted. So that fits into its store, unless more is in flight than
+ *      the reserve.
  *   2. The WAL prepares no new file from what the store is owed, or keeps for its merges.
  *
  * Another program can take the reserve at any moment, but not the log's last segment. Its end is therefore a second reserve: a quarter
@@ -14,18 +16,21 @@
  * eighth more for votes and terms. The last eighth is for the way out: a segment is used again only after the log has said that
  * nothing in it is needed.
  */
+import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import {
   balanceOf,
+  hasFileFor,
   type Ledger,
   logEntryBytesMax,
   reserveOf,
   spareSegmentsOf,
   storeEntryBytesMax,
   UNLIMITED,
+  unclaimedOf,
 } from './ledger.ts';
 import type { RoomWaits } from './room-waits.ts';
 
@@ -145,10 +150,13 @@ export class DiskRoom {
     return this.#logHas(accepted + bytes, leaves) && (leaves !== Leaves.write || this.#reserveHas(accepted + bytes));
   }
 
-  /** Entries that fit one by one may outgrow a segment together. These have to wait for the next batch. */
-  overfillsBatch(bytes: number, accepted: number): boolean {
-    const before = this.#options.wal.openBytes + accepted;
-    return before > 0 && this.#isOversized(before + bytes) && !this.#isOversized(bytes);
+  /**
+   * Whether the open batch can be written with so many more bytes, into a file that the log has or can make. One that cannot would stall
+   * the log for good: the flush that frees a segment waits for it.
+   */
+  logTakes(bytes: number): boolean {
+    const { wal } = this.#options;
+    return this.#logHas(bytes, Leaves.vote) || hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
   }
 
   /** The log has no room for votes and terms any more. */
@@ -172,6 +180,7 @@ export class DiskRoom {
       used_bytes: ledger.used_bytes + segmentBytes,
     };
     this.#headroom_bytes -= segmentBytes;
+    assert(unclaimedOf(this.#ledger) >= 0, 'the WAL takes nothing that the store is owed');
     return true;
   }
 
@@ -226,6 +235,7 @@ export class DiskRoom {
     const { reason, isFull } = this;
     if (isFull && !wasFull) this.#appendedAtFull = wal.appendedBytes;
     this.#headroom_bytes = balanceOf(this.#drawn) - reserveOf(this.#drawn) * (isFull ? KEPT_PART : 1);
+    assert(isFull || balanceOf(this.#ledger) >= reserveOf(this.#drawn), 'a node that is not full has its reserve');
     store.wantRoom?.(isFull);
     looked();
     if (wasFull === isFull) return;

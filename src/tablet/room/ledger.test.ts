@@ -2,7 +2,8 @@
 import { expect, it, vi } from 'vitest';
 import { isSpareName } from '../../storage/wal/format.ts';
 import { Outcome, Probe, put, Rig, type Station, turns } from '../host-rig.test-support.ts';
-import { DiskRoom } from './disk-room.ts';
+import { replicaId } from '../replica-id.ts';
+import type { Tablet } from '../tablet.ts';
 
 const KIB = 1024;
 const MIB = KIB * KIB;
@@ -109,23 +110,42 @@ it('a store that has taken the volume and has room within leaves the WAL its seg
   }
 });
 
-it('entries that outgrow a segment together are taken one after the other where no larger file has room', async () => {
-  const rig = new Rig(3, { segmentBytes: SEGMENT_BYTES });
+it.each([
+  ['leader', 1],
+  ['follower', 3],
+])('large entries of several tablets do not stall the log of a %s that has room only in its store', async (_, node) => {
+  const ids = [11, 12, 13];
+  const rig = new Rig(3, { rangesOf: (id) => [{ lo: `k${id}`, hi: `k${id}~` }] });
   await rig.found([1, 2, 3]);
-  const leader = await rig.elect(1);
-  const small = rig.station(3);
+  const founders = rig.stations.map((station) => replicaId(station.node, 1));
+  for (const { host, node } of rig.stations)
+    void host.create(ids.map((id) => ({ id, replica: replicaId(node, 1), founders })));
+  await rig.until(() => rig.stations.every(({ host }) => ids.every((id) => host.get(id) !== undefined)));
+  const { host } = rig.station(1);
+  const tablets = ids.map((id) => host.get(id) as Tablet);
+  for (const tablet of tablets) {
+    tablet.raft.campaign();
+    host.markDirty(tablet);
+  }
+  await rig.until(() => tablets.every(({ serving }) => serving));
+  const small = rig.station(node);
+  small.disk.capacity = 2 * SEGMENT_BYTES;
   Object.assign(small.store, { freeBytes: async () => 0, reusableBytes: () => 99 * MIB });
   await rig.pass(300);
-  const room = vi.spyOn(DiskRoom.prototype, 'overfillsBatch');
-  await rig.run(leader, put('a', 'v'.repeat(36 * KIB)));
-  await rig.until(() => small.tablet.raft.appliedIndex === leader.tablet.raft.appliedIndex);
-  const rooms = [...new Set(room.mock.contexts as DiskRoom[])];
-  room.mockRestore();
-  const waits = (accepted: number) => rooms.map((each) => each.overfillsBatch(36 * KIB, accepted)).sort();
-  expect([waits(0), waits(36 * KIB)]).toEqual([
-    [false, false],
-    [false, true],
-  ]);
+
+  const value = 'v'.repeat(36 * KIB);
+  const writes = new Map<Tablet, Probe>();
+  await rig.until(() => {
+    expect(small.wal?.isStalled).toBe(false);
+    for (const tablet of tablets) {
+      const outcome = writes.get(tablet)?.outcome;
+      if (outcome === null || outcome === Outcome.done) continue;
+      const write = put(`k${tablet.id}`, value);
+      writes.set(tablet, write);
+      tablet.submit(write);
+    }
+    return small.store.count('k', 'l') === ids.length;
+  });
 });
 
 it('a full node asks its store for room', async () => {

@@ -54,6 +54,11 @@ export function logEntryBytesMax(ledger: Ledger, segmentBytes: number): number {
   return Math.max(SEGMENT_PART * segmentBytes, unclaimedOf(ledger) / 2);
 }
 
+/** Whether the WAL can count on a new file for a batch. */
+export function hasFileFor(ledger: Ledger, batchBytes: number, segmentBytes: number): boolean {
+  return segmentBytes <= ledger.free_bytes && batchBytes <= unclaimedOf(ledger) / 2;
+}
+
 /** A larger one would keep the node full until it is deleted. */
 export function storeEntryBytesMax({ free_bytes }: Ledger): number {
   return free_bytes + STORE_END_BYTES;

@@ -36,6 +36,7 @@ export interface RoomRulesOptions {
   readonly isFull: () => boolean;
   /** The node's followers hold all the memory that they may. */
   readonly isBehindLeaders: () => boolean;
+  /** Rises whenever the log has been given all that the replicas have taken. */
   readonly turns: () => number;
   readonly markDirty: (tablet: Tablet) => void;
 }
@@ -46,7 +47,7 @@ export class RoomRules {
   readonly #options: RoomRulesOptions;
   /** What the tablets were last told of room; empty when that is not the same for all. */
   #judged = '';
-  /** Entries that the node has accepted since its last turn, which the log does not have yet. */
+  /** Entries that leaders and followers here have taken since the last turn, which the log does not have yet. */
   readonly #accepted = { turns: 0, bytes: 0 };
   /** Since when a leader's writes stand still, and where. */
   readonly #stuck = new WeakMap<Tablet, { term: number; commitIndex: LogIndex; since_ms: number; attempts: number }>();
@@ -58,6 +59,7 @@ export class RoomRules {
   /** A replica is there from now on. */
   add(tablet: Tablet): void {
     tablet.reserveTakes = (bytes) => this.#options.room.takes(bytes, Leaves.removal);
+    tablet.admit = (bytes) => this.#admit(bytes);
     this.#judged = '';
   }
 
@@ -90,12 +92,20 @@ export class RoomRules {
     if (message.type !== MessageType.append) return false;
     const bytes = bytesOf(message);
     if (bytes === 0) return false;
-    const turns = this.#options.turns();
-    const accepted = this.#accepted.turns === turns ? this.#accepted.bytes : 0;
-    if (room.overfillsBatch(bytes, accepted) || !this.#takes(tablet, message, bytes, accepted)) return true;
-    this.#accepted.turns = turns;
-    this.#accepted.bytes = accepted + bytes;
-    return false;
+    return !this.#takes(tablet, message, bytes, this.#acceptedBytes) || !this.#admit(bytes);
+  }
+
+  get #acceptedBytes(): number {
+    return this.#accepted.turns === this.#options.turns() ? this.#accepted.bytes : 0;
+  }
+
+  /** Entries of all tablets share a batch of the log, so those that fit one by one may not fit together. */
+  #admit(bytes: number): boolean {
+    const accepted = this.#acceptedBytes + bytes;
+    if (!this.#options.room.logTakes(accepted)) return false;
+    this.#accepted.turns = this.#options.turns();
+    this.#accepted.bytes = accepted;
+    return true;
   }
 
   #takes(tablet: Tablet, { context }: Message, bytes: number, accepted: number): boolean {
