@@ -51,7 +51,8 @@ export class StoreCopy {
       });
       await this.#nextTurn();
     }
-    await this.target.write([], changes, []);
+    // In steps: those are as small as the room demands.
+    await this.target.write([], changes, [], true);
   }
 
   /** The original has been given this. Never rejects. */
