@@ -224,7 +224,7 @@ export class DiskRoom {
       this.#drawn = { ...known, free_bytes };
       this.#appendedAtLook = appendedBytes;
       this.#isLooking = false;
-      wal.keepSpares(waits.error === null ? spareSegmentsOf(this.#ledger, wal.segmentBytes) : 0);
+      wal.keepSpares(waits.error === null ? spareSegmentsOf(this.#ledger, wal.segmentBytes, this.isFull) : 0);
       this.#judge();
     });
   }

@@ -74,6 +74,18 @@ it('the WAL gives up its last spare segment when another program has filled the 
   expect([await spares(), station.wal?.spaceError]).toEqual([0, null]);
 });
 
+it('the WAL gives up its last spare segment when only that keeps an emptied node full', async () => {
+  const { rig, station } = await alone();
+  for (let n = 0; n < 30; n++) await rig.run(station, put('k', VALUE));
+  await rig.pass(500);
+  let reusable = KIB;
+  const freeBytes = async () => Math.max(0, 3 - station.disk.files.size) * SEGMENT_BYTES;
+  Object.assign(station.store, { freeBytes, reusableBytes: () => reusable });
+  await rig.until(() => station.host.fullReason !== '');
+  reusable = SEGMENT_BYTES / 2;
+  await rig.until(() => station.host.fullReason === '', 3_000);
+});
+
 it('a full follower stops before its reserve is gone', async () => {
   const rig = new Rig(3);
   await rig.found([1, 2, 3]);

@@ -69,8 +69,12 @@ export function storeEntryBytesMax({ free_bytes }: Ledger): number {
   return free_bytes + STORE_END_BYTES;
 }
 
-/** With one spare the log has its next segment while the last one is still being flushed. That goes only when nothing else is left. */
-export function spareSegmentsOf(ledger: Ledger, segmentBytes: number): number {
+/**
+ * With one spare the log has its next segment while the last one is still being flushed. That goes only when nothing else is left,
+ * or when deletions have brought the reserve back within the store, and the node is full for want of its margin.
+ */
+export function spareSegmentsOf(ledger: Ledger, segmentBytes: number, isFull: boolean): number {
+  if (isFull && ledger.owed_bytes === 0 && ledger.reusable_bytes > reserveOf(ledger)) return 0;
   if (balanceOf(ledger) <= 0) return 0;
   const fitting = Math.floor((SPARES_PART * unclaimedOf(ledger)) / segmentBytes);
   return Math.max(1, Math.min(fitting, ledger.owed_bytes > 0 ? SPARES_MAX.busy : SPARES_MAX.idle));
