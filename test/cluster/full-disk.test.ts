@@ -89,7 +89,9 @@ function fillAtOnce(node: ClusterNode): Promise<void> {
   const folder = join(`/proc/${node.pid}/root`, node.dataFolder);
   const { bavail, bsize } = statfsSync(folder);
   const length = String(bavail * bsize - 1024 * 1024);
-  if (spawnSync('fallocate', ['-l', length, join(folder, 'taken')]).status !== 0) throw new Error('fallocate failed');
+  // Where the node has taken some meanwhile, this takes all that is left and fails.
+  const { error } = spawnSync('fallocate', ['-l', length, join(folder, 'taken')]);
+  if (error !== undefined) throw error;
   return fill(node);
 }
 

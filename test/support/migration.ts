@@ -1,12 +1,13 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect } from 'vitest';
+import { expect, vi } from 'vitest';
 
 /** Resolves when each of the nodes has nothing but sorted files. */
 export async function untilMigrated(...dataFolders: readonly string[]): Promise<void> {
   for (const folder of dataFolders) {
     const others = () => readdirSync(join(folder, 'store')).filter((name) => !/\.(run|reserve)$/.test(name));
-    await expect.poll(others, { timeout: 120_000 }).toEqual(['manifest']);
+    // The global `expect.poll` fails once a test that runs beside this one has ended.
+    await vi.waitFor(() => expect(others()).toEqual(['manifest']), { timeout: 120_000 });
   }
 }
 
