@@ -262,8 +262,11 @@ export class MigratingStore implements OrderedStore {
     const { file, progress } = old;
     assert(file !== null && progress.cursor !== END, 'there is something left to copy');
     const end = checked.next ?? END;
-    const range = { lo: progress.cursor, hi: file.keyAt(progress.cursor, end, STEP_KEYS.value) ?? end };
-    const passed = progress.passed + file.count(range.lo, range.hi);
+    // LMDB's `keyAt` passes all of its entries before it looks at the end, and so may read pages that nobody has checked.
+    const inPart = file.count(progress.cursor, end);
+    const hi = inPart > STEP_KEYS.value ? file.keyAt(progress.cursor, end, STEP_KEYS.value) : end;
+    const range = { lo: progress.cursor, hi: hi ?? end };
+    const passed = progress.passed + Math.min(inPart, STEP_KEYS.value);
     const found = checked.damaged
       .map(({ lo }) => lo)
       .filter((key) => range.lo <= key && key < range.hi && this.#isOnlyOld(key));

@@ -489,6 +489,17 @@ test('a flush does not rest while a step waits for it', async () => {
   await rig.store.close();
 });
 
+test('a step passes no entry of the old file beyond the part that was checked', async () => {
+  const rig = await rigWith(elements(30, 'value'));
+  const old = rig.old as OldFile;
+  const keyAt = vi.spyOn(old, 'keyAt');
+  await rig.begin();
+  await rig.until(() => rig.old === null);
+  // LMDB passes `index` entries whatever the end of the range is.
+  expect(keyAt.mock.calls.filter(([, , index]) => index > old.keysPerStep)).toEqual([]);
+  await rig.store.close();
+});
+
 test.each(['a damaged page', 'entries that no scan finds'])(
   'the old file stays, and the node ends, for %s',
   async (why) => {
