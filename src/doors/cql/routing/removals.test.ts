@@ -4,6 +4,7 @@ import { TestClock } from '../../../base/test-clock.test-support.ts';
 import { TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
+import { ExpiryEntries } from '../rows/expiry.ts';
 import { spaceBytes } from '../rows/layout.ts';
 import { indexWorkHead, momentOfExpiryKey, Space, tombstoneHead } from '../rows/tablet-keys.ts';
 import { WrittenStamps } from '../rows/written-stamps.ts';
@@ -225,6 +226,15 @@ it.each([100, 5_100])('expiry entries go with a range that begins with %i rows w
   await run('UPDATE t USING TTL 100000 SET v = 1 WHERE k IN (1, 2) AND c IN (9000, 9001)', 100);
   await run('DELETE FROM t WHERE k = 1');
   await expect.poll(() => stored(spaceBytes(Space.expiry)).length, SOON).toBe(2);
+});
+
+it('a range without a TTL goes unread beside rows that have one', async () => {
+  const { run, rowKeys } = await start();
+  await run(`UPDATE t SET v = 1 WHERE k = 1 AND c IN (${upTo(1_000)})`, 100);
+  await run('UPDATE t USING TTL 100000 SET v = 1 WHERE k = 2 AND c = 1', 100);
+  const noted = vi.spyOn(ExpiryEntries.prototype, 'note');
+  await run('DELETE FROM t WHERE k = 1');
+  expect([rowKeys(), noted.mock.calls.length]).toEqual([1, 0]);
 });
 
 it('expiry entries that lie between others go when a full disk has room again, also under a new leader', async () => {

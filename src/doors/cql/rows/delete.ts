@@ -10,7 +10,7 @@ import type { Table } from '../schema/model.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { RowChange, Stamp, Upsert } from './commands.ts';
 import type { DeferredDeletions } from './deferred-deletions.ts';
-import { askForExpiryCheck, ExpiryEntries, hasExpiryEntries, moveExpiryEntry } from './expiry.ts';
+import { askForExpiryCheck, ExpiryEntries, moveExpiryEntry } from './expiry.ts';
 import { firstKeys } from './first-key.ts';
 import { type Entries, hasEntries, IndexKeeper } from './index-keeper.ts';
 import { ELEMENT, partitionEnd, ROW_AREA, ROW_END, ROW_VALUE, rowKey, slotOfKey } from './layout.ts';
@@ -18,6 +18,7 @@ import type { Piece } from './range-tombstones.ts';
 import {
   elementEnd_ms,
   elementStamp,
+  entryOfRow_ms,
   isElementExplicit,
   isElementValue,
   RowEncoder,
@@ -41,6 +42,8 @@ const ELEMENTS_ONE_BY_ONE = threshold('cql.delete.elements', 64);
 const COST_WITH_ENTRIES = 16;
 /** Of a deferred deletion. */
 const KEYS_A_STEP = threshold('cql.delete.keysPerStep', 256);
+/** A static row and a few rows. */
+const KEYS_PROBED = 4;
 const INDEX_CHECK = Buffer.from([0]);
 
 const row = new StoredRow();
@@ -70,7 +73,7 @@ export function deleteRows(
   // Null: no one stamp says what goes.
   const upTo = isTotal ? STAMP_MAX : place.beats === undefined ? stamp : null;
   const mayDefer = deferred !== null && upTo !== null;
-  const expires = mayDefer && isTotal && hasExpiryEntries(transaction, place.slotFirst);
+  const expires = mayDefer && isTotal && endsWithExpiring(transaction, lo, hi);
   const isRead = !isTotal || hasEntries(table) || (expires && transaction.isOnReserve !== true);
   if (mayDefer && isRead && !takeKeys(deferred, table, lo, hi)) {
     deferred.defer(lo, hi, upTo);
@@ -93,6 +96,19 @@ function newerPart(transaction: Transaction, place: RowPlace, range: KeyRange, s
   if (ceilings === undefined || place.stamp === undefined || table.clustering.length === 0) return range;
   if (rowsWithin(transaction, range.lo, range.hi, ROWS_ALWAYS_READ.value) !== null) return range;
   return place.isNewest === true ? null : ceilings.newerPart(transaction, place, range, stamp);
+}
+
+/** Whether a row at either end has a TTL. Only then is a range worth reading for its entries in the expiry index. */
+function endsWithExpiring(transaction: Transaction, lo: ByteKey, hi: ByteKey): boolean {
+  return [false, true].some((reverse) => {
+    let expires = false;
+    let left = KEYS_PROBED;
+    transaction.scan(lo, hi, reverse, (_, value) => {
+      expires = entryOfRow_ms(value) > 0;
+      return !expires && --left > 0;
+    });
+    return expires;
+  });
 }
 
 /** False when the range has more keys than the command may still visit. */
@@ -261,8 +277,8 @@ function deleteOlder(
     } else if (run.length <= countMax) run.push(key);
   });
   endRun(hi);
-  const expires = isBounded && ranges.length > 0 && hasExpiryEntries(transaction, place.slotFirst);
-  for (const range of ranges) removeAll(transaction, place, ...range, expires);
+  for (const range of ranges)
+    removeAll(transaction, place, ...range, isBounded && endsWithExpiring(transaction, ...range));
   for (const key of rows) deleteIndexedRow(transaction, place, partition, key.slice(0, -1), stamp);
 }
 

@@ -6,19 +6,14 @@
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { firstKey } from './first-key.ts';
 import { entryOfRow_ms } from './row-value.ts';
-import { expiryBound, expiryKey, indexWorkKey, Space } from './tablet-keys.ts';
+import { expiryKey, indexWorkKey, Space } from './tablet-keys.ts';
 
 export const TIDY_DELAY_MS_MAX = 60_000;
 
 const NO_VALUE = Buffer.alloc(0);
 const CHECK_ASKED = Buffer.from([0]);
 export const CHECK_BEGUN = Buffer.from([1]);
-
-export function hasExpiryEntries(transaction: Transaction, slotFirst: number): boolean {
-  return firstKey(transaction, expiryBound(slotFirst, 0), expiryBound(slotFirst + 1, 0)) !== undefined;
-}
 
 /** Older releases take it for the record of an index that was dropped, and delete it. */
 export function expiryCheckKey(slotFirst: number): ByteKey {
