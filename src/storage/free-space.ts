@@ -30,11 +30,11 @@ export function isPretendedFull(folder: string): boolean {
   return [...pretendedFull].some((full) => (resolve(folder) + sep).startsWith(full));
 }
 
-export async function freeSpace(folder: string, leftBytes = SPACE_LEFT_BYTES): Promise<FreeSpace> {
+export async function freeSpace(folder: string): Promise<FreeSpace> {
   if (isPretendedFull(folder)) return { ...UNKNOWN, bytes: 0 };
   const space = await volumeSpace(folder).catch(() => null);
   if (space === null) return UNKNOWN;
-  return { bytes: Math.max(0, space.free_bytes - leftBytes), copiesOnWrite: COPYING.has(space.type) };
+  return { bytes: Math.max(0, space.free_bytes - SPACE_LEFT_BYTES), copiesOnWrite: COPYING.has(space.type) };
 }
 
 /** Fails as the system does when a file does not fit, and before it has taken what is left. */

@@ -73,7 +73,7 @@ export interface OrderedStore extends KeyFinder {
   ): Promise<void>;
   /** What the disk has left. */
   freeBytes?(): Promise<number>;
-  /** While the node is full, or its room lies mostly within the store, all that is deleted is to give its space back, whatever that costs. */
+  /** While the node is full, all that is deleted is to give its space back, whatever that costs. */
   wantRoom?(isWanted: boolean): void;
   /** Room within the store that removals have left, and that the disk does not count as free. */
   reusableBytes?(): number;

@@ -284,9 +284,6 @@ lane('data that is deleted', () => {
       await fillWithKeys();
       expect(await send('FLUSHALL')).toBe('OK');
       await untilWritable();
-      // More than a segment of the WAL, and than LMDB's file has at its end.
-      const huge = randomText(8_000_000);
-      await poll(() => send('SET', 'large', huge), { timeout: 60_000 }).toBe('OK');
       // Entries of more than a batch, until the WAL has gone through its segments.
       const large = randomText(2_000_000);
       for (let times = 0; times < 10; times++)

@@ -9,15 +9,12 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { isDiskFull } from '../errors.ts';
-import { freeSpace, noSpace, SPACE_LEFT_BYTES } from '../free-space.ts';
+import { freeSpace, noSpace } from '../free-space.ts';
 import type { StoreChange } from '../ordered-store.ts';
 
 /** The file grows by at least so much at a time, where that is free. */
 const STEP_BYTES = 4 * 1024 * 1024;
 const ZEROS = Buffer.alloc(1024 * 1024);
-
-/** A copy borrows the rest of what is left to others: it gives back more, and there may be no other room. */
-export const COPY_LEAVES_BYTES = 1024 * 1024;
 
 export const RESERVE_BYTES = 8 * 1024 * 1024;
 /** A transaction of so few removals may use all of the reserve. */
@@ -34,30 +31,27 @@ export function bytesToLeave(changes: readonly StoreChange[], reusableBytes: num
 
 export class StoreRoom {
   readonly path: string;
-  /** False for a copy, which is given up when it finds no room. */
-  readonly keepsReserve: boolean;
   readonly #folder: string;
   /** Length of the file when it was last looked at; LMDB never makes it shorter. */
   #fileBytes = 0;
   #copiesOnWrite: boolean | null = null;
 
-  constructor(path: string, keepsReserve = true) {
+  constructor(path: string) {
     this.path = path;
-    this.keepsReserve = keepsReserve;
     this.#folder = dirname(path);
   }
 
   /** Null when the file has `bytes` behind the `usedBytes` that LMDB uses; otherwise why not. */
   async reserve(usedBytes: number, bytes: number): Promise<Error | null> {
     if (this.#copiesOnWrite === null) this.#copiesOnWrite = (await freeSpace(this.#folder)).copiesOnWrite;
-    if (this.#copiesOnWrite && (await this.#freeBytes()) < bytes) return noSpace(this.path, bytes);
+    if (this.#copiesOnWrite && (await freeSpace(this.#folder)).bytes < bytes) return noSpace(this.path, bytes);
     if (usedBytes + bytes <= this.#fileBytes) return null;
     const file = await open(this.path, 'r+');
     try {
       const { size } = await file.stat();
       this.#fileBytes = size;
       if (usedBytes + bytes <= size) return null;
-      const free = await this.#freeBytes();
+      const free = (await freeSpace(this.#folder)).bytes;
       const wanted = Math.max(usedBytes + bytes, size + Math.min(STEP_BYTES, free));
       if (free < wanted - size) return noSpace(this.path, wanted - size);
       await fill(file, size, wanted);
@@ -70,10 +64,6 @@ export class StoreRoom {
     } finally {
       await file.close();
     }
-  }
-
-  async #freeBytes(): Promise<number> {
-    return (await freeSpace(this.#folder, this.keepsReserve ? SPACE_LEFT_BYTES : COPY_LEAVES_BYTES)).bytes;
   }
 }
 

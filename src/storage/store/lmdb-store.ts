@@ -68,8 +68,6 @@ export interface LmdbStoreOptions {
   readonly emptiedFreeLists?: (count: number) => void;
   /** Without it, everything is written by the caller's thread. */
   readonly threadCode?: StoreThreadCode;
-  /** It keeps no room for removals until it has been moved. */
-  readonly isCopy?: boolean;
 }
 
 const EIO = 5;
@@ -133,7 +131,7 @@ export class LmdbStore implements OrderedStore {
     this.#readsAhead = readsAhead;
     this.#nextTurn = nextTurn;
     this.#now_ms = now_ms;
-    this.#room = new StoreRoom(`${path}/${FILE_NAME}`, options.isCopy !== true);
+    this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
     this.#thread = threadCode && new StoreThread(threadCode, path, database);
     this.#suspectDamage = suspectDamage;
     this.damaged = check?.damagedKeys.map(rangeOfKey) ?? [];
@@ -393,12 +391,6 @@ export class LmdbStore implements OrderedStore {
   movedTo(path: string): void {
     this.#path = path;
     this.#room = new StoreRoom(`${path}/${FILE_NAME}`);
-  }
-
-  /** Takes the room for removals now, where the disk has it. Otherwise the next write does. */
-  async takeReserve(): Promise<void> {
-    const { lastPageNumber, pageSize } = statsOf(this.#database);
-    await this.#room.reserve((lastPageNumber + 1) * pageSize, RESERVE_BYTES);
   }
 
   sizeBytes(): number {

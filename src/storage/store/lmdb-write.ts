@@ -153,10 +153,9 @@ export class LmdbWrite {
     const stats = statsOf(this.#database);
     const { pageSize, lastPageNumber, treeDepth } = stats;
     const pages = count * (treeDepth + PAGES_SPLIT) + PAGES_BESIDE;
-    const { room } = this.#options;
-    const needed = pages * pageSize + bytes + (room.keepsReserve ? bytesToLeave(changes, freePageBytes(stats)) : 0);
-    const reason = await room.reserve((lastPageNumber + 1) * pageSize, needed);
-    return reason === null ? null : new StoreFullError(room.path, needed, reason);
+    const needed = pages * pageSize + bytes + bytesToLeave(changes, freePageBytes(stats));
+    const reason = await this.#options.room.reserve((lastPageNumber + 1) * pageSize, needed);
+    return reason === null ? null : new StoreFullError(this.#options.room.path, needed, reason);
   }
 
   /** As `pack` for each change; the event loop turns after every slice. */

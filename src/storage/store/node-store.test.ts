@@ -9,7 +9,6 @@ import { DamagedError, StoreWriteError } from '../errors.ts';
 import { pretendFull } from '../free-space.ts';
 import { write } from '../write-changes.test-support.ts';
 import { checkStoreFile } from './lmdb-store-check.ts';
-import { RESERVE_BYTES } from './lmdb-store-room.ts';
 import { NodeStore } from './node-store.ts';
 
 const key = (i: number): string => `key-${String(i).padStart(6, '0')}`;
@@ -116,21 +115,6 @@ it('a compaction shrinks the file and keeps every write that comes meanwhile', a
   const found = contents(open(path));
   expect([...expected].filter(([at, value]) => found.get(at) !== value)).toEqual([]);
 }, 60_000);
-
-it('an emptied store shrinks when room is wanted, keeps its reserve, and loses no write that comes meanwhile', async () => {
-  const path = await largeStore();
-  const store = open(path);
-  await write(store, [{ lo: key(5_000), hi: key(6_000) }], [], []);
-  const before = store.sizeBytes();
-  store.wantRoom(true);
-  let count = 5_000;
-  for (; store.sizeBytes() > before / 2 && count < 6_000; count++) await fill(store, count, count + 1, 100);
-  await store.stopCompacting();
-  expect(store.sizeBytes()).toBeLessThan(before / 2);
-  expect(store.sizeBytes()).toBeGreaterThan(RESERVE_BYTES);
-  await store.close();
-  expect(contents(open(path)).size).toBe(count);
-});
 
 it('a store that closes during a compaction stays as it was', async () => {
   const path = folder();

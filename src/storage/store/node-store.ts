@@ -10,7 +10,6 @@ import { FolkmootError } from '../../base/errors.ts';
 import { PROCESS_MEMORY_BYTES } from '../../base/process-memory.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { isNoRoom, StoreWriteError } from '../errors.ts';
-import { freeSpace } from '../free-space.ts';
 import type { OldStore } from '../migration/old-store.ts';
 import {
   type ByteKey,
@@ -24,17 +23,11 @@ import {
 import { collectChanges } from '../overlay/collect-changes.ts';
 import { COPY_NAME, FILE_NAME, LOCK_NAME } from './file-names.ts';
 import { LmdbStore, type LmdbStoreOptions } from './lmdb-store.ts';
-import { COPY_LEAVES_BYTES, RESERVE_BYTES } from './lmdb-store-room.ts';
 import { StoreCopy } from './store-copy.ts';
 import { UncheckedStarts } from './unchecked-starts.ts';
 
 /** A copy is given up before it takes the disk's last room from the log and the store. */
 const SPARED_BYTES = 64 * 1024 * 1024;
-/** A store that holds no more than this compacts itself when room is wanted. Writes wait meanwhile, so the copy spares nothing. */
-const SHRINKING_BYTES_MAX = 64 * 1024 * 1024;
-/** What a copy needs beside the data: the pages that its transactions might take. */
-const COPY_SLACK_BYTES = 512 * 1024;
-const SHRINKING_RETRY_MS = 60_000;
 /**
  * While the file fits into memory, read-ahead brings back missing pages in few reads. Beyond that it evicts the pages in use,
  * since neighbours in the file are not neighbours in the tree. The 4 GiB bound the pause in which the old map is removed.
@@ -54,7 +47,6 @@ export class NodeStore implements OldStore {
   #current: LmdbStore;
   #copy: StoreCopy | null = null;
   #compaction: Promise<void> | null = null;
-  #shrinksAfter_ms = 0;
   /** Writes, steps of a copy, and readings of the file by its name, which a rename must not come between. */
   #writes: Promise<unknown> = Promise.resolve();
   #readings: Promise<unknown> = Promise.resolve();
@@ -178,55 +170,29 @@ export class NodeStore implements OldStore {
 
   /** Joins a compaction that is under way. */
   compact(): Promise<void> {
-    return this.#joinOr(() => this.#compact(SPARED_BYTES, (work) => this.#asWriter(work)));
-  }
-
-  /** Unused pages are no room for the WAL, nor for a value that needs more adjacent ones than the file has at its end. */
-  wantRoom(isWanted: boolean): void {
-    // The store is as it was after a failure, or its next write says what has broken.
-    if (isWanted) this.#shrinkIfEmptied().catch(() => undefined);
-  }
-
-  async #shrinkIfEmptied(): Promise<void> {
-    const { path, now_ms = () => 0 } = this.#options;
-    if (this.#refusal !== null || this.#failure !== null || now_ms() < this.#shrinksAfter_ms) return;
-    const { usedBytes } = this.#current;
-    if (usedBytes > SHRINKING_BYTES_MAX || this.reusableBytes() < Math.max(usedBytes, RESERVE_BYTES)) return;
-    const old = this.#current;
-    const { bytes } = await freeSpace(path, COPY_LEAVES_BYTES);
-    if (bytes < usedBytes + COPY_SLACK_BYTES || this.#current !== old) return;
-    try {
-      await this.#joinOr(() => this.#asWriter(() => this.#compact(Number.NEGATIVE_INFINITY, (work) => work())));
-    } catch {
-      this.#shrinksAfter_ms = now_ms() + SHRINKING_RETRY_MS;
-    }
-  }
-
-  #joinOr(compact: () => Promise<void>): Promise<void> {
-    this.#compaction ??= compact().finally(() => {
+    this.#compaction ??= this.#compact().finally(() => {
       this.#compaction = null;
     });
     return this.#compaction;
   }
 
-  /** Ends when less than `sparedBytes` are free. `asWriter` keeps writes out of a step. */
-  async #compact(sparedBytes: number, asWriter: <T>(work: () => Promise<T>) => Promise<T>): Promise<void> {
-    await this.#needRoom(this.#current.usedBytes + sparedBytes);
+  async #compact(): Promise<void> {
+    await this.#needRoom(this.#current.usedBytes);
     const { nextTurn = () => Promise.resolve() } = this.#options;
-    const copy = await asWriter(async () => {
+    const copy = await this.#asWriter(async () => {
       const readAheadBytesMax = this.#current.readsAhead ? (this.#options.readAheadBytesMax ?? 0) : 0;
-      const target = LmdbStore.open({ ...this.#options, path: this.#copyFolder, readAheadBytesMax, isCopy: true });
+      const target = LmdbStore.open({ ...this.#options, path: this.#copyFolder, readAheadBytesMax });
       this.#copy = new StoreCopy(this.#current, target, nextTurn);
       return this.#copy;
     });
     try {
       while (this.#copy === copy) {
-        await this.#needRoom(sparedBytes);
-        await asWriter(() => this.#step(copy));
+        await this.#needRoom(0);
+        await this.#asWriter(() => this.#step(copy));
       }
     } finally {
       copy.error ??= new Error('the compaction is over');
-      await asWriter(async () => {
+      await this.#asWriter(async () => {
         this.#copy = null;
       });
       // Of a copy that has become the store, only its folder is left.
@@ -267,16 +233,15 @@ export class NodeStore implements OldStore {
       throw error;
     }
     await old.close();
-    await target.takeReserve();
   }
 
   async #needRoom(bytes: number): Promise<void> {
     if (this.#refusal !== null) throw this.#refusal;
     const free = await this.freeBytes();
-    if (free >= bytes) return;
+    if (free >= bytes + SPARED_BYTES) return;
     throw new FolkmootError(
       'CONFLICT',
-      `the disk has ${bytesText(free)} free, and compacting needs ${bytesText(bytes)} for a copy of the data`,
+      `the disk has ${bytesText(free)} free, and compacting needs ${bytesText(bytes + SPARED_BYTES)} for a copy of the data`,
       MAKE_ROOM,
     );
   }

@@ -51,8 +51,7 @@ export class StoreCopy {
       });
       await this.#nextTurn();
     }
-    // In steps: those are as small as the room demands.
-    await this.target.write([], changes, [], true);
+    await this.target.write([], changes, []);
   }
 
   /** The original has been given this. Never rejects. */

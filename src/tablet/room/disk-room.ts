@@ -24,7 +24,6 @@ import type { Wal } from '../../storage/wal/wal.ts';
 import {
   balanceOf,
   hasFileFor,
-  isCramped,
   type Ledger,
   logEntryBytesMax,
   reserveOf,
@@ -237,7 +236,7 @@ export class DiskRoom {
     if (isFull && !wasFull) this.#appendedAtFull = wal.appendedBytes;
     this.#headroom_bytes = balanceOf(this.#drawn) - reserveOf(this.#drawn) * (isFull ? KEPT_PART : 1);
     assert(isFull || balanceOf(this.#ledger) >= reserveOf(this.#drawn), 'a node that is not full has its reserve');
-    store.wantRoom?.(isFull || isCramped(this.#drawn));
+    store.wantRoom?.(isFull);
     looked();
     if (wasFull === isFull) return;
     if (isFull) logger.error({ reason }, 'no room on the disk: this node takes no writes until there is');

@@ -160,7 +160,7 @@ it.each([
   });
 });
 
-it('a node asks its store for room while it is full, or has most of its room in there', async () => {
+it('a full node asks its store for room', async () => {
   const { rig, station } = await alone();
   const wantRoom = vi.fn();
   Object.assign(station.store, { wantRoom, capacity: 0 });
@@ -169,9 +169,6 @@ it('a node asks its store for room while it is full, or has most of its room in 
   station.store.capacity = 99 * MIB;
   await rig.pass(1_100);
   expect(wantRoom).toHaveBeenLastCalledWith(false);
-  Object.assign(station.store, { reusableBytes: () => 100 * MIB });
-  await rig.pass(1_100);
-  expect([wantRoom.mock.lastCall, station.host.fullReason]).toEqual([[true], '']);
 });
 
 it('an entry that needs a WAL file of its own is refused where that has no room, and does not stall the log', async () => {

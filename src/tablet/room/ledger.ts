@@ -49,11 +49,6 @@ export function unclaimedOf(ledger: Ledger): number {
   return Math.min(ledger.free_bytes, balanceOf(ledger));
 }
 
-/** Most of the room is of no use to the WAL, nor to a large value. */
-export function isCramped({ free_bytes, reusable_bytes }: Ledger): boolean {
-  return reusable_bytes > free_bytes;
-}
-
 /** An entry that outgrows a segment needs a file of its own, and then its place in the store. Without that room it would stall the log. */
 export function logEntryBytesMax(ledger: Ledger, segmentBytes: number): number {
   return Math.max(SEGMENT_PART * segmentBytes, unclaimedOf(ledger) / 2);
