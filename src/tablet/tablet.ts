@@ -496,6 +496,7 @@ export class Tablet {
     this.#openOperations = [];
     this.#openPrompt = [];
     this.#transaction.batch = null;
+    this.lastWriteIndex = Math.min(this.lastWriteIndex, this.raft.lastIndex);
     this.#dropped(operations);
   }
 

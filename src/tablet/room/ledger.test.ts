@@ -160,6 +160,26 @@ it.each([
   });
 });
 
+it('a write that still waits for the log when the disk fills leaves the room of removals, and its index', async () => {
+  const { rig, station } = await alone();
+  const { tablet, wal, disk, store } = station;
+  Object.assign(store, { capacity: 0, freeBytes: async () => 99 * MIB });
+  disk.capacity = 0;
+  const stalled = [vi.spyOn(tablet, 'seal').mockReturnValue(), vi.spyOn(tablet, 'expire').mockReturnValue()];
+  const write = put('k', VALUE);
+  tablet.submit(write);
+  // The reserve has 16 KiB, of which the write would leave 6.
+  const { appendedBytes } = wal;
+  vi.spyOn(wal, 'roomBytes', 'get').mockImplementation(() => 14 * KIB - (wal.appendedBytes - appendedBytes));
+  store.freeBytes = async () => 0;
+  await rig.until(() => !tablet.hasRoom);
+  for (const spy of stalled) spy.mockRestore();
+  await rig.until(() => write.outcome !== null && tablet.serving);
+  expect([write.outcome, tablet.lastWriteIndex]).toEqual([Outcome.notLeader, tablet.raft.lastIndex]);
+  const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
+  expect((await rig.run(station, Object.assign(removal, { usesReserve: true }))).outcome).toBe(Outcome.done);
+});
+
 it('a full node asks its store for room', async () => {
   const { rig, station } = await alone();
   const wantRoom = vi.fn();

@@ -59,7 +59,7 @@ export class RoomRules {
   /** A replica is there from now on. */
   add(tablet: Tablet): void {
     tablet.reserveTakes = (bytes) => this.#options.room.takes(bytes, Leaves.removal);
-    tablet.admit = (bytes) => this.#admit(bytes);
+    tablet.admit = (bytes) => this.#leavesReserve(tablet, bytes) && this.#admit(bytes);
     this.#judged = '';
   }
 
@@ -97,6 +97,14 @@ export class RoomRules {
 
   get #acceptedBytes(): number {
     return this.#accepted.turns === this.#options.turns() ? this.#accepted.bytes : 0;
+  }
+
+  /** A leader's writes that were evaluated before the disk was full leave as much of the log as a follower's do. */
+  #leavesReserve({ id, hasRoom, lastWriteIndex, raft }: Tablet, bytes: number): boolean {
+    const { room, isWaitedFor } = this.#options;
+    const isOnlyRemovals = !hasRoom && lastWriteIndex <= raft.lastIndex;
+    if (!room.isFull || isOnlyRemovals) return true;
+    return room.takes(bytes, isWaitedFor(id) ? Leaves.metadata : Leaves.lastWrites, this.#acceptedBytes);
   }
 
   /** Entries of all tablets share a batch of the log, so those that fit one by one may not fit together. */
