@@ -496,13 +496,13 @@ export class Tablet {
     this.#openOperations = [];
     this.#openPrompt = [];
     this.#transaction.batch = null;
-    this.lastWriteIndex = Math.min(this.lastWriteIndex, this.raft.lastIndex);
     this.#dropped(operations);
   }
 
   /** What the dropped batch wrote is still seen, so nothing more is evaluated until the overlay is clean again. */
   #dropped(operations: readonly TabletOperation[]): void {
     for (const operation of operations) this.#host.completeLater(operation, Outcome.notLeader);
+    this.lastWriteIndex = Math.min(this.lastWriteIndex, this.raft.lastIndex);
     this.#poisoned = true;
     this.#transaction.lineage = {};
     this.#host.completeLater(this.#healing, Outcome.done);

@@ -178,6 +178,9 @@ it('a write that still waits for the log when the disk fills leaves the room of 
   expect([write.outcome, tablet.lastWriteIndex]).toEqual([Outcome.notLeader, tablet.raft.lastIndex]);
   const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
   expect((await rig.run(station, Object.assign(removal, { usesReserve: true }))).outcome).toBe(Outcome.done);
+  // While its majority has room, it would be evaluated and given back again and again.
+  tablet.setHasRoom(true);
+  expect(tablet.admit(VALUE.length)).toBe(true);
 });
 
 it('a full node asks its store for room', async () => {

@@ -99,12 +99,12 @@ export class RoomRules {
     return this.#accepted.turns === this.#options.turns() ? this.#accepted.bytes : 0;
   }
 
-  /** A leader's writes that were evaluated before the disk was full leave as much of the log as a follower's do. */
+  /** Writes that were evaluated before their tablet had no room leave as much of the log as they do on a follower. */
   #leavesReserve({ id, hasRoom, lastWriteIndex, raft }: Tablet, bytes: number): boolean {
     const { room, isWaitedFor } = this.#options;
-    const isOnlyRemovals = !hasRoom && lastWriteIndex <= raft.lastIndex;
-    if (!room.isFull || isOnlyRemovals) return true;
-    return room.takes(bytes, isWaitedFor(id) ? Leaves.metadata : Leaves.lastWrites, this.#acceptedBytes);
+    // A tablet whose batch is given back serves nothing until its entries commit, and nobody drops those of the metadata.
+    if (hasRoom || lastWriteIndex <= raft.lastIndex || isWaitedFor(id)) return true;
+    return room.takes(bytes, Leaves.lastWrites, this.#acceptedBytes);
   }
 
   /** Entries of all tablets share a batch of the log, so those that fit one by one may not fit together. */
