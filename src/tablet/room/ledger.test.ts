@@ -1,6 +1,7 @@
 /** A node whose WAL and store share one volume. */
 import { expect, it, vi } from 'vitest';
 import { isSpareName } from '../../storage/wal/format.ts';
+import type { Wal } from '../../storage/wal/wal.ts';
 import { Outcome, Probe, put, Rig, type Station, turns } from '../host-rig.test-support.ts';
 import { replicaId } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
@@ -162,7 +163,8 @@ it.each([
 
 it('a write that still waits for the log when the disk fills leaves the room of removals, and its index', async () => {
   const { rig, station } = await alone();
-  const { tablet, wal, disk, store } = station;
+  const { tablet, disk, store } = station;
+  const wal = station.wal as Wal;
   Object.assign(store, { capacity: 0, freeBytes: async () => 99 * MIB });
   disk.capacity = 0;
   const stalled = [vi.spyOn(tablet, 'seal').mockReturnValue(), vi.spyOn(tablet, 'expire').mockReturnValue()];
