@@ -87,7 +87,8 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'unborn-successor-counts-as-lost',
-    focus: 'reshapes',
+    testFile: 'src/tablet/replicas/damage.test.ts',
+    lasting: 'agree in all ordinary cases',
     edits: [{ file: 'src/tablet/replicas/damage.ts', find: 'term > baseTerm', replace: 'term > 1' }],
   },
   {

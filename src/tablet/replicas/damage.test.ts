@@ -273,6 +273,9 @@ describe('log and store compared', () => {
     expect(judge(meta(), group(5, 10), 7)).toBe('sound');
     // It was being made: nothing was promised.
     expect(judge(undefined, group(1, 0, { hardState: { term: 1, vote: 0, commit: 1 } }))).toBe('sound');
+    // So was the successor of a split, which begins in a later term.
+    const born = { hardState: { term: 4, vote: 0, commit: 1 }, base: { index: 1, term: 4, data: Buffer.alloc(0) } };
+    expect(judge(undefined, group(2, 1, born))).toBe('sound');
   });
 
   it('disagree in all that damage can do', () => {
