@@ -42,12 +42,7 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     'await this.#replaceManifest(stored);',
     'for (const { name } of unused) await this.#remove(name); await this.#replaceManifest(stored);',
   ),
-  mistake(
-    'damaged-block-counts-as-empty',
-    'sorted-file.ts',
-    'this.#fail(block, rangeOfKey(text));',
-    'return undefined;',
-  ),
+  mistake('damaged-block-counts-as-empty', 'sorted-file.ts', 'this.#fail(block, rangeOfKey(text));', 'undefined;'),
   mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),
   mistake('skip-counts-deletions', 'file-index.ts', ' - this.#between(first, end, Column.tombstones);', ';'),
   mistake('skip-passes-newer-entries', 'merged-runs.ts', 'current.skip(end, most)', 'current.skip(this.#hi, most)'),
