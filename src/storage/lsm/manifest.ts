@@ -5,6 +5,7 @@
  * Version log: 1, first.
  */
 import { assert } from '../../base/assert.ts';
+import { unpooled } from '../../base/slab.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { DamagedError, StorageVersionError } from '../errors.ts';
 import type { ByteKey } from '../ordered-store.ts';
@@ -89,7 +90,7 @@ class ListEncoder<Item> {
       const bytes = bytesOf((out) => {
         for (const item of items) this.#write(out, item);
       });
-      stretches.push({ items, bytes: ownCopyOf(bytes) });
+      stretches.push({ items, bytes: unpooled(bytes) });
     }
   }
 }
@@ -107,13 +108,6 @@ function bytesOf(write: (out: FieldWriter) => void): Buffer {
   const out = new FieldWriter();
   write(out);
   return out.finish();
-}
-
-/** A small buffer would keep its whole pool. */
-function ownCopyOf(bytes: Buffer): Buffer {
-  const copy = Buffer.allocUnsafeSlow(bytes.length);
-  copy.set(bytes);
-  return copy;
 }
 
 function writeHead(out: FieldWriter, nextJob: number): void {
