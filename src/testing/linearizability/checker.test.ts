@@ -201,3 +201,31 @@ describe('a whole history', () => {
     expect(() => check('register', [{ ...op(2, Number.POSITIVE_INFINITY, ['get']) }])).toThrow(RangeError);
   });
 });
+
+describe('a list that was written at both ends during an outage', () => {
+  /** Of 90 writes without an answer, 60 take effect, in another order than they were sent. Some in between tell their length. */
+  function outage(): { writes: Operation[]; values: number[] } {
+    const inputOf = (value: number) => [value % 3 === 0 ? 'prepend' : 'append', value] as const;
+    const writes = Array.from({ length: 90 }, (_, value) => unknown(value, inputOf(value)));
+    const values: number[] = [];
+    const push = (value: number) => (value % 3 === 0 ? values.unshift(value) : values.push(value));
+    for (let step = 1; step <= 60; step++) {
+      push((step * 37) % 90);
+      if (step % 20 === 0) writes.push(op(100 + step, 101 + step, inputOf(100 + step), push(100 + step)));
+    }
+    return { writes, values };
+  }
+  const verdictOf = (operations: Operation[]) =>
+    checkKey(MODELS['list'] as Model, operations, { maxSteps: 200_000 }).verdict;
+
+  test('is put in order by a much later read', () => {
+    const { writes, values } = outage();
+    expect(verdictOf([...writes, op(200, 201, ['read'], values)])).toBe('linearizable');
+  });
+
+  test('is not linearizable when that read lacks an acknowledged write', () => {
+    const { writes, values } = outage();
+    const rest = values.filter((value) => value !== 160);
+    expect(verdictOf([...writes, op(200, 201, ['read'], rest)])).toBe('violation');
+  });
+});

@@ -7,7 +7,7 @@
  *
  * With values that are written once, a read tells the whole order of writes: a list is the sharpest of the models.
  */
-import { type Candidate, isRequired, type Model, type Prepared, returnOfSeen } from '../model.ts';
+import { type Candidate, type Facts, isRequired, type Model, type Prepared, returnOfSeen } from '../model.ts';
 import { showList, showValue, type Value, withResult } from './values.ts';
 
 export type ListInput = readonly ['append', Value] | readonly ['prepend', Value] | readonly ['read'];
@@ -138,7 +138,46 @@ function prepare(candidates: readonly ListCandidate[]): Prepared<State, ListInpu
     const { length, value } = state.tail;
     return output.length < lengthOf(state) || (appendsOnly && length > 0 && output[length - 1] !== value);
   };
-  return { candidates: candidates.every(isRequired) ? candidates : prepareWrites(candidates, appendsOnly), hopeless };
+  return {
+    candidates: candidates.every(isRequired) ? candidates : prepareWrites(candidates, appendsOnly),
+    hopeless,
+    facts: growthFacts(candidates),
+  };
+}
+
+const GROWS = ['the list can grow into the longest read'];
+
+/**
+ * Values stay beside their neighbours. So until the longest read, each end has to grow in the order of that read, however much later it
+ * comes. Without this, all orders of the writes of an outage would be tried.
+ */
+function growthFacts(candidates: readonly ListCandidate[]): Facts<State, ListInput, ListOutput> {
+  const written = { append: new Set<Value>(), prepend: new Set<Value>() };
+  let longest: readonly Value[] = [];
+  for (const { input, output } of candidates) {
+    if (input[0] !== 'read') written[input[0]].add(input[1]);
+    else if (Array.isArray(output) && output.length > longest.length) longest = output;
+  }
+  const tailFits = fitsInto(longest, written.prepend);
+  const headFits = fitsInto(longest.toReversed(), written.append);
+  return {
+    needed: ({ output }) => (output === longest ? GROWS : []),
+    made: () => [],
+    lost: (_, { head, tail }) => (headFits(head) && tailFits(tail) ? [] : GROWS),
+  };
+}
+
+/** Whether an end's newest value follows the one before it in `values`. Its first one follows nothing, or a value of the other end. */
+function fitsInto(values: readonly Value[], ofOtherEnd: ReadonlySet<Value>): (end: Sequence) => boolean {
+  const firsts = new Set<Value>();
+  const followers = new Map<Value, Set<Value>>();
+  for (const [index, value] of values.entries()) {
+    const before = values[index - 1];
+    if (before === undefined || ofOtherEnd.has(before)) firsts.add(value);
+    if (before !== undefined) followers.set(before, (followers.get(before) ?? new Set<Value>()).add(value));
+  }
+  return ({ before, value }) =>
+    before === undefined || (before.length === 0 ? firsts : followers.get(before.value))?.has(value) === true;
 }
 
 function prepareWrites(candidates: readonly ListCandidate[], appendsOnly: boolean): ListCandidate[] {

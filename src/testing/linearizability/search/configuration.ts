@@ -28,7 +28,7 @@ export class Configuration<State, Input, Output> {
   readonly events: EventList;
   readonly groups: OptionalGroups<Candidate<Input, Output>>;
   readonly #placed: WindowedSet;
-  readonly #obligations: Obligations<State, Input, Output>;
+  readonly obligations: Obligations<State, Input, Output>;
   #state: State;
   #stateKey: string | number;
   #top: Frame<State, Input, Output> | undefined;
@@ -42,7 +42,7 @@ export class Configuration<State, Input, Output> {
     this.events = events;
     this.groups = new OptionalGroups(optional, optionalRanks);
     this.#placed = new WindowedSet(required.length);
-    this.#obligations = new Obligations(facts, candidates, (candidate) =>
+    this.obligations = new Obligations(facts, candidates, (candidate) =>
       events.rank(2 * (numbers.get(candidate) ?? 0) + 1),
     );
     this.#state = model.init();
@@ -93,11 +93,11 @@ export class Configuration<State, Input, Output> {
     } else {
       this.groups.use(-1 - number);
     }
-    this.#obligations.placed(candidate);
+    this.obligations.placed(candidate);
     if (next === state) return -1;
     this.#state = next;
     this.#stateKey = this.#model.key(next);
-    return this.#obligations.broken(state, next);
+    return this.obligations.broken(state, next);
   }
 
   /** Takes back everything that was placed after `top` was the top. */
@@ -109,7 +109,7 @@ export class Configuration<State, Input, Output> {
       } else {
         this.groups.release(-1 - frame.number);
       }
-      this.#obligations.undone(frame.candidate);
+      this.obligations.undone(frame.candidate);
       this.#state = frame.state;
       this.#stateKey = frame.stateKey;
     }

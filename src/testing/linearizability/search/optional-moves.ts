@@ -27,6 +27,8 @@ export interface Judge<State, Input, Output> {
   step(state: State, candidate: Candidate<Input, Output>): State | undefined;
   /** True when the required operation has become impossible for good. */
   isHopeless(state: State, candidate: Candidate<Input, Output>, number: number): boolean;
+  /** True when that step loses for good a fact that is still needed. */
+  losesFact(before: State, after: State): boolean;
 }
 
 /** Required operations that optional ones are tried for, together. */
@@ -58,7 +60,8 @@ export function* optionalMoves<State, Input, Output>(
         const candidate = nextOf(here, chain, group, limit);
         if (candidate === undefined || !helps(model, target, before, candidate)) continue;
         const after = judge.step(before, candidate);
-        if (after === undefined || !isNew(here, seen, chain, group, model.key(after))) continue;
+        if (after === undefined || judge.losesFact(before, after)) continue;
+        if (!isNew(here, seen, chain, group, model.key(after))) continue;
         const users = usersOf(judge, model, target, candidate, before, after);
         if (users === undefined) continue;
         const longer = [...chain, { candidate, number: -1 - group, state: after }];

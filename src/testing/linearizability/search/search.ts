@@ -145,6 +145,12 @@ class Search<State, Input, Output> implements Judge<State, Input, Output> {
     return true;
   }
 
+  losesFact(before: State, after: State): boolean {
+    const broken = this.#here.obligations.broken(before, after);
+    this.#hopelessRank = Math.max(this.#hopelessRank, broken);
+    return broken !== -1;
+  }
+
   #noteBest(): void {
     const { events, top } = this.#here;
     const rank = events.rank(this.#here.firstReturn());
