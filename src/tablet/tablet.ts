@@ -33,6 +33,7 @@ import { isLarge } from './flush/write-pace.ts';
 import { Handover } from './handover.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type TabletOperation, type TabletRead, type Transaction } from './operation.ts';
+import { QuorumReads } from './quorum-reads.ts';
 import type { RequestBatch } from './request-batch.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
 
@@ -81,18 +82,6 @@ interface Proposal {
   term: number;
 }
 
-interface UnconfirmedRead {
-  readonly operation: TabletOperation;
-  /** Sequence of the newest batch in flight that it saw; 0 for none. */
-  readonly dependsOn: number;
-}
-
-interface ConfirmedRead {
-  readonly operations: UnconfirmedRead[];
-  readonly context: number;
-  readonly askedAt_ms: number;
-}
-
 /** Entries that a replica may miss and still count as caught up: less than one turn under load makes. */
 export const CAUGHT_UP_ENTRIES = 64;
 
@@ -125,8 +114,6 @@ export class Tablet {
   quietIndex = 0;
   /** False while the disks of too many replicas are full: writes are refused. Set by `setHasRoom`. */
   hasRoom = true;
-  /** On a leader without room: the entries after this one only remove. */
-  lastWriteIndex = 0;
   /** Whether the log still takes so many bytes of operations that use its reserve. Set by the host. */
   reserveTakes: (bytes: number) => boolean = () => false;
   /** Takes room in the node's log for an entry of so many bytes; false when there is none now. Set by the host. */
@@ -162,14 +149,17 @@ export class Tablet {
    * commits there tells which had an effect: a log that this replica has lost may be the one that wins.
    */
   readonly #orphans = new Map<number, Proposal[]>();
-  /** Reads that ran without a lease and wait for a quorum to confirm that this replica still led. */
-  #unconfirmedReads: UnconfirmedRead[] = [];
-  #askedReads: ConfirmedRead[] = [];
+  readonly #quorumReads = new QuorumReads({
+    confirmed: (dependsOn, operation) => this.#completeAfterCommit(dependsOn, operation),
+    failed: (operation) => this.#host.completeLater(operation, Outcome.notLeader),
+  });
   /** Sequence of the newest batch when `expire` ran last. */
   #sequenceAtTick = 0;
   /** Sequence of the last batch for which the log had no room. */
   #sequenceNotAdmitted = 0;
-  #readContext = 0;
+  /** The last batch that was opened while there was room, and the last entry that may have come of such a batch. */
+  #lastWriteSequence = 0;
+  #lastWriteIndex = 0;
   /** The batch of requests during which the lease was last found to hold, and the time by which expiry was judged then. */
   #leasedIn = Number.NaN;
   #leasedAt_ms = 0;
@@ -236,8 +226,17 @@ export class Tablet {
   }
 
   setHasRoom(hasRoom: boolean): void {
-    if (this.hasRoom && !hasRoom) this.lastWriteIndex = this.raft.lastIndex + Number(this.hasOpenBatch);
+    if (this.hasRoom && !hasRoom) {
+      this.#lastWriteSequence = this.#transaction.batchSequence;
+      this.#lastWriteIndex = this.raft.lastIndex;
+    }
     this.hasRoom = hasRoom;
+  }
+
+  /** On a leader without room: the entries after this one only remove. A change of members may overtake writes that are still open. */
+  get lastWriteIndex(): number {
+    const isOpen = this.hasOpenBatch && this.#transaction.batchSequence === this.#lastWriteSequence;
+    return isOpen ? this.raft.lastIndex + 1 : this.#lastWriteIndex;
   }
 
   /** From now on a write to a key of another slot is a defect: it would reach into another tablet's part of the store. */
@@ -270,7 +269,7 @@ export class Tablet {
 
   /** Operations whose fate is open, for metrics and draining. */
   get openOperationCount(): number {
-    let count = this.#openOperations.length + this.#openPrompt.length + this.#unconfirmedReads.length;
+    let count = this.#openOperations.length + this.#openPrompt.length + this.#quorumReads.unaskedCount;
     for (let i = this.#inFlightHead; i < this.#inFlight.length; i++) {
       const { operations, prompt } = this.#proposal(i);
       count += operations.length + prompt.length;
@@ -437,7 +436,7 @@ export class Tablet {
    * be given back, maybe after its client's next commands have run elsewhere.
    */
   #needsLeadership(): boolean {
-    return this.hasOpenBatch || this.#unconfirmedReads.length + this.#askedReads.length > 0;
+    return this.hasOpenBatch || !this.#quorumReads.isEmpty;
   }
 
   /** Proposes what has been evaluated. Called by the host at the end of a turn in which the disk is free. */
@@ -476,6 +475,7 @@ export class Tablet {
         term: this.raft.term,
       });
       this.#inFlightBytes += data.length;
+      if (this.#transaction.batchSequence === this.#lastWriteSequence) this.#lastWriteIndex = index;
     } else {
       this.#log.warn({ tablet: this.id, reason: index }, 'a batch was refused after it was evaluated');
       this.#dropped([...operations, ...prompt]);
@@ -502,7 +502,6 @@ export class Tablet {
   /** What the dropped batch wrote is still seen, so nothing more is evaluated until the overlay is clean again. */
   #dropped(operations: readonly TabletOperation[]): void {
     for (const operation of operations) this.#host.completeLater(operation, Outcome.notLeader);
-    this.lastWriteIndex = Math.min(this.lastWriteIndex, this.raft.lastIndex);
     this.#poisoned = true;
     this.#transaction.lineage = {};
     this.#host.completeLater(this.#healing, Outcome.done);
@@ -520,7 +519,7 @@ export class Tablet {
 
   /** Asks a quorum about the reads of this turn that ran without a lease. */
   confirmReads(): void {
-    if (this.#unconfirmedReads.length > 0) this.#askToConfirmReads();
+    if (this.#quorumReads.unaskedCount > 0) this.#quorumReads.ask(this.raft, this.#host.clock.monotonic_ms());
   }
 
   /** Deals with the parts of a Ready that concern the state machine. The host has taken care of storage and messages. */
@@ -529,7 +528,7 @@ export class Tablet {
     // While a snapshot's content replaces the state, there is none that an entry could change: what is committed is in the
     // snapshot or will be sent again after it.
     if (!this.installing) this.#applyAll(ready.committedEntries);
-    for (const state of ready.readStates) this.#readConfirmed(state.context);
+    for (const state of ready.readStates) this.#quorumReads.confirm(state.context);
     if (this.#heir !== 0 && ready.readStates.length > 0) this.#host.markDirty(this);
     if (this.#leading && !this.#serving && this.raft.appliedIndex >= this.#termStartIndex) {
       assert(!this.installing && this.raft.appliedIndex >= this.consistentIndex, 'a leader serves a whole state');
@@ -585,13 +584,7 @@ export class Tablet {
       }
       if (orphans.length === 0) this.#orphans.delete(index);
     }
-    while (this.#askedReads.length > 0) {
-      const read = this.#askedReads[0] as ConfirmedRead;
-      // A read has no effect: the router may ask again, here or elsewhere, until the operation's own deadline.
-      if (read.askedAt_ms > now_ms - 1_000) break;
-      this.#askedReads.shift();
-      for (const { operation } of read.operations) this.#host.completeLater(operation, Outcome.notLeader);
-    }
+    this.#quorumReads.expire(now_ms);
   }
 
   /** A batch waits for the disk to be free, but not for one that is full or hangs: only what is proposed can commit or expire. */
@@ -668,7 +661,7 @@ export class Tablet {
       assert(this.#inFlight.length === 0 && !this.hasOpenBatch, 'a term begins with nothing evaluated');
       this.#leading = true;
       this.#termStartIndex = this.raft.lastIndex;
-      this.lastWriteIndex = this.#termStartIndex - 1;
+      this.#lastWriteIndex = this.#termStartIndex - 1;
       this.#transaction.beginTerm(this.raft.term);
     } else if (!leading && this.#leading) {
       this.#stepDown();
@@ -700,12 +693,7 @@ export class Tablet {
     this.#inFlightHead = 0;
     this.#inFlightBytes = 0;
     this.overlay.discardPending();
-    for (const { operation } of this.#unconfirmedReads) this.#host.completeLater(operation, Outcome.notLeader);
-    this.#unconfirmedReads = [];
-    for (const read of this.#askedReads) {
-      for (const { operation } of read.operations) this.#host.completeLater(operation, Outcome.notLeader);
-    }
-    this.#askedReads = [];
+    this.#quorumReads.failAll();
   }
 
   /** Rethrows what is not damage. */
@@ -728,7 +716,7 @@ export class Tablet {
 
   /** The state that was read is the newest if this replica still led afterwards. */
   #awaitQuorum(dependsOn: number, operation: TabletOperation): void {
-    this.#unconfirmedReads.push({ operation, dependsOn });
+    this.#quorumReads.add(dependsOn, operation);
     this.#host.markDirty(this);
   }
 
@@ -742,31 +730,6 @@ export class Tablet {
     const proposal = this.#proposal(this.#inFlightHead + sequence - head.sequence);
     assert(proposal.sequence === sequence, 'batches in flight are numbered without gaps');
     proposal.prompt.push(operation);
-  }
-
-  #askToConfirmReads(): void {
-    const context = ++this.#readContext;
-    if (!this.raft.readIndex(context)) {
-      for (const { operation } of this.#unconfirmedReads) this.#host.completeLater(operation, Outcome.notLeader);
-      this.#unconfirmedReads = [];
-      return;
-    }
-    this.#askedReads.push({
-      operations: this.#unconfirmedReads,
-      context,
-      askedAt_ms: this.#host.clock.monotonic_ms(),
-    });
-    this.#unconfirmedReads = [];
-  }
-
-  #readConfirmed(context: number): void {
-    // One confirmation covers every read asked before it (thesis 6.4).
-    while (this.#askedReads.length > 0) {
-      const read = this.#askedReads[0] as ConfirmedRead;
-      if (read.context > context) return;
-      this.#askedReads.shift();
-      for (const { operation, dependsOn } of read.operations) this.#completeAfterCommit(dependsOn, operation);
-    }
   }
 
   #healIfDrained(): void {

@@ -1,5 +1,6 @@
 /** A node whose WAL and store share one volume. */
 import { expect, it, vi } from 'vitest';
+import { ConfChangeType } from '../../raft/types.ts';
 import { isSpareName } from '../../storage/wal/format.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import { Outcome, Probe, put, Rig, type Station, turns } from '../host-rig.test-support.ts';
@@ -183,6 +184,22 @@ it('a write that still waits for the log when the disk fills leaves the room of 
   // While its majority has room, it would be evaluated and given back again and again.
   tablet.setHasRoom(true);
   expect(tablet.admit(VALUE.length)).toBe(true);
+});
+
+it('writes that a change of members overtakes as the disk fills do not pass for removals', async () => {
+  const { tablet } = (await alone()).station;
+  tablet.submit(put('k', VALUE));
+  tablet.setHasRoom(false);
+  expect(
+    tablet.proposeConfChange({ transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica: 2 }] }),
+  ).toBe(true);
+  const writeIndex = tablet.raft.lastIndex + 1;
+  expect(tablet.lastWriteIndex).toBe(writeIndex);
+  tablet.seal();
+  const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
+  tablet.submit(Object.assign(removal, { usesReserve: true }));
+  tablet.seal();
+  expect([tablet.lastWriteIndex, tablet.raft.lastIndex]).toEqual([writeIndex, writeIndex + 1]);
 });
 
 it('a full node asks its store for room', async () => {
