@@ -18,7 +18,7 @@ export interface ComparedRow {
 export interface Comparison {
   readonly machine: Machine;
   readonly settings: Readonly<Record<string, number | string>>;
-  /** The first is compared with the second. */
+  /** The first is compared with each of the others. */
   readonly sides: readonly string[];
   readonly rows: readonly ComparedRow[];
 }
@@ -33,11 +33,10 @@ export function saveComparison(folder: string, name: string, comparison: Compari
 }
 
 function comparisonText({ machine, settings, sides, rows }: Comparison): string {
-  const hasRatio = sides.length > 1;
-  const head = hasRatio ? [...sides, `${sides[0]} / ${sides[1]}`] : sides;
+  const head = [...sides, ...sides.slice(1).map((side) => `${sides[0]} / ${side}`)];
   const lines = rows.map(({ title, rounds }) => {
-    const cells = hasRatio ? [...rounds, ratiosOf(rounds[0] ?? [], rounds[1] ?? [])] : rounds;
-    return `| ${title} | ${cells.map(spreadText).join(' | ')} |`;
+    const cells = [...rounds, ...rounds.slice(1).map((other) => ratiosOf(rounds[0] ?? [], other))];
+    return `| ${title} | ${cells.map((cell) => (cell.some(Number.isNaN) ? '' : spreadText(cell))).join(' | ')} |`;
   });
   const given = Object.entries(settings).map(([name, value]) => `${name} ${value}`);
   return `Measured on ${machine.date}: Folkmoot ${machine.folkmoot} (commit ${machine.commit}), Node.js ${machine.node}, ${machine.cores} cores, of which

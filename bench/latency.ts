@@ -8,6 +8,7 @@ import { ROWS } from './latency/rows.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
+import { rootOfCommit } from './speed/subjects.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const names = ROWS.map(({ name }) => name);
@@ -18,17 +19,20 @@ const flags = Flags.parse(
     rounds: { default: '3', help: 'of each row, each on new servers' },
     scale: { default: '1', help: 'multiplies sizes and durations, for a quick look' },
     root: { default: '', help: 'the folder of another built package to measure' },
+    commit: { default: '', help: 'an earlier commit to take turns with; saved as latency-COMMIT, at any scale' },
     save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/latency.md and latency.json' },
   },
   names,
 );
 const scale = flags.number('scale');
 const root = resolve(flags.text('root') || ROOT);
-if (flags.isOn('save') && (scale !== 1 || flags.text('root') !== '')) {
+const commit = flags.text('commit');
+if (flags.isOn('save') && ((scale !== 1 && commit === '') || flags.text('root') !== '')) {
   console.error('Only the working tree at full size is saved: leave out --scale and --root.');
   process.exit(2);
 }
 
+const commitRoot = commit === '' ? undefined : await rootOfCommit(commit);
 const folder = makeWorkFolder(ROOT, undefined);
 const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(removeData);
@@ -36,13 +40,18 @@ const machine = flags.isOn('save') ? describeMachine(ROOT, folder) : undefined;
 
 for (const row of ROWS.filter(({ name }) => flags.words.length === 0 || flags.words.includes(name))) {
   const rounds: Figures[] = [];
+  const earlier = commitRoot === undefined ? undefined : { commit, scale, rounds: [] as Figures[] };
+  const sides = new Map([[root, rounds]]);
+  if (commitRoot !== undefined && earlier !== undefined) sides.set(commitRoot, earlier.rounds);
   try {
     for (let round = 0; round < flags.number('rounds'); round++) {
-      mkdirSync(folder, { recursive: true });
-      rounds.push(await row.measure({ root, folder, scale, round }).finally(removeData));
-      if (machine !== undefined) saveRow(row.name, { machine, rounds });
+      for (const [root, figures] of round % 2 === 0 ? sides : [...sides].reverse()) {
+        mkdirSync(folder, { recursive: true });
+        figures.push(await row.measure({ root, folder, scale, round }).finally(removeData));
+      }
+      if (machine !== undefined) saveRow(row.name, { machine, rounds, earlier });
     }
-    console.log(`${row.name}\n${tableOf(rounds)}`);
+    console.log(`${row.name}\n${tableOf(rounds, earlier)}`);
   } catch (error) {
     console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
     process.exitCode = 1;

@@ -20,6 +20,7 @@ const flags = Flags.parse(
 ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}`).join('\n')}`,
   {
     commit: { default: '3a7c31e0', help: 'the earlier commit, or none' },
+    'only-commit': { default: '', isSwitch: true, help: 'compare with nothing else, and save as speed-COMMIT' },
     'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
     rounds: { default: '3', help: 'turns of each subject in a row' },
     seconds: { default: '', help: 'how long a turn is measured; 3, and 65 for writes beside Redis' },
@@ -41,7 +42,8 @@ function settingsOf(row: Row): Settings {
   };
 }
 
-const usesRedis = (row: Row): boolean => row.runsOnRedis && !flags.isOn('no-redis');
+const onlyCommit = flags.isOn('only-commit') ? flags.text('commit') : undefined;
+const usesRedis = (row: Row): boolean => row.runsOnRedis && !flags.isOn('no-redis') && onlyCommit === undefined;
 
 function startSubjects(row: Row, data: string): Promise<Subject[]> {
   const commit = flags.text('commit');
@@ -64,9 +66,14 @@ for (const [group, rows] of groups) {
   for (const row of rows.filter(({ name }) => isNamed(group) || isNamed(name))) {
     subjects ??= await startSubjects(row, join(folder, group));
     try {
-      const result = await measureRow(row, subjects, settingsOf(row));
+      const result = await measureRow(
+        onlyCommit === undefined ? row : { ...row, over: 'commit' },
+        subjects,
+        settingsOf(row),
+      );
       console.log(rowText(result));
-      if (machine !== undefined) saveRow(result, { ...machine, redis: usesRedis(row) ? redisVersion() : 'none' });
+      if (machine !== undefined)
+        saveRow(result, { ...machine, redis: usesRedis(row) ? redisVersion() : 'none' }, onlyCommit);
     } catch (error) {
       console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
       process.exitCode = 1;

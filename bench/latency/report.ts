@@ -7,7 +7,15 @@ import { spreadText } from '../statistics.ts';
 import type { Figures } from './row.ts';
 import { ROWS } from './rows.ts';
 
+/** The commit that the working tree took turns with. */
+interface Earlier {
+  readonly commit: string;
+  readonly scale: number;
+  readonly rounds: readonly Figures[];
+}
+
 interface SavedRow {
+  readonly earlier?: Earlier | undefined;
   readonly machine: Machine;
   readonly rounds: readonly Figures[];
 }
@@ -20,23 +28,34 @@ Servers and load share the machine. At a fixed rate of arrival, latency counts f
 servers; figures are medians and ranges.
 `;
 
-export function tableOf(rounds: readonly Figures[]): string {
-  const lines = Object.keys(rounds[0] ?? {}).map(
-    (title) => `| ${title} | ${spreadText(rounds.flatMap((figures) => figures[title] ?? []))} |`,
-  );
-  return ['| figure | result |', '|---|---:|', ...lines, ''].join('\n');
+const methodBeside = (commit: string): string => `# Latency beside ${commit}
+
+The rows of [latency.md](latency.md), by \`npm run bench -- latency --commit=${commit} --save\`. Their sizes and durations are multiplied by the scale.
+`;
+
+export function tableOf(rounds: readonly Figures[], earlier?: Earlier): string {
+  const head = earlier === undefined ? ['result'] : ['tree', earlier.commit];
+  const sides = earlier === undefined ? [rounds] : [rounds, earlier.rounds];
+  const lines = Object.keys(rounds[0] ?? {}).map((title) => {
+    const cells = sides.map((side) => spreadText(side.flatMap((figures) => figures[title] ?? [])));
+    return `| ${title} | ${cells.join(' | ')} |`;
+  });
+  return [`| figure | ${head.join(' | ')} |`, `|---|${'---:|'.repeat(head.length)}`, ...lines, ''].join('\n');
 }
 
 /** Replaces the saved row of that name. */
 export function saveRow(name: string, row: SavedRow): void {
-  const file = join(RESULTS, 'latency.json');
+  const commit = row.earlier?.commit;
+  const [report, method] = commit === undefined ? ['latency', METHOD] : [`latency-${commit}`, methodBeside(commit)];
+  const file = join(RESULTS, `${report}.json`);
   const saved: Record<string, SavedRow> = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {};
   saved[name] = row;
   writeFileSync(file, `${JSON.stringify(saved, null, 1)}\n`);
   const sections = ROWS.filter((each) => each.name in saved).map((each) => {
-    const { machine, rounds } = saved[each.name] as SavedRow;
+    const { machine, rounds, earlier } = saved[each.name] as SavedRow;
     const where = `${machine.date}, commit ${machine.commit}, Node.js ${machine.node}, ${machine.cores} cores`;
-    return `## ${each.name}\n\n${each.method}\n\n${where}; rounds: ${rounds.length}.\n\n${tableOf(rounds)}`;
+    const how = earlier === undefined ? `${each.method}\n\n${where}` : `${where}; scale: ${earlier.scale}`;
+    return `## ${each.name}\n\n${how}; rounds: ${rounds.length}.\n\n${tableOf(rounds, earlier)}`;
   });
-  writeFileSync(join(RESULTS, 'latency.md'), [METHOD, ...sections].join('\n'));
+  writeFileSync(join(RESULTS, `${report}.md`), [method, ...sections].join('\n'));
 }

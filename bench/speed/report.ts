@@ -25,6 +25,12 @@ Redis puts off no work, and its turns last at most 10 s. Rows that compare Folkm
 Figures are medians and ranges; ratios are taken round by round. CPU is that of all servers, for a request.
 `;
 
+const methodBeside = (commit: string): string => `# Speed beside ${commit}
+
+The rows of [speed.md](speed.md), by \`npm run bench -- speed --commit=${commit} --only-commit --save\`. Each row names the number and length of its
+turns. Turns of writes that last less than a minute leave out a part of their flushes and merges.
+`;
+
 function cellsOf({ name, turns, ratios }: Series): [string, string, string, string, string] {
   const median = (figure: keyof Turn): string => spreadText([spreadOf(turns.map((turn) => turn[figure])).median]);
   return [
@@ -46,15 +52,17 @@ export function rowText({ name, title, series }: RowResult): string {
 }
 
 /** Replaces the saved row of that name. */
-export function saveRow(result: RowResult, machine: Machine): void {
-  const file = join(RESULTS, 'speed.json');
+export function saveRow(result: RowResult, machine: Machine, onlyCommit?: string): void {
+  const [report, method] =
+    onlyCommit === undefined ? ['speed', METHOD] : [`speed-${onlyCommit}`, methodBeside(onlyCommit)];
+  const file = join(RESULTS, `${report}.json`);
   const before = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: SavedRow[] }).rows : [];
   const byName = new Map([...before, { ...result, machine }].map((row) => [row.name, row]));
   const rows = Object.values(GROUPS)
     .flat()
     .flatMap(({ name }) => byName.get(name) ?? []);
   writeFileSync(file, `${JSON.stringify({ rows }, null, 1)}\n`);
-  writeFileSync(join(RESULTS, 'speed.md'), [METHOD, ...rows.map(section)].join('\n'));
+  writeFileSync(join(RESULTS, `${report}.md`), [method, ...rows.map(section)].join('\n'));
 }
 
 function section({ name, title, settings, series, machine }: SavedRow): string {

@@ -38,10 +38,15 @@ export async function startTree(root: string, folder: string, profiles: string):
   };
 }
 
-export async function startCommit(commit: string, folder: string): Promise<Subject> {
+/** Builds it, unless that has been done before. */
+export async function rootOfCommit(commit: string): Promise<string> {
   const script = new URL('../../../scripts/releases/build-commit.js', import.meta.url);
   const { buildCommit } = (await import(script.href)) as { buildCommit(name: string): Promise<string> };
-  return startFolkmoot('commit', commit, { root: await buildCommit(commit), folder });
+  return buildCommit(commit);
+}
+
+export async function startCommit(commit: string, folder: string): Promise<Subject> {
+  return startFolkmoot('commit', commit, { root: await rootOfCommit(commit), folder });
 }
 
 async function startFolkmoot(
