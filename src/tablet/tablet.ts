@@ -114,8 +114,10 @@ export class Tablet {
   quietIndex = 0;
   /** False while the disks of too many replicas are full: writes are refused. Set by `setHasRoom`. */
   hasRoom = true;
-  /** Whether the log still takes so many bytes of operations that use its reserve. Set by the host. */
-  reserveTakes: (bytes: number) => boolean = () => false;
+  /** True while this node's disk is full, whatever room the majority has. Set by the host, and never for the metadata. */
+  isNodeFull = false;
+  /** Whether the log's reserve still takes an entry of so many bytes. Set by the host. */
+  reserveTakes: (bytes: number, isRemoval: boolean) => boolean = () => false;
   /** Takes room in the node's log for an entry of so many bytes; false when there is none now. Set by the host. */
   admit: (bytes: number) => boolean = () => true;
   /** False while all tablets of this node together hold too much for the store: writes are refused. */
@@ -307,8 +309,9 @@ export class Tablet {
     try {
       operation.execute(transaction);
       // An entry that outgrows the log's reserve would stall the log, and with it every later removal.
-      if (usesReserve && transaction.wrote && !this.reserveTakes(this.#uncommittedBytes())) {
-        throw new RefusedError('the log has no room for the removal', Outcome.full);
+      const needsReserve = (usesReserve || this.isNodeFull) && transaction.wrote;
+      if (needsReserve && !this.reserveTakes(this.#openBytes, operation.usesReserve === true)) {
+        throw new RefusedError('the log has no room for the entry', Outcome.full);
       }
     } catch (error) {
       work.end();
@@ -371,18 +374,16 @@ export class Tablet {
     return true;
   }
 
-  /** In flight, and in the open batch. */
-  #uncommittedBytes(): number {
-    const { batch } = this.#transaction;
-    return this.#inFlightBytes + (batch === null ? 0 : batch.bytes);
+  get #openBytes(): number {
+    return this.#transaction.batch?.bytes ?? 0;
   }
 
   /** What a write that comes now is refused with; `done` when it is not. */
   #refusal(usesReserve: boolean): Outcome {
     if (!this.hasRoom && !usesReserve) return Outcome.full;
-    const inFlightBytes = this.#uncommittedBytes();
     // Waiting for memory would be in vain: the store takes nothing until something is removed.
-    if (usesReserve) return this.reserveTakes(inFlightBytes + 1) ? Outcome.done : Outcome.full;
+    if (usesReserve) return this.reserveTakes(this.#openBytes + 1, true) ? Outcome.done : Outcome.full;
+    const inFlightBytes = this.#inFlightBytes + this.#openBytes;
     const isOver =
       inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.heldBytes > this.#limits.overlayBytesMax;
     return isOver || !this.hasMemory || this.waitsForLog ? Outcome.overloaded : Outcome.done;

@@ -196,10 +196,46 @@ it('writes that a change of members overtakes as the disk fills do not pass for 
   const writeIndex = tablet.raft.lastIndex + 1;
   expect(tablet.lastWriteIndex).toBe(writeIndex);
   tablet.seal();
-  const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
-  tablet.submit(Object.assign(removal, { usesReserve: true }));
+  tablet.submit(removalOf('k'));
   tablet.seal();
   expect([tablet.lastWriteIndex, tablet.raft.lastIndex]).toEqual([writeIndex, writeIndex + 1]);
+});
+
+/** Another program takes the volume, and the log has so much left. Of its reserve of 16 KiB, removals leave 8. */
+async function fillVolume(rig: Rig, station: Station, logBytes: number): Promise<void> {
+  const wal = station.wal as Wal;
+  const { appendedBytes } = wal;
+  vi.spyOn(wal, 'roomBytes', 'get').mockImplementation(() => logBytes - (wal.appendedBytes - appendedBytes));
+  station.store.freeBytes = async () => 0;
+  await rig.until(() => station.host.fullReason !== '');
+}
+
+function removalOf(...keys: string[]): Probe {
+  return Object.assign(new Probe((transaction) => void keys.map((key) => transaction.delete(key))), {
+    usesReserve: true,
+  });
+}
+
+it('a removal in flight counts once against the reserve', async () => {
+  const { rig, station } = await alone();
+  await fillVolume(rig, station, 14 * KIB);
+  station.tablet.submit(removalOf(...[...'klmn'].map((letter) => letter.repeat(1_000))));
+  rig.clock.advance(0);
+  expect(station.tablet.inFlightBytes).toBeGreaterThan(4_000);
+  expect((await rig.run(station, removalOf('k'))).outcome).toBe(Outcome.done);
+});
+
+it('a full leader whose majority has room leaves the room of removals', async () => {
+  const rig = new Rig(3, { segmentBytes: SEGMENT_BYTES });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  vi.spyOn(leader.tablet.raft, 'transferLeader').mockReturnValue(false);
+  await fillVolume(rig, leader, 17 * KIB);
+  expect(leader.tablet.hasRoom).toBe(true);
+  expect((await rig.run(leader, put('k', 'v'.repeat(12 * KIB)))).outcome).toBe(Outcome.full);
+  await rig.until(() => leader.tablet.serving);
+  expect((await rig.run(leader, put('k', 'v'))).outcome).toBe(Outcome.done);
+  expect((await rig.run(leader, removalOf('k'))).outcome).toBe(Outcome.done);
 });
 
 it('a full node asks its store for room', async () => {

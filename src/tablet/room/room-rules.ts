@@ -58,7 +58,8 @@ export class RoomRules {
 
   /** A replica is there from now on. */
   add(tablet: Tablet): void {
-    tablet.reserveTakes = (bytes) => this.#options.room.takes(bytes, Leaves.removal);
+    tablet.reserveTakes = (bytes, isRemoval) =>
+      this.#options.room.takes(bytes, isRemoval ? Leaves.removal : Leaves.lastWrites, this.#acceptedBytes);
     tablet.admit = (bytes) => this.#leavesReserve(tablet, bytes) && this.#admit(bytes);
     this.#judged = '';
   }
@@ -78,6 +79,7 @@ export class RoomRules {
       const isMetadata = isWaitedFor(tablet.id);
       const hasMajority = isMetadata || this.#majorityHasRoom(tablet);
       tablet.setHasRoom(hasMajority && room.takes(1, isMetadata ? Leaves.metadata : Leaves.write));
+      tablet.isNodeFull = room.isFull && !isMetadata;
       tablet.entryBytesMax = entryBytesMax;
       if (room.isExhausted) this.#withholdVotes(tablet);
       if (!hasMajority) this.#dropStuckWrites(tablet);
