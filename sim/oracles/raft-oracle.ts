@@ -262,10 +262,10 @@ export class RaftOracle {
     }
     for (const candidate of candidates) {
       const has = (replica: number): boolean => {
-        const log = this.#logOf(nodeOf(replica))?.group(id);
-        // Its acknowledgement may arrive after it has gone with its tablet. A write that commits then breaks another rule.
-        if (log === undefined && this.tablets.get(id)?.isRetired === true) return true;
-        const entry = log?.at(index);
+        const log = this.#logOf(nodeOf(replica));
+        // Its acknowledgement may arrive after it has gone with its tablet.
+        const removed = this.tablets.get(id)?.isRetired === true ? log?.removedGroup(id) : undefined;
+        const entry = (log?.group(id) ?? removed)?.at(index);
         return entry === null || (entry !== undefined && isSame(entry, candidate));
       };
       if (isQuorum(confState, has)) return candidate;
