@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Disk } from '../base/disk.ts';
 import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
 import { freeSpace } from '../storage/free-space.ts';
+import { lz4 } from '../storage/lsm/block.ts';
 import { LocalRunner } from '../storage/lsm/local-runner.ts';
 import { LsmStore, STORE_SIZES } from '../storage/lsm/lsm-store.ts';
 import type { StoreSizes } from '../storage/lsm/merger.ts';
@@ -31,6 +32,8 @@ export interface LsmOpening {
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
   const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES, isReadOnly = false } = opening;
   const { disk = new RealDisk() } = opening;
+  // Loading it takes some 15 ms, for which clients would wait at the first small flush, on all replicas at once.
+  lz4();
   const local = new LocalRunner(disk, nextTurn);
   return LsmStore.open({
     disk,

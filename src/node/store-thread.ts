@@ -7,7 +7,7 @@ import { threshold } from '../base/thresholds.ts';
 import { StoreDamagedError } from '../storage/errors.ts';
 import { sizeOf } from '../storage/lsm/changes.ts';
 import type { FlushJob, JobRunner, MergeJob } from '../storage/lsm/jobs.ts';
-import { bytesOf, type StoredFile } from '../storage/lsm/layout.ts';
+import type { Amount, StoredFile } from '../storage/lsm/layout.ts';
 import type { MayRest, StoreChange } from '../storage/ordered-store.ts';
 import { TableChanges } from '../storage/overlay/table-changes.ts';
 import { Rests } from '../storage/thread/rests.ts';
@@ -71,7 +71,7 @@ export class StoreThread implements JobRunner {
 
   merge(job: MergeJob, mayRest: MayRest): Promise<StoredFile[]> {
     const locally = (): Promise<StoredFile[]> => this.#local.merge(job, mayRest);
-    if (bytesOf(job.inputs.flatMap(({ runs }) => runs)) < LARGE_MERGE_BYTES.value) return locally();
+    if (!isLargeMerge(job.inputs.flatMap(({ runs }) => runs))) return locally();
     return this.#onThread(locally, (thread) => thread.run(job.number, { merge: job }, new Rests(mayRest)));
   }
 
@@ -130,6 +130,14 @@ export class StoreThread implements JobRunner {
     await rests.afterCopying();
     return { memory, places };
   }
+}
+
+/** The stored bytes alone say little about the work: a block may hold a hundred entries, or a megabyte. */
+export function isLargeMerge(runs: readonly Amount[]): boolean {
+  const total = (amount: keyof Amount): number => runs.reduce((sum, run) => sum + run[amount], 0);
+  return (
+    total('entries') >= LARGE_CHANGES.value || Math.max(total('bytes'), total('rawBytes')) >= LARGE_MERGE_BYTES.value
+  );
 }
 
 class RunningThread {

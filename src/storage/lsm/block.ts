@@ -23,7 +23,7 @@ const COMPRESSED_SHARE_MAX = 7 / 8;
 /** Three numbers. */
 export const ENTRY_HEADER_BYTES_MAX = 15;
 
-const lz4 = lazyPackage<typeof import('lz4-napi')>('lz4-napi');
+export const lz4 = lazyPackage<typeof import('lz4-napi')>('lz4-napi');
 
 /** What the checksums of a file begin with. With the position it exposes a block that was written to another place. */
 export function saltOf(fileName: string): number {
