@@ -42,11 +42,27 @@ export interface KeyFinder {
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined;
 }
 
+/** Stands at a key of an ascending walk. */
+export interface KeySkipper {
+  /** Passes up to `most` further keys before `end`, as far as that is cheaper than visiting them, and returns how many. */
+  skip(most: number, end?: ByteKey): number;
+}
+
+/** More keys than any file has, and still a small integer for V8. */
+export const SKIPPED_MAX = 2 ** 30 - 1;
+
+export interface KeyWalker {
+  /** As an ascending `scan`, but it reads no values. */
+  walkKeys(lo: ByteKey, hi: ByteKey, visit: (key: ByteKey, rest: KeySkipper) => boolean): void;
+}
+
 export interface OrderedStore extends KeyFinder {
   /** What was found damaged when the store was opened. Reading a key of it throws `DamagedError`. */
   readonly damaged: readonly KeyRange[];
   /** Set when removing a range costs the same however many keys it has. */
   readonly deletesRanges?: boolean;
+  /** Set when going on to the next key costs far less than seeking one. */
+  readonly keyWalker?: KeyWalker | undefined;
   /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. */
   get(key: ByteKey): Buffer | undefined;
   /** Visits the entries with lo <= key < hi, ascending, or descending from hi when `reverse`. Throws `DamagedError`. */

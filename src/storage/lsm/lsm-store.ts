@@ -9,6 +9,7 @@ import { isDiskFull, StorageVersionError, StoreFullError, StoreOpenError } from 
 import {
   type ByteKey,
   type KeyRange,
+  type KeyWalker,
   type MayRest,
   type OrderedStore,
   rangeOfKey,
@@ -137,6 +138,10 @@ export class LsmStore implements OrderedStore {
 
   get stripes(): readonly Stripe[] {
     return this.#state.stripes;
+  }
+
+  get keyWalker(): KeyWalker {
+    return this.#open();
   }
 
   get(key: ByteKey): Buffer | undefined {

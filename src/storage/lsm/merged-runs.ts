@@ -69,11 +69,11 @@ export class MergedRuns {
     return (this.#current as RunCursor).value(isOwned);
   }
 
-  /** Ascending, passes up to `most` further values where that is cheaper than `next`, and returns how many. */
-  skip(most: number): number {
+  /** Ascending, passes up to `most` further values before `bound` where that is cheaper than `next`, and returns how many. */
+  skip(most: number, bound = this.#hi): number {
     const current = this.#current as RunCursor;
     if (most === 0 || (this.#streak < STREAK_MIN && this.#cursors.length > 1)) return 0;
-    let end = this.#hi;
+    let end = bound;
     for (const cursor of this.#cursors) {
       if (cursor === current) continue;
       if (cursor.key === this.#key) cursor.advance();

@@ -1,8 +1,9 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { Overlay } from '../overlay/overlay.ts';
+import { FileIndex } from './file-index.ts';
 import { SortedFile } from './sorted-file.ts';
-import { ALL, type Change, keyOf, StoreRig, scanned, sorted } from './store-rig.test-support.ts';
+import { ALL, after, type Change, keyOf, StoreRig, scanned, sorted } from './store-rig.test-support.ts';
 
 const key = (number: number): string => keyOf(0, 0, `${number}`.padStart(5, '0'));
 const puts = (keys: number[]): Change[] => keys.map((number) => [key(number), 'value']);
@@ -42,7 +43,58 @@ test('the first key is found without counting those before a change in the overl
   const { store } = await filled(1_000);
   const overlay = new Overlay(store);
   overlay.openBatch(1).put(key(999), Buffer.from('new'));
-  const counted = vi.spyOn(store, 'count');
+  const opened = vi.spyOn(SortedFile.prototype, 'entriesOf');
   expect(overlay.keyAt(key(1), ALL.hi, 0, true)).toBe(key(1));
-  expect(counted).not.toHaveBeenCalled();
+  expect(new Set(opened.mock.calls.map(([block]) => block)).size).toBe(1);
+});
+
+test('ranks among many changes in the overlay do not seek for each of them', async () => {
+  const overlay = new Overlay((await filled(10_000)).store);
+  const batch = overlay.openBatch(1);
+  for (let number = 100; number < 600; number += 1) batch.delete(key(number));
+  const sought = vi.spyOn(FileIndex.prototype, 'blockFrom');
+  const opened = vi.spyOn(SortedFile.prototype, 'entriesOf');
+  expect([overlay.count('', key(9_000), true), overlay.keyAt('', ALL.hi, 8_000, true)]).toEqual([8_500, key(8_500)]);
+  expect(sought.mock.calls.length).toBeLessThan(10);
+  expect(new Set(opened.mock.calls.map(([block]) => block)).size).toBeLessThan(20);
+});
+
+test('ranks agree with a plain map, through runs, cells and deleted ranges of each layer', async () => {
+  for (let seed = 0; seed < 40; seed += 1) {
+    const prng = new Prng(seed);
+    const rangeOf = (length: number, from = prng.below(420)) => ({
+      lo: key(from),
+      hi: key(from + 1 + prng.below(length)),
+    });
+    const draw = () => ({
+      ranges: Array.from({ length: prng.below(3) }, () => rangeOf(40)),
+      entries: Array.from(
+        { length: prng.pick([1, 10, 200]) },
+        (): Change => [key(prng.below(420)), prng.pick([null, null, 'v', 'v'.repeat(600)])],
+      ),
+    });
+    const rig = await filled(400);
+    for (let runs = prng.below(3); runs > 0; runs -= 1) await rig.write(draw());
+    const overlay = new Overlay(rig.store);
+    let { expected } = rig;
+    for (const sequence of [1, 2, 3]) {
+      const [write, batch] = [draw(), overlay.openBatch(sequence)];
+      for (const { lo, hi } of write.ranges) batch.deleteRange(lo, hi);
+      for (const [key, value] of write.entries) {
+        if (value === null) batch.delete(key);
+        else batch.put(key, Buffer.from(value));
+      }
+      expected = after(expected, write);
+      for (let look = 0; look < 20; look += 1) {
+        const { lo, hi } = rangeOf(400);
+        const keys = sorted(expected, { lo, hi }).map(([key]) => key);
+        const index = prng.below(keys.length + 2);
+        const found = [overlay.count(lo, hi, true), overlay.keyAt(lo, hi, index, true)];
+        expect(found, `seed ${seed}`).toEqual([keys.length, keys[index]]);
+      }
+      batch.seal();
+      overlay.commit(batch, sequence);
+      if (sequence === 1) overlay.beginFlush();
+    }
+  }
 });

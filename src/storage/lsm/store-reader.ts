@@ -1,7 +1,7 @@
 /** Answers reads from the store's state as it is at that moment. Nothing here waits, so no file is removed under a read. */
 import { threshold } from '../../base/thresholds.ts';
 import { StoreDamagedError } from '../errors.ts';
-import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
+import { type ByteKey, common, type KeyRange, type KeyWalker, SKIPPED_MAX } from '../ordered-store.ts';
 import { RangeSet } from '../overlay/range-set.ts';
 import { KeyBytes } from './key-bytes.ts';
 import { firstAfter, touches } from './key-ranges.ts';
@@ -17,15 +17,13 @@ const REMEMBERED_MIN = threshold('storage.remembered-deletions', 32, 2);
 const MERGED_MIN = threshold('storage.merged-deletions', 20_000, 4);
 /** Passing a deleted range takes about as long as passing so many deletions. */
 const GAP_COST = 16;
-/** More than any file has, and still a small integer for V8. */
-const SKIPPED_MAX = 2 ** 30 - 1;
 
 /** `entry` has the value, for who wants it. Returns false to end the walk. */
 export type EntryVisitor = (key: ByteKey, entry: Pick<MergedRuns, 'value' | 'skip'>) => boolean;
 
 const sought = new KeyBytes();
 
-export class StoreReader {
+export class StoreReader implements KeyWalker {
   readonly #state: Pick<Manifest, 'stripes' | 'records'>;
   readonly #files: OpenFiles;
   readonly #wantClean: (stripe: Stripe) => void;
@@ -90,6 +88,10 @@ export class StoreReader {
       place += reverse ? -1 : 1;
     }
     if (!reverse && hasRecords) this.#walkRecords(range, false, visit);
+  }
+
+  walkKeys(lo: ByteKey, hi: ByteKey, visit: EntryVisitor): void {
+    this.walk(lo, hi, false, visit);
   }
 
   count(lo: ByteKey, hi: ByteKey): number {

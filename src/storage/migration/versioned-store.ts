@@ -298,6 +298,10 @@ export class VersionedStore implements Required<OrderedStore> {
     return this.#current.count(lo, hi);
   }
 
+  get keyWalker(): OrderedStore['keyWalker'] {
+    return this.#current.keyWalker;
+  }
+
   keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
     return this.#current.keyAt(lo, hi, index);
   }

@@ -1,6 +1,6 @@
 /**
  * Counts the keys of a range without visiting them: the store counts those that no cell is about, which costs it a small part of
- * handing them out, and only the cells of the range are looked at one by one.
+ * handing them out, and only the cells of the range are looked at one by one. This suits LMDB; sorted files have walked-keys.ts.
  */
 import { threshold } from '../../base/thresholds.ts';
 import type { ByteKey, KeyRange, OrderedStore } from '../ordered-store.ts';

@@ -32,6 +32,7 @@ import { PendingBatch } from './pending-batch.ts';
 import { PENDING_CELL_BYTES, PendingCells } from './pending-cells.ts';
 import { type ReadCache, ReadCachePool } from './read-cache.ts';
 import { ScanMerge } from './scan-merge.ts';
+import { WalkedKeys } from './walked-keys.ts';
 
 export type { FlushSet } from './flush-set.ts';
 export { PendingBatch } from './pending-batch.ts';
@@ -190,8 +191,10 @@ export class Overlay {
     return this.#counted(lo, hi, newest).at(index);
   }
 
-  #counted(lo: ByteKey, hi: ByteKey, newest: boolean): CountedKeys {
+  #counted(lo: ByteKey, hi: ByteKey, newest: boolean): CountedKeys | WalkedKeys {
     const cells = this.#above({ lo, hi, reverse: false }, newest);
+    const { keyWalker } = this.#store;
+    if (keyWalker !== undefined) return new WalkedKeys(keyWalker, cells, { lo, hi });
     return new CountedKeys(this.#store, cells.hidden, cells, { lo, hi });
   }
 
