@@ -124,10 +124,8 @@ it('a store that has taken the volume and has room within leaves the WAL its seg
   }
 });
 
-it.each([
-  ['leader', 1],
-  ['follower', 3],
-])('large entries of several tablets do not stall the log of a %s that has room only in its store', async (_, node) => {
+/** All are led by node 1. */
+async function threeTablets() {
   const ids = [11, 12, 13];
   const rig = new Rig(3, { rangesOf: (id) => [{ lo: `k${id}`, hi: `k${id}~` }] });
   await rig.found([1, 2, 3]);
@@ -142,6 +140,14 @@ it.each([
     host.markDirty(tablet);
   }
   await rig.until(() => tablets.every(({ serving }) => serving));
+  return { rig, tablets };
+}
+
+it.each([
+  ['leader', 1],
+  ['follower', 3],
+])('large entries of several tablets do not stall the log of a %s that has room only in its store', async (_, node) => {
+  const { rig, tablets } = await threeTablets();
   const small = rig.station(node);
   small.disk.capacity = 2 * SEGMENT_BYTES;
   Object.assign(small.store, { freeBytes: async () => 0, reusableBytes: () => 99 * MIB });
@@ -158,7 +164,7 @@ it.each([
       writes.set(tablet, write);
       tablet.submit(write);
     }
-    return small.store.count('k', 'l') === ids.length;
+    return small.store.count('k', 'l') === tablets.length;
   });
 });
 
@@ -181,9 +187,11 @@ it('a write that still waits for the log when the disk fills leaves the room of 
   expect([write.outcome, tablet.lastWriteIndex]).toEqual([Outcome.notLeader, tablet.raft.lastIndex]);
   const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
   expect((await rig.run(station, Object.assign(removal, { usesReserve: true }))).outcome).toBe(Outcome.done);
-  // While its majority has room, it would be evaluated and given back again and again.
+  // While its majority has room, it is not to be evaluated and given back again and again.
   tablet.setHasRoom(true);
-  expect(tablet.admit(VALUE.length)).toBe(true);
+  const again = put('k', VALUE);
+  tablet.submit(again);
+  expect(again.outcome).toBe(Outcome.full);
 });
 
 it('writes that a change of members overtakes as the disk fills do not pass for removals', async () => {
@@ -236,6 +244,20 @@ it('a full leader whose majority has room leaves the room of removals', async ()
   await rig.until(() => leader.tablet.serving);
   expect((await rig.run(leader, put('k', 'v'))).outcome).toBe(Outcome.done);
   expect((await rig.run(leader, removalOf('k'))).outcome).toBe(Outcome.done);
+});
+
+it('so do the writes of several of its tablets in one turn', async () => {
+  const { rig, tablets } = await threeTablets();
+  for (const { raft } of tablets) vi.spyOn(raft, 'transferLeader').mockReturnValue(false);
+  await fillVolume(rig, rig.station(1), 17 * KIB);
+  const writes = tablets.map((tablet) => {
+    const write = put(`k${tablet.id}`, 'v'.repeat(4 * KIB));
+    tablet.submit(write);
+    return write;
+  });
+  await rig.until(() => writes.every(({ outcome }) => outcome !== null));
+  expect(writes.map(({ outcome }) => outcome)).toEqual([Outcome.done, Outcome.notLeader, Outcome.notLeader]);
+  expect(tablets[0]?.reserveTakes(100, true)).toBe(true);
 });
 
 it('a full node asks its store for room', async () => {
