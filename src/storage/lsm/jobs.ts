@@ -84,7 +84,8 @@ export async function runMerge(disk: Disk, job: MergeJob, pause: Pause): Promise
 
 async function mergeInput(files: OpenFiles, input: MergeInput, output: Output, fileBytes: number): Promise<void> {
   const merged = new MergedRuns(files, input.runs, input, false);
-  const deleted = setOf(merged.deleted.flatMap((set) => set.toArray()));
+  // Out of order, each range would move all those after it.
+  const deleted = setOf(merged.deleted.flatMap((set) => set.toArray()).sort((a, b) => (a.lo < b.lo ? -1 : 1)));
   if (!input.isFull) output.delete(deleted.toArray());
   // Such a value gets a stripe of its own, so that the changes of its neighbours do not rewrite it.
   const largeBytes = input.isFull ? Math.max(fileBytes / 2, COMPRESSED_BYTES_MAX) : Number.POSITIVE_INFINITY;

@@ -367,7 +367,7 @@ function changedRecords(
   deleted: readonly KeyRange[],
   changes: readonly StoreChange[],
 ): Map<ByteKey, Buffer> {
-  const hidden = setOf(deleted);
+  const hidden = setOf(deleted.filter(({ hi }) => hi > RECORDS_FIRST));
   const records = new Map([...before].filter(([key]) => !hidden.has(key)));
   for (const { key, source, from, to } of changes) {
     if (source === null) records.delete(key);

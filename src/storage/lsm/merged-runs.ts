@@ -1,6 +1,6 @@
 /** The entries of a stack of runs in order, each key once, as its newest run has it. What a deleted range hides is not read. */
 import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
-import { gapsOf, type RangeSet } from '../overlay/range-set.ts';
+import { firstGapOf, type RangeSet } from '../overlay/range-set.ts';
 import { filterHashOf } from './key-bytes.ts';
 import { firstAfter } from './key-ranges.ts';
 import type { Run } from './layout.ts';
@@ -49,19 +49,32 @@ export class MergedRuns {
 
   /** Stands at the next entry, which may be a deletion, until the next call. Null at the end. */
   next(): RunCursor | null {
+    if (this.#key !== null) for (const cursor of this.#cursors) this.#passKey(cursor);
+    let first = this.#first();
+    // Only the first one: the others may have thousands of hidden ranges before them, which this walk may never reach.
+    for (; first?.isUnsettled; first = this.#first()) first.settle();
+    this.#key = first === null ? null : first.key;
+    this.#streak = first === this.#current ? this.#streak + 1 : 1;
+    this.#current = first;
+    return first;
+  }
+
+  /** Of those with the same key, the newest. */
+  #first(): RunCursor | null {
     let first: RunCursor | null = null;
     let firstKey: ByteKey = '';
     for (const cursor of this.#cursors) {
-      if (this.#key !== null && cursor.key === this.#key) cursor.advance();
       const { key } = cursor;
       if (key === null || (first !== null && (this.#reverse ? key <= firstKey : key >= firstKey))) continue;
       first = cursor;
       firstKey = key;
     }
-    this.#key = first === null ? null : firstKey;
-    this.#streak = first === this.#current ? this.#streak + 1 : 1;
-    this.#current = first;
     return first;
+  }
+
+  #passKey(cursor: RunCursor): void {
+    if (cursor.isUnsettled && cursor.key === this.#key) cursor.settle();
+    if (cursor.key === this.#key) cursor.advance();
   }
 
   /** As `RunCursor.value`. */
@@ -76,7 +89,7 @@ export class MergedRuns {
     let end = bound;
     for (const cursor of this.#cursors) {
       if (cursor === current) continue;
-      if (cursor.key === this.#key) cursor.advance();
+      this.#passKey(cursor);
       if (cursor.key !== null && cursor.key < end) end = cursor.key;
     }
     const passed = current.skip(end, most);
@@ -87,10 +100,11 @@ export class MergedRuns {
 
 /** The first part of `range` in which the run may say something that is not hidden; null when there is none. */
 function firstShown({ file: { extents } }: Run, range: KeyRange, hidden: readonly RangeSet[]): KeyRange | null {
-  for (const gap of hidden.length === 0 ? [range] : gapsOf(hidden, range.lo, range.hi)) {
-    const extent = extents[firstAfter(extents, gap.lo)];
-    if (extent === undefined) return null;
-    if (extent.lo < gap.hi) return common(extent, gap);
+  for (let at = firstAfter(extents, range.lo); at < extents.length; at += 1) {
+    const part = common(extents[at] as KeyRange, range);
+    if (part === null || hidden.length === 0) return part;
+    const gap = firstGapOf(hidden, part.lo, part.hi, false);
+    if (gap !== null) return gap;
   }
   return null;
 }

@@ -1,6 +1,6 @@
 /** The runs that a new file gives to stripes. */
 import { StoreDamagedError } from '../errors.ts';
-import { common, type KeyRange } from '../ordered-store.ts';
+import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
 import { clipped, hullOf } from './key-ranges.ts';
 import { bytesOf, concerns, type MergeInput, type Run, runOf, type StoredFile, type Stripe } from './layout.ts';
 import type { OpenFiles } from './open-files.ts';
@@ -55,15 +55,18 @@ function contentsOf(files: OpenFiles, stored: StoredFile, bounds: KeyRange): Con
   return { run: runOf(hull, stored, { ...amount, bytes }, 0), tombstones, deleted };
 }
 
-/** A range within one block counts as nothing, since there may be thousands of them. */
+/** The ranges ascend. One within one block counts as nothing, since there may be thousands of them. */
 function bytesWithin(files: OpenFiles, run: Run, ranges: readonly KeyRange[]): number {
   let bytes = 0;
+  let blockLast: ByteKey = '';
   try {
     for (const range of ranges) {
-      const within = common(run, range);
+      const within = range.hi > blockLast ? common(run, range) : null;
       if (within === null) continue;
       const { index } = files.open(run.file, within);
       const [first, end] = index.blocksOf(within);
+      if (first === index.blocks) break;
+      blockLast = index.lastKey(first);
       if (end > first + 1 || (end > first && index.isOneValue(first))) bytes += index.totalsOf(first, end).bytes;
     }
   } catch (error) {

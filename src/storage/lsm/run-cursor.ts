@@ -16,6 +16,8 @@ export class RunCursor {
   /** Null at the end. */
   key: ByteKey | null = null;
   isDeleted = false;
+  /** It has left its gap and stands at no entry, and has none before `key`. Only `settle` may be called. */
+  isUnsettled = false;
   /** The hidden ranges that had entries of this run, and that it has passed. */
   gaps = 0;
   readonly #id = ++cursors;
@@ -40,7 +42,7 @@ export class RunCursor {
     this.#reverse = reverse;
     this.#gap = range;
     this.#enterGap(firstGapOf(hidden, range.lo, range.hi, reverse));
-    this.#passHidden();
+    this.#checkGap();
   }
 
   /** `isOwned`: the caller may keep and change it. Otherwise it is a view, which the next read of these files may overwrite. */
@@ -53,10 +55,11 @@ export class RunCursor {
   }
 
   advance(): void {
+    assert(!this.isUnsettled, 'a cursor advances from an entry');
     if (!this.#reverse) {
       if (!this.#step()) this.#enterFromStart(this.#block + 1);
     } else if (!this.#stepBack()) this.#enterFromEnd(this.#block - 1);
-    this.#passHidden();
+    this.#checkGap();
   }
 
   /**
@@ -94,15 +97,26 @@ export class RunCursor {
     return passed;
   }
 
-  /** While the key is beyond the gap, goes to the first gap from there on. So gaps without entries cost nothing. */
-  #passHidden(): void {
+  /** Goes to the first gap from its key on, so gaps without entries cost nothing. If that has none either, it is unsettled again. */
+  settle(): void {
     const reverse = this.#reverse;
+    const key = this.key as ByteKey;
     const { lo, hi } = this.#range;
-    for (let { key } = this; key !== null && (reverse ? key < this.#gap.lo : key >= this.#gap.hi); { key } = this) {
-      const gap = firstGapOf(this.#hidden, reverse ? lo : key, reverse ? `${key}\0` : hi, reverse);
-      if (gap !== null && (reverse ? gap.hi <= key : gap.lo > key)) this.gaps += 1;
-      this.#enterGap(gap);
-    }
+    const gap = firstGapOf(this.#hidden, reverse ? lo : key, reverse ? `${key}\0` : hi, reverse);
+    if (gap !== null && (reverse ? gap.hi <= key : gap.lo > key)) this.gaps += 1;
+    this.#enterGap(gap);
+    this.#checkGap();
+  }
+
+  #checkGap(): void {
+    this.isUnsettled = false;
+    if (!this.#isBeyond(this.#gap)) return;
+    if (this.#isBeyond(this.#range)) this.key = null;
+    else this.isUnsettled = true;
+  }
+
+  #isBeyond({ lo, hi }: KeyRange): boolean {
+    return this.key !== null && (this.#reverse ? this.key < lo : this.key >= hi);
   }
 
   #enterGap(gap: KeyRange | null): void {

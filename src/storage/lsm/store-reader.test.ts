@@ -1,6 +1,7 @@
 import { afterEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { Overlay } from '../overlay/overlay.ts';
+import { RangeSet } from '../overlay/range-set.ts';
 import { FileIndex } from './file-index.ts';
 import { SortedFile } from './sorted-file.ts';
 import { ALL, after, type Change, keyOf, StoreRig, scanned, sorted } from './store-rig.test-support.ts';
@@ -97,4 +98,48 @@ test('ranks agree with a plain map, through runs, cells and deleted ranges of ea
       if (sequence === 1) overlay.beginFlush();
     }
   }
+});
+
+const evens = Array.from({ length: 500 }, (_, at) => 2 * at);
+const rangesAt = (numbers: number[]) => numbers.map((number) => ({ lo: key(number), hi: `${key(number)}.` }));
+
+test.each([false, true])(
+  'a seek passes no deleted range beyond the key that it finds; reverse: %s',
+  async (reverse) => {
+    const rig = await filled(0);
+    await rig.write({ entries: puts(evens) });
+    await rig.write({ ranges: rangesAt(evens), entries: puts(evens.map((even) => even + 1)) });
+    const sought = vi.spyOn(FileIndex.prototype, 'blockFrom');
+    expect(scanned(rig.store, ALL, reverse, 1)).toEqual([[key(reverse ? 999 : 1), 'value']]);
+    expect(sought.mock.calls.length).toBeLessThan(10);
+  },
+);
+
+test('a seek passes no deleted range for a run that has keys only in other spaces', async () => {
+  const rig = await filled(0);
+  const inSpace = (number: number) => keyOf(1, 0, key(number));
+  await rig.write({ entries: [0, 2].map((space) => [keyOf(space, 0, 'k'), 'value']) });
+  await rig.write({ entries: [0, 2_000].map((number) => [inSpace(number), 'value']) });
+  await rig.write({ ranges: evens.map((even) => ({ lo: inSpace(even + 1), hi: inSpace(even + 2) })) });
+  const asked = vi.spyOn(RangeSet.prototype, 'firstGap');
+  expect(rig.store.firstKey(inSpace(0), inSpace(3_000))).toBe(inSpace(0));
+  expect(asked.mock.calls.length).toBeLessThan(10);
+});
+
+test('a write of many small ranges searches the runs below once for each block', async () => {
+  const rig = await filled(1_000);
+  const searched = vi.spyOn(FileIndex.prototype, 'blocksOf');
+  await rig.write({ ranges: rangesAt(evens) });
+  expect(searched.mock.calls.length).toBeLessThan(60);
+});
+
+test('a merge gathers the ranges of its runs in order, so that none is moved for another', async () => {
+  const rig = await filled(1_000);
+  await rig.write({ ranges: rangesAt(evens) });
+  await rig.write({ ranges: rangesAt(evens.map((even) => even + 1)) });
+  const added = vi.spyOn(RangeSet.prototype, 'add');
+  await rig.store.compact();
+  const { calls, contexts } = added.mock;
+  expect(calls.length).toBeGreaterThan(1_000);
+  expect(calls.filter(([lo], at) => contexts[at] === contexts[at - 1] && lo < (calls[at - 1]?.[0] ?? ''))).toEqual([]);
 });
