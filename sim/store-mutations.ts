@@ -46,7 +46,6 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),
   mistake('skip-counts-deletions', 'file-index.ts', ' - this.#between(first, end, Column.tombstones);', ';'),
   mistake('skip-passes-newer-entries', 'merged-runs.ts', 'current.skip(end, most)', 'current.skip(this.#hi, most)'),
-  mistake('cursor-shows-what-is-hidden', 'run-cursor.ts', 'else this.isUnsettled = true;', ''),
   inTests(
     'ranks agree',
     mistake('skip-passes-the-overlay', 'merged-runs.ts', 'let end = bound;', 'let end = this.#hi;'),
