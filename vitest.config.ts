@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config';
+import { boundImports } from './scripts/bound-imports.js';
 import { END_TO_END_AREAS } from './scripts/test-areas.js';
 import { LongestFirst, SlowestFiles } from './scripts/test-queue.js';
 
@@ -38,6 +39,8 @@ const NINE_NODES = 'test/cluster/growth.test.ts';
 
 /** Where scripts/run-tests.js reads the results. */
 const REPORT = process.env['TEST_REPORT'];
+
+const plugins = [boundImports()];
 
 export default defineConfig({
   test: {
@@ -89,7 +92,7 @@ export default defineConfig({
           hookTimeout: 120_000,
         },
       },
-    ].map(({ test }) => ({ test: { ...test, sequence: { groupOrder: test.name === 'nine-nodes' ? 1 : 2 } } })),
+    ].map(({ test }) => ({ plugins, test: { ...test, sequence: { groupOrder: test.name === 'nine-nodes' ? 1 : 2 } } })),
     coverage: { provider: 'v8', include: ['src/**/*.ts'], exclude: ['src/**/*.test.ts', 'src/**/*.test-support.ts'] },
   },
 });
