@@ -19,7 +19,7 @@ import { bestHandovers, LeaderLoads } from './leader-balance.ts';
 import { REPLICA_BYTES } from './loads.ts';
 import { chooseMembers, hasPreferred, type Site, without } from './members.ts';
 import { isPinned } from './repair.ts';
-import { closeness, crowding, spread } from './spread.ts';
+import { closeness, crowding, spread, zoneCloseness } from './spread.ts';
 
 const LEADER_MOVES_MAX = 16;
 /** Sizes are estimates: a move must close a gap of so many times what it moves, and of this part of a node's data on top. */
@@ -42,6 +42,7 @@ const leaderOf = (tablet: TabletRecord): NodeId => nodeOf(preferredLeader(tablet
 /** A replica that may move, with where the tablet's other ones are. */
 interface Held {
   readonly tablet: TabletRecord;
+  readonly bytes: number;
   readonly others: readonly Site[];
   readonly closeness: number;
 }
@@ -53,6 +54,10 @@ export class Balance {
   readonly #movableAt = new Map<NodeId, TabletRecord[]>();
   /** The same, the largest first, for the nodes that were asked about. */
   readonly #heldAt = new Map<NodeId, Held[]>();
+  /** Of those, the ones that a zone may take. Without it, each node of a crowded zone would look at all replicas in vain. */
+  readonly #offers = new Map<string, Map<NodeId, Held[]>>();
+  /** The nodes that are fit and not busy, until the next change. */
+  #willing: Site[] | undefined;
 
   constructor(draft: Draft) {
     this.#draft = draft;
@@ -113,9 +118,15 @@ export class Balance {
     const byWeight = (a: NodeId, b: NodeId): number => loads.weight(a) - loads.weight(b);
     const nodes = this.#draft.staying.map(({ id }) => id);
     let takers = nodes.filter((node) => this.#draft.conditions.isFit(node) && !this.#draft.isBusy(node));
-    while (takers.length > 0) {
-      const [to] = takers.sort(byWeight) as [NodeId];
-      const hasTaken = nodes.toSorted((a, b) => byWeight(b, a)).some((from) => this.#evenOut(from, to));
+    let givers: NodeId[] = [];
+    // Weights change only by a move.
+    for (let hasTaken = true; takers.length > 0; ) {
+      if (hasTaken) {
+        takers.sort(byWeight);
+        givers = nodes.toSorted((a, b) => byWeight(b, a));
+      }
+      const [to] = takers as [NodeId];
+      hasTaken = givers.some((from) => this.#evenOut(from, to));
       if (!hasTaken || this.#draft.isBusy(to)) takers = takers.slice(1);
     }
   }
@@ -127,12 +138,13 @@ export class Balance {
     const narrows = (bytes: number): boolean => gap > GAP_FACTOR * (REPLICA_BYTES + bytes);
     if (!narrows(0)) return false;
     const target = this.#draft.siteOf(to);
-    for (const held of this.#heldBy(from)) {
+    const offered = this.#offered(from, target);
+    const smallest = offered.at(-1);
+    if (smallest === undefined || !loads.hasRoom(to, smallest.tablet, 'optional')) return false;
+    for (const held of offered) {
       const { tablet, others } = held;
-      if (closeness(target, others) > held.closeness || others.includes(target)) continue;
-      if (this.#draft.siteOf(from).isPreferred && !hasPreferred([...others, target])) continue;
-      if (!this.#movable.has(tablet) || !narrows(loads.bytesOf(tablet)) || !loads.hasRoom(to, tablet, 'optional'))
-        continue;
+      if (!narrows(held.bytes) || closeness(target, others) > held.closeness || others.includes(target)) continue;
+      if (!this.#movable.has(tablet) || !loads.hasRoom(to, tablet, 'optional')) continue;
       this.#move(tablet, from, to);
       return true;
     }
@@ -180,17 +192,32 @@ export class Balance {
     if (known !== undefined) return known;
     const draft = this.#draft;
     const held = (this.#movableAt.get(node) ?? [])
-      .sort((a, b) => draft.loads.bytesOf(b) - draft.loads.bytesOf(a))
       .map((tablet) => {
         const others = draft.membersOf(tablet).filter(({ id }) => id !== node);
-        return { tablet, others, closeness: closeness(draft.siteOf(node), others) };
-      });
+        return { tablet, bytes: draft.loads.bytesOf(tablet), others, closeness: closeness(draft.siteOf(node), others) };
+      })
+      .sort((a, b) => b.bytes - a.bytes);
     this.#heldAt.set(node, held);
     return held;
   }
 
+  /** What `from` could give to a machine of its own in that zone, the largest first. */
+  #offered(from: NodeId, { zone, isPreferred }: Site): Held[] {
+    const offers = this.#offers.get(zone) ?? new Map<NodeId, Held[]>();
+    const known = offers.get(from);
+    if (known !== undefined) return known;
+    const leavesPreferred = this.#draft.siteOf(from).isPreferred && !isPreferred;
+    const offered = this.#heldBy(from).filter(
+      (held) => zoneCloseness(zone, held.others) <= held.closeness && (!leavesPreferred || hasPreferred(held.others)),
+    );
+    this.#offers.set(zone, offers.set(from, offered));
+    return offered;
+  }
+
   #takers(tablet: TabletRecord): Site[] {
-    return this.#draft.candidates(tablet, 'optional').filter(({ id }) => !this.#draft.isBusy(id));
+    const draft = this.#draft;
+    this.#willing ??= draft.staying.filter(({ id }) => draft.conditions.isFit(id) && !draft.isBusy(id));
+    return draft.candidates(tablet, 'optional', this.#willing);
   }
 
   #move(tablet: TabletRecord, from: NodeId, to: NodeId): void {
@@ -199,6 +226,7 @@ export class Balance {
 
   #change(before: TabletRecord, after: TabletRecord): void {
     this.#movable.delete(before);
+    this.#willing = undefined;
     this.#draft.change(before, after);
   }
 }

@@ -53,9 +53,9 @@ export class Draft {
   }
 
   /** The nodes that stay and have no part in the tablet. */
-  outsiders(tablet: TabletRecord): Site[] {
+  outsiders(tablet: TabletRecord, among = this.staying): Site[] {
     const inside = [...[...tablet.replicas, ...tablet.confirmed].map(nodeOf), ...awaitingNodes(tablet)];
-    return this.staying.filter(({ id }) => !inside.includes(id));
+    return among.filter(({ id }) => !inside.includes(id));
   }
 
   canTake(node: NodeId, tablet: TabletRecord, urgency: Urgency): boolean {
@@ -65,9 +65,9 @@ export class Draft {
   }
 
   /** The outsiders that can take a replica, the emptiest first. */
-  candidates(tablet: TabletRecord, urgency: Urgency): Site[] {
+  candidates(tablet: TabletRecord, urgency: Urgency, among = this.staying): Site[] {
     const { loads } = this;
-    return this.outsiders(tablet)
+    return this.outsiders(tablet, among)
       .filter(({ id }) => this.canTake(id, tablet, urgency))
       .map((site) => ({ site, isTight: !loads.hasRoom(site.id, tablet, 'optional'), weight: loads.weight(site.id) }))
       .sort((a, b) => Number(a.isTight) - Number(b.isTight) || a.weight - b.weight)

@@ -30,6 +30,11 @@ export function closeness(node: Location, others: readonly Location[]): number {
   return sum;
 }
 
+/** The least that a node of `zone` adds. */
+export function zoneCloseness(zone: string, others: readonly Location[]): number {
+  return others.reduce((sum, other) => sum + (other.zone === zone ? ZONE_WEIGHT : 0), 0);
+}
+
 /** Up to `count` of the candidates, to be `beside` those that stay. Of equally good ones the earlier is taken. */
 export function spread<T extends Location>(
   candidates: readonly T[],
