@@ -59,7 +59,7 @@ async function bundle(input, folder, format, extension) {
   await built.close();
   for (const { fileName, code } of output) {
     // The bundler indents with tabs. The sources do not, so no text in them begins a line with one.
-    write(join(dist, folder, fileName), withBoundImports(code, output).replaceAll(/^\t+/gm, ''));
+    write(join(dist, folder, fileName), asAscii(withBoundImports(code, output).replaceAll(/^\t+/gm, '')));
   }
   return output;
 }
@@ -83,6 +83,15 @@ function withBoundImports(code, chunks) {
     bound = bound.replace(line, () => `${line}\nconst { ${[...names].join(', ')} } = ${holder};`);
   }
   return bound;
+}
+
+/**
+ * V8 keeps the text of each file, and one character beyond Latin-1 doubles its memory. ASCII also needs no decoding. The escapes mean
+ * the same in strings, templates, names and regular expressions, but not under `String.raw`.
+ */
+function asAscii(code) {
+  if (/String\.raw`[^`]*[\u0080-\uffff]/.test(code)) throw new Error('a raw string has a character that is not ASCII');
+  return code.replaceAll(/[\u0080-\uffff]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** In a cycle, exports would be read before they are set. */

@@ -71,10 +71,13 @@ export async function runCommandLine(
   }
 }
 
-/** A node starts without the code of the other commands, and `up` without that of a node. */
+/** Nodes, and the commands that scripts repeat while they wait, start without the code of the other commands. */
 async function commandsFor(word: string | undefined): Promise<readonly Command[]> {
   if (word === 'start') return [(await import('./start.ts')).startCommand];
   if (word === 'up') return [(await import('./up.ts')).upCommand];
+  if (word === 'status') return [(await import('./status.ts')).statusCommand];
+  if (word === 'doctor') return [(await import('./doctor.ts')).doctorCommand];
+  if (word === 'pg') return [(await import('./pg.ts')).pgCommand];
   return (await import('./commands.ts')).COMMANDS;
 }
 
