@@ -56,8 +56,11 @@ rmSync(report, { force: true });
 // Two clusters keep two cores busy. A third would only add its idle nodes' work, and make all of them miss their timeouts.
 const isLimited = files.some((file) => END_TO_END.test(file)) && !words.some((word) => word.startsWith('--maxWorkers'));
 const flags = [...(isLimited ? ['--maxWorkers=2'] : []), ...words];
+const env = { ...process.env, TEST_REPORT: report };
+// With it, Node.js parses all its root certificates at each start, of which the tests have thousands. Only release tests reach a registry.
+if (!files.some((file) => RELEASE.test(file))) delete env.NODE_EXTRA_CA_CERTS;
 const { status } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...flags, ...files], {
   stdio: 'inherit',
-  env: { ...process.env, TEST_REPORT: report },
+  env,
 });
 process.exit(summarize(report) && status === 0 ? 0 : 1);
