@@ -67,6 +67,8 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     mistake('failed-merge-goes-first', 'merger.ts', 'this.#countFailure(inputs, usableBytes);', 'await null;'),
   ),
   inTests('a writer waits', mistake('writers-stop-at-once', 'merger.ts', 'waited >= 2 ** (over - 1)', 'true')),
+  inTests('tiny flushes', mistake('newest-run-is-rewritten-for-ever', 'merge-policy.ts', 'at > 1 &&', 'false &&')),
+  inTests('are not quiet', mistake('busy-stripes-seem-quiet', 'merger.ts', ' - this.writeLag_ms', '')),
   inTests('not joined', mistake('join-piles-up-runs', 'layout.ts', 'before + after > runsMax', 'false')),
   inTests(
     'large values, a few',

@@ -91,6 +91,8 @@ export interface OrderedStore extends KeyFinder {
   freeBytes?(): Promise<number>;
   /** While the node is full, all that is deleted is to give its space back, whatever that costs. */
   wantRoom?(isWanted: boolean): void;
+  /** Changes of up to this age still wait for their write, so keys that had none for that long may be busy all the same. */
+  setWriteLag?(lag_ms: number): void;
   /** Room within the store that removals have left, and that the disk does not count as free. */
   reusableBytes?(): number;
   /** About what `compact` would give back. */

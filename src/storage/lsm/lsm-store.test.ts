@@ -98,6 +98,20 @@ describe('disk space', () => {
     expect(written / (40 * 300 * ENTRY_BYTES)).toBeLessThan(5);
   });
 
+  test('thousands of tiny flushes into a large stripe do not take square time', async () => {
+    const rig = await new StoreRig({ ...SIZES, fileBytes: 1024 * 1024 }).open();
+    await rig.write({ entries: puts(numbers(0, 5_000)) });
+    let written = 0;
+    rig.onChange = (call, isDone, path) => {
+      if (call === 'writeFile' && isDone) written += rig.disk.files.get(path)?.visible.length ?? 0;
+    };
+    for (const number of numbers(0, 3_000)) {
+      await rig.store.write([], [storeChange(key((number * 7) % 5_000), Buffer.from(noise(), 'latin1'))], []);
+      await rig.merged();
+    }
+    expect(written / (3_000 * ENTRY_BYTES)).toBeLessThan(20);
+  });
+
   test.each([
     ['one by one', { entries: deletions(numbers(100, 3_000)) }],
     ['as a range', { ranges: [between(100, 3_000)] }],
@@ -116,6 +130,18 @@ describe('disk space', () => {
     await rig.write({ entries: [[key(50), 'small']] });
     await rig.quiet();
     expect(rig.store.sizeBytes()).toBeLessThan(150 * ENTRY_BYTES);
+  });
+
+  test('keys whose next changes wait for their write are not quiet, and are not rewritten for a few', async () => {
+    const rig = await loaded(3_000);
+    const files = rig.runFiles;
+    await rig.write({ entries: puts(numbers(0, 150).map((number) => 20 * number)) });
+    rig.store.setWriteLag(2 * SIZES.quiet_ms);
+    await rig.quiet();
+    await rig.quiet();
+    expect(rig.runFiles).toEqual(expect.arrayContaining(files));
+    await rig.quiet();
+    expect(rig.runFiles.filter((file) => files.includes(file))).toEqual([]);
   });
 
   test('on a full disk deletions are stored, and make room for the puts beside them', async () => {

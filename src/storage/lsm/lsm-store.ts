@@ -312,6 +312,10 @@ export class LsmStore implements OrderedStore {
     this.#merger.wantRoom(isWanted);
   }
 
+  setWriteLag(lag_ms: number): void {
+    this.#merger.writeLag_ms = lag_ms;
+  }
+
   watchDamage(listener: (range: KeyRange) => void): void {
     this.#merger.watchDamage(listener);
   }

@@ -38,6 +38,8 @@ export interface MergeFacts extends Pick<Room, 'usableBytes' | 'spareBytes'> {
   readonly wanted: Pick<ReadonlySet<Run>, 'has'>;
   /** By a stripe's oldest run, how often its merge has found no room. It may have needed more than was estimated. */
   readonly failures: Pick<ReadonlyMap<Run, number>, 'get'>;
+  /** The bytes that merges have rewritten above a run without taking it. */
+  readonly rewritten: Pick<ReadonlyMap<Run, number>, 'get'>;
 }
 
 /** The inputs of the next merge, ascending; none when all is well, or nothing fits on the disk. */
@@ -143,6 +145,19 @@ function countToMerge(
     return isQuiet ? runs.slice(0, most).findLastIndex((run) => pinsFile(run, used, facts.fileBytes)) + 1 : 0;
   let count = most - runsMax + 1;
   while (count < most && (runs[count] as Run).bytes <= SIMILAR * bytesOf(runs.slice(0, count))) count += 1;
+  return Math.max(count, countPaidFor(runs.slice(0, most), facts));
+}
+
+/**
+ * With flushes far smaller than the stripe, the newest run would be rewritten for each until it has the size of the next, which takes
+ * square time. So a deeper merge is due once the merges above it have cost as much, for each place among the runs that it frees.
+ */
+function countPaidFor(runs: readonly Run[], { rewritten, spareBytes }: MergeFacts): number {
+  let [count, bytes] = [0, 0];
+  for (const [at, run] of runs.entries()) {
+    bytes += run.bytes;
+    if (at > 1 && bytes <= spareBytes && (rewritten.get(run) ?? 0) >= (at - 1) * bytes) count = at + 1;
+  }
   return count;
 }
 

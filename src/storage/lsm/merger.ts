@@ -54,6 +54,8 @@ export interface MergerOptions {
 
 export class Merger {
   merges = 0;
+  /** Of the last so many milliseconds it is not known yet which stripes were written. */
+  writeLag_ms = 0;
   readonly #options: MergerOptions;
   /** When a merge could not read the run. The error may pass, or a deleted range hide the damage, so it is tried again later. */
   #damagedAt_ms: WeakMap<Run, number> | null = null;
@@ -66,6 +68,7 @@ export class Merger {
     },
   };
   readonly #failures = new WeakMap<Run, number>();
+  readonly #rewritten = new WeakMap<Run, number>();
   /** Until when, unless the disk has more than so much room. A stripe that changes is another object. */
   readonly #resting = new WeakMap<Stripe, { readonly until_ms: number; readonly usableBytes: number }>();
   #isRoomWanted = false;
@@ -211,7 +214,7 @@ export class Merger {
     const now_ms = clock.monotonic_ms();
     const pressedBytes = Math.min(PRESSED_PART * state.bytes, PRESSED_FILES.max * fileBytes);
     const isPressed = this.#isRoomWanted || freeBytes < Math.max(pressedBytes, PRESSED_FILES.min * fileBytes);
-    const quietBefore_ms = isPressed ? Number.POSITIVE_INFINITY : now_ms - sizes.quiet_ms;
+    const quietBefore_ms = isPressed ? Number.POSITIVE_INFINITY : now_ms - this.writeLag_ms - sizes.quiet_ms;
     const isResting = (stripe: Stripe): boolean => {
       const rest = this.#compactions === 0 ? this.#resting.get(stripe) : undefined;
       return rest !== undefined && now_ms < rest.until_ms && usableBytes <= rest.usableBytes + fileBytes / 8;
@@ -226,12 +229,14 @@ export class Merger {
       damaged: this.#damaged,
       wanted: this.#wanted,
       failures: this.#failures,
+      rewritten: this.#rewritten,
     };
   }
 
   /** False when it is no use to go on at once. */
   async #merge(inputs: readonly MergeInput[], { freeBytes, usableBytes }: Room): Promise<boolean> {
     const { folder, sizes, state, files, runner, reserve } = this.#options;
+    const planned = state.stripes;
     const mayRest = (): boolean => {
       if (this.#isStopped) throw new Error('the store is closed');
       return this.#compactions === 0 && this.#runsMost() <= HURRY_DEPTH * sizes.runsMax;
@@ -247,6 +252,7 @@ export class Merger {
       // Any other was planned for a disk with room, and would keep what it borrows.
       await (lacking > 0 || dropsKeys ? reserve.lend(lacking, merge) : merge());
       this.merges += 1;
+      this.#countRewritten(inputs, planned);
       return true;
     } catch (error) {
       if (error instanceof AssertionError) throw error;
@@ -254,6 +260,13 @@ export class Merger {
       if (isDiskFull(error)) this.#countFailure(inputs, usableBytes);
       else if (!this.#isStopped && !isOutOfDescriptors(error)) state.fail(error);
       return false;
+    }
+  }
+
+  #countRewritten(inputs: readonly MergeInput[], planned: readonly Stripe[]): void {
+    for (const input of inputs) {
+      const below = (overlapping(planned, input)[0] as Stripe).runs.slice(input.runs.length);
+      for (const run of below) this.#rewritten.set(run, (this.#rewritten.get(run) ?? 0) + writtenBy(input));
     }
   }
 

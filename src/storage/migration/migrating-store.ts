@@ -368,6 +368,10 @@ export class MigratingStore implements OrderedStore {
     this.sorted.wantRoom(isWanted);
   }
 
+  setWriteLag(lag_ms: number): void {
+    this.sorted.setWriteLag(lag_ms);
+  }
+
   sizeBytes(): number {
     return this.sorted.sizeBytes() + (this.file?.sizeBytes() ?? 0);
   }

@@ -322,6 +322,10 @@ export class VersionedStore implements Required<OrderedStore> {
     this.#current.wantRoom?.(isWanted);
   }
 
+  setWriteLag(lag_ms: number): void {
+    this.#current.setWriteLag?.(lag_ms);
+  }
+
   reusableBytes(): number {
     return this.#current.reusableBytes?.() ?? 0;
   }

@@ -95,6 +95,14 @@ export class FlushSchedule {
     }
   }
 
+  /** Since when changes may have been waiting for a flush to take them; now, when there are none. */
+  waitingSince_ms(unflushed: Iterable<Scheduled>): number {
+    let since_ms = this.#options.clock.monotonic_ms();
+    for (const { id, overlay } of unflushed)
+      if (overlay.cellCount > 0) since_ms = Math.min(since_ms, this.#turns.get(id)?.flushedAt_ms ?? since_ms);
+    return since_ms;
+  }
+
   /** For a moment no long flush begins unless memory demands it. */
   keepStoreFree(): void {
     this.#keptFreeUntil_ms = this.#options.clock.monotonic_ms() + KEEP_FREE_MS;

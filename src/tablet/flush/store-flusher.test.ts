@@ -51,6 +51,26 @@ test('a flush does not rest for ever', async () => {
   expect(mayRest(0)).toBe(false);
 });
 
+test('the store is told for how long changes have waited, until they are stored', async () => {
+  const { station, write, pass } = await leader();
+  const setWriteLag = vi.fn();
+  Object.assign(station.store, { setWriteLag });
+  await write('k', 1);
+  await pass(1_000);
+  expect(Math.max(...setWriteLag.mock.calls.flat())).toBeGreaterThan(0);
+  expect(setWriteLag).toHaveBeenLastCalledWith(0);
+});
+
+test('that time goes on during their flush, but not for ever', async () => {
+  const { station, pass } = await duringFlush();
+  const setWriteLag = vi.fn();
+  Object.assign(station.store, { setWriteLag });
+  await pass(10_000);
+  expect(setWriteLag.mock.lastCall?.[0]).toBeGreaterThan(9_000);
+  await pass(50_000);
+  expect(setWriteLag.mock.lastCall?.[0]).toBeLessThan(31_000);
+});
+
 test('the flusher sleeps when all is stored, and a write wakes it', async () => {
   const { rig, station, write, pass } = await leader();
   const timers = vi.spyOn(rig.clock, 'every');

@@ -74,6 +74,8 @@ export class StoreFlusher {
   #told = { delay_ms: 0, hasMemory: true };
   /** A flush in the background runs, or waits for room. */
   #flushing = false;
+  /** What the store lacks is no older than this. */
+  #waitingSince_ms = 0;
   /** A flush has failed for another reason than room: there is none after it. */
   #hasFailed = false;
   /** The last flush has found no room. */
@@ -126,6 +128,7 @@ export class StoreFlusher {
       }),
       clock.every(PACE_INTERVAL_MS, () => {
         this.#setPace();
+        this.#tellLag();
         if (this.#unflushed.size === 0 && this.#pace.delay_ms === 0) this.#sleep();
         const { isShortOfDisk, holders } = this.#pressure();
         if (isShortOfDisk || holders.length > 0) this.#flushInBackground();
@@ -145,6 +148,14 @@ export class StoreFlusher {
       isShortOfDisk: this.waitingBytes > DISK_PART * room.roomBytes,
       holders: isPastBound ? wal.holdersOfOldest : [],
     };
+  }
+
+  /** Between two flushes of a busy tablet the store would else take its keys for quiet, and rewrite them all for a few changes. */
+  #tellLag(): void {
+    const { clock, store, flushInterval_ms, busyFlushInterval_ms = flushInterval_ms } = this.#options;
+    if (!this.#flushing) this.#waitingSince_ms = this.#schedule.waitingSince_ms(this.#unflushed);
+    // A tablet that cannot be flushed must not keep the garbage of others for ever.
+    store.setWriteLag?.(Math.min(clock.monotonic_ms() - this.#waitingSince_ms, busyFlushInterval_ms + RESTING_MS_MAX));
   }
 
   #setPace(): void {
@@ -209,6 +220,7 @@ export class StoreFlusher {
   #flushInBackground(): void {
     if (this.#flushing || this.#urgent > 0 || this.#isStopped) return;
     const { queue, failed } = this.#options;
+    this.#tellLag();
     const due: Tablet[] = [];
     for (const tablet of this.#schedule.takeDue(this.#unflushed, this.#pressure())) {
       if (tablet.raft.appliedIndex !== this.#flushedMeta.get(tablet.id)?.appliedIndex) due.push(tablet);
