@@ -75,7 +75,7 @@ export interface MigrationStatus {
   readonly problem?: string | undefined;
 }
 
-export class VersionedStore implements Required<OrderedStore> {
+export class VersionedStore implements OrderedStore, Required<Omit<OrderedStore, 'keyWalker'>> {
   readonly #options: VersionedStoreOptions;
   #current: OrderedStore;
   /** Set while that is `#current`. */
