@@ -4,7 +4,14 @@
  * anywhere, and its identity is what the handshake of the transport says.
  */
 
-import { createServer, type Server, type TLSSocket, connect as tlsConnect } from 'node:tls';
+import {
+  createSecureContext,
+  createServer,
+  type SecureContext,
+  type Server,
+  type TLSSocket,
+  connect as tlsConnect,
+} from 'node:tls';
 import { type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
 import { listenOn, remoteOf, SocketConnection } from '../real-network.ts';
 import { sharedLookup } from '../shared-lookup.ts';
@@ -18,10 +25,13 @@ export class TlsNetwork implements Network {
   readonly #certificates: CertificateSource;
   /** Open connections, with the certificate of the other side. */
   readonly #open = new Map<TLSSocket, Issued>();
+  /** For dialling. Making one parses the key and the certificates, which holds the event loop for milliseconds. */
+  #context: SecureContext | undefined;
 
   constructor(certificates: CertificateSource) {
     this.#certificates = certificates;
     certificates.onChange(() => {
+      this.#context = undefined;
       for (const [socket, issued] of this.#open) {
         if (isRevoked(issued, certificates.current.revocations)) socket.destroy();
       }
@@ -55,8 +65,9 @@ export class TlsNetwork implements Network {
   }
 
   connect(host: string, port: number): Connection {
+    this.#context ??= createSecureContext(this.#credentials());
     const socket = tlsConnect({
-      ...this.#credentials(),
+      secureContext: this.#context,
       host,
       port,
       rejectUnauthorized: true,

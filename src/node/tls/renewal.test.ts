@@ -59,6 +59,31 @@ test('a revoked certificate loses its connections and gets no more; a new one of
   expect(seal.earlierKeys).toEqual([]);
 });
 
+test('a network reads its key once for all that it dials, and again when it is renewed', async () => {
+  const [clock, files] = [new ManualClock(), filesOf('b')];
+  files.watch(clock, () => undefined);
+  const network = new TlsNetwork(files);
+  const greeting = async () => {
+    const listener = await new TlsNetwork(filesOf('a')).listen('127.0.0.1', 0, (connection) =>
+      connection.write(Buffer.from('welcome')),
+    );
+    const connection = network.connect('127.0.0.1', listener.port);
+    const heard = await new Promise((resolve) => Object.assign(connection, { onData: resolve, onClose: resolve }));
+    connection.destroy();
+    await listener.close();
+    return String(heard);
+  };
+  const { key } = files.current;
+  const reads = vi.spyOn(files.current, 'key', 'get').mockReturnValue(key);
+  expect([await greeting(), await greeting()]).toEqual(['welcome', 'welcome']);
+  expect(reads).toHaveBeenCalledOnce();
+
+  await makeCertificates({ folder, hosts: ['a', 'b'], days: 90, revoke: ['b'] });
+  expect(await greeting()).not.toBe('welcome');
+  clock.advance(2_000);
+  expect(await greeting()).toBe('welcome');
+});
+
 test('an authority near its end is prolonged, and nodes that have the old one trust the new certificates', async () => {
   const old = new X509Certificate(readCertificates(join(folder, 'a')).ca);
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 3_640 * DAY_MS });
