@@ -112,6 +112,21 @@ describe('disk space', () => {
     expect(written / (3_000 * ENTRY_BYTES)).toBeLessThan(20);
   });
 
+  test('where their deeper merges find no room, the small ones go on', async () => {
+    const rig = await new StoreRig({ ...SIZES, fileBytes: 1024 * 1024 }).open();
+    for (const count of [4_000, 1_000, 300, 100]) await rig.write({ entries: puts(numbers(0, count)) });
+    let failures = 0;
+    const writeFile = rig.disk.writeFile.bind(rig.disk);
+    vi.spyOn(rig.disk, 'writeFile').mockImplementation((path, pieces) => {
+      if (!path.endsWith('.run') || Buffer.concat(pieces).length < 100 * ENTRY_BYTES) return writeFile(path, pieces);
+      failures += 1;
+      return Promise.reject(failure('ENOSPC'));
+    });
+    for (const number of numbers(0, 40)) await rig.write({ entries: puts([100 + number]) }).then(() => rig.merged());
+    expect(failures).toBeGreaterThan(0);
+    expect(failures).toBeLessThan(10);
+  });
+
   test.each([
     ['one by one', { entries: deletions(numbers(100, 3_000)) }],
     ['as a range', { ranges: [between(100, 3_000)] }],

@@ -273,6 +273,8 @@ export class Merger {
   #countFailure(inputs: readonly MergeInput[], usableBytes: number): void {
     const { state, clock } = this.#options;
     for (const input of inputs) {
+      // A merge of fewer runs may fit.
+      for (const run of input.runs) this.#rewritten.delete(run);
       const stripe = overlapping(state.stripes, input)[0] as Stripe;
       const oldest = stripe.runs.at(-1);
       if (oldest === undefined) continue;
