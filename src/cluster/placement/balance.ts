@@ -56,7 +56,7 @@ export class Balance {
   readonly #heldAt = new Map<NodeId, Held[]>();
   /** Of those, the ones that a zone may take. Without it, each node of a crowded zone would look at all replicas in vain. */
   readonly #offers = new Map<string, Map<NodeId, Held[]>>();
-  /** The nodes that are fit and not busy, until the next change. */
+  /** The nodes that are fit and not busy, the emptiest first, until the next change. */
   #willing: Site[] | undefined;
 
   constructor(draft: Draft) {
@@ -216,7 +216,9 @@ export class Balance {
 
   #takers(tablet: TabletRecord): Site[] {
     const draft = this.#draft;
-    this.#willing ??= draft.staying.filter(({ id }) => draft.conditions.isFit(id) && !draft.isBusy(id));
+    this.#willing ??= draft.staying
+      .filter(({ id }) => draft.conditions.isFit(id) && !draft.isBusy(id))
+      .sort((a, b) => draft.loads.weight(a.id) - draft.loads.weight(b.id));
     return draft.candidates(tablet, 'optional', this.#willing);
   }
 
