@@ -61,6 +61,18 @@ async function writeWhenRoom(rig: StoreRig, write: Write): Promise<void> {
   throw new Error('the write never finds room');
 }
 
+/** As a quota does, which the free space does not show. */
+function refuseLargeFiles({ disk }: StoreRig, entries = 100): { failures: number } {
+  const quota = { failures: 0 };
+  const writeFile = disk.writeFile.bind(disk);
+  vi.spyOn(disk, 'writeFile').mockImplementation((path, pieces) => {
+    if (!path.endsWith('.run') || Buffer.concat(pieces).length < entries * ENTRY_BYTES) return writeFile(path, pieces);
+    quota.failures += 1;
+    return Promise.reject(failure('ENOSPC'));
+  });
+  return quota;
+}
+
 /** How often `read` goes to the disk. */
 function readsOf({ disk }: StoreRig): (read: () => unknown) => number {
   let count = 0;
@@ -115,16 +127,39 @@ describe('disk space', () => {
   test('where their deeper merges find no room, the small ones go on', async () => {
     const rig = await new StoreRig({ ...SIZES, fileBytes: 1024 * 1024 }).open();
     for (const count of [4_000, 1_000, 300, 100]) await rig.write({ entries: puts(numbers(0, count)) });
-    let failures = 0;
-    const writeFile = rig.disk.writeFile.bind(rig.disk);
-    vi.spyOn(rig.disk, 'writeFile').mockImplementation((path, pieces) => {
-      if (!path.endsWith('.run') || Buffer.concat(pieces).length < 100 * ENTRY_BYTES) return writeFile(path, pieces);
-      failures += 1;
-      return Promise.reject(failure('ENOSPC'));
-    });
+    const quota = refuseLargeFiles(rig);
     for (const number of numbers(0, 40)) await rig.write({ entries: puts([100 + number]) }).then(() => rig.merged());
-    expect(failures).toBeGreaterThan(0);
-    expect(failures).toBeLessThan(10);
+    expect(quota.failures).toBeGreaterThan(0);
+    expect(quota.failures).toBeLessThan(10);
+  });
+
+  test('they go on below a quota that refuses the merge of all runs, which follows once it is raised', async () => {
+    const rig = await loaded(250);
+    const quota = refuseLargeFiles(rig);
+    await rig.write({ entries: deletions(numbers(0, 100)) });
+    rig.store.wantRoom(true);
+    for (const number of numbers(0, 20)) await rig.write({ entries: puts([200 + number]) }).then(() => rig.quiet());
+    expect(quota.failures).toBeGreaterThan(0);
+    expect(rig.runFiles.length).toBeLessThanOrEqual(SIZES.runsMax + 1);
+    vi.restoreAllMocks();
+    for (let second = 0; second < 61; second += 1) await rig.quiet();
+    expect(rig.runFiles).toHaveLength(1);
+  });
+
+  test('a stripe that has once found no room shares its merges with others again', async () => {
+    const rig = await loaded(500);
+    const mergesOfAWrite = async (): Promise<number> => {
+      const before = rig.store.merges;
+      await rig.write({ entries: puts([0, 499]) }).then(() => rig.merged());
+      return rig.store.merges - before;
+    };
+    const quota = refuseLargeFiles(rig, 6);
+    for (let write = 1; quota.failures === 0; write += 1)
+      await rig.write({ entries: puts([write, 499 - write]) }).then(() => rig.merged());
+    vi.restoreAllMocks();
+    const merges = [];
+    for (let write = 0; write < 12; write += 1) merges.push(await mergesOfAWrite());
+    expect([...new Set(merges.filter((count) => count > 0))]).toEqual([2, 1]);
   });
 
   test.each([

@@ -139,8 +139,10 @@ function countToMerge(
   const most = mergeable(runs, facts);
   const isQuiet = stripe.written_ms <= facts.quietBefore_ms;
   const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, slackBytes, facts);
-  if (isFullDue && leastWrittenBy({ runs, isFull: true }) <= facts.usableBytes) return most;
   const runsMax = most > facts.runsMax ? facts.runsMax * runsFactorOf(runs) : facts.runsMax;
+  // Under a quota the free space says too much. Fewer runs may fit then, or only all of them, so the two take turns.
+  const triesFewer = most > runsMax && (facts.failures.get(runs.at(-1) as Run) ?? 0) % 2 === 1;
+  if (isFullDue && !triesFewer && leastWrittenBy({ runs, isFull: true }) <= facts.usableBytes) return most;
   if (most <= runsMax)
     return isQuiet ? runs.slice(0, most).findLastIndex((run) => pinsFile(run, used, facts.fileBytes)) + 1 : 0;
   let count = most - runsMax + 1;

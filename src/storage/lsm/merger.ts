@@ -252,7 +252,7 @@ export class Merger {
       // Any other was planned for a disk with room, and would keep what it borrows.
       await (lacking > 0 || dropsKeys ? reserve.lend(lacking, merge) : merge());
       this.merges += 1;
-      this.#countRewritten(inputs, planned);
+      this.#countSuccess(inputs, planned);
       return true;
     } catch (error) {
       if (error instanceof AssertionError) throw error;
@@ -263,10 +263,13 @@ export class Merger {
     }
   }
 
-  #countRewritten(inputs: readonly MergeInput[], planned: readonly Stripe[]): void {
+  #countSuccess(inputs: readonly MergeInput[], planned: readonly Stripe[]): void {
     for (const input of inputs) {
       const below = (overlapping(planned, input)[0] as Stripe).runs.slice(input.runs.length);
-      for (const run of below) this.#rewritten.set(run, (this.#rewritten.get(run) ?? 0) + writtenBy(input));
+      for (const run of below) {
+        this.#rewritten.set(run, (this.#rewritten.get(run) ?? 0) + writtenBy(input));
+        this.#failures.delete(run);
+      }
     }
   }
 
