@@ -146,8 +146,8 @@ function footprintSection({ footprint }: Results): string {
   return `## Memory and disk
 
 ${thousands(any?.keyCount ?? 0)} keys of 16 + 64 bytes written once (${fills.join(', ')}, 24 clients, pipeline 16), then left alone until the
-servers were quiet. Memory is RSS; in parentheses the part that is not backed by a file (Folkmoot's store is a mapped file,
-which the kernel may drop and read again). Redis has rewritten its log before its disk was measured; Folkmoot's disk includes
+servers were quiet. Memory is RSS; in parentheses the part that is not backed by a file.
+Redis has rewritten its log before its disk was measured; Folkmoot's disk includes
 its preallocated write-ahead log.
 
 ${table(['', 'empty, MiB', 'loaded, MiB', 'bytes a key', 'disk, MiB', 'disk bytes a key'], rows)}

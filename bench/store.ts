@@ -23,8 +23,7 @@ Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
     peers: { default: 'redis,kvrocks', help: 'which of them take part' },
     keys: { default: '10000000', help: 'keys of 16 + 200 bytes; the other parts have a tenth as many elements' },
     rounds: { default: '7', help: 'turns of each side in a row of reads' },
-    seconds: { default: '65', help: 'a turn of overwrites' },
-    turns: { default: '7', help: 'how many of those each side has' },
+    turns: { default: '7', help: 'turns of overwrites, each about twice as long as the load' },
     out: { default: RESULTS, help: 'where to write store-PART.json and store-PART.md' },
   },
   Object.keys(PARTS),
@@ -34,7 +33,7 @@ const folder = makeWorkFolder(ROOT, undefined);
 const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(removeData);
 const machine = describeMachine(ROOT, folder);
-const settings = Object.fromEntries(['keys', 'rounds', 'seconds', 'turns'].map((name) => [name, flags.number(name)]));
+const settings = Object.fromEntries(['keys', 'rounds', 'turns'].map((name) => [name, flags.number(name)]));
 
 async function startSides({ hasPeers }: Part, data: string): Promise<Side[]> {
   const peers = hasPeers ? flags.list('peers') : [];

@@ -116,7 +116,8 @@ export async function startKvrocks(folder: string): Promise<Subject> {
     name: `Kvrocks ${/\d+\.\d+\.\d+/.exec(output(KVROCKS_PROGRAM, '--version'))?.[0] ?? ''}`,
     nodes: [primary],
     pids,
-    waitReplicas: 1,
+    // In long runs of pipelines, Kvrocks 2.14 has sent WAIT's reply in the place of another. Without WAIT it promises less than the others.
+    waitReplicas: 0,
     singleNodes: [primary],
     slots: async () => [{ first: 0, last: SLOT_COUNT - 1, node: 0 }],
     untilQuiet: () => untilIdle(pids),

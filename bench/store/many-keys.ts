@@ -7,11 +7,14 @@ import { type Point, planFor } from '../measure/points.ts';
 import { cpuOf_ms } from '../measure/processes.ts';
 import { CLIENTS } from '../speed/work.ts';
 import { sum } from '../statistics.ts';
-import { COPIES, cacheFiles, freshSeed, inTurns, type Part, type Side, storeBytes } from './part.ts';
+import { COPIES, cacheFiles, freshSeed, inTurns, type Part, type Side, storeBytes, untilMerged } from './part.ts';
 
 const PIPELINE = 16;
 const FILL_TIMEOUT_MS = 3_600_000;
 const READ_TIMES = { warmup_ms: 1_000, window_ms: 3_000 };
+/** A turn of overwrites lasts as long as so many loads. Merges reach their steady state when about every key has been written again. */
+const LOADS_IN_A_TURN = 2;
+const SIZE_SAMPLE_MS = 2_000;
 
 const pointOf = (isWrite: boolean, pipeline: number): Point => ({
   name: '',
@@ -24,17 +27,21 @@ const pointOf = (isWrite: boolean, pipeline: number): Point => ({
 
 export const manyKeys: Part = {
   hasPeers: true,
-  async *measure(sides, { keys, rounds, seconds, turns }) {
+  async *measure(sides, { keys, rounds, turns }) {
     const space = (name: string, when: string) => ({
       name,
       title: `files / keys and values, ${when}`,
       rounds: sides.map((side) => [filesShare(side, keys)]),
     });
     const lastTenth = Math.floor(keys * 0.9);
-    await inTurns(sides, 1, (side) => load(side, 0, lastTenth));
-    const loading = await inTurns(sides, 1, (side) => load(side, lastTenth, keys));
+    const turns_s = new Map<Side, number>();
+    const loading = await inTurns(sides, 1, async (side) => {
+      turns_s.set(side, (LOADS_IN_A_TURN * keys) / (await load(side, 0, lastTenth)));
+      const rate = await load(side, lastTenth, keys);
+      await untilMerged(side);
+      return rate;
+    });
     yield { name: 'load', title: 'loading the last tenth, keys a second', rounds: loading };
-    await Promise.all(sides.map(({ subject }) => subject.untilQuiet()));
     yield space('loaded', 'after loading');
     for (const pipeline of [1, PIPELINE]) {
       await inTurns(sides, 1, cacheFiles);
@@ -46,11 +53,7 @@ export const manyKeys: Part = {
       yield { name: `get-p${pipeline}`, title: `GET, pipeline ${pipeline}, a second`, rounds: rates };
     }
     if (turns === 0) return;
-    // Merges reach their steady state only when about every key has been written again.
-    await inTurns(sides, 1, async (side) => {
-      for (let left = keys; left > 0; ) left -= (await overwrite(side, keys, seconds)).operations;
-    });
-    const writes = await inTurns(sides, turns, (side) => overwrite(side, keys, seconds));
+    const writes = await inTurns(sides, turns, (side) => overwrite(side, keys, turns_s.get(side) as number));
     for (const [name, title] of Object.entries(WRITE_FIGURES))
       yield { name, title, rounds: writes.map((figures) => figures.map((each) => each[name as WriteFigure])) };
     yield space('overwritten', 'after lasting overwrites');
@@ -58,11 +61,12 @@ export const manyKeys: Part = {
 };
 
 const WRITE_FIGURES = {
+  passes: 'overwrites in a turn / keys',
   rate: 'overwrites a second',
   device_bytes: 'device bytes of one copy for an overwrite',
   cpu_us: 'CPU of all servers for an overwrite, µs',
   p99_ms: '99th percentile of a pipeline of overwrites, ms',
-  files: 'files / keys and values, as the overwrites end',
+  files: 'files / keys and values, the most during the overwrites',
 } as const;
 type WriteFigure = keyof typeof WRITE_FIGURES;
 
@@ -77,25 +81,23 @@ async function load({ subject }: Side, firstKey: number, end: number): Promise<n
   return (end - firstKey) / seconds;
 }
 
-/** Bytes and CPU include the flushes and merges that follow. */
-async function overwrite(
-  side: Side,
-  keys: number,
-  seconds: number,
-): Promise<Record<WriteFigure | 'operations', number>> {
+/** From rest to rest: bytes and CPU include the flushes and merges that follow. */
+async function overwrite(side: Side, keys: number, seconds: number): Promise<Record<WriteFigure, number>> {
   const { subject, folder } = side;
   const used = () => ({ bytes: deviceBytesWritten(folder), cpu_ms: sum(subject.pids.map(cpuOf_ms)) });
   const plan = await planFor(subject, pointOf(true, PIPELINE), keys);
   const before = used();
+  const shares = [filesShare(side, keys)];
+  const sampling = setInterval(() => shares.push(filesShare(side, keys)), SIZE_SAMPLE_MS);
   const { operations, opsPerSecond, p99_us } = checked(
     await runLoad({ ...plan, seed: freshSeed() }, { warmup_ms: 0, window_ms: seconds * 1_000 }),
   );
-  const files = filesShare(side, keys);
-  await subject.untilQuiet();
+  clearInterval(sampling);
+  await untilMerged(side);
   const after = used();
   return {
-    operations,
-    files,
+    passes: operations / keys,
+    files: Math.max(...shares),
     rate: opsPerSecond,
     device_bytes: (after.bytes - before.bytes) / operations / COPIES,
     cpu_us: ((after.cpu_ms - before.cpu_ms) * 1_000) / operations,

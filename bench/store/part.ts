@@ -3,12 +3,17 @@ import { createReadStream, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
 import type { ComparedRow } from '../comparison.ts';
+import { pause } from '../load/run.ts';
+import { settle } from '../measure/processes.ts';
 import type { Subject } from '../speed/subjects.ts';
 import { sum } from '../statistics.ts';
 
 /** Every side keeps each key three times. */
 export const COPIES = 3;
 const READ_BYTES = 1024 * 1024;
+/** Sorted files merge a stripe that has not been written for 30 s, and look for such stripes every 15 s. */
+const QUIET_MERGES_MS = 47_000;
+const MERGES_TIMEOUT_MS = 600_000;
 
 export interface Side {
   readonly subject: Subject;
@@ -20,7 +25,7 @@ export interface Part {
   readonly hasPeers: boolean;
   measure(
     sides: readonly Side[],
-    settings: Readonly<Record<'keys' | 'rounds' | 'seconds' | 'turns', number>>,
+    settings: Readonly<Record<'keys' | 'rounds' | 'turns', number>>,
   ): AsyncGenerator<ComparedRow>;
 }
 
@@ -38,6 +43,16 @@ export async function inTurns<Figure>(
     }
   }
   return [...figures.values()];
+}
+
+/** Also waits for the merges that begin only after a pause. They would fall into the next side's turn, and the device's counters are shared. */
+export async function untilMerged({ subject }: Side): Promise<void> {
+  await subject.untilQuiet();
+  if (subject.kind !== 'tree') return;
+  await pause(QUIET_MERGES_MS);
+  await subject.untilQuiet();
+  // Merges that wait for the device look idle for a moment.
+  if (!(await settle(subject.pids, MERGES_TIMEOUT_MS))) throw new Error(`the merges of ${subject.name} do not end`);
 }
 
 /** Of one copy, without the log. NaN for Redis, which has no store. */

@@ -9,7 +9,7 @@ import { KEY, MEMBER, type RequestShape, SCORE } from '../load/requests.ts';
 import { runLoad } from '../load/run.ts';
 import { fillWith, type Point, planFor } from '../measure/points.ts';
 import { CLIENTS } from '../speed/work.ts';
-import { freshSeed, inTurns, type Part, type Side } from './part.ts';
+import { freshSeed, inTurns, type Part, type Side, untilMerged } from './part.ts';
 
 const MEMBERS = 10_000;
 const READ = 10;
@@ -30,6 +30,7 @@ export const seeks: Part = {
     const elements = Math.ceil(keys / 10);
     const sets = Math.ceil(elements / MEMBERS);
     await inTurns(sides, 1, ({ subject }) => fillWith(subject, pointOf(':', true, 'ZADD', KEY, '0', MEMBER), sets));
+    await Promise.all(sides.map(untilMerged));
     const range = pointOf('*', false, 'ZRANGEBYLEX', KEY, `[${MEMBER}`, '+', 'LIMIT', '0', `${READ}`);
     const inSets = await inTurns(sides, rounds, (side) => commandRate(side, sets, range));
     yield { name: 'sorted-sets', title: 'ZRANGEBYLEX, pipeline 16, a second', rounds: inSets };
@@ -39,6 +40,7 @@ export const seeks: Part = {
       await fillPartition(session, elements);
       return session;
     });
+    await Promise.all(sides.map(untilMerged));
     const sessions = opened.flat();
     const inPartition = await inTurns(sides, rounds, (side) =>
       selectRate(sessions[sides.indexOf(side)] as CqlSession, elements),
