@@ -27,6 +27,10 @@ const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
 const IMAGES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 const MOUNT = 'mkdir -p "$1" && mount -o loop "$0" "$1" && shift && exec "$@"';
+const STORES = [
+  ['sorted files', {}],
+  ['LMDB', { 'hold-cluster-version': 4 }],
+] as const;
 
 const canMount = ((): boolean => {
   const folder = mkdtempSync(join(IMAGES, 'folkmoot-mount-'));
@@ -104,10 +108,10 @@ const isFull = (cluster: Cluster, node: ClusterNode) => async (): Promise<boolea
   (await cluster.status(node)).nodes.find(({ id }) => id === node.id)?.diskFull === true;
 
 lane('disks that fill up', () => {
-  test.runIf(canMount)(
-    'under load, others take over from one full disk; with all full, writes are refused, reads go on, and nothing is lost',
-    async () => {
-      const running = await clusterOnSmallDisks(3);
+  test.runIf(canMount).each(STORES)(
+    'under load, others take over from one full disk; with all full, writes are refused, reads go on, and nothing is lost: %s',
+    async (_, options) => {
+      const running = await clusterOnSmallDisks(3, 200, [], options);
       const load = await Load.start(running, { pace_ms: 0 });
       const tablets = (await running.status()).tablets.map(({ id }) => id);
       await untilWritten(load, 300);
@@ -155,10 +159,10 @@ lane('disks that fill up', () => {
     },
   );
 
-  test.runIf(canMount)(
-    'removals pass what waits for room in the stores of three nodes',
-    async () => {
-      const running = await clusterOnSmallDisks(3, 60_000, Array(3).fill(1.5 * DISK_BYTES));
+  test.runIf(canMount).each(STORES)(
+    'removals pass what waits for room in the stores of three nodes: %s',
+    async (_, options) => {
+      const running = await clusterOnSmallDisks(3, 60_000, Array(3).fill(1.5 * DISK_BYTES), options);
       const [first] = running.nodes as [ClusterNode];
       const connect = () => connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
       let client = connect();
@@ -191,12 +195,13 @@ lane('disks that fill up', () => {
     300_000,
   );
 
-  test.runIf(canMount)(
-    'a full node gives replicas to others that have room, and serves again without a restart',
-    async () => {
+  test.runIf(canMount).each(STORES)(
+    'a full node gives replicas to others that have room, and serves again without a restart: %s',
+    async (_, options) => {
       // Sparse, and with more room than a node must have left to be given a replica.
       const large = 4 * DISK_BYTES;
       const running = await clusterOnSmallDisks(4, 200, [large, large, large, DISK_BYTES / 2], {
+        ...options,
         'balance-after-ms': 2_000,
       });
       const [first, , , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
@@ -223,10 +228,7 @@ lane('disks that fill up', () => {
 });
 
 lane('data that is deleted', () => {
-  test.runIf(canMount).each([
-    ['sorted files', {}],
-    ['LMDB', { 'hold-cluster-version': 4 }],
-  ])(
+  test.runIf(canMount).each(STORES)(
     'a volume that data has filled is emptied, also after a restart, and takes writes again: %s',
     async (_, options) => {
       const running = await clusterOnSmallDisks(1, 200, [DISK_BYTES / 2], options);
@@ -363,10 +365,10 @@ lane('data that is deleted', () => {
     180_000,
   );
 
-  test.runIf(canMount)(
-    'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart',
-    async () => {
-      const running = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2]);
+  test.runIf(canMount).each(STORES)(
+    'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart: %s',
+    async (_, options) => {
+      const running = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2], options);
       const [first, second, small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode];
       const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
       onTestFinished(() => client.close());

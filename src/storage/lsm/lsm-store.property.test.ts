@@ -5,6 +5,8 @@ import { shrinkThresholds } from '../../base/thresholds.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError } from '../errors.ts';
 import type { MemoryDisk } from '../memory-disk.test-support.ts';
 import { commonKey, rangeOfKey } from '../ordered-store.ts';
+import { isCompressed, TRAILER_BYTES } from './block.ts';
+import { FileIndex } from './file-index.ts';
 import { filesOf } from './layout.ts';
 import {
   ALL,
@@ -12,8 +14,11 @@ import {
   type Contents,
   expectReads,
   failure,
+  keyOf,
+  randomKey,
   randomRange,
   randomWrite,
+  SMALL,
   StoreRig,
   scanned,
   sorted,
@@ -120,19 +125,57 @@ test('a flipped bit, a short file or a missing one gives an error or the right a
     }
   }));
 
-function expectNoWrongAnswer({ store, expected }: StoreRig, prng: Prng): void {
+test('so does a flipped bit in any byte of a file that has every kind of block', async () => {
+  const prng = new Prng(1);
+  const sound = await new StoreRig({ ...SMALL, blockBytes: 256 }).open();
+  sound.mayMerge = false;
+  const noise = String.fromCharCode(...Array.from({ length: 40 }, () => prng.below(256)));
+  // Each space begins a block.
+  const entries = [
+    [keyOf(0, 0), noise],
+    [keyOf(1, 0), 'a'.repeat(200)],
+    [keyOf(2, 0), 'b'],
+    [keyOf(2, 1), null],
+    [keyOf(3, 0), 'c'.repeat(200)],
+    [keyOf(3, 1), null],
+  ] as const;
+  const keys = [...entries.map(([key]) => key), keyOf(4, 0)];
+  await sound.write({ entries: keys.map((key) => [key, 'old']) });
+  await sound.write({ entries, ranges: [rangeOfKey(keyOf(4, 0))] });
+  await sound.store.close();
+  const path = sound.runFiles.at(-1) as string;
+  const bytes = Buffer.from(sound.disk.files.get(path)?.visible ?? []);
+  const index = new FileIndex(bytes.subarray(sound.store.stripes[0]?.runs[0]?.file.indexAt, -TRAILER_BYTES));
+  const kindOf = (block: number) =>
+    `${index.isOneValue(block)} ${isCompressed(bytes.subarray(0, index.positionOf(block + 1)))}`;
+  expect([new Set([0, 1, 2, 3].map(kindOf)).size, index.deleted.length]).toEqual([4, 1]);
+  for (const at of bytes.keys()) {
+    const rig = Object.assign(new StoreRig(sound.sizes, sound.disk.clone()), { expected: sound.expected });
+    rig.disk.flipBit(path, at, prng.below(8));
+    const { store } = await rig.open();
+    expect(store.damaged, `byte ${at}`).not.toEqual([]);
+    expectNoWrongAnswer(rig, prng, keys);
+    await store.close();
+  }
+});
+
+function expectNoWrongAnswer({ store, expected }: StoreRig, prng: Prng, further = [randomKey(prng)]): void {
   const ranges = [ALL, ...Array.from({ length: 8 }, () => randomRange(prng))];
   const reads = [
-    ...[...expected].map(([key, value]) => ({
+    ...[...expected.keys(), ...further].map((key) => ({
       range: rangeOfKey(key),
       read: () => store.get(key)?.latin1Slice(),
-      right: value,
+      right: expected.get(key),
     })),
-    ...ranges.map((range) => ({
-      range,
-      read: () => scanned(store, range, true).reverse(),
-      right: sorted(expected, range),
-    })),
+    ...ranges.flatMap((range) => {
+      const within = sorted(expected, range);
+      const [index, reverse] = [prng.below(within.length + 1), prng.chance(0.5)];
+      return [
+        { range, read: () => scanned(store, range, reverse), right: reverse ? within.toReversed() : within },
+        { range, read: () => store.count(range.lo, range.hi), right: within.length },
+        { range, read: () => store.keyAt(range.lo, range.hi, index), right: within[index]?.[0] },
+      ];
+    }),
   ];
   for (const { range, read, right } of reads) {
     let answer: unknown;
