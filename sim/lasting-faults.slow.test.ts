@@ -6,6 +6,7 @@ import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
 import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
 import { Service, SLOT_COUNT } from '../src/cluster/view.ts';
+import { STORE_SIZES } from '../src/storage/lsm/lsm-store.ts';
 import { Outcome } from '../src/tablet/operation.ts';
 import { nodeOf } from '../src/tablet/replica-id.ts';
 import type { Tablet } from '../src/tablet/tablet.ts';
@@ -16,7 +17,7 @@ import type { SlotOperation } from './load/slot-operation.ts';
 import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
 import { EventKind } from './world/scheduler.ts';
 
-/** Three nodes with the default timings, on a good network. */
+/** Three nodes with the default timings and store, on a good network. */
 const SHAPE: Partial<Swarm> = {
   nodes: 3,
   replicationFactor: 3,
@@ -32,6 +33,7 @@ const SHAPE: Partial<Swarm> = {
   syncJitter_ms: 0.5,
   turn_ms: 0.05,
   drift: 0,
+  storeSizes: STORE_SIZES,
 };
 const WRITE: SlotOperation = { kind: 'add', key: 0, other: 0, value: '', reverse: false };
 

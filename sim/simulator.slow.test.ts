@@ -2,14 +2,20 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Prng } from '../src/base/prng.ts';
 import { drawSchedule } from './faults/schedule.ts';
-import { focusOf } from './focus.ts';
+import { focusNameOf, focusOf } from './focus.ts';
 import { MUTATIONS } from './mutation-list.ts';
 import { runSeed } from './run.ts';
 import { shrink } from './shrink.ts';
-import { drawSwarm } from './swarm.ts';
+import { drawSwarm, LSM_SEED_FIRST } from './swarm.ts';
 
-/** Each has another focus. */
-const SEEDS = [5, 8, 10, 15, 16, 22, 24, 40];
+/** Eight focuses on the model of LMDB, and two on sorted files. */
+const SEEDS = [5, 8, 10, 15, 16, 22, 24, 40, ...['filling', 'disks'].map(firstOnSortedFiles)];
+
+function firstOnSortedFiles(focus: string): number {
+  let seed = LSM_SEED_FIRST;
+  while (focusNameOf(seed) !== focus) seed += 1;
+  return seed;
+}
 
 test('a seed run twice does the same, event for event, and different seeds do different things', async () => {
   const hashes = new Set<string>();
