@@ -241,7 +241,7 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
   );
   metrics.gauge(
     'folkmoot_store_free_bytes',
-    'Free space inside the store, which folkmoot compact gives back to the disk',
+    'Space of deleted and overwritten data in the store, which folkmoot compact gives back to the disk',
     () => cluster.storage?.store.garbageBytes?.() ?? 0,
   );
   cluster.scheduler.registerMetrics(metrics);
