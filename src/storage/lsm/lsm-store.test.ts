@@ -5,6 +5,7 @@ import { commonKey, rangeOfKey, storeChange } from '../ordered-store.ts';
 import { saltOf, sealBlock } from './block.ts';
 import { RECORDS_FIRST, withJoined } from './layout.ts';
 import { LocalRunner } from './local-runner.ts';
+import { planMerge } from './merge-policy.ts';
 import { giveUpReserve } from './reserve.ts';
 import {
   type Change,
@@ -574,6 +575,25 @@ test('the further merges are behind, the more of them a writer waits for', async
   }
   expect([...new Set(waits)]).toEqual([0, 1, 2, 4, 8, 16, rig.store.stripes.length]);
 });
+
+test.each([
+  [2, 10_000, 100],
+  [6, 0, 1_000],
+])(
+  'after a merge of six runs has found no room, %i are tried with %i bytes to spare',
+  (count, spareBytes, oldestBytes) => {
+    const range = between(0, 100);
+    const runs = numbers(0, 6).map((number) => {
+      const bytes = number === 5 ? oldestBytes : 100;
+      const file = { name: `${number}-0.run`, bytes, indexAt: bytes, largestBytes: 1, extents: [range] };
+      return { ...range, file, bytes, rawBytes: bytes, entries: 1, hiddenBytes: 50 };
+    });
+    const none = { has: () => false, get: () => 0 };
+    const facts = { ...SIZES, resting: none, damaged: none, wanted: none, rewritten: none, failures: { get: () => 1 } };
+    const room = { usableBytes: 10_000, spareBytes, isShort: true, quietBefore_ms: 0 };
+    expect(planMerge([{ ...range, written_ms: 0, runs }], { ...facts, ...room })[0]?.runs).toHaveLength(count);
+  },
+);
 
 test('stripes that have become small are not joined into one of many runs', () => {
   const file = { name: '1-0.run', bytes: 2, indexAt: 1, largestBytes: 1, extents: [between(0, 100)] };

@@ -140,12 +140,15 @@ function countToMerge(
   const isQuiet = stripe.written_ms <= facts.quietBefore_ms;
   const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, slackBytes, facts);
   const runsMax = most > facts.runsMax ? facts.runsMax * runsFactorOf(runs) : facts.runsMax;
+  const fewest = most - runsMax + 1;
   // Under a quota the free space says too much. Fewer runs may fit then, or only all of them, so the two take turns.
-  const triesFewer = most > runsMax && (facts.failures.get(runs.at(-1) as Run) ?? 0) % 2 === 1;
-  if (isFullDue && !triesFewer && leastWrittenBy({ runs, isFull: true }) <= facts.usableBytes) return most;
+  const triesFewest = most > runsMax && (facts.failures.get(runs.at(-1) as Run) ?? 0) % 2 === 1;
+  // Only what is planned can fail, and so end its turn.
+  if (triesFewest && bytesOf(runs.slice(0, fewest)) <= facts.spareBytes) return fewest;
+  if (isFullDue && leastWrittenBy({ runs, isFull: true }) <= facts.usableBytes) return most;
   if (most <= runsMax)
     return isQuiet ? runs.slice(0, most).findLastIndex((run) => pinsFile(run, used, facts.fileBytes)) + 1 : 0;
-  let count = most - runsMax + 1;
+  let count = fewest;
   while (count < most && (runs[count] as Run).bytes <= SIMILAR * bytesOf(runs.slice(0, count))) count += 1;
   return Math.max(count, countPaidFor(runs.slice(0, most), facts));
 }
