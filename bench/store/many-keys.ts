@@ -4,7 +4,7 @@ import { DOCUMENT, KEY } from '../load/requests.ts';
 import { fillKeys, type LoadResult, runLoad } from '../load/run.ts';
 import { deviceBytesWritten } from '../measure/device.ts';
 import { type Point, planFor } from '../measure/points.ts';
-import { cpuOf_ms } from '../measure/processes.ts';
+import { familyCpuOf_ms } from '../measure/processes.ts';
 import { CLIENTS } from '../speed/work.ts';
 import { sum } from '../statistics.ts';
 import { COPIES, cacheFiles, freshSeed, inTurns, type Part, type Side, storeBytes, untilMerged } from './part.ts';
@@ -84,8 +84,9 @@ async function load({ subject }: Side, firstKey: number, end: number): Promise<n
 /** From rest to rest: bytes and CPU include the flushes and merges that follow. */
 async function overwrite(side: Side, keys: number, seconds: number): Promise<Record<WriteFigure, number>> {
   const { subject, folder } = side;
-  const used = () => ({ bytes: deviceBytesWritten(folder), cpu_ms: sum(subject.pids.map(cpuOf_ms)) });
+  const used = () => ({ bytes: deviceBytesWritten(folder), cpu_ms: sum(subject.pids.map(familyCpuOf_ms)) });
   const plan = await planFor(subject, pointOf(true, PIPELINE), keys);
+  await cacheFiles(side);
   const before = used();
   const shares = [filesShare(side, keys)];
   const sampling = setInterval(() => shares.push(filesShare(side, keys)), SIZE_SAMPLE_MS);

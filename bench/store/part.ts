@@ -11,8 +11,8 @@ import { sum } from '../statistics.ts';
 /** Every side keeps each key three times. */
 export const COPIES = 3;
 const READ_BYTES = 1024 * 1024;
-/** Sorted files merge a stripe that has not been written for 30 s, and look for such stripes every 15 s. */
-const QUIET_MERGES_MS = 47_000;
+/** Sorted files merge a stripe that has not been written for 30 s and a flush interval, and look for such stripes every 15 s. */
+const QUIET_MERGES_MS = 56_000;
 const MERGES_TIMEOUT_MS = 600_000;
 
 export interface Side {
@@ -48,7 +48,7 @@ export async function inTurns<Figure>(
 /** Also waits for the merges that begin only after a pause. They would fall into the next side's turn, and the device's counters are shared. */
 export async function untilMerged({ subject }: Side): Promise<void> {
   await subject.untilQuiet();
-  if (subject.kind !== 'tree') return;
+  if (subject.kind === 'redis' || subject.kind === 'kvrocks') return;
   await pause(QUIET_MERGES_MS);
   await subject.untilQuiet();
   // Merges that wait for the device look idle for a moment.
