@@ -1,3 +1,5 @@
+import { createHook } from 'node:async_hooks';
+import { randomBytes } from 'node:crypto';
 import fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -178,4 +180,43 @@ describe.each([true, false])('the real disk (O_DSYNC: %s)', (useDsync) => {
     }
     expect((await disk.list(join(folder, 'wal'))).length).toBeLessThan(9);
   });
+});
+
+describe('whole files', () => {
+  const disk = new RealDisk();
+
+  /** Each costs a turn of the event loop. */
+  async function tripsOf(work: () => Promise<void>): Promise<number> {
+    const types: string[] = [];
+    const hook = createHook({ init: (_, type) => void types.push(type) }).enable();
+    await work().finally(() => hook.disable());
+    return types.filter((type) => /^(FSREQ|FILEHANDLECLOSEREQ)/.test(type)).length;
+  }
+
+  it.skipIf(process.platform === 'win32')(
+    'take few trips to the thread pool, and are synced with their folder',
+    async () => {
+      const path = join(folder, 'file');
+      const synced = vi.spyOn(fs, 'fsync');
+      expect([
+        await tripsOf(() => disk.writeFile(path, Array(10).fill(Buffer.alloc(1_000)))),
+        await tripsOf(() => disk.replaceFile(path, Buffer.alloc(1_000))),
+        await tripsOf(() => disk.remove(path)),
+      ]).toEqual([4, 5, 2]);
+      expect(synced).toHaveBeenCalledTimes(5);
+    },
+  );
+
+  it.each([[[]], [[0]], [[0, 5, 0, 5_000_000, 1, 2 * 1024 * 1024, 0]]])(
+    'are written from pieces of %j bytes, also when the system takes only a part',
+    async (lengths) => {
+      const real = fs.writev as (...parameters: unknown[]) => void;
+      const short = (fd: number, list: Buffer[], ...rest: unknown[]) =>
+        real(fd, [Buffer.concat(list).subarray(0, 3)], ...rest);
+      vi.spyOn(fs, 'writev').mockImplementationOnce(short as typeof fs.writev);
+      const pieces = lengths.map((length) => randomBytes(length));
+      await disk.writeFile(join(folder, 'file'), pieces);
+      expect(fs.readFileSync(join(folder, 'file')).equals(Buffer.concat(pieces))).toBe(true);
+    },
+  );
 });

@@ -9,6 +9,9 @@
  *   4 KiB   fdatasync 211 us, O_DSYNC 188 us;  64 KiB  202-253 us, 164-228 us
  *
  * Elsewhere it is write and fdatasync: macOS has O_DSYNC, but only fdatasync (F_FULLFSYNC in libuv) reaches the medium.
+ *
+ * Each trip to the thread pool costs a turn of the event loop, which is long on a busy node. So what does not wait for the device makes
+ * none: opening a folder that was just used, and closing what is synced.
  */
 
 import fs from 'node:fs';
@@ -105,23 +108,7 @@ export class RealDisk implements Disk {
   }
 
   async writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void> {
-    const handle = await fs.promises.open(path, 'wx', PRIVATE);
-    try {
-      let unsynced = 0;
-      for (const piece of pieces) {
-        for (let at = 0; at < piece.length; ) {
-          const { bytesWritten } = await handle.write(piece, at, Math.min(piece.length - at, SYNCED_STEP_BYTES));
-          at += bytesWritten;
-          unsynced += bytesWritten;
-          if (unsynced < SYNCED_STEP_BYTES) continue;
-          await handle.datasync();
-          unsynced = 0;
-        }
-      }
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await writeSynced(path, 'wx', pieces);
     await syncFolder(dirname(path));
   }
 
@@ -135,13 +122,7 @@ export class RealDisk implements Disk {
 
   async replaceFile(path: string, contents: Uint8Array): Promise<void> {
     const aside = `${path}.new`;
-    const handle = await fs.promises.open(aside, 'w', PRIVATE);
-    try {
-      await handle.writeFile(contents);
-      await handle.sync();
-    } finally {
-      await handle.close();
-    }
+    await writeSynced(aside, 'w', [contents]);
     await this.rename(aside, path);
   }
 
@@ -152,7 +133,7 @@ export class RealDisk implements Disk {
   }
 
   async remove(path: string): Promise<void> {
-    await fs.promises.rm(path, { recursive: true, force: true });
+    await fs.promises.unlink(path).catch(() => fs.promises.rm(path, { recursive: true, force: true }));
     try {
       await syncFolder(dirname(path));
     } catch (error) {
@@ -164,6 +145,23 @@ export class RealDisk implements Disk {
 
 async function fill(handle: fs.promises.FileHandle, zeros: Buffer, from: number, to: number): Promise<void> {
   for (let at = from; at < to; ) at += (await handle.write(zeros, 0, to - at, at)).bytesWritten;
+}
+
+async function writeSynced(path: string, flags: string, pieces: readonly Uint8Array[]): Promise<void> {
+  const descriptor = await promisify(fs.open)(path, flags, PRIVATE);
+  try {
+    for (let left = piecesAfter(pieces, 0); left.length > 0; ) {
+      const step = piecesUpTo(left, SYNCED_STEP_BYTES);
+      const written = await new Promise<number>((resolve, reject) =>
+        fs.writev(descriptor, step, (error, bytes) => (error === null ? resolve(bytes) : reject(error))),
+      );
+      left = piecesAfter(left, written);
+      if (left.length > 0) await promisify(fs.fdatasync)(descriptor);
+    }
+    await promisify(fs.fsync)(descriptor);
+  } finally {
+    fs.closeSync(descriptor);
+  }
 }
 
 const readLater = promisify(fs.read);
@@ -283,13 +281,22 @@ function piecesAfter(pieces: readonly Uint8Array[], bytes: number): readonly Uin
   return NOTHING;
 }
 
+function piecesUpTo(pieces: readonly Uint8Array[], bytes: number): readonly Uint8Array[] {
+  let left = bytes;
+  for (const [at, piece] of pieces.entries()) {
+    if (left <= piece.length) return [...pieces.slice(0, at), piece.subarray(0, left)];
+    left -= piece.length;
+  }
+  return pieces;
+}
+
 async function syncFolder(folder: string): Promise<void> {
   // Windows cannot open folders; NTFS journals renames itself.
   if (process.platform === 'win32') return;
-  const handle = await fs.promises.open(folder, 'r');
+  const descriptor = fs.openSync(folder, 'r');
   try {
-    await handle.sync();
+    await promisify(fs.fsync)(descriptor);
   } finally {
-    await handle.close();
+    fs.closeSync(descriptor);
   }
 }
