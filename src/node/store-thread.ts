@@ -1,5 +1,5 @@
 /**
- * Runs the store's large flushes and merges on a thread of their own (store-worker.ts), and decides after each of their steps when the
+ * Runs the store's large flushes and merges on a thread of their own (store-worker.ts), and decides between their steps when the
  * next may begin. The thread starts with the first large job, and ends when it has had none for a while.
  */
 import { Worker } from 'node:worker_threads';
@@ -18,6 +18,11 @@ const LARGE_CHANGES = threshold('storage.flush-thread-changes', 1_000, 4);
 const LARGE_MERGE_BYTES = threshold('storage.merge-thread-bytes', 128 * 1024, 64);
 /** More is made of large values, which cost as much to hand over as to write. */
 const COPY_BYTES_MAX = 128 * 1024 * 1024;
+/**
+ * An answer takes a turn of the serving thread, so a merge that asked after each step would be slowest when it is needed most. A flush
+ * always asks, since the read caches are corrected between its steps.
+ */
+const HURRIED_MERGE_STEPS = 64;
 const UNUSED_MS = 30_000;
 const YOUNG_GENERATION_MIB = 12;
 
@@ -29,8 +34,8 @@ export interface SharedTables {
 
 type Order = { readonly flush: FlushJob; readonly tables: SharedTables } | { readonly merge: MergeJob };
 
-/** Jobs are told apart by their numbers. After each of its steps, a job waits for `goesOn`. */
-export type ToWorker = { readonly job: number } & (Order | { readonly goesOn: boolean });
+/** Jobs are told apart by their numbers. After its first step, a job waits to hear how many `steps` it may take; 0 ends it. */
+export type ToWorker = { readonly job: number } & (Order | { readonly steps: number });
 
 export interface JobFailure {
   readonly message: string;
@@ -167,12 +172,13 @@ class RunningThread {
   async run(job: number, order: Order, rests: Rests): Promise<StoredFile[]> {
     let done = 0;
     let answer = await this.answerOf(job, order);
-    for (; 'entries' in answer; answer = await this.answerOf(job, { goesOn: true })) {
-      await rests.afterWriting(answer.entries - done).catch(async (error: unknown) => {
-        await this.answerOf(job, { goesOn: false });
+    while ('entries' in answer) {
+      const mayRest = await rests.afterWriting(answer.entries - done).catch(async (error: unknown) => {
+        await this.answerOf(job, { steps: 0 });
         throw error;
       });
       done = answer.entries;
+      answer = await this.answerOf(job, { steps: 'merge' in order && !mayRest ? HURRIED_MERGE_STEPS : 1 });
     }
     if ('files' in answer) return answer.files;
     const { message, code, damage } = answer.failure;
@@ -180,7 +186,7 @@ class RunningThread {
     throw Object.assign(new Error(message), { code });
   }
 
-  answerOf(job: number, message?: Order | { readonly goesOn: boolean }): Promise<Answer> {
+  answerOf(job: number, message?: Order | { readonly steps: number }): Promise<Answer> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
       this.#waiting.set(job, { resolve, reject });

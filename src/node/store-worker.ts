@@ -1,4 +1,5 @@
 /** The store thread (store-thread.ts). A flush and a merge take turns on it, step by step. */
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { StoreDamagedError } from '../storage/errors.ts';
 import { ascending } from '../storage/lsm/changes.ts';
@@ -12,15 +13,20 @@ import type { FromWorker, JobFailure, SharedTables, ToWorker } from './store-thr
 
 const port = parentPort as MessagePort;
 const disk = new RealDisk();
-const paused = new Map<number, (goesOn: boolean) => void>();
+const paused = new Map<number, (steps: number) => void>();
 const say = (message: FromWorker): void => port.postMessage(message);
 
 function pauseOf(job: number): Pause {
-  return (entries) =>
-    new Promise((resolve, reject) => {
-      paused.set(job, (goesOn) => (goesOn ? resolve() : reject(new Error('the job was ended'))));
+  let steps = 1;
+  return async (entries) => {
+    steps -= 1;
+    if (steps > 0) return nextTurn();
+    steps = await new Promise((resolve) => {
+      paused.set(job, resolve);
       say({ job, entries });
     });
+    if (steps === 0) throw new Error('the job was ended');
+  };
 }
 
 function changesOf({ deleted }: FlushJob, { memory, places }: SharedTables): TableChanges {
@@ -38,8 +44,8 @@ function failureOf(error: Error): JobFailure {
 
 port.on('message', (message: ToWorker) => {
   const { job } = message;
-  if ('goesOn' in message) {
-    paused.get(job)?.(message.goesOn);
+  if ('steps' in message) {
+    paused.get(job)?.(message.steps);
     paused.delete(job);
     return;
   }

@@ -2,11 +2,15 @@
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { openLsmStore } from '../../src/node/open-lsm-store.ts';
+import { RealDisk } from '../../src/node/real-disk.ts';
+import { StoreThread } from '../../src/node/store-thread.ts';
+import { LocalRunner } from '../../src/storage/lsm/local-runner.ts';
 import type { LsmStore } from '../../src/storage/lsm/lsm-store.ts';
-import type { MayRest } from '../../src/storage/ordered-store.ts';
+import { type MayRest, storeChange } from '../../src/storage/ordered-store.ts';
 import { FlushSet } from '../../src/storage/overlay/flush-set.ts';
 import { Overlay } from '../../src/storage/overlay/overlay.ts';
 import { StoreThreadCode } from '../../src/storage/thread/thread-code.ts';
@@ -114,9 +118,25 @@ test('the caller writes when the thread cannot start', async () => {
 });
 
 test('when the thread dies, the write fails and nothing of it is stored', async () => {
-  await open(workerWith('if (order.goesOn) process.exit(3)'));
+  await open(workerWith('if (order.steps) process.exit(3)'));
   await expect(flush('first')).rejects.toThrow(/writing the store .* failed: the store thread has ended: exit code 3/);
   await store.close();
   await open();
   expect([store.count('sp', 'sq'), readdirSync(join(root, 'store'))]).toEqual([0, ['manifest']]);
+});
+
+test('a merge that may not rest seldom waits for the serving thread', async () => {
+  await open();
+  const entries = Array.from({ length: 50_000 }, (_, at) => storeChange(key(0, 0, at), Buffer.of(1)));
+  await store.write([], entries, []);
+  await store.close();
+  const inputs = store.stripes.map((stripe) => ({ ...stripe, isFull: true }));
+  const thread = new StoreThread(new StoreThreadCode(WORKER), new LocalRunner(new RealDisk(), nextTurn));
+  onTestFinished(() => thread.close());
+  const questionsOf = async (number: number, mayRest: boolean): Promise<number> => {
+    const asked = vi.fn(() => mayRest);
+    await thread.merge({ ...SIZES, folder: join(root, 'store'), number, inputs }, asked);
+    return asked.mock.calls.length;
+  };
+  expect([await questionsOf(100, true), await questionsOf(101, false)]).toEqual([24, 1]);
 });

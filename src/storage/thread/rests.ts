@@ -26,12 +26,15 @@ export class Rests {
     this.#resume();
   }
 
-  async afterWriting(changes: number): Promise<void> {
+  /** Resolves with whether it was allowed to rest. */
+  async afterWriting(changes: number): Promise<boolean> {
     this.#written += changes;
     const busy = Math.min(1, 2 * performance.eventLoopUtilization(this.#load).utilization);
     const rest_ms = Math.min(REST_MS_MAX, (performance.now() - this.#since_ms) * REST_FACTOR * busy);
-    if (this.#mayRest?.(this.#written) && rest_ms >= 1) await sleep(rest_ms);
+    const mayRest = this.#mayRest?.(this.#written) === true;
+    if (mayRest && rest_ms >= 1) await sleep(rest_ms);
     this.#resume();
+    return mayRest;
   }
 
   #resume(): void {
