@@ -3,6 +3,7 @@
  * every protocol. A bug is never one of these, it is an assertion (`assert.ts`); what a client did wrong inside a
  * protocol (a wrong arity, a wrong type) is that door's own reply.
  */
+import { constants } from 'node:os';
 import { formatAddress } from './network.ts';
 
 export interface ErrorKind {
@@ -194,11 +195,14 @@ export function describeError(error: unknown): { code: ErrorCode; text: string; 
 
 /** LMDB gives the system's number; these are the same on every Unix. */
 const ERRNO_BY_NUMBER: Readonly<Record<number, string>> = { 5: 'EIO', 28: 'ENOSPC' };
+/** The code of an exceeded quota, for which Node.js has no name. */
+export const UNNAMED_EDQUOT = `Unknown system error -${constants.errno.EDQUOT}`;
 
 /** The system's error code (EADDRINUSE, ENOSPC ...), or an empty string. */
 export function errnoOf(error: unknown): string {
   if (!(error instanceof Error) || !('code' in error)) return '';
   if (typeof error.code === 'number') return ERRNO_BY_NUMBER[error.code] ?? '';
+  if (error.code === UNNAMED_EDQUOT) return 'EDQUOT';
   return typeof error.code === 'string' ? error.code : '';
 }
 

@@ -2,6 +2,7 @@
  * The operating errors of the storage layer. None of them is a bug of ours: a disk filled up, failed or gave back other
  * bytes than were written. The host decides what follows (end the process, rebuild the node's replicas from peers).
  */
+import { UNNAMED_EDQUOT } from '../base/errors.ts';
 
 /** Bytes are not what was written: a checksum, a length or a number in them is impossible. */
 export class DamagedError extends Error {
@@ -107,7 +108,7 @@ export class WalWriteError extends Error {
 
 export function isDiskFull(error: unknown): boolean {
   const code = (error as { code?: unknown } | null)?.code;
-  return code === 'ENOSPC' || code === 'EDQUOT';
+  return code === 'ENOSPC' || code === 'EDQUOT' || code === UNNAMED_EDQUOT;
 }
 
 /** What has failed so may be tried again. A node that stops leaves that to its next start. */
