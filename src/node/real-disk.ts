@@ -159,9 +159,11 @@ async function writeSynced(path: string, flags: string, pieces: readonly Uint8Ar
       if (left.length > 0) await promisify(fs.fdatasync)(descriptor);
     }
     await promisify(fs.fsync)(descriptor);
-  } finally {
-    fs.closeSync(descriptor);
+  } catch (error) {
+    await promisify(fs.close)(descriptor);
+    throw error;
   }
+  fs.closeSync(descriptor);
 }
 
 const readLater = promisify(fs.read);

@@ -166,7 +166,7 @@ export class Merger {
     );
   }
 
-  /** Ends the merge under way at its next step. */
+  /** Ends the merge under way when it next asks whether to go on. */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await this.#turn;
