@@ -215,6 +215,14 @@ describe('a move', () => {
     expect(model.settle()).toMatchObject({ copies: 0, replicas: [2, 2, 2, 0] });
   });
 
+  it('to a node that is down is called off before one to a node that is well, which may vote already', () => {
+    begin('abcaa');
+    model.put(onNodes(model.tablet(), [1, 4, 5]));
+    given(down(2, 5));
+    model.step();
+    expect(nodesOf(model.tablet())).toEqual([1, 4, 3]);
+  });
+
   it('that was called off does not pass for a source, which would need no room', () => {
     begin('aaaaa');
     model.remove(3);

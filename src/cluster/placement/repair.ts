@@ -53,7 +53,9 @@ function places(tablet: TabletRecord): number {
 function callOff(draft: Draft, before: TabletRecord): TabletRecord {
   let tablet = before;
   let sources = recallable(before).filter((source) => !draft.siteOf(nodeOf(source)).isLost);
-  for (const copy of incoming(before)) {
+  // The sources go first to copies that cannot get on. One on a node that is well may be a voter already.
+  const copies = incoming(before).sort((a, b) => Number(isWell(draft, a)) - Number(isWell(draft, b)));
+  for (const copy of copies) {
     const better = isPinned(draft.state, tablet) ? undefined : betterSource(draft, tablet, copy, sources);
     if (better === undefined && !isHopeless(draft, tablet, draft.siteOf(nodeOf(copy)))) continue;
     const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
