@@ -10,5 +10,5 @@ test.skipIf(process.platform === 'win32').each([
   ['EIO', false],
 ] as const)('%s, under the name that Node.js gives it, is a full disk: %s', (name, isFull) => {
   const error = Object.assign(new Error(name), { code: getSystemErrorName(-constants.errno[name]) });
-  expect([isDiskFull(error), folderError(error, '/data').code === 'DISK_FULL']).toEqual([isFull, isFull]);
+  expect([isDiskFull(error), /is full/.test(String(folderError(error, '/data')))]).toEqual([isFull, isFull]);
 });
