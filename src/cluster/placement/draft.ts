@@ -1,7 +1,8 @@
 /** A plan while it is made: the records that change, the tablets that wait, and the nodes as they are after those changes. */
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { canDoWithout } from '../metadata/membership-changes.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
-import { awaitingNodes, nodesOf } from '../metadata/tablet-record.ts';
+import { awaitingNodes, incoming, isConfirmed, nodesOf } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { type Conditions, sitesOf } from './conditions.ts';
 import { Loads, type Urgency } from './loads.ts';
@@ -28,6 +29,8 @@ export class Draft {
   readonly staying: readonly Site[];
   readonly #sites: ReadonlyMap<NodeId, Site>;
   readonly #best: Survival[] = [];
+  /** The nodes of the copies that may never end, because their tablets may lack a majority. */
+  readonly #stalled: readonly NodeId[];
 
   constructor(state: Metadata, conditions: Conditions) {
     this.state = state;
@@ -35,6 +38,9 @@ export class Draft {
     this.loads = new Loads(state, conditions.sizes, conditions.reserve_bytes);
     this.#sites = sitesOf(state, conditions);
     this.staying = [...this.#sites.values()].filter(({ isLeaving }) => !isLeaving);
+    this.#stalled = [...state.tablets.values()]
+      .filter((tablet) => !isConfirmed(tablet) && !canDoWithout(tablet, (node) => !conditions.isAlive(node)))
+      .flatMap((tablet) => incoming(tablet).map(nodeOf));
   }
 
   /** A record may still name a removed node as one that awaits a replica. */
@@ -75,7 +81,7 @@ export class Draft {
   }
 
   isBusy(node: NodeId): boolean {
-    return this.loads.incoming(node) >= INCOMING_MAX;
+    return this.loads.incoming(node) - this.#stalled.filter((each) => each === node).length >= INCOMING_MAX;
   }
 
   change(before: TabletRecord, after: TabletRecord): void {

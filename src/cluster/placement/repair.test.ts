@@ -179,6 +179,16 @@ describe('a move', () => {
     expect(model.tablet().replicas).toEqual([1, 2, 3].map((node) => replicaId(node, 1)));
   });
 
+  it('whose source and target have both died is healed, although the group may wait for that source', () => {
+    begin('aaaaaaa');
+    model.put(onNodes(model.tablet(), [1, 2, 4]));
+    given(gone(3, 4));
+    model.step();
+    given(lost(3, 4));
+    model.step();
+    expect(nodesOf(model.tablet())).toEqual([1, 2, 5]);
+  });
+
   it('never goes back to a source that has lost its data meanwhile', () => {
     loseNode(3, 2);
     model.remove(4);
@@ -254,6 +264,18 @@ describe('healing', () => {
     model = new Model('abcabc', 6);
     given(lost(3, 6));
     expect(model.plan()).toMatchObject({ changes: [], waits: Array(12).fill({ cause: 'many-down' }) });
+  });
+
+  it('does not wait behind the copies of tablets that have no majority', () => {
+    model = new Model('aaaaaaa', 3, 3);
+    for (const id of [0, 1]) {
+      model.place(id, [1, 3, 4]);
+      model.put(onNodes(model.tablet(id), [1, 3, 5]));
+    }
+    model.place(2, [1, 2, 3]);
+    given({ ...lost(3, 4), isFit: (node) => node === 5 });
+    model.step();
+    expect(nodesOf(model.tablet(2))).toEqual([1, 2, 5]);
   });
 
   it('does not count dead nodes that it has replaced', () => {

@@ -139,7 +139,7 @@ function complete(draft: Draft, tablet: TabletRecord, promised: number, wanted: 
     return tablet;
   }
   // Without a majority nothing can be copied, and the nodes that return still have their replicas.
-  if (!isAsked && !canDoWithout(tablet, (node) => !draft.conditions.isAlive(node))) return tablet;
+  if (!isAsked && !mayHaveMajority(draft, tablet)) return tablet;
   const urgency = isAsked ? 'needed' : 'optional';
   const takers = draft.candidates(tablet, urgency);
   const candidates = [...sources.map((source) => draft.siteOf(nodeOf(source))), ...takers];
@@ -156,6 +156,13 @@ function complete(draft: Draft, tablet: TabletRecord, promised: number, wanted: 
     tablet,
     chosen.map(({ id }) => id),
   );
+}
+
+/** `confirmed` also has the copies that were called off, which may or may not vote. */
+function mayHaveMajority({ conditions }: Draft, tablet: TabletRecord): boolean {
+  const { replicas, confirmed } = tablet;
+  const living = replicas.filter((replica) => confirmed.includes(replica) && conditions.isAlive(nodeOf(replica)));
+  return 2 * living.length > replicas.length || canDoWithout(tablet, (node) => !conditions.isAlive(node));
 }
 
 function noteWait(draft: Draft, tablet: TabletRecord, urgency: Urgency): void {
