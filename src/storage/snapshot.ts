@@ -14,6 +14,7 @@
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
+import { viewOf } from '../base/view-of.ts';
 import { DamagedError } from './errors.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
 import type { Overlay } from './overlay/overlay.ts';
@@ -167,9 +168,10 @@ export function encodeSnapshotChunk(
   return chunk;
 }
 
-/** Throws `DamagedError`. Values are copies, so that an entry that is kept does not keep the chunk. */
+/** Throws `DamagedError`. Values are parts of `data`. */
 export function decodeSnapshotChunk(data: Uint8Array): SnapshotChunk {
-  const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  const { buffer, byteOffset } = data;
+  const bytes = viewOf(buffer, byteOffset, data.byteLength);
   if (bytes.length < HEADER_BYTES) damaged('too short');
   if (crc32(bytes.subarray(4)) !== bytes.readUInt32LE(0)) damaged('wrong checksum');
   if (bytes[4] !== SNAPSHOT_CHUNK_VERSION) damaged('unknown version');
@@ -189,7 +191,7 @@ export function decodeSnapshotChunk(data: Uint8Array): SnapshotChunk {
     cursor.at += keyLength;
     const length = getVarint(bytes, cursor, end);
     if (length < 0 || length > end - cursor.at) damaged('cut off in a value');
-    entries.push([key, Buffer.from(bytes.subarray(cursor.at, cursor.at + length))]);
+    entries.push([key, viewOf(buffer, byteOffset + cursor.at, length)]);
     cursor.at += length;
   }
   if (cursor.at !== end) damaged('bytes are left over');

@@ -176,9 +176,11 @@ export class TabletHost {
       this.#rules.judge();
       events.roomChanged?.();
     };
-    this.#fit = new SnapshotFit({ ...options, isFull, roomBytes: () => this.#room.roomBytes, changed });
+    const roomBytes = (): number => this.#room.roomBytes;
+    this.#fit = new SnapshotFit({ ...options, isFull, roomBytes, changed });
     this.#snapshots = new SnapshotTraffic({
       sweeper,
+      roomBytes,
       fit: this.#fit,
       // Only the metadata tells a full node which replicas it may remove.
       hasRoom: ({ id }) => !isFull() || (options.isWaitedFor(id) && this.#room.takes(1, Leaves.metadata)),

@@ -62,6 +62,10 @@ export class Generation implements WriteBatchPlaces {
     this.#set(this.#obtain(written.ofBytes(data, keyFrom, keyTo)), isPut ? data : null, from, to);
   }
 
+  put(key: ByteKey, value: Buffer): void {
+    this.#set(this.#obtain(written.of(key)), value, 0, value.length);
+  }
+
   /** Takes in the generation after it. */
   absorb(newer: Generation): void {
     for (const { lo, hi } of newer.ranges?.toArray() ?? []) this.range(lo, hi);

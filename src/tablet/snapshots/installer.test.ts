@@ -3,18 +3,20 @@ import { silentLogger } from '../../base/log.ts';
 import { StoreFullError, StoreWriteError } from '../../storage/errors.ts';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../storage/overlay/overlay.ts';
+import { TableChanges } from '../../storage/overlay/table-changes.ts';
 import { encodeSnapshotChunk, SnapshotReader } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import { StoreQueue } from '../flush/store-queue.ts';
 import { RoomWaits } from '../room/room-waits.ts';
 import { SnapshotInstaller } from './installer.ts';
 
-function installer(store: MemoryStore, queue: StoreQueue, failed = vi.fn()): SnapshotInstaller {
+function installer(store: MemoryStore, queue: StoreQueue, failed = vi.fn(), roomBytes = Infinity): SnapshotInstaller {
   return new SnapshotInstaller({
     store,
     queue,
     emptied: Promise.resolve(),
     usesReserve: false,
+    roomBytes: () => roomBytes,
     metaKey: 'meta',
     metaWhenInstalled: () => Buffer.from('applied 16'),
     done: () => undefined,
@@ -61,16 +63,23 @@ test('a store that cannot be written ends the node, and a full one only the snap
   expect(failed.mock.calls).toEqual([[broken]]);
 });
 
-test('sorted files get the chunks in few writes of bounded size', async () => {
-  const store = Object.assign(new MemoryStore(), { deletesRanges: true });
-  const write = vi.spyOn(store, 'write');
-  const sink = installer(store, new StoreQueue(new RoomWaits()));
-  const value = Buffer.alloc(256 * 1024);
-  const totals = { entries: 100, bytes: 100 * (4 + value.length) };
-  for (let number = 0; number < totals.entries; number += 1) {
-    const chunk = encodeSnapshotChunk(number, 1, [[`a${100 + number}`, value]], number === 99 ? totals : null);
-    expect(await new Promise((resolve) => sink.chunk(chunk, resolve))).toBeUndefined();
-  }
-  expect(await new Promise((resolve) => sink.end(resolve))).toBe(true);
-  expect(write.mock.calls.map(([, entries]) => [...entries].length)).toEqual([64, 36, 0]);
-});
+test.each([
+  [Infinity, [64, 36, 0]],
+  [64, [32, 32, 32, 4, 0]],
+])(
+  'with %d MiB of room, sorted files get the chunks in tables of %j, which the store thread can take',
+  async (room, counts) => {
+    const store = Object.assign(new MemoryStore(), { deletesRanges: true });
+    const write = vi.spyOn(store, 'write');
+    const sink = installer(store, new StoreQueue(new RoomWaits()), vi.fn(), room * 2 ** 20);
+    const value = Buffer.alloc(256 * 1024);
+    const totals = { entries: 100, bytes: 100 * (4 + value.length) };
+    for (let number = 0; number < totals.entries; number += 1) {
+      const chunk = encodeSnapshotChunk(number, 1, [[`a${100 + number}`, value]], number === 99 ? totals : null);
+      expect(await new Promise((resolve) => sink.chunk(chunk, resolve))).toBeUndefined();
+    }
+    expect(await new Promise((resolve) => sink.end(resolve))).toBe(true);
+    expect(write.mock.calls.map(([, entries]) => [...entries].length)).toEqual(counts);
+    expect(write.mock.calls[0]?.[1]).toBeInstanceOf(TableChanges);
+  },
+);

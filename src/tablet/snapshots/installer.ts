@@ -12,19 +12,19 @@ import { assert } from '../../base/assert.ts';
 import type { Logger } from '../../base/log.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { isNoRoom, StoreWriteError } from '../../storage/errors.ts';
-import { type ByteKey, type OrderedStore, storeChange } from '../../storage/ordered-store.ts';
+import type { ByteKey, OrderedStore } from '../../storage/ordered-store.ts';
+import { Generation } from '../../storage/overlay/generation.ts';
+import { TableChanges } from '../../storage/overlay/table-changes.ts';
 import { SnapshotReceiver } from '../../storage/snapshot.ts';
 import type { StoreQueue } from '../flush/store-queue.ts';
 import type { SnapshotSink } from '../peers/peer-link.ts';
 
 /** A transaction needs room for a few pages with each change, and the reserve is small. */
 const RESERVE_ENTRIES_MAX = 16;
-/** Each write to sorted files makes a run and a manifest, so chunks are gathered until they take so much memory. */
+/** Each write to sorted files makes a run and a manifest, so chunks are gathered up to this size. */
 const GATHERED_BYTES = threshold('tablet.snapshot-write-bytes', 16 * 1024 * 1024, 256);
-/** The objects of an entry, about. */
-const ENTRY_MEMORY_BYTES = 200;
-
-type Entry = readonly [ByteKey, Uint8Array];
+/** The store wants room for a write as it is before compression, and several snapshots arrive at once. */
+const ROOM_PART = 1 / 8;
 
 export type InstallEnding = 'complete' | 'broken' | 'noRoom';
 
@@ -35,6 +35,7 @@ export interface SnapshotInstallerOptions {
   readonly emptied: Promise<void>;
   /** What finds no room otherwise is written into the store's reserve. */
   readonly usesReserve: boolean;
+  readonly roomBytes: () => number;
   readonly metaKey: ByteKey;
   /** `consistentIndex`: the newest state that a chunk shows. */
   readonly metaWhenInstalled: (consistentIndex: number) => Uint8Array;
@@ -50,8 +51,7 @@ export class SnapshotInstaller implements SnapshotSink {
   readonly #receiver = new SnapshotReceiver();
   #consistentIndex = 0;
   #over = false;
-  #gathered: Entry[] = [];
-  #gatheredBytes = 0;
+  #gathered = new Generation();
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
@@ -82,7 +82,7 @@ export class SnapshotInstaller implements SnapshotSink {
       finished(false);
       return;
     }
-    assert(this.#gathered.length === 0, 'the last chunk takes all others with it into the store');
+    assert(this.#gathered.table.size === 0, 'the last chunk takes all others with it into the store');
     const { queue, store, metaKey, metaWhenInstalled } = this.#options;
     queue
       .run(() => store.write([], [], [[metaKey, metaWhenInstalled(this.#consistentIndex)]]))
@@ -107,23 +107,23 @@ export class SnapshotInstaller implements SnapshotSink {
     if (this.#over) return;
     const decoded = this.#receiver.accept(chunk);
     this.#consistentIndex = Math.max(this.#consistentIndex, decoded.appliedIndex);
-    for (const entry of decoded.entries) this.#gathered.push(entry);
-    this.#gatheredBytes += chunk.length + decoded.entries.length * ENTRY_MEMORY_BYTES;
-    if (this.#options.store.deletesRanges && !decoded.last && this.#gatheredBytes < GATHERED_BYTES.value) return;
-    const entries = this.#gathered;
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
+    const gathered = this.#gathered;
+    for (const [key, value] of decoded.entries) gathered.put(key, value);
+    const bytes_max = Math.min(GATHERED_BYTES.value, ROOM_PART * this.#options.roomBytes());
+    if (this.#options.store.deletesRanges && !decoded.last && gathered.table.copyBytes < bytes_max) return;
+    this.#gathered = new Generation();
     // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
-    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(entries)));
+    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(new TableChanges([gathered]))));
   }
 
-  async #store(entries: readonly Entry[]): Promise<void> {
+  async #store(changes: TableChanges): Promise<void> {
     const { store, usesReserve } = this.#options;
-    const changes = entries.map(([key, value]) => storeChange(key, value));
     try {
-      await store.write([], changes, [], true);
+      // LMDB gets one chunk at a time, which is not worth handing to its thread.
+      await store.write([], store.deletesRanges ? changes : [...changes], [], true);
     } catch (error) {
       if (!usesReserve || !isNoRoom(error)) throw error;
+      const entries = Array.from(changes, ({ key, source }) => [key, source] as const);
       const step = store.deletesRanges ? entries.length : RESERVE_ENTRIES_MAX;
       for (let at = 0; at < entries.length; at += step) await store.write([], [], entries.slice(at, at + step));
     }

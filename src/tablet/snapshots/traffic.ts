@@ -41,6 +41,7 @@ export interface SnapshotTrafficOptions {
   /** Whether the replica takes a snapshot of any size. */
   readonly hasRoom: (tablet: Tablet) => boolean;
   readonly isWaitedFor: (tablet: number) => boolean;
+  readonly roomBytes: () => number;
   readonly senders: SnapshotSender;
   readonly support: SupportSource;
   readonly events: TabletHostEvents;
@@ -124,6 +125,7 @@ export class SnapshotTraffic {
       queue,
       emptied: sweeper.empty(tablet, snapshot.index),
       usesReserve: this.#options.isWaitedFor(tablet.id),
+      roomBytes: this.#options.roomBytes,
       metaKey: metaKey(tablet.id),
       metaWhenInstalled: (consistentIndex) =>
         encodeTabletMeta({
