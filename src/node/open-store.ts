@@ -16,7 +16,7 @@ import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';
 import { VersionedStore } from '../storage/migration/versioned-store.ts';
-import { volumeOf, volumeSpace } from '../storage/volume-space.ts';
+import { volumeOf } from '../storage/volume-space.ts';
 import { reserveOf, UNLIMITED } from '../tablet/room/ledger.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -30,11 +30,9 @@ const SORTED_FILES_VERSION = ClusterVersion.v0_5;
 /** For the small files that a start replaces. */
 const START_BYTES = 1024 * 1024;
 
-/** On a volume without a free byte, the store's reserve gives some. If that fails, the start says what it lacks. */
+/** On a full volume or past a quota, the store's reserve gives some room. If that fails, the start says what it lacks. */
 export async function makeRoomToStart(dataFolder: string): Promise<void> {
-  const { free_bytes = START_BYTES } = (await volumeSpace(dataFolder).catch(() => null)) ?? {};
-  if (free_bytes < START_BYTES)
-    await giveUpReserve(new RealDisk(), join(dataFolder, 'store'), START_BYTES - free_bytes).catch(() => undefined);
+  await giveUpReserve(new RealDisk(), join(dataFolder, 'store'), START_BYTES).catch(() => undefined);
 }
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {

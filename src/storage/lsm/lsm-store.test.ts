@@ -330,6 +330,17 @@ describe('disk space', () => {
     expect(scanned(rig.store)).toEqual(sorted(rig.expected));
   });
 
+  test('so do those of four snapshots that take turns, and compress to a third of a file', async () => {
+    const rig = await new StoreRig(SIZES).open();
+    for (const write of numbers(0, 12)) {
+      const first = 1_000 * (write % 4) + 100 * Math.floor(write / 4);
+      await rig.write({ entries: puts(numbers(first, first + 100)) });
+    }
+    await rig.quiet();
+    expect([rig.store.merges, rig.store.stripes.length]).toEqual([0, 12]);
+    expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+  });
+
   test('a compaction that only has to cut a stripe ends well', async () => {
     const rig = await loaded(10);
     let compacted: Promise<void> | undefined;
@@ -413,11 +424,14 @@ describe('a disk without a free byte', () => {
     expect(rig.disk.freeBytes).toBeGreaterThan(250_000);
   });
 
-  test('a start gets as much of the reserve as it asks for', async () => {
+  test('a start gets as much of the reserve as it lacks', async () => {
     const rig = await filled(3_000);
     await rig.store.close();
     await giveUpReserve(rig.disk, FOLDER, 5_000);
-    expect([rig.disk.freeBytes >= 5_000, rig.reserveBytes > SIZES.fileBytes]).toEqual([true, true]);
+    const { reserveBytes } = rig;
+    expect([rig.disk.freeBytes >= 5_000, reserveBytes > SIZES.fileBytes]).toEqual([true, true]);
+    await giveUpReserve(rig.disk, FOLDER, 5_000);
+    expect(rig.reserveBytes).toBe(reserveBytes);
   });
 
   test('puts do not take the reserve, and it is whole again after a removal', async () => {

@@ -19,10 +19,8 @@ import type { StoreState } from './store-state.ts';
 const HURRY_DEPTH = 1.5;
 const SLOW_DEPTH = 2;
 const STALL_DEPTH = 3;
-/** Neighbours that hold less than this part of a file become one stripe. */
-const JOINED_PART = 1 / 4;
-/** Runs of this part of a file get stripes of their own, where they do not overlap. */
-const CUT_PART = 1 / 2;
+/** Runs of this part of a file get stripes of their own, where they do not overlap. Neighbours that hold less become one stripe. */
+const STRIPE_PART_MIN = 1 / 4;
 /** With less room than an eighth of the store, within so many files, garbage does not wait until its stripe is quiet. */
 const PRESSED_PART = 1 / 8;
 const PRESSED_FILES = { min: 8, max: 64 };
@@ -180,12 +178,9 @@ export class Merger {
     this.#isStale = false;
     if (!isOver()) await reserve.adjust();
     const room = await reserve.room();
+    const leastBytes = STRIPE_PART_MIN * sizes.fileBytes;
     await state.moveBounds((stripes) =>
-      withJoined(
-        withCuts(stripes, CUT_PART * sizes.fileBytes),
-        JOINED_PART * sizes.fileBytes,
-        SLOW_DEPTH * sizes.runsMax,
-      ),
+      withJoined(withCuts(stripes, leastBytes), leastBytes, SLOW_DEPTH * sizes.runsMax),
     );
     const inputs = isOver() ? [] : planMerge(state.stripes, this.#facts(room));
     const hasMerged = inputs.length > 0 && (await this.#merge(inputs, room));

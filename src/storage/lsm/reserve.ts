@@ -180,14 +180,27 @@ export class Reserve {
   }
 }
 
-/** Before the store is opened: removes pieces until `bytes` more are free. Deletions may have taken the last room, and a start needs some. */
+/** Before the store is opened: removes pieces until `bytes` can be written. Deletions may have taken the last room, and a start needs some. */
 export async function giveUpReserve(disk: Disk, folder: string, bytes: number): Promise<void> {
-  let left = bytes;
   for (const name of await disk.list(folder)) {
-    const match = PIECE_NAME.exec(name);
-    if (match === null || left <= 0) continue;
+    if (!PIECE_NAME.test(name)) continue;
+    if (await hasRoom(disk, folder, bytes)) return;
     await disk.remove(`${folder}/${name}`);
-    left -= Number(match[2]);
+  }
+}
+
+/** It is tried, since the free space says nothing of a quota. What a crash leaves of that counts as a piece. */
+async function hasRoom(disk: Disk, folder: string, bytes: number): Promise<boolean> {
+  const path = `${folder}/0-${bytes}.reserve`;
+  await disk.remove(path);
+  try {
+    await disk.writeFile(path, noiseOf(bytes));
+    return true;
+  } catch (error) {
+    if (!isDiskFull(error)) throw error;
+    return false;
+  } finally {
+    await disk.remove(path);
   }
 }
 
