@@ -6,6 +6,7 @@ import type { Disk } from '../../base/disk.ts';
 import { viewOf } from '../../base/view-of.ts';
 import { type ByteKey, common, type KeyRange, type MayRest, type StoreChange } from '../ordered-store.ts';
 import { COMPRESSED_BYTES_MAX } from './block.ts';
+import { BufferedFile } from './buffered-file.ts';
 import { FileBuilder } from './file-builder.ts';
 import { clipped, setOf } from './key-ranges.ts';
 import { type MergeInput, RECORDS_FIRST, type StoredFile, weightOf } from './layout.ts';
@@ -16,7 +17,7 @@ import { OpenFiles } from './open-files.ts';
 const STEP_BYTES = 512 * 1024;
 /** An entry costs about as much as so many bytes of its value. */
 const ENTRY_COST_BYTES = 256;
-const MERGE_DESCRIPTORS_MAX = 8;
+const MERGE_DESCRIPTORS_MAX = 16;
 
 export interface Job {
   readonly folder: string;
@@ -71,7 +72,12 @@ export async function runFlush(
 /** Rejects with `StoreDamagedError` when an input is damaged where nothing hides it. */
 export async function runMerge(disk: Disk, job: MergeJob, pause: Pause): Promise<StoredFile[]> {
   const { folder, inputs } = job;
-  const files = new OpenFiles({ disk, folder, indexBytesMax: job.fileBytes, descriptorsMax: MERGE_DESCRIPTORS_MAX });
+  const files = new OpenFiles({
+    disk: { openToRead: (path) => new BufferedFile(disk.openToRead(path)) },
+    folder,
+    indexBytesMax: job.fileBytes,
+    descriptorsMax: MERGE_DESCRIPTORS_MAX,
+  });
   const output = new Output(disk, job, pause);
   try {
     for (const input of inputs) await mergeInput(files, input, output, job.fileBytes);
