@@ -38,7 +38,7 @@ export type Visitor = (key: ByteKey, value: Buffer) => boolean;
 
 /** Finds keys without reading values, damaged ones included. */
 export interface KeyFinder {
-  /** The first key with lo <= key < hi. It may be one that was deleted a short while ago, or the first that damage hides. */
+  /** The first key with lo <= key < hi. It may be one that was deleted and still takes room, or the first that damage hides. */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined;
 }
 

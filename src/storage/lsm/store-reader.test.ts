@@ -143,3 +143,10 @@ test('a merge gathers the ranges of its runs in order, so that none is moved for
   expect(calls.length).toBeGreaterThan(1_000);
   expect(calls.filter(([lo], at) => contexts[at] === contexts[at - 1] && lo < (calls[at - 1]?.[0] ?? ''))).toEqual([]);
 });
+
+test('the search for a first key passes many deletions in pieces', async () => {
+  const rig = await filled(20_000);
+  await rig.write({ entries: Array.from({ length: 3_000 }, (_, number): Change => [key(number), null]) });
+  expect([0, 1, 2].map(() => rig.store.firstKey('', ALL.hi))).toEqual([key(1_024), expect.any(String), key(3_000)]);
+  expect(scanned(rig.store, ALL, false, 1)).toEqual([[key(3_000), 'value']]);
+});

@@ -17,6 +17,8 @@ const REMEMBERED_MIN = threshold('storage.remembered-deletions', 32, 2);
 const MERGED_MIN = threshold('storage.merged-deletions', 20_000, 4);
 /** Passing a deleted range takes about as long as passing so many deletions. */
 const GAP_COST = 16;
+/** `firstKey` passes so many deletions of a stripe, about a millisecond's work, and takes the next one for a key. */
+const FIRST_KEY_PASSED_MAX = 1_024;
 
 /** `entry` has the value, for who wants it. Returns false to end the walk. */
 export type EntryVisitor = (key: ByteKey, entry: Pick<MergedRuns, 'value' | 'skip'>) => boolean;
@@ -62,11 +64,12 @@ export class StoreReader implements KeyWalker {
     return undefined;
   }
 
-  walk(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: EntryVisitor): void {
+  /** A deletion that follows `passedMax` others in a row is visited like a key. */
+  walk(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: EntryVisitor, passedMax = SKIPPED_MAX): void {
     if (lo >= hi) return;
     this.#walks += 1;
     try {
-      this.#walk(lo, hi, reverse, visit);
+      this.#walk(lo, hi, reverse, visit, passedMax);
     } finally {
       this.#walks -= 1;
       // Not under the cursors of an outer walk: some would pass over the stretch, and others not.
@@ -75,7 +78,7 @@ export class StoreReader implements KeyWalker {
     }
   }
 
-  #walk(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: EntryVisitor): void {
+  #walk(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: EntryVisitor, passedMax: number): void {
     const { stripes } = this.#state;
     const range = { lo, hi };
     const hasRecords = hi > RECORDS_FIRST;
@@ -83,7 +86,7 @@ export class StoreReader implements KeyWalker {
     let place = Math.min(firstAfter(stripes, reverse ? hi : lo), stripes.length - 1);
     for (let stripe = stripes[place]; stripe !== undefined; stripe = stripes[place]) {
       const within = common(stripe, range);
-      if (within !== null && !this.#walkStripe(stripe, within, reverse, visit)) return;
+      if (within !== null && !this.#walkStripe(stripe, within, reverse, visit, passedMax)) return;
       if (reverse ? stripe.lo <= lo : stripe.hi >= hi) break;
       place += reverse ? -1 : 1;
     }
@@ -114,14 +117,15 @@ export class StoreReader implements KeyWalker {
     return found;
   }
 
-  /** Where keys cannot be read, the first of those that there may be. */
+  /** Where keys cannot be read, or many are deleted, the first of those that there may be. */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     let first: ByteKey | undefined;
+    const take = (key: ByteKey): boolean => {
+      first = key;
+      return false;
+    };
     try {
-      this.walk(lo, hi, false, (key) => {
-        first = key;
-        return false;
-      });
+      this.walk(lo, hi, false, take, FIRST_KEY_PASSED_MAX);
       return first;
     } catch (error) {
       if (!(error instanceof StoreDamagedError)) throw error;
@@ -130,13 +134,13 @@ export class StoreReader implements KeyWalker {
     }
   }
 
-  #walkStripe(stripe: Stripe, range: KeyRange, reverse: boolean, visit: EntryVisitor): boolean {
+  #walkStripe(stripe: Stripe, range: KeyRange, reverse: boolean, visit: EntryVisitor, passedMax: number): boolean {
     const merged = new MergedRuns(this.#files, stripe.runs, range, reverse, this.#empty.get(stripe));
     let found: ByteKey | null = null;
     let passed = 0;
     let gaps = 0;
     for (let entry = merged.next(); ; entry = merged.next()) {
-      if (entry?.isDeleted) {
+      if (entry?.isDeleted && passed < passedMax) {
         passed += 1;
         continue;
       }
