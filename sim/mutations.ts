@@ -42,8 +42,8 @@ async function buildMutant(edits: readonly Edit[]): Promise<void> {
   });
 }
 
-async function firstFailure({ edits, focus }: Mutation, lastSeed: number): Promise<RunResult | undefined> {
-  const all = Array.from({ length: lastSeed }, (_, i) => i + 1);
+async function firstFailure({ edits, focus, firstSeed = 1 }: Mutation, count: number): Promise<RunResult | undefined> {
+  const all = Array.from({ length: count }, (_, i) => firstSeed + i);
   const seeds = all.filter((seed) => focus === undefined || focusNameOf(seed) === focus);
   let failed: RunResult | undefined;
   const ended = (result: RunResult): void => {

@@ -1,5 +1,6 @@
 /** Mistakes in the order of a Redis connection's commands. */
 import type { Mutation } from './mutation.ts';
+import { LSM_SEED_FIRST } from './swarm.ts';
 
 function mistake(name: string, file: string, find: string, replace: string): Mutation {
   return { name, focus: 'redis', edits: [{ file: `src/doors/redis/${file}`, find, replace }] };
@@ -43,4 +44,24 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake('claimed-key-is-shared', 'order/claims.ts', 'if ((written & ~own & parts) !== 0) return false;', ''),
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
   mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),
+  ...[
+    mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
+    mistake(
+      'run-passes-a-cold-read',
+      'execution/served-run.ts',
+      '!operations[this.#started - 1]?.isParked',
+      '!operations[this.#started - 1]?.isParked || operations[this.#started - 1]?.suspensions',
+    ),
+  ].map((mutation) => ({ ...mutation, firstSeed: LSM_SEED_FIRST })),
+  {
+    ...mistake('cold-read-ends-its-claim', 'execution/operation.ts', 'this.endsClaim && !isHeld', 'this.endsClaim'),
+    testFile: 'src/doors/redis/order/cold-reads.test.ts',
+  },
+  {
+    name: 'write-passes-a-cold-row',
+    testFile: 'src/doors/cql/routing/cold-reads.test.ts',
+    edits: [
+      { file: 'src/doors/cql/routing/row-operation.ts', find: 'this.#awaitEarlierWrites(transaction);', replace: '' },
+    ],
+  },
 ];

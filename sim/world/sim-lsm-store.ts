@@ -11,10 +11,12 @@ import type { StoreSizes } from '../../src/storage/lsm/merger.ts';
 import { OpenFiles } from '../../src/storage/lsm/open-files.ts';
 import { StoreReader } from '../../src/storage/lsm/store-reader.ts';
 import type { ByteKey, OrderedStore } from '../../src/storage/ordered-store.ts';
+import { withColdReads } from '../../src/storage/page-cache.test-support.ts';
 import type { Lane, Scheduler } from './scheduler.ts';
 import { type DiskShape, SimDisk } from './sim-disk.ts';
 import type { MachineStore } from './sim-store.ts';
 
+const COLD_READS_MS = [0, 0, 0.2, 1, 5];
 const FOLDER = '/store';
 const MANIFEST = `${FOLDER}/${MANIFEST_NAME}`;
 
@@ -22,13 +24,21 @@ export class SimLsmStore implements MachineStore {
   onPut: (key: ByteKey, value: Buffer) => void = () => undefined;
   readonly #prng: Prng;
   readonly #sizes: StoreSizes;
+  readonly #coldShare: number;
   readonly #disk: SimDisk;
   /** A key of each block whose bits were flipped, for as long as its owner has not met that. */
   #rotten: ByteKey[] = [];
 
-  constructor(scheduler: Scheduler, prng: Prng, shape: DiskShape, sizes: StoreSizes, volume: SimDisk) {
+  constructor(
+    scheduler: Scheduler,
+    prng: Prng,
+    shape: DiskShape & { readonly coldShare: number },
+    sizes: StoreSizes,
+    volume: SimDisk,
+  ) {
     this.#prng = prng;
     this.#sizes = sizes;
+    this.#coldShare = shape.coldShare;
     this.#disk = new SimDisk(scheduler, prng.fork(), shape, volume);
     this.#disk.onReplaced = (_, contents) => {
       for (const [key, value] of decodeManifest(contents, 0).records) this.onPut(key, value);
@@ -97,9 +107,16 @@ export class SimLsmStore implements MachineStore {
     this.#disk.crash(false);
   }
 
-  open(lane: Lane, clock: Clock): Promise<OrderedStore> {
-    const disk = this.#disk.forProcess(lane);
-    return LsmStore.open({
+  async open(lane: Lane, clock: Clock): Promise<OrderedStore> {
+    const own = this.#disk.forProcess(lane);
+    const prng = this.#prng.fork();
+    let store: LsmStore | undefined;
+    // Not those of the check at the start, which would take many seconds.
+    const delay = (): Promise<void> =>
+      new Promise((resolve) => (store === undefined ? resolve() : clock.after(prng.pick(COLD_READS_MS), resolve)));
+    const openToRead = (path: string) => withColdReads(own.openToRead(path), prng, this.#coldShare, delay);
+    const disk = this.#coldShare === 0 ? own : { ...own, openToRead };
+    store = await LsmStore.open({
       disk,
       folder: FOLDER,
       clock,
@@ -110,6 +127,7 @@ export class SimLsmStore implements MachineStore {
       descriptorsMax: 4,
       checkedBytesMax: Number.POSITIVE_INFINITY,
     });
+    return store;
   }
 }
 

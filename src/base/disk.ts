@@ -32,6 +32,13 @@ export interface Disk {
 export interface ReadOnlyFile {
   /** Fills `into`, and returns how many bytes that were. It stops the caller's thread for as long as the disk takes. */
   readNow(position: number, into: Buffer): number;
+  /**
+   * Fills `into` if the kernel's cache has all of it, and returns false if the disk would have to be asked. Undefined when that cannot be
+   * told. From the first call on, the kernel reads ahead only as `willNeed` says.
+   */
+  readCached?(position: number, into: Buffer): boolean | undefined;
+  /** The kernel begins to read these bytes into its cache. */
+  willNeed?(position: number, length: number): void;
   read(position: number, length: number): Promise<Buffer>;
   /** Not during a `read`. */
   close(): void;

@@ -405,6 +405,10 @@ export class Cluster implements Router, Tunnels {
     return this.#routing.slots.readNow(slot, read);
   }
 
+  prefetch(operation: RoutedOperation, keys: readonly string[]): void {
+    this.#routing.slots.prefetch(operation, keys);
+  }
+
   submitToTablet(tablet: TabletId, operation: TabletOperation): void {
     const replica = this.#node.host?.get(tablet);
     if (replica === undefined || !this.#mayServe()) operation.complete(Outcome.notLeader);

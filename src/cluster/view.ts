@@ -163,6 +163,8 @@ export interface Router {
   inBatch(work: () => void): void;
   /** Evaluates a read here. True when its result is linearizable as it stands; otherwise it has had no effect, and is for `submit`. */
   readNow(slot: Slot, read: TabletRead): boolean;
+  /** Has stored keys of the slot's tablet read from the disk in the background, if this node would serve the operation. */
+  prefetch?(operation: RoutedOperation, keys: readonly string[]): void;
   /** As `submit`, for one tablet that this node leads now; `Outcome.notLeader` when it does not. For background work. */
   submitToTablet(tablet: TabletId, operation: TabletOperation): void;
   /** To be called every second at least by bounded work that keeps the main thread, so that this node is not taken for stuck. */

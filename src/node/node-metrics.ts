@@ -258,6 +258,11 @@ function registerStorage(metrics: Metrics, cluster: Cluster): void {
   ] as const) {
     metrics.counter(`folkmoot_${name}_total`, help, () => cluster.host?.counters[counter] ?? 0);
   }
+  for (const [name, help, counter] of [
+    ['cold_waits', 'Times that work waited for a read from the disk while the node served others', 'waits'],
+    ['blocking_reads', 'Reads from the disk that held up the serving thread', 'stalls'],
+  ] as const)
+    metrics.counter(`folkmoot_store_${name}_total`, help, () => cluster.storage?.store.coldReads?.[counter] ?? 0);
   metrics.counter('folkmoot_store_flushes_total', 'Flushes into the store', () => cluster.host?.counters.flushes ?? 0);
   metrics.counter(
     'folkmoot_store_flushes_aborted_total',

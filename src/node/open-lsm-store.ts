@@ -8,11 +8,12 @@ import { LocalRunner } from '../storage/lsm/local-runner.ts';
 import { LsmStore, STORE_SIZES } from '../storage/lsm/lsm-store.ts';
 import type { StoreSizes } from '../storage/lsm/merger.ts';
 import type { StoreThreadCode } from '../storage/thread/thread-code.ts';
+import { pageCache } from './page-cache.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { StoreThread } from './store-thread.ts';
 
-/** Indexes and filters take about a fortieth of the files, so this serves files of five times the memory. */
+/** What does not fit is read again from the kernel's cache, or the disk. */
 const INDEX_BYTES_MAX = PROCESS_MEMORY_BYTES / 8;
 /** Half of those that a node keeps for itself (machine-limits.ts). */
 const DESCRIPTORS_MAX = 256;
@@ -32,8 +33,9 @@ export interface LsmOpening {
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
   const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES, isReadOnly = false } = opening;
   const { disk = new RealDisk() } = opening;
-  // Loading it takes some 15 ms, for which clients would wait at the first small flush, on all replicas at once.
+  // Loading each takes some 15 ms, for which clients would wait at the first small flush, on all replicas at once.
   lz4();
+  pageCache();
   const local = new LocalRunner(disk, nextTurn);
   return LsmStore.open({
     disk,

@@ -22,6 +22,7 @@ import { assert } from '../base/assert.ts';
 import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
 import { bytesIn } from '../base/insertions.ts';
 import { freeSpace, noSpace } from '../storage/free-space.ts';
+import { type PageCache, pageCache } from './page-cache.ts';
 
 /** Linux caches a file in pieces as large as the writes that made them, and walks through a whole piece for each later write. */
 const FILL_BYTES = 64 * 1024;
@@ -170,9 +171,27 @@ const readLater = promisify(fs.read);
 
 class RealReadOnlyFile implements ReadOnlyFile {
   readonly #descriptor: number;
+  /** Undefined until it is used, and null where system or file system lack it. */
+  #cache: PageCache | null | undefined;
 
   constructor(descriptor: number) {
     this.#descriptor = descriptor;
+  }
+
+  readCached(position: number, into: Buffer): boolean | undefined {
+    if (this.#cache === undefined) {
+      this.#cache = pageCache();
+      this.#cache?.stopReadahead(this.#descriptor);
+    }
+    const isCached = this.#cache?.read(this.#descriptor, position, into);
+    if (isCached !== undefined) return isCached;
+    this.#cache?.resumeReadahead(this.#descriptor);
+    this.#cache = null;
+    return undefined;
+  }
+
+  willNeed(position: number, length: number): void {
+    this.#cache?.willNeed(this.#descriptor, position, length);
   }
 
   readNow(position: number, into: Buffer): number {

@@ -2,6 +2,7 @@
  * A node's ordered key-value store below the overlay: sorted files (`lsm/`), or LMDB below cluster version 5 (`store/`). It is
  * never the point of durability (that is the WAL) and may fall back to an earlier flush after a crash.
  */
+import type { ColdReads } from './cold-reads.ts';
 
 /**
  * Key bytes as a string with one char (0-255) per byte: `<` is then byte order, a Map finds it without hashing code of
@@ -63,6 +64,8 @@ export interface OrderedStore extends KeyFinder {
   readonly deletesRanges?: boolean;
   /** Set when going on to the next key costs far less than seeking one. */
   readonly keyWalker?: KeyWalker | undefined;
+  /** Set when reads need not wait for the disk. */
+  readonly coldReads?: ColdReads | undefined;
   /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. */
   get(key: ByteKey): Buffer | undefined;
   /** Visits the entries with lo <= key < hi, ascending, or descending from hi when `reverse`. Throws `DamagedError`. */

@@ -107,9 +107,11 @@ export class SnapshotReader {
     const entries: (readonly [ByteKey, Buffer])[] = [];
     let bytes = 0;
     let full = false;
-    while (!full && this.#range < this.#ranges.length) {
-      const { hi } = this.#ranges[this.#range] as KeyRange;
-      this.#overlay.scan(this.#from, hi, false, false, (key, value) => {
+    // The position stays as it is when a read throws.
+    let { range, from } = this.position;
+    while (!full && range < this.#ranges.length) {
+      const { hi } = this.#ranges[range] as KeyRange;
+      this.#overlay.scan(from, hi, false, false, (key, value) => {
         entries.push([key, value]);
         bytes += key.length + value.length;
         full = entries.length >= SNAPSHOT_CHUNK_ENTRIES || bytes >= SNAPSHOT_CHUNK_BYTES;
@@ -117,12 +119,14 @@ export class SnapshotReader {
       });
       const lastKey = entries[entries.length - 1]?.[0];
       if (full) {
-        this.#from = `${lastKey ?? ''}\0`;
+        from = `${lastKey ?? ''}\0`;
       } else {
-        this.#range += 1;
-        this.#from = this.#ranges[this.#range]?.lo ?? '';
+        range += 1;
+        from = this.#ranges[range]?.lo ?? '';
       }
     }
+    this.#range = range;
+    this.#from = from;
     this.#done = !full;
     this.#entries += entries.length;
     this.#bytes += bytes;

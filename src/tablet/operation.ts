@@ -10,7 +10,7 @@ import type { ByteKey, Visitor } from '../storage/ordered-store.ts';
  * when what it read is known to be committed.
  *
  * `execute` validates before its first write: there is no rollback. It may run again, on this or another node, only after
- * an attempt that is known to have had no effect (`Outcome.notLeader`), so it starts from the operation's inputs each time.
+ * an attempt that is known to have had no effect (`Outcome.notLeader`, or a suspension), so it starts from the operation's inputs each time.
  * The one way to end it in the middle is `RefusedError`, thrown by `Transaction.put` or by the operation itself.
  */
 export interface TabletOperation {
@@ -52,6 +52,31 @@ export class RefusedError extends Error {
   }
 }
 
+/** Ends an operation that is to be suspended. */
+export const COLD_READ = new RefusedError('a block is being read in the background');
+
+export interface Suspendable {
+  /** How often it has been suspended. */
+  suspensions: number;
+  /** Called in place of `complete`. It has had no effect, and its door keeps back what must not overtake it. */
+  suspended(): void;
+  /** Called later: it is to be submitted again. */
+  resume(): void;
+}
+
+/** What a transaction does about blocks that are not in memory. Unless it is told otherwise, the thread waits for them. */
+export interface DiskAccess {
+  /** Reads have needed the disk lately. Only then are `prefetch` and `fetch` worth their cost. */
+  readonly isLikely: boolean;
+  /** Before any write: until the first, or `blocks`, a read that needs the disk throws `COLD_READ`. */
+  suspends(operation: Suspendable): void;
+  blocks(): void;
+  /** Has these keys read in the background, all at once. True when they are in memory. */
+  prefetch(keys: Iterable<ByteKey>): boolean;
+  /** The same, and throws as a read of them would. */
+  fetch(keys: Iterable<ByteKey>): void;
+}
+
 /** Valid only during `execute`. */
 export interface Transaction {
   /** The cluster's time on the leader, milliseconds since 1970. Goes back when it is corrected by more than a second. */
@@ -85,6 +110,7 @@ export interface Transaction {
   readonly isStoreBehind?: boolean;
   /** A write would be refused as `overloaded`. */
   readonly isOverloaded?: boolean;
+  readonly disk?: DiskAccess | undefined;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */
   get(key: ByteKey): Buffer | undefined;
   /**

@@ -8,6 +8,7 @@ import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../storage/ordered-st
 import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type Transaction } from './operation.ts';
+import { Suspension } from './suspension.ts';
 
 /** An entry has to fit into one frame between nodes (1 GiB), behind the smaller ones that are in it already. */
 export let ENTRY_BYTES_MAX = 1008 * 1_048_576;
@@ -33,6 +34,7 @@ export class LeaderTransaction implements Transaction {
   wrote = false;
   /** The batch that collects writes, null until the first one. The tablet takes it away when it seals. */
   batch: PendingBatch | null = null;
+  readonly disk: Suspension;
   readonly #overlay: Overlay;
   readonly #clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>;
   readonly #work: LongWork;
@@ -52,6 +54,7 @@ export class LeaderTransaction implements Transaction {
   constructor(overlay: Overlay, clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>, work = new LongWork()) {
     this.#work = work;
     this.#overlay = overlay;
+    this.disk = new Suspension(overlay);
     this.#clock = clock;
   }
 
@@ -84,6 +87,7 @@ export class LeaderTransaction implements Transaction {
   /** For a read that is answered at once or not at all: it may not write, nor read on once it has met a write in flight. */
   beginRead(): void {
     this.begin(Outcome.refused);
+    this.disk.interrupts();
   }
 
   get isOverloaded(): boolean {
@@ -96,6 +100,7 @@ export class LeaderTransaction implements Transaction {
 
   end(): void {
     this.#active = false;
+    this.disk.blocks();
   }
 
   get(key: ByteKey): Buffer | undefined {
@@ -150,6 +155,7 @@ export class LeaderTransaction implements Transaction {
     assert(this.slotFirst <= slot && slot <= this.slotLast, 'a tablet writes keys of its own slots');
     if (this.#refusal !== Outcome.done) throw new RefusedError('the tablet has no room for writes', this.#refusal);
     this.wrote = true;
+    this.disk.blocks();
     if (this.batch === null) {
       this.#batchSequence += 1;
       this.batch = this.#overlay.openBatch(this.#batchSequence);
@@ -163,11 +169,13 @@ export class AppliedTransaction implements Transaction {
   now_ms = 0;
   readonly term = 0;
   readonly sequence = 0;
+  readonly disk: Suspension;
   readonly #overlay: Overlay;
   readonly #work: LongWork;
 
   constructor(overlay: Overlay, work: LongWork) {
     this.#overlay = overlay;
+    this.disk = new Suspension(overlay);
     this.#work = work;
   }
 

@@ -14,7 +14,8 @@
  *   2. Batches commit in the order in which they were evaluated, or a batch and everything evaluated after it is dropped
  *      (leadership was lost, or a proposal was refused).
  *   3. `done` is said after commit and apply; `notLeader` only when the effect is impossible; everything else is `unknown`.
- *   4. An operation is evaluated once, when it is submitted. Run later, it would fall behind its client's next commands.
+ *   4. An operation is evaluated once, when it is submitted. Run later, it would fall behind its client's next commands. Only its door can
+ *      keep those back, so an operation is suspended for the disk only if it asks for that (suspension.ts).
  *
  * Called by TabletHost only, on one thread.
  */
@@ -32,7 +33,14 @@ import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { isLarge } from './flush/write-pace.ts';
 import { Handover } from './handover.ts';
 import type { LongWork } from './long-work.ts';
-import { Outcome, RefusedError, type TabletOperation, type TabletRead, type Transaction } from './operation.ts';
+import {
+  COLD_READ,
+  Outcome,
+  RefusedError,
+  type TabletOperation,
+  type TabletRead,
+  type Transaction,
+} from './operation.ts';
 import { QuorumReads } from './quorum-reads.ts';
 import type { RequestBatch } from './request-batch.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
@@ -315,7 +323,9 @@ export class Tablet {
       }
     } catch (error) {
       work.end();
+      if (error === COLD_READ) transaction.disk.suspend();
       transaction.end();
+      if (error === COLD_READ) return;
       if (error instanceof RefusedError) {
         if (transaction.wrote) this.#dropOpenBatch();
         operation.complete(error.outcome);
@@ -354,6 +364,7 @@ export class Tablet {
       if (!this.#ranUnderLease()) return false;
       read.execute(transaction);
     } catch (error) {
+      transaction.disk.blocks();
       if (!(error instanceof RefusedError)) this.#foundDamage(error);
       return false;
     } finally {
@@ -393,20 +404,35 @@ export class Tablet {
   readApplied(operation: TabletOperation): boolean {
     // One that waits for its first snapshot, or is being wiped, would deny keys that have always been there.
     if (this.raft.appliedIndex === 0 || this.overlay.isClosed) return false;
-    if (!this.readLocal((transaction) => operation.execute(transaction))) return false;
-    operation.complete(Outcome.done);
-    return true;
+    let isDone = false;
+    const isRead = this.readLocal((transaction) => {
+      operation.execute(transaction);
+      isDone = true;
+    });
+    if (isDone) operation.complete(Outcome.done);
+    return isRead;
   }
 
   /** Runs `read` on what is applied here; false when this replica's state is not fit to be read. */
   readLocal(read: (transaction: Transaction) => void): boolean {
     if (this.installing || this.damaged || this.raft.appliedIndex < this.consistentIndex) return false;
     this.#appliedTransaction.now_ms = Math.floor(this.#host.clock.wall_ms());
+    const { disk } = this.#appliedTransaction;
+    const { coldReads } = this.overlay;
+    // This may be the middle of an operation on another tablet.
+    const outer = coldReads?.interruptWith(null) ?? null;
     try {
       read(this.#appliedTransaction);
     } catch (error) {
-      this.#foundDamage(error);
-      return false;
+      if (error === COLD_READ) disk.suspend();
+      else {
+        disk.blocks();
+        this.#foundDamage(error);
+        return false;
+      }
+    } finally {
+      disk.blocks();
+      coldReads?.interruptWith(outer);
     }
     return true;
   }

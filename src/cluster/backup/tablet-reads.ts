@@ -3,6 +3,7 @@
  * answer it.
  */
 import { type Entry, EntryType } from '../../raft/types.ts';
+import { unlessCold, withoutStalls } from '../../storage/cold-reads.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
@@ -130,12 +131,15 @@ function readLog(node: BackupNode, logs: LogKeeper, { after, through, bytes_max 
 }
 
 async function readBase(node: BackupNode, { tablet, from, index }: BaseRequest): Promise<Answer<BaseResult>> {
-  const { raft, appliedTerm } = replicaAt(node, tablet, index);
+  const { raft, appliedTerm, overlay } = replicaAt(node, tablet, index);
   const start = { tablet, index: raft.appliedIndex, term: appliedTerm };
   const batches: Buffer[] = [];
   let next: ByteKey | null = String(from);
   for (let bytes = 0; next !== null && batches.length < SLICES_MAX && bytes < SLICES_MAX * SNAPSHOT_CHUNK_BYTES; ) {
-    const slice = readSlice(replicaAt(node, tablet, start.index), next);
+    const lo: ByteKey = next;
+    const slice: Slice = await withoutStalls(overlay.coldReads, (waits) =>
+      readSlice(replicaAt(node, tablet, start.index), lo, waits),
+    );
     batches.push(slice.batch);
     bytes += slice.batch.length;
     next = slice.next;
@@ -144,7 +148,13 @@ async function readBase(node: BackupNode, { tablet, from, index }: BaseRequest):
   return { result: { start, next }, data: batchRecords(batches) };
 }
 
-function readSlice(tablet: Tablet, from: ByteKey): { batch: Buffer; next: ByteKey | null } {
+interface Slice {
+  readonly batch: Buffer;
+  readonly next: ByteKey | null;
+}
+
+/** Undefined when it has to wait for the disk. */
+function readSlice(tablet: Tablet, from: ByteKey, waits: number): Slice | undefined {
   const entries: { key: ByteKey }[] = [];
   const values: Buffer[] = [];
   let bytes = 0;
@@ -158,13 +168,17 @@ function readSlice(tablet: Tablet, from: ByteKey): { batch: Buffer; next: ByteKe
     return next === null;
   };
   const ranges = tablet.ranges(tablet.overlay)?.toSorted((a, b) => (a.lo < b.lo ? -1 : 1));
+  let slice: Slice | undefined;
   const isRead = tablet.readLocal((transaction) => {
-    for (const { lo, hi } of ranges ?? []) {
-      if (next === null && from < hi) transaction.scan(from > lo ? from : lo, hi, false, visit);
-    }
+    slice = unlessCold(tablet.overlay.coldReads, waits, () => {
+      for (const { lo, hi } of ranges ?? []) {
+        if (next === null && from < hi) transaction.scan(from > lo ? from : lo, hi, false, visit);
+      }
+      return { batch: encodeWriteBatch([], entries, values), next };
+    });
   });
   if (!isRead || ranges === undefined) throw unavailable(`the replica of tablet ${tablet.id} cannot be read now`);
-  return { batch: encodeWriteBatch([], entries, values), next };
+  return slice;
 }
 
 /** Serves the clients that have asked meanwhile. */

@@ -264,11 +264,12 @@ export class RigRouter implements Router {
   /** The shared replica as this node has it: a follower, unless the node leads. */
   #asOwn(replica: Tablet): Tablet {
     const leads = (): boolean => this.#rig.tablets[replica.id - 1]?.leader === this.id;
-    const own: Pick<Tablet, 'serving' | 'raft' | 'submit' | 'readNow' | 'readApplied'> = {
+    const own: Pick<Tablet, 'serving' | 'raft' | 'overlay' | 'submit' | 'readNow' | 'readApplied'> = {
       get serving() {
         return leads() && replica.serving;
       },
       raft: replica.raft,
+      overlay: replica.overlay,
       submit: (operation) => this.#rig.run(this, replica, operation),
       readNow: (read) => !this.#rig.hasOutcomes && replica.readNow(read),
       readApplied: (operation) => replica.readApplied(operation),
@@ -309,6 +310,10 @@ export class RigRouter implements Router {
 
   readNow(slot: number, read: TabletRead): boolean {
     return this.#slots.readNow(slot, read);
+  }
+
+  prefetch(operation: RoutedOperation, keys: readonly string[]): void {
+    this.#slots.prefetch(operation, keys);
   }
 
   submitToTablet(tablet: number, operation: TabletOperation): void {

@@ -113,6 +113,13 @@ export class SlotRouter {
     else this.#wait(place.tablet, operation);
   }
 
+  /** As `Router.prefetch`. */
+  prefetch({ slot, staleRead }: RoutedOperation, keys: readonly string[]): void {
+    const replica = this.#places[slot]?.replica;
+    if (replica !== undefined && (replica.serving || staleRead) && !this.#draining)
+      for (const key of keys) replica.overlay.prefetch(key);
+  }
+
   /** As `Router.readNow`. */
   readNow(slot: number, read: TabletRead): boolean {
     const place = this.#places[slot];

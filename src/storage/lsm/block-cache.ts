@@ -31,14 +31,15 @@ export class BlockCache {
   /** Its size is a power of two. Whenever it is full it is replaced by one of twice the size, up to the limit. */
   memory = new ArrayBuffer(0);
   bytes: Buffer = Buffer.from(this.memory);
-  #view = new DataView(this.memory);
-  readonly #bytesMax: number;
+  view = new DataView(this.memory);
+  /** Lowering it gives no memory back. */
+  bytesMax: number;
   #oldest = NOT_CACHED + 1;
   #end = this.#oldest;
 
   /** It takes more only for a block that is larger. */
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+    this.bytesMax = bytesMax;
   }
 
   has(position: number): boolean {
@@ -51,7 +52,7 @@ export class BlockCache {
   }
 
   lengthOf(position: number): number {
-    return this.#view.getInt32(this.startOf(position) - LENGTH_BYTES, true);
+    return this.view.getInt32(this.startOf(position) - LENGTH_BYTES, true);
   }
 
   /** `stored` is what `stage` gave last. `NOT_CACHED` when it is not what was written at `filePosition`. */
@@ -61,9 +62,9 @@ export class BlockCache {
     const length = isCompressed(stored) ? staged.getInt32(0, true) : body.length;
     const position = this.#take(LENGTH_BYTES + length);
     const start = this.startOf(position);
-    this.#view.setInt32(start - LENGTH_BYTES, length, true);
+    this.view.setInt32(start - LENGTH_BYTES, length, true);
     if (isCompressed(stored)) {
-      const end = decodeLz4(staged, LZ4_HEADER_BYTES, body.length, this.#view, start);
+      const end = decodeLz4(staged, LZ4_HEADER_BYTES, body.length, this.view, start);
       assert(end === start + length, 'a block is as long as it says');
     } else this.bytes.set(body, start);
     return position;
@@ -73,12 +74,12 @@ export class BlockCache {
     const needed = bytes + LZ4_SLACK_BYTES;
     let size = this.bytes.length;
     if (size === 0 || (this.#end & (size - 1)) + needed > size) {
-      const grows = needed > size || 2 * size <= this.#bytesMax;
+      const grows = needed > size || 2 * size <= this.bytesMax;
       if (grows) {
         size = 2 ** Math.ceil(Math.log2(Math.max(2 * size, needed)));
         this.memory = new ArrayBuffer(size);
         this.bytes = Buffer.from(this.memory);
-        this.#view = new DataView(this.memory);
+        this.view = new DataView(this.memory);
       }
       this.#end = Math.ceil(this.#end / size) * size;
       if (grows) this.#oldest = this.#end;

@@ -2,7 +2,7 @@
 import { assert } from '../../base/assert.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from '../ordered-store.ts';
 import { ENTRY_HEADER_BYTES_MAX, putEntry, saltOf, sealBlock } from './block.ts';
-import { IndexBuilder } from './file-index.ts';
+import { IndexBuilder } from './index-builder.ts';
 import { KeyBytes, PREFIX_BYTES } from './key-bytes.ts';
 import { setOf } from './key-ranges.ts';
 import { RECORDS_FIRST, type StoredFile, weightOf } from './layout.ts';
@@ -80,12 +80,14 @@ export class FileBuilder {
   finish(deleted: readonly KeyRange[]): { file: StoredFile; pieces: readonly Uint8Array[] } {
     this.#endBlock();
     const indexAt = this.#totals.bytes;
-    const bytes = indexAt + this.#append(this.#index.finish(deleted), false);
+    const root = this.#index.finish(deleted, (page, mayCompress) => this.#append(page, mayCompress));
+    const rootAt = this.#append(root, false);
+    const { bytes } = this.#totals;
     this.#endChunk();
     const extents = bySpace(setOf([...this.#extents, ...deleted]).toArray());
     assert(extents.length > 0, 'no file is empty');
     return {
-      file: { name: this.#name, bytes, indexAt, largestBytes: this.#largestBytes, extents },
+      file: { name: this.#name, bytes, indexAt, rootAt, largestBytes: this.#largestBytes, extents },
       pieces: this.#pieces,
     };
   }
@@ -97,22 +99,24 @@ export class FileBuilder {
   }
 
   #addBlock(contents: Buffer): void {
-    const bytes = this.#append(contents, true);
-    this.#totals.bytes += bytes;
-    this.#largestBytes = Math.max(this.#largestBytes, bytes);
+    const position = this.#append(contents, true);
+    this.#largestBytes = Math.max(this.#largestBytes, this.#totals.bytes - position);
     this.#index.addBlock(this.#blockFirst, this.#last, this.#totals);
     (this.#extents.at(-1) as { hi: ByteKey }).hi = `${this.#last}\0`;
   }
 
+  /** Returns where the block begins. */
   #append(contents: Buffer, mayCompress: boolean): number {
-    const [body, trailer] = sealBlock(contents, this.#salt, this.#totals.bytes, mayCompress);
+    const position = this.#totals.bytes;
+    const [body, trailer] = sealBlock(contents, this.#salt, position, mayCompress);
     // The open block is used again, and anything else can stay where it is.
     if (body.length >= Math.max(CHUNK_BYTES_MAX, this.#block.length + 1)) {
       this.#endChunk();
       this.#pieces.push(body);
     } else this.#copy(body);
     this.#copy(trailer);
-    return body.length + trailer.length;
+    this.#totals.bytes += body.length + trailer.length;
+    return position;
   }
 
   #copy(bytes: Buffer): void {

@@ -1,54 +1,34 @@
 /**
- * The last block of a file: where its other blocks are and what they hold, its filter, and its deleted ranges
- * (docs/internals/store-format.md). It is searched as it was read, so the garbage collector sees a few objects for a whole file.
+ * Where the blocks of a file are and what they hold, its filter, and its deleted ranges (docs/internals/store-format.md). Only the root is
+ * kept here. Any method may read a page (index-pages.ts), and so throw what a read throws.
+ *
+ * A page's *fence* is its last key. All keys between two fences begin as both do, and the four bytes after that are a key's *hint*. Hints
+ * ascend with the keys and lie close together, so a search compares only keys with the same hint, and seldom misses the processor's cache.
  */
 import type { ByteKey, KeyRange } from '../ordered-store.ts';
-import { BlockFinder } from './block-finder.ts';
-import { FieldReader, FieldWriter } from './fields.ts';
-import { buildFilter, mayContain } from './filter.ts';
+import type { BlockCache } from './block-cache.ts';
+import { FieldReader } from './fields.ts';
+import { FILTER_PAGE_BYTES, lineOf, mayContain } from './filter.ts';
+import { type BlockLoader, IndexPages, UNREADABLE } from './index-pages.ts';
 import { KeyBytes } from './key-bytes.ts';
 import type { Amount } from './layout.ts';
 
 /** A row for each block. Every column is a sum over the blocks up to this one, so the row before says where a block begins. */
-const Column = { bytes: 0, rawBytes: 1, entries: 2, tombstones: 3, firstKey: 4, lastKey: 5 } as const;
-const COLUMNS = 6;
-const CELL_BYTES = 4;
-/** Only the raw bytes can reach it, and they are an estimate. */
-const CELL_MAX = 2 ** 32 - 1;
+export const Column = { bytes: 0, rawBytes: 1, entries: 2, tombstones: 3, firstKey: 4, lastKey: 5 } as const;
+export const COLUMNS = 6;
+export const CELL_BYTES = 4;
+const ROW_BYTES = COLUMNS * CELL_BYTES;
 
 export interface Totals extends Amount {
   readonly tombstones: number;
 }
 
-export class IndexBuilder {
-  readonly #cells: number[] = [];
-  readonly #keys = new FieldWriter();
-  /** Of keys, and of their prefixes. */
-  readonly hashes: number[] = [];
-
-  /** Without the filter. */
-  get bytes(): number {
-    return this.#cells.length * CELL_BYTES + this.#keys.length;
-  }
-
-  /** `totals` include this block. */
-  addBlock(first: ByteKey, last: ByteKey, totals: Totals): void {
-    const keys = this.#keys;
-    keys.raw(Buffer.from(first + last, 'latin1'));
-    const { bytes, rawBytes, entries, tombstones } = totals;
-    this.#cells.push(bytes, Math.min(rawBytes, CELL_MAX), entries, tombstones, keys.length - last.length, keys.length);
-  }
-
-  finish(deleted: readonly KeyRange[]): Buffer {
-    const rows = Buffer.allocUnsafe(this.#cells.length * CELL_BYTES);
-    for (const [at, cell] of this.#cells.entries()) rows.writeUInt32LE(cell, at * CELL_BYTES);
-    const out = new FieldWriter();
-    out.bytes(rows);
-    out.bytes(this.#keys.finish());
-    out.bytes(buildFilter(this.hashes));
-    out.list(deleted, (range) => out.range(range));
-    return out.finish();
-  }
+export interface PageSource {
+  readonly rootAt: number;
+  readonly cache: BlockCache;
+  readonly load: BlockLoader;
+  /** Throws: a page is damaged. */
+  fail(): never;
 }
 
 const bound = new KeyBytes();
@@ -56,44 +36,67 @@ const bound = new KeyBytes();
 export class FileIndex {
   readonly blocks: number;
   readonly deleted: readonly KeyRange[];
-  readonly #rows: DataView;
-  readonly #keys: Buffer;
-  readonly #filter: Buffer;
-  #finder: BlockFinder | undefined;
+  readonly pages: IndexPages;
+  readonly #source: PageSource;
+  readonly #cache: BlockCache;
+  readonly #pageShift: number;
+  readonly #filterBytes: number;
+  /** The pages of the filter follow so many with rows. */
+  readonly #rowPages: number;
+  readonly #fenceEnds: DataView;
+  readonly #fences: Buffer;
+  /** After `#rowOf`: where the rows of that page begin and end in the cache. */
+  #rowsAt = 0;
+  #rowsEnd = 0;
 
-  constructor(contents: Buffer) {
-    const fields = new FieldReader(contents);
-    const rows = fields.bytes();
-    this.#rows = new DataView(rows.buffer, rows.byteOffset, rows.length);
-    this.blocks = rows.length / (COLUMNS * CELL_BYTES);
-    this.#keys = fields.bytes();
-    this.#filter = fields.bytes();
+  constructor(root: Buffer, source: PageSource) {
+    const fields = new FieldReader(root);
+    this.#source = source;
+    this.#cache = source.cache;
+    this.blocks = fields.number();
+    this.#pageShift = fields.number();
+    this.#filterBytes = fields.number();
+    this.pages = new IndexPages(fields.bytes(), source.rootAt, source.cache, source.load);
+    const ends = fields.bytes();
+    this.#fenceEnds = new DataView(ends.buffer, ends.byteOffset, ends.length);
+    this.#rowPages = ends.length / CELL_BYTES - 1;
+    this.#fences = fields.bytes();
     this.deleted = fields.list(() => fields.range());
   }
 
+  /** A damaged filter lets every key pass. */
   mayHave(hash: number): boolean {
-    return mayContain(this.#filter, hash);
+    const line = lineOf(this.#filterBytes, hash);
+    const start = this.pages.open(this.#rowPages + Math.floor(line / FILTER_PAGE_BYTES));
+    return start === UNREADABLE || mayContain(this.#cache.bytes, start + (line % FILTER_PAGE_BYTES), hash);
   }
 
   /** The first block whose last key is not before `key`, or `blocks`. */
   blockFrom(key: KeyBytes): number {
-    this.#finder ??= this.#newFinder();
-    let { low, high } = this.#finder.narrow(key);
+    let page = 0;
+    for (let end = this.#rowPages; page < end; ) {
+      const middle = (page + end) >>> 1;
+      if (key.compare(this.#fences, this.#fenceEnd(middle - 1), this.#fenceEnd(middle)) > 0) page = middle + 1;
+      else end = middle;
+    }
+    return page === this.#rowPages ? this.blocks : this.#blockIn(page, key);
+  }
+
+  #blockIn(page: number, key: KeyBytes): number {
+    const start = this.#open(page);
+    const first = page << this.#pageShift;
+    const last = first + this.#blocksIn(page) - 1;
+    const hint = hintOf(key.bytes, this.#cell(start, 0), key.length);
+    let low = first;
+    while (low < last && this.#cell(start, 1 + low - first) < hint) low += 1;
+    let high = low;
+    while (high < last && this.#cell(start, 1 + high - first) === hint) high += 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (this.compareWithLast(key, middle) > 0) low = middle + 1;
       else high = middle;
     }
     return low;
-  }
-
-  #newFinder(): BlockFinder {
-    return new BlockFinder({
-      keys: this.#keys,
-      blocks: this.blocks,
-      start: (block) => this.#sum(block, Column.firstKey),
-      end: (block) => this.#sum(block, Column.lastKey),
-    });
   }
 
   /** How many blocks have a key before `key`. */
@@ -103,11 +106,17 @@ export class FileIndex {
   }
 
   compareWithLast(key: KeyBytes, block: number): number {
-    return key.compare(this.#keys, this.#sum(block, Column.firstKey), this.#sum(block, Column.lastKey));
+    const row = this.#rowOf(block);
+    return key.compare(this.#cache.bytes, this.#keyAt(row, Column.firstKey), this.#keyAt(row, Column.lastKey));
   }
 
   compareWithFirst(key: KeyBytes, block: number): number {
-    return key.compare(this.#keys, this.#sum(block - 1, Column.lastKey), this.#sum(block, Column.firstKey));
+    const row = this.#rowOf(block);
+    return key.compare(
+      this.#cache.bytes,
+      this.#keyAt(row - ROW_BYTES, Column.lastKey),
+      this.#keyAt(row, Column.firstKey),
+    );
   }
 
   /** The blocks first <= block < end are those that may have a key of the range. */
@@ -116,11 +125,16 @@ export class FileIndex {
   }
 
   firstKey(block: number): ByteKey {
-    return this.#keys.latin1Slice(this.#sum(block - 1, Column.lastKey), this.#sum(block, Column.firstKey));
+    const row = this.#rowOf(block);
+    return this.#cache.bytes.latin1Slice(
+      this.#keyAt(row - ROW_BYTES, Column.lastKey),
+      this.#keyAt(row, Column.firstKey),
+    );
   }
 
   lastKey(block: number): ByteKey {
-    return this.#keys.latin1Slice(this.#sum(block, Column.firstKey), this.#sum(block, Column.lastKey));
+    const row = this.#rowOf(block);
+    return this.#cache.bytes.latin1Slice(this.#keyAt(row, Column.firstKey), this.#keyAt(row, Column.lastKey));
   }
 
   rangeOf(block: number): KeyRange {
@@ -129,18 +143,24 @@ export class FileIndex {
 
   /** Where the block begins in the file; for `blocks`, where the last one ends. */
   positionOf(block: number): number {
-    return this.#sum(block - 1, Column.bytes);
+    return this.#before(block, Column.bytes);
+  }
+
+  endOf(block: number): number {
+    return this.#cell(this.#rowOf(block), Column.bytes);
   }
 
   /** Such a block holds nothing but the value, so nobody reads a large one to pass its key. */
   isOneValue(block: number): boolean {
+    const row = this.#rowOf(block);
     return (
-      this.#between(block, block + 1, Column.entries) === 1 && this.#between(block, block + 1, Column.tombstones) === 0
+      this.#cell(row, Column.entries) === this.#cell(row - ROW_BYTES, Column.entries) + 1 &&
+      this.#cell(row, Column.tombstones) === this.#cell(row - ROW_BYTES, Column.tombstones)
     );
   }
 
   totalsOf(first: number, end: number): Totals {
-    const indexBytes = (end - first) * COLUMNS * CELL_BYTES + this.#between(first, end, Column.lastKey);
+    const indexBytes = (end - first) * ROW_BYTES + this.#between(first, end, Column.lastKey);
     return {
       bytes: this.#between(first, end, Column.bytes) + indexBytes,
       rawBytes: this.#between(first, end, Column.rawBytes),
@@ -165,12 +185,51 @@ export class FileIndex {
   }
 
   #between(first: number, end: number, column: number): number {
-    return this.#sum(end - 1, column) - this.#sum(first - 1, column);
+    return this.#before(end, column) - this.#before(first, column);
   }
 
-  #sum(block: number, column: number): number {
-    return block < 0 ? 0 : this.#rows.getUint32((block * COLUMNS + column) * CELL_BYTES, true);
+  /** The sum over the blocks before this one. Each page begins with the last row of the page before. */
+  #before(block: number, column: number): number {
+    if (block === 0) return 0;
+    return this.#cell(block === this.blocks ? this.#rowOf(block - 1) : this.#rowOf(block) - ROW_BYTES, column);
   }
+
+  /** Where the block's row is in the cache, until the next page is opened. */
+  #rowOf(block: number): number {
+    const page = block >> this.#pageShift;
+    const count = this.#blocksIn(page);
+    this.#rowsAt = this.#open(page) + (1 + count) * CELL_BYTES;
+    this.#rowsEnd = this.#rowsAt + (1 + count) * ROW_BYTES;
+    return this.#rowsAt + (1 + block - (page << this.#pageShift)) * ROW_BYTES;
+  }
+
+  /** Where a key of the row ends in the cache. */
+  #keyAt(row: number, column: number): number {
+    return this.#rowsEnd + this.#cell(row, column) - this.#cell(this.#rowsAt, Column.lastKey);
+  }
+
+  #cell(at: number, column: number): number {
+    return this.#cache.view.getUint32(at + column * CELL_BYTES, true);
+  }
+
+  #blocksIn(page: number): number {
+    return Math.min(1 << this.#pageShift, this.blocks - (page << this.#pageShift));
+  }
+
+  #open(page: number): number {
+    const start = this.pages.open(page);
+    return start === UNREADABLE ? this.#source.fail() : start;
+  }
+
+  #fenceEnd(page: number): number {
+    return this.#fenceEnds.getUint32((page + 1) * CELL_BYTES, true);
+  }
+}
+
+export function hintOf(bytes: Uint8Array, from: number, end: number): number {
+  let hint = 0;
+  for (let at = from; at < from + CELL_BYTES; at += 1) hint = (hint << 8) | (at < end ? (bytes[at] as number) : 0);
+  return hint >>> 0;
 }
 
 /** The first block from which on `isReached` holds, or the last one before `end`. */

@@ -1,6 +1,7 @@
 /** A Bloom filter whose bits for a key lie in one cache line. About one absent key in a hundred passes it. */
 
 const LINE_BYTES = 64;
+export const FILTER_PAGE_BYTES = 32 * LINE_BYTES;
 const BITS_PER_KEY = 10;
 const PROBES = 6;
 /** Each multiplication gives nine new high bits, which are a place in the line. */
@@ -9,7 +10,7 @@ const GOLDEN = 0x9e37_79b9 | 0;
 export function buildFilter(hashes: readonly number[]): Buffer {
   const filter = Buffer.alloc(Math.max(1, Math.ceil((hashes.length * BITS_PER_KEY) / 8 / LINE_BYTES)) * LINE_BYTES);
   for (const hash of hashes) {
-    const line = lineOf(filter, hash);
+    const line = lineOf(filter.length, hash);
     for (let probe = 0, bits = hash; probe < PROBES; probe += 1) {
       bits = Math.imul(bits, GOLDEN);
       const at = line + (bits >>> 26);
@@ -19,8 +20,8 @@ export function buildFilter(hashes: readonly number[]): Buffer {
   return filter;
 }
 
-export function mayContain(filter: Uint8Array, hash: number): boolean {
-  const line = lineOf(filter, hash);
+/** `line` is where the hash's line begins in `filter`. */
+export function mayContain(filter: Uint8Array, line: number, hash: number): boolean {
   for (let probe = 0, bits = hash; probe < PROBES; probe += 1) {
     bits = Math.imul(bits, GOLDEN);
     if (((filter[line + (bits >>> 26)] as number) & (1 << ((bits >>> 23) & 7))) === 0) return false;
@@ -28,6 +29,6 @@ export function mayContain(filter: Uint8Array, hash: number): boolean {
   return true;
 }
 
-function lineOf(filter: Uint8Array, hash: number): number {
-  return ((hash >>> 2) % (filter.length / LINE_BYTES)) * LINE_BYTES;
+export function lineOf(filterBytes: number, hash: number): number {
+  return ((hash >>> 2) % (filterBytes / LINE_BYTES)) * LINE_BYTES;
 }

@@ -29,6 +29,8 @@ export interface StoredFile {
   readonly bytes: number;
   /** Where its blocks end and its index begins. */
   readonly indexAt: number;
+  /** Behind the pages of the index. */
+  readonly rootAt: number;
   /** What its largest block takes. */
   readonly largestBytes: number;
   /** For each space of keys, a range. They tell whom the file concerns when it cannot be read. */

@@ -5,9 +5,11 @@ import { shrinkThresholds } from '../../base/thresholds.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError } from '../errors.ts';
 import type { MemoryDisk } from '../memory-disk.test-support.ts';
 import { commonKey, rangeOfKey } from '../ordered-store.ts';
-import { isCompressed, TRAILER_BYTES } from './block.ts';
-import { FileIndex } from './file-index.ts';
+import { isCompressed } from './block.ts';
+import type { FileIndex } from './file-index.ts';
+import type { StoredFile } from './layout.ts';
 import { filesOf } from './layout.ts';
+import { checkedIndex } from './scrub.ts';
 import {
   ALL,
   after,
@@ -145,7 +147,8 @@ test('so does a flipped bit in any byte of a file that has every kind of block',
   await sound.store.close();
   const path = sound.runFiles.at(-1) as string;
   const bytes = Buffer.from(sound.disk.files.get(path)?.visible ?? []);
-  const index = new FileIndex(bytes.subarray(sound.store.stripes[0]?.runs[0]?.file.indexAt, -TRAILER_BYTES));
+  const file = sound.store.stripes[0]?.runs[0]?.file as StoredFile;
+  const index = checkedIndex(file, bytes.subarray(file.indexAt)) as FileIndex;
   const kindOf = (block: number) =>
     `${index.isOneValue(block)} ${isCompressed(bytes.subarray(0, index.positionOf(block + 1)))}`;
   expect([new Set([0, 1, 2, 3].map(kindOf)).size, index.deleted.length]).toEqual([4, 1]);

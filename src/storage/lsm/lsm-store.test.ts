@@ -599,7 +599,7 @@ test.each([
     const range = between(0, 100);
     const runs = numbers(0, 6).map((number) => {
       const bytes = number === 5 ? oldestBytes : 100;
-      const file = { name: `${number}-0.run`, bytes, indexAt: bytes, largestBytes: 1, extents: [range] };
+      const file = { name: `${number}-0.run`, bytes, indexAt: bytes, rootAt: bytes, largestBytes: 1, extents: [range] };
       return { ...range, file, bytes, rawBytes: bytes, entries: 1, hiddenBytes: 50 };
     });
     const none = { has: () => false, get: () => 0 };
@@ -610,7 +610,7 @@ test.each([
 );
 
 test('stripes that have become small are not joined into one of many runs', () => {
-  const file = { name: '1-0.run', bytes: 2, indexAt: 1, largestBytes: 1, extents: [between(0, 100)] };
+  const file = { name: '1-0.run', bytes: 2, indexAt: 1, rootAt: 1, largestBytes: 1, extents: [between(0, 100)] };
   const stripes = numbers(0, 100).map((number) => {
     const range = between(number, number + 1);
     return { ...range, written_ms: 0, runs: [{ ...range, file, bytes: 1, rawBytes: 1, entries: 1, hiddenBytes: 0 }] };

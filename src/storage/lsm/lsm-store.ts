@@ -5,6 +5,7 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
+import { withoutStalls } from '../cold-reads.ts';
 import { isDiskFull, StorageVersionError, StoreFullError, StoreOpenError } from '../errors.ts';
 import {
   type ByteKey,
@@ -20,6 +21,7 @@ import {
 } from '../ordered-store.ts';
 import { TableChanges } from '../overlay/table-changes.ts';
 import { sizeOf } from './changes.ts';
+import { ColdQueue } from './cold-queue.ts';
 import { descriptorRetry, type Retry } from './descriptor-retry.ts';
 import type { JobRunner } from './jobs.ts';
 import { clipped, setOf } from './key-ranges.ts';
@@ -80,6 +82,7 @@ export class LsmStore implements OrderedStore {
   damaged: readonly KeyRange[] = [];
   readonly isUnchecked: boolean;
   readonly deletesRanges = true;
+  readonly coldReads: ColdQueue;
   readonly #options: LsmStoreOptions;
   readonly #state: StoreState;
   readonly #files: OpenFiles;
@@ -99,6 +102,7 @@ export class LsmStore implements OrderedStore {
     this.#reserve = new Reserve({ ...options, fileBytes: options.sizes.fileBytes, state });
     this.#merger = new Merger({ ...options, state, files, reserve: this.#reserve });
     this.#reader = new StoreReader(state, files, (stripe) => this.#merger.wantClean(stripe));
+    this.coldReads = new ColdQueue(files, this.#reader, options.clock);
     this.#scrub = new Scrub(options.disk, options.folder, state);
     this.isUnchecked = state.bytes > options.checkedBytesMax;
   }
@@ -337,7 +341,9 @@ export class LsmStore implements OrderedStore {
   }
 
   estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
-    return Promise.resolve(this.#isClosed ? 0 : estimateBytes(this.#state.stripes, this.#files, this.#reader, ranges));
+    return withoutStalls(this.coldReads, () =>
+      this.#isClosed ? 0 : estimateBytes(this.#state.stripes, this.#files, this.#reader, ranges),
+    );
   }
 
   sizeBytes(): number {
@@ -348,6 +354,7 @@ export class LsmStore implements OrderedStore {
     await this.#writing?.catch(() => undefined);
     await this.#merger.stop();
     assert(this.#writing === null, 'no write begins while a store closes');
+    this.coldReads.close();
     this.#isClosed = true;
     await this.#options.runner.close();
     this.#files.close();

@@ -9,7 +9,7 @@ const boundOf = (at: number): string => (at === 0 ? '' : at === STRIPES ? RECORD
 const rangeOf = (at: number) => ({ lo: boundOf(at), hi: boundOf(at + 1) });
 
 function fileOf(job: number, at: number): StoredFile {
-  return { name: `${job}-${at}.run`, bytes: 20, indexAt: 10, largestBytes: 10, extents: [rangeOf(at)] };
+  return { name: `${job}-${at}.run`, bytes: 20, indexAt: 10, rootAt: 15, largestBytes: 10, extents: [rangeOf(at)] };
 }
 
 function encoded(encoder: ManifestEncoder, stripes: readonly Stripe[]): Buffer {

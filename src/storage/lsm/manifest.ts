@@ -117,7 +117,7 @@ function writeHead(out: FieldWriter, nextJob: number): void {
 
 function writeFile(out: FieldWriter, file: StoredFile): void {
   out.text(file.name);
-  for (const number of [file.bytes, file.indexAt, file.largestBytes]) out.number(number);
+  for (const number of [file.bytes, file.indexAt, file.rootAt, file.largestBytes]) out.number(number);
   out.list(file.extents, (extent) => out.range(extent));
 }
 
@@ -151,6 +151,7 @@ export function decodeManifest(stored: Buffer, now_ms: number): Manifest {
       name: fields.text(),
       bytes: fields.number(),
       indexAt: fields.number(),
+      rootAt: fields.number(),
       largestBytes: fields.number(),
       extents: fields.list(() => fields.range()),
     }),

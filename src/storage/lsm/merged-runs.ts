@@ -27,17 +27,25 @@ export class MergedRuns {
     this.#hi = range.hi;
     const hash = filterHashOf(range);
     let hidden: readonly RangeSet[] = empty === undefined ? [] : [empty];
+    let interruption: unknown;
     for (const run of runs) {
       const within = common(run, range);
       const shown = within === null ? null : firstShown(run, within, hidden);
       if (within === null || shown === null) continue;
       const file = files.open(run.file, shown);
-      if (hash === null || file.index.mayHave(hash)) this.#cursors.push(new RunCursor(file, within, hidden, reverse));
+      try {
+        if (hash === null || file.index.mayHave(hash)) this.#cursors.push(new RunCursor(file, within, hidden, reverse));
+      } catch (error) {
+        // The disk is asked for the blocks of all runs at once.
+        if (!files.isInterruption(error)) throw error;
+        interruption = error;
+      }
       const deleted = file.deletedIn(run);
       if (deleted?.overlaps(within.lo, within.hi) !== true) continue;
       this.deleted.push(deleted);
       hidden = [...hidden, deleted];
     }
+    if (interruption !== undefined) throw interruption;
   }
 
   /** About how many hidden ranges it has passed. */

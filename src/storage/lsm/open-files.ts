@@ -10,28 +10,49 @@ const SCANNED_PART = 1 / 16;
 const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 /** Single keys have the read cache above the store. Their blocks go to memory so small that it stays in the processor's cache. */
 const PROBED_BYTES = 16 * 1024;
+/** The cache of pages grows to this multiple of the pages of the files in use. Those are compressed, and the pages of removed files stay a while. */
+const PAGES_FACTOR = 4;
+const PAGES_BYTES_MAX = 1024 * 1024 * 1024;
+const READAHEAD_BYTES_MAX = 2 * 1024 * 1024;
+/** Whether more than this is in the kernel's cache is not found out by copying it. */
+const probe = Buffer.allocUnsafeSlow(16 * 1024);
+
+/** A part of a file that the kernel's cache lacks. */
+export interface Miss {
+  readonly file: StoredFile;
+  readonly from: number;
+  readonly to: number;
+}
 
 export interface OpenFilesOptions {
   readonly disk: Pick<Disk, 'openToRead'>;
   readonly folder: string;
+  /** Half of it is for the pages of indexes, and half for their roots. */
   readonly indexBytesMax: number;
   readonly descriptorsMax: number;
 }
 
 interface Loaded {
   readonly file: SortedFile;
-  readonly bytes: number;
+  readonly pagesBytes: number;
   isUsed: boolean;
 }
 
 export class OpenFiles implements FileSource {
   readonly scanned: BlockCache;
   readonly probed = new BlockCache(PROBED_BYTES);
+  readonly indexes = new BlockCache(0);
+  /** Reads that the kernel's cache could not serve, those of them for which the thread stood still, and the last one that was interrupted. */
+  misses = 0;
+  stalls = 0;
+  lastMiss: Miss | undefined;
+  #interruption: Error | null = null;
   readonly #options: OpenFilesOptions;
   /** Both by name, and oldest first. */
   readonly #loaded = new Map<string, Loaded>();
   readonly #descriptors = new Map<string, ReadOnlyFile>();
   #loadedBytes = 0;
+  #pagesBytes = 0;
 
   constructor(options: OpenFilesOptions) {
     this.#options = options;
@@ -47,35 +68,96 @@ export class OpenFiles implements FileSource {
 
   /** Throws `StoreDamagedError` for the `wanted` keys. */
   open(stored: StoredFile, wanted: KeyRange): SortedFile {
-    return this.loaded(stored) ?? this.#load(stored, wanted);
+    const file = this.loaded(stored) ?? this.#load(stored, wanted);
+    file.wanted = wanted;
+    return file;
   }
 
   #load(stored: StoredFile, wanted: KeyRange): SortedFile {
     const file = new SortedFile(stored, this, wanted);
-    const bytes = stored.bytes - stored.indexAt;
-    this.#loadedBytes += bytes;
+    const loaded = { file, pagesBytes: stored.rootAt - stored.indexAt, isUsed: false };
+    this.#count(loaded, 1);
     // One that was used since it was last here gets a second chance.
     for (const [name, oldest] of this.#loaded) {
-      if (this.#loadedBytes <= this.#options.indexBytesMax) break;
+      if (this.#loadedBytes <= this.#options.indexBytesMax / 2) break;
       this.#loaded.delete(name);
       if (oldest.isUsed) this.#loaded.set(name, { ...oldest, isUsed: false });
-      else this.#loadedBytes -= oldest.bytes;
+      else this.#count(oldest, -1);
     }
-    this.#loaded.set(stored.name, { file, bytes, isUsed: false });
+    this.#loaded.set(stored.name, loaded);
     return file;
+  }
+
+  #count({ file, pagesBytes }: Loaded, sign: number): void {
+    this.#loadedBytes += sign * file.memoryBytes;
+    this.#pagesBytes += sign * pagesBytes;
+    this.indexes.bytesMax = Math.min(PAGES_FACTOR * this.#pagesBytes, this.#options.indexBytesMax / 2, PAGES_BYTES_MAX);
   }
 
   pathOf({ name }: StoredFile): string {
     return `${this.#options.folder}/${name}`;
   }
 
-  read(file: StoredFile, position: number, into: Buffer): boolean {
+  /** As `ColdReads.interruptWith`. */
+  interruptWith(error: Error | null): Error | null {
+    const before = this.#interruption;
+    this.#interruption = error;
+    return before;
+  }
+
+  isInterruption(error: unknown): boolean {
+    return error === this.#interruption;
+  }
+
+  read(file: StoredFile, position: number, into: Buffer, readahead_bytes: number): boolean {
     try {
-      return (this.#descriptors.get(file.name) ?? this.#openDescriptor(file)).readNow(position, into) === into.length;
+      const descriptor = this.#descriptorOf(file);
+      const isCached = descriptor.readCached?.(position, into);
+      if (isCached === true) return true;
+      if (isCached === false)
+        this.#missed(descriptor, widened(file, position, position + into.length, readahead_bytes));
+      if (isCached !== false || this.#interruption === null) return descriptor.readNow(position, into) === into.length;
     } catch (error) {
       if (isUnreadable(error)) return false;
       throw error;
     }
+    throw this.#interruption;
+  }
+
+  #missed(descriptor: ReadOnlyFile, miss: Miss): void {
+    this.misses += 1;
+    if (this.#interruption === null) this.stalls += 1;
+    else this.lastMiss = miss;
+    descriptor.willNeed?.(miss.from, miss.to - miss.from);
+  }
+
+  /** True when the start of this part is in the kernel's cache. Otherwise the kernel begins to read it. */
+  prefetch(part: Miss): boolean {
+    const descriptor = this.#descriptorOf(part.file);
+    if (descriptor.readCached?.(part.from, probe.subarray(0, part.to - part.from)) !== false) return true;
+    this.#missed(descriptor, part);
+    return false;
+  }
+
+  /** False when in doubt. It opens nothing, since the file may be gone. */
+  isCached({ file, from, to }: Miss): boolean {
+    if (to - from > probe.length) return false;
+    return this.#descriptors.get(file.name)?.readCached?.(from, probe.subarray(0, to - from)) === true;
+  }
+
+  /** Brings this part into the kernel's cache. */
+  async readInBackground({ file, from, to }: Miss): Promise<void> {
+    try {
+      // The shared descriptor may be closed meanwhile.
+      const descriptor = this.#options.disk.openToRead(this.pathOf(file));
+      await descriptor.read(from, to - from).finally(() => descriptor.close());
+    } catch {
+      // The file has been merged away, or whoever needs the block will meet the error.
+    }
+  }
+
+  #descriptorOf(file: StoredFile): ReadOnlyFile {
+    return this.#descriptors.get(file.name) ?? this.#openDescriptor(file);
   }
 
   #openDescriptor(file: StoredFile): ReadOnlyFile {
@@ -101,7 +183,8 @@ export class OpenFiles implements FileSource {
 
   /** The file is to be removed. An open descriptor would keep its space. */
   forget({ name }: StoredFile): void {
-    this.#loadedBytes -= this.#loaded.get(name)?.bytes ?? 0;
+    const loaded = this.#loaded.get(name);
+    if (loaded !== undefined) this.#count(loaded, -1);
     this.#loaded.delete(name);
     this.#closeDescriptor(name);
   }
@@ -109,6 +192,12 @@ export class OpenFiles implements FileSource {
   close(): void {
     for (const name of this.#descriptors.keys()) this.#closeDescriptor(name);
   }
+}
+
+function widened(file: StoredFile, from: number, to: number, readahead_bytes: number): Miss {
+  const more = Math.min(Math.abs(readahead_bytes), READAHEAD_BYTES_MAX);
+  if (readahead_bytes < 0) return { file, from: Math.max(0, from - more), to };
+  return { file, from, to: Math.min(file.bytes, to + more) };
 }
 
 /** EBADMSG and EUCLEAN, by which Linux's file systems report their own damage. Node.js has no names for them. */

@@ -26,7 +26,9 @@ export class RunCursor {
   readonly #hidden: readonly RangeSet[];
   readonly #reverse: boolean;
   #gap: KeyRange;
-  #block = 0;
+  #block = -2;
+  /** It has come from this block without leaving one out. */
+  #origin = 0;
   #isOneValue = false;
   /** The value, as offsets in the block. The entry after it begins where it ends. */
   #valueAt = 0;
@@ -47,7 +49,7 @@ export class RunCursor {
 
   /** `isOwned`: the caller may keep and change it. Otherwise it is a view, which the next read of these files may overwrite. */
   value(isOwned: boolean): Buffer {
-    if (this.#isOneValue) return this.#file.valueOf(this.#block);
+    if (this.#isOneValue) return this.#file.valueOf(this.#block, this.#origin);
     const reader = this.#open();
     const from = reader.start + this.#valueAt;
     const to = reader.start + this.#valueEnd;
@@ -159,6 +161,7 @@ export class RunCursor {
   /** True when the block is one value, at which the cursor then stands. */
   #enter(block: number): boolean {
     const { index } = this.#file;
+    if (Math.abs(block - this.#block) > 1) this.#origin = block;
     this.#block = block;
     this.#isOneValue = index.isOneValue(block);
     if (!this.#isOneValue) return false;
@@ -218,6 +221,6 @@ export class RunCursor {
   }
 
   #open(): EntryReader {
-    return this.#file.entriesOf(this.#block, this.#gap);
+    return this.#file.entriesOf(this.#block, this.#gap, this.#origin);
   }
 }

@@ -1,13 +1,17 @@
 /** Checks the files against their checksums, part by part in the order of keys. It reads them anew, and never on the caller's thread. */
+import { unreachable } from '../../base/assert.ts';
 import type { Disk } from '../../base/disk.ts';
 import { type ByteKey, common, type KeyRange, type ScrubbedPart } from '../ordered-store.ts';
 import { gapsOf, type RangeSet } from '../overlay/range-set.ts';
 import { checkedBody, openBlock, saltOf } from './block.ts';
+import { BlockCache, stage } from './block-cache.ts';
 import { FileIndex } from './file-index.ts';
 import { clipped, firstAfter, setOf } from './key-ranges.ts';
 import { bytesOf, extentsOf, filesOf, RECORDS_FIRST, type Run, type StoredFile, type Stripe } from './layout.ts';
 import { isUnreadable } from './open-files.ts';
 import type { StoreState } from './store-state.ts';
+
+const PAGES_BYTES = 64 * 1024;
 
 export class Scrub {
   readonly #disk: Disk;
@@ -75,7 +79,7 @@ export class Scrub {
     const salt = saltOf(run.file.name);
     const damaged: KeyRange[] = [];
     for (let block = first; block < end; block += 1) {
-      const [from, to] = [index.positionOf(block), index.positionOf(block + 1)];
+      const [from, to] = [index.positionOf(block), index.endOf(block)];
       // One bad sector fails the read of all blocks.
       const bytes = stored?.subarray(from - start, to - start) ?? (await this.#read(run.file, from, to));
       if (bytes === null || checkedBody(bytes, salt, from) === null)
@@ -86,8 +90,7 @@ export class Scrub {
 
   async #readIndex(file: StoredFile): Promise<FileIndex | null> {
     const stored = await this.#read(file, file.indexAt, file.bytes);
-    const contents = stored && openBlock(stored, saltOf(file.name), file.indexAt);
-    return contents && new FileIndex(contents);
+    return stored && checkedIndex(file, stored);
   }
 
   async #read({ name }: StoredFile, from: number, to: number): Promise<Buffer | null> {
@@ -101,4 +104,24 @@ export class Scrub {
       throw error;
     }
   }
+}
+
+/** `stored` is the file from `indexAt` on. Null when the root or any page is damaged. */
+export function checkedIndex({ name, indexAt, rootAt, bytes }: StoredFile, stored: Buffer): FileIndex | null {
+  const salt = saltOf(name);
+  const between = (from: number, to: number): Buffer => stored.subarray(from - indexAt, to - indexAt);
+  const root = openBlock(between(rootAt, bytes), salt, rootAt);
+  if (root === null) return null;
+  const index = new FileIndex(root, {
+    rootAt,
+    cache: new BlockCache(PAGES_BYTES),
+    load: (cache, from, to) => cache.add(stage(to - from).fill(between(from, to)), salt, from),
+    fail: () => unreachable('all pages have been checked'),
+  });
+  const { pages } = index;
+  for (let page = 0; page < pages.count; page += 1) {
+    const from = pages.positionOf(page);
+    if (checkedBody(between(from, pages.positionOf(page + 1)), salt, from) === null) return null;
+  }
+  return index;
 }

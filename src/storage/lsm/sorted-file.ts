@@ -1,4 +1,5 @@
 /** Reads one file. Every block is checked as it is read, and one that is wrong is an error for the keys that the index gives it. */
+import { unpooled } from '../../base/slab.ts';
 import { StoreDamagedError } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, rangeOfKey } from '../ordered-store.ts';
 import type { RangeSet } from '../overlay/range-set.ts';
@@ -7,41 +8,69 @@ import { type BlockCache, NOT_CACHED, stage } from './block-cache.ts';
 import { EntryReader } from './entry-reader.ts';
 import { FileIndex } from './file-index.ts';
 import type { KeyBytes } from './key-bytes.ts';
-import { clipped, setOf } from './key-ranges.ts';
+import { clipped, setOf, touches } from './key-ranges.ts';
 import type { Run, StoredFile } from './layout.ts';
 
 export interface FileSource {
-  /** For the blocks of scans, and for those of single keys. */
+  /** For the blocks of scans, those of single keys, and the pages of indexes. */
   readonly scanned: BlockCache;
   readonly probed: BlockCache;
+  readonly indexes: BlockCache;
   pathOf(file: StoredFile): string;
-  /** Fills `into`. False when the file is gone or shorter, or the disk cannot read it. */
-  read(file: StoredFile, position: number, into: Buffer): boolean;
+  /**
+   * Fills `into`. False when the file is gone or shorter, or the disk cannot read it. If the disk has to be asked, it is asked for
+   * `readahead_bytes` more: those before the position when negative.
+   */
+  read(file: StoredFile, position: number, into: Buffer, readahead_bytes: number): boolean;
 }
+
+/** A scan that misses the kernel's cache asks for this multiple of what it has passed, so a long one misses seldom. */
+const READAHEAD_FACTOR = 7;
+const LONG_SCAN_BLOCKS = 8;
+/** A file remembers one block for each remainder of their numbers. */
+const SCANNED_BLOCKS_MAX = 4_096;
+
+const INDEX_DAMAGED = 'its index cannot be read';
 
 const reader = new EntryReader();
 
 export class SortedFile {
   readonly index: FileIndex;
+  /** The keys for which it was opened last. An error for a damaged index is about them. */
+  wanted: KeyRange;
   readonly #file: StoredFile;
   readonly #source: FileSource;
   readonly #salt: number;
   readonly #deletedIn = new WeakMap<Run, RangeSet | null>();
-  /** For each block, where the cache of scans has or had it. */
-  readonly #scannedAt: Float64Array;
+  /** Pairs of a block and where the cache of scans has or had it. */
+  #scanned: Float64Array | undefined;
+  /** Where the last long scan began, and where it is. Its next piece has a new cursor. */
+  #longScan = { origin: 0, block: -LONG_SCAN_BLOCKS };
   /** Keys that are read one after the other are often neighbours. */
   #probedBlock = -1;
   #probedAt = NOT_CACHED;
 
-  /** `wanted` are the keys for which it is opened, and for which an error is thrown when its index is damaged. */
   constructor(file: StoredFile, source: FileSource, wanted: KeyRange) {
     this.#file = file;
     this.#source = source;
     this.#salt = saltOf(file.name);
-    const contents = this.#read(file.indexAt, file.bytes);
-    if (contents === null) throw this.#damaged(wanted, 'its index cannot be read');
-    this.index = new FileIndex(contents);
-    this.#scannedAt = new Float64Array(this.index.blocks);
+    this.wanted = wanted;
+    const fail = (): never => {
+      throw this.#damaged(this.wanted, INDEX_DAMAGED);
+    };
+    this.index = new FileIndex(unpooled(this.#read(file.rootAt, file.bytes, 0) ?? fail()), {
+      rootAt: file.rootAt,
+      cache: source.indexes,
+      load: (cache, from, to, readahead_bytes) => this.#load(cache, from, to, readahead_bytes),
+      fail,
+    });
+  }
+
+  /** What it takes at most, without the caches. */
+  get memoryBytes(): number {
+    const { bytes, rootAt } = this.#file;
+    const { pages, blocks } = this.index;
+    return bytes - rootAt + Float64Array.BYTES_PER_ELEMENT * (pages.count + 2 * Math.min(blocks, SCANNED_BLOCKS_MAX));
   }
 
   /** The deleted ranges that count for a run of this file; null for none. */
@@ -60,12 +89,12 @@ export class SortedFile {
   get(text: ByteKey, key: KeyBytes): Buffer | null | undefined {
     const { index } = this;
     if (!index.mayHave(key.hash)) return undefined;
-    const block = index.blockFrom(key);
+    const block = this.#blockOf(text, key);
     if (block === index.blocks) return undefined;
     if (index.isOneValue(block)) return index.compareWithFirst(key, block) < 0 ? undefined : this.valueOf(block);
     const cache = this.#source.probed;
     if (block !== this.#probedBlock || !cache.has(this.#probedAt)) {
-      this.#probedAt = this.#load(cache, block);
+      this.#probedAt = this.#load(cache, index.positionOf(block), index.endOf(block), 0);
       this.#probedBlock = block;
       // Only here it matters whether the key lies before the block, and asking misses the processor's cache.
       if (this.#probedAt === NOT_CACHED)
@@ -76,34 +105,63 @@ export class SortedFile {
     return reader.isDeleted ? null : reader.copy(reader.valueAt, reader.at);
   }
 
-  /** Of a block that is one value. The caller owns it. */
-  valueOf(block: number): Buffer {
+  #blockOf(text: ByteKey, key: KeyBytes): number {
+    try {
+      return this.index.blockFrom(key);
+    } catch (error) {
+      if (!(error instanceof StoreDamagedError)) throw error;
+      if (!touches(this.#file.extents, rangeOfKey(text))) return this.index.blocks;
+      throw this.#damaged(rangeOfKey(text), INDEX_DAMAGED);
+    }
+  }
+
+  /** Of a block that is one value. The caller owns it. A scan has read all blocks from `origin` on. */
+  valueOf(block: number, origin = block): Buffer {
     const { index } = this;
-    return this.#read(index.positionOf(block), index.positionOf(block + 1)) ?? this.#fail(block, index.rangeOf(block));
+    const from = index.positionOf(block);
+    const to = index.endOf(block);
+    return (
+      this.#read(from, to, this.#readahead(block, origin) * (to - from)) ?? this.#fail(block, index.rangeOf(block))
+    );
   }
 
   /** Of a block that is not one value, and until any file is read again. An error is for the `wanted` keys of the block. */
-  entriesOf(block: number, wanted: KeyRange): EntryReader {
+  entriesOf(block: number, wanted: KeyRange, origin: number): EntryReader {
     const cache = this.#source.scanned;
-    let position = this.#scannedAt[block] as number;
-    if (!cache.has(position)) {
-      position = this.#load(cache, block);
+    this.#scanned ??= new Float64Array(2 * Math.min(this.index.blocks, SCANNED_BLOCKS_MAX));
+    const scanned = this.#scanned;
+    const at = 2 * (block % SCANNED_BLOCKS_MAX);
+    let position = scanned[at + 1] as number;
+    if (scanned[at] !== block || !cache.has(position)) {
+      const from = this.index.positionOf(block);
+      const to = this.index.endOf(block);
+      position = this.#load(cache, from, to, this.#readahead(block, origin) * (to - from));
       if (position === NOT_CACHED) this.#fail(block, wanted);
-      this.#scannedAt[block] = position;
+      scanned[at] = block;
+      scanned[at + 1] = position;
     }
     return reader.open(cache, position);
   }
 
-  /** `NOT_CACHED` when it is damaged. */
-  #load(cache: BlockCache, block: number): number {
-    const from = this.index.positionOf(block);
-    const stored = stage(this.index.positionOf(block + 1) - from);
-    return this.#source.read(this.#file, from, stored) ? cache.add(stored, this.#salt, from) : NOT_CACHED;
+  /** In blocks. */
+  #readahead(block: number, origin: number): number {
+    const scan = this.#longScan;
+    if (block !== origin && Math.abs(block - scan.block) <= 2) scan.block = block;
+    else if (Math.abs(block - origin) < LONG_SCAN_BLOCKS) return READAHEAD_FACTOR * (block - origin);
+    else this.#longScan = { origin, block };
+    return READAHEAD_FACTOR * (block - this.#longScan.origin);
   }
 
-  #read(from: number, to: number): Buffer | null {
+  /** `NOT_CACHED` when it is damaged. */
+  #load(cache: BlockCache, from: number, to: number, readahead_bytes: number): number {
+    const stored = stage(to - from);
+    const isRead = this.#source.read(this.#file, from, stored, readahead_bytes);
+    return isRead ? cache.add(stored, this.#salt, from) : NOT_CACHED;
+  }
+
+  #read(from: number, to: number, readahead_bytes: number): Buffer | null {
     const stored = Buffer.allocUnsafe(to - from);
-    return this.#source.read(this.#file, from, stored) ? openBlock(stored, this.#salt, from) : null;
+    return this.#source.read(this.#file, from, stored, readahead_bytes) ? openBlock(stored, this.#salt, from) : null;
   }
 
   #fail(block: number, wanted: KeyRange): never {

@@ -1,7 +1,8 @@
 /** Answers reads from the store's state as it is at that moment. Nothing here waits, so no file is removed under a read. */
+import { AssertionError } from '../../base/assert.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { StoreDamagedError } from '../errors.ts';
-import { type ByteKey, common, type KeyRange, type KeyWalker, SKIPPED_MAX } from '../ordered-store.ts';
+import { type ByteKey, common, type KeyRange, type KeyWalker, rangeOfKey, SKIPPED_MAX } from '../ordered-store.ts';
 import { RangeSet } from '../overlay/range-set.ts';
 import { KeyBytes } from './key-bytes.ts';
 import { firstAfter, touches } from './key-ranges.ts';
@@ -24,6 +25,7 @@ const FIRST_KEY_PASSED_MAX = 1_024;
 export type EntryVisitor = (key: ByteKey, entry: Pick<MergedRuns, 'value' | 'skip'>) => boolean;
 
 const sought = new KeyBytes();
+const PREFETCHING = new Error('a page of an index is being read');
 
 export class StoreReader implements KeyWalker {
   readonly #state: Pick<Manifest, 'stripes' | 'records'>;
@@ -62,6 +64,29 @@ export class StoreReader implements KeyWalker {
       if (file.deletedIn(run)?.has(key) === true) return undefined;
     }
     return undefined;
+  }
+
+  /** As `ColdReads.prefetch`. */
+  prefetch(key: ByteKey): boolean {
+    const { stripes } = this.#state;
+    const wanted = rangeOfKey(key);
+    const outer = this.#files.interruptWith(PREFETCHING);
+    try {
+      for (const run of stripes[firstAfter(stripes, key)]?.runs ?? []) {
+        if (key < run.lo || key >= run.hi || !touches(run.file.extents, wanted)) continue;
+        const { index } = this.#files.open(run.file, wanted);
+        const block = index.mayHave(sought.of(key).hashed().hash) ? index.blockFrom(sought) : index.blocks;
+        if (block < index.blocks)
+          return this.#files.prefetch({ file: run.file, from: index.positionOf(block), to: index.endOf(block) });
+      }
+      return true;
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      // Any other error is for the read itself to meet.
+      return error !== PREFETCHING;
+    } finally {
+      this.#files.interruptWith(outer);
+    }
   }
 
   /** A deletion that follows `passedMax` others in a row is visited like a key. */

@@ -28,7 +28,7 @@ export function estimateBytes(
   for (const range of ranges) {
     const own = overlapping(stripes, range).flatMap((stripe) => piecesOf(files, stripe, range));
     if (rawBytesOf(own) > EXACT_BYTES_MAX) for (const piece of own) pieces.push(piece);
-    else bytes += unlessDamaged(() => exactBytes(reader, range), rawBytesOf(own));
+    else bytes += unlessUnread(files, () => exactBytes(reader, range), rawBytesOf(own));
   }
   return Math.round(bytes + rawBytesOf(pieces) * liveShare(files, pieces));
 }
@@ -47,7 +47,7 @@ function piecesOf(files: OpenFiles, { runs }: Stripe, range: KeyRange): Piece[] 
         ...within,
         run,
         newer: runs.slice(0, at),
-        rawBytes: isWhole ? run.rawBytes : unlessDamaged(measure, run.rawBytes),
+        rawBytes: isWhole ? run.rawBytes : unlessUnread(files, measure, run.rawBytes),
       },
     ];
   });
@@ -69,7 +69,7 @@ function liveShare(files: OpenFiles, pieces: readonly Piece[]): number {
   let offset = step / 2;
   for (const piece of pieces) {
     for (; offset < piece.rawBytes; offset += step)
-      if (piece.newer.length === 0 || unlessDamaged(() => isLiveAt(files, piece, offset), true)) live += 1;
+      if (piece.newer.length === 0 || unlessUnread(files, () => isLiveAt(files, piece, offset), true)) live += 1;
     offset -= piece.rawBytes;
   }
   return live / SAMPLES;
@@ -97,11 +97,12 @@ function rawBytesOf(pieces: readonly Piece[]): number {
   return pieces.reduce((sum, { rawBytes }) => sum + rawBytes, 0);
 }
 
-function unlessDamaged<T>(read: () => T, otherwise: T): T {
+/** It goes on after an interrupted read, so that the disk is asked for many blocks at once. */
+function unlessUnread<T>(files: OpenFiles, read: () => T, otherwise: T): T {
   try {
     return read();
   } catch (error) {
-    if (error instanceof StoreDamagedError) return otherwise;
+    if (error instanceof StoreDamagedError || files.isInterruption(error)) return otherwise;
     throw error;
   }
 }

@@ -75,7 +75,7 @@ export interface MigrationStatus {
   readonly problem?: string | undefined;
 }
 
-export class VersionedStore implements OrderedStore, Required<Omit<OrderedStore, 'keyWalker'>> {
+export class VersionedStore implements OrderedStore, Required<Omit<OrderedStore, 'keyWalker' | 'coldReads'>> {
   readonly #options: VersionedStoreOptions;
   #current: OrderedStore;
   /** Set while that is `#current`. */
@@ -296,6 +296,10 @@ export class VersionedStore implements OrderedStore, Required<Omit<OrderedStore,
 
   count(lo: ByteKey, hi: ByteKey): number {
     return this.#current.count(lo, hi);
+  }
+
+  get coldReads(): OrderedStore['coldReads'] {
+    return this.#current.coldReads;
   }
 
   get keyWalker(): OrderedStore['keyWalker'] {

@@ -130,6 +130,20 @@ export class Overlay {
     return value;
   }
 
+  get coldReads(): OrderedStore['coldReads'] {
+    return this.#store.coldReads;
+  }
+
+  /** As `ColdReads.prefetch`. */
+  prefetch(key: ByteKey): boolean {
+    const hashed = sought.of(key);
+    const isHere =
+      this.#young.get(key, hashed) !== undefined ||
+      this.#frozen?.get(key, hashed) !== undefined ||
+      this.#cache.get(hashed) !== undefined;
+    return this.isClosed || this.coldReads?.prefetch(isHere ? null : key) !== false;
+  }
+
   /** The value after all writes in flight; `dependsOn` rises to the batch that the answer came from. */
   getNewest(key: ByteKey): Buffer | undefined {
     const cell = this.#pending.get(key, sought.of(key).hash);

@@ -9,6 +9,7 @@ import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Message } from '../../raft/types.ts';
+import { unlessCold } from '../../storage/cold-reads.ts';
 import { DamagedError } from '../../storage/errors.ts';
 import { SnapshotReader } from '../../storage/snapshot.ts';
 import type { PeerLink, SnapshotPace, SnapshotStream, SupportSource } from '../peers/peer-link.ts';
@@ -32,7 +33,7 @@ interface Transfer {
   /** Until when the stream is waited for. */
   deadline_ms: number;
   sentBytes: number;
-  rest?: Timer;
+  rest?: Timer | undefined;
 }
 
 export interface SnapshotSenderOptions {
@@ -178,6 +179,7 @@ export class SnapshotSender {
     const reader = new SnapshotReader(tablet.overlay, ranges);
     stream.onClosed = (complete) => this.#closed(transfer, complete);
     const { clock } = this.#options;
+    let waits = 0;
     const pump = (): void => {
       const began_ms = clock.monotonic_ms();
       assert(this.#running.includes(transfer), 'nothing is read for a stream that has closed');
@@ -187,13 +189,19 @@ export class SnapshotSender {
         stream.end();
         return;
       }
-      let chunk: Buffer;
+      const { coldReads } = tablet.overlay;
+      let chunk: Buffer | undefined;
       try {
-        chunk = reader.next(tablet.consistentIndex);
+        chunk = unlessCold(coldReads, waits, () => reader.next(tablet.consistentIndex));
       } catch (error) {
         if (!(error instanceof DamagedError)) throw error;
         this.#options.damaged(tablet, error);
         stream.abort();
+        return;
+      }
+      waits = chunk === undefined ? waits + 1 : 0;
+      if (chunk === undefined) {
+        transfer.rest = coldReads?.whenRead(pump);
         return;
       }
       transfer.deadline_ms += chunk.length / SLOW_BYTES_PER_MS;

@@ -7,6 +7,7 @@ import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { NEWEST_VERSION } from '../../../cluster/cluster-version.ts';
+import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { type RigRouter, RouterRig } from '../../../cluster/routing/router-rig.test-support.ts';
 import type { CqlDoor } from '../door.ts';
 import { makeCqlDoor } from '../make-door.ts';
@@ -96,6 +97,7 @@ export async function withShrunkDoor(seed: number, test: (door: TestDoor) => Pro
     door = await startDoor(4, undefined, 3);
     const prng = new Prng(seed);
     door.rig.isDelayed = () => prng.chance(0.4);
+    new ColdRig(door.rig).atRandom(seed, 0.02);
     await test(door);
   } finally {
     await door?.stop();

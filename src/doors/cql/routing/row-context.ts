@@ -9,6 +9,7 @@ import type { BatchName, BatchPart, BatchWritePart, RowCommand, RowRead, RowWrit
 import type { StampCeilings } from '../rows/stamp-ceilings.ts';
 import type { DecimalMigration } from './decimal-migration.ts';
 import type { Deferrals } from './deferrals.ts';
+import type { PartitionQueues } from './partition-queues.ts';
 import type { SectionDivision } from './sections/division.ts';
 import type { TablesBySpace } from './tables.ts';
 import type { TabletSlots } from './tablet-slots.ts';
@@ -62,6 +63,7 @@ export interface RowContext extends LeaderAccess {
     awaitDeletion(source: number, id: ByteKey, waiter: ViewWaiter): void;
   };
   readonly deferrals: Deferrals;
+  readonly partitionQueues: PartitionQueues;
   /** By the first slot of the section. */
   readonly divisions: ReadonlyMap<number, SectionDivision>;
   /** Has the sweeps of this name run on the tablet of the slot; all of them without a name. */

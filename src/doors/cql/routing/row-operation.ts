@@ -7,7 +7,14 @@ import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts'
 import type { NodeId } from '../../../cluster/view.ts';
 import { DamagedError } from '../../../storage/errors.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
-import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
+import {
+  COLD_READ,
+  type DiskAccess,
+  Outcome,
+  RefusedError,
+  type Suspendable,
+  type Transaction,
+} from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
 import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
 import type { BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
@@ -19,6 +26,7 @@ import { writeRows } from '../rows/write.ts';
 import { stampAfter } from '../rows/write-rules.ts';
 import { beginBatch, doPart, endBatch, nextId } from './batch-log.ts';
 import { type Piece, readMigrated } from './decimal-migration.ts';
+import { changedRows, type QueuedCommand } from './partition-queues.ts';
 import {
   type BatchDone,
   Ending,
@@ -41,12 +49,14 @@ const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
   'reads, DELETE of rows, TRUNCATE and DROP go on, and writes when some space has been freed';
 
+const HELD_UP = new RefusedError('an earlier write to the partition waits for the disk', Outcome.notLeader);
+
 const longKeys = new LongKeys();
 const NOTHING_QUEUED: readonly Queued[] = [];
 const NO_PIECES: readonly Piece[] = [];
 const APPLIED: WriteResult = { applied: true, current: null };
 
-export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter {
+export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter, Suspendable, QueuedCommand {
   readonly slot: number;
   readonly staleRead: boolean;
   readonly command: RowCommand;
@@ -70,6 +80,9 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   /** The id of its transaction, if that has deferred a deletion that views may have to follow. */
   #deferral: ByteKey | null = null;
   retryUntil_ms = 0;
+  suspensions = 0;
+  /** For the disk, or behind a write that does. */
+  #isWaiting = false;
 
   /** `slot`: any slot of the tablet that the command is about. */
   constructor(
@@ -111,7 +124,40 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     else this.finish(Ending.regroup);
   }
 
+  suspended(): void {
+    this.#isWaiting = true;
+    // Reads of one partition wait side by side.
+    if (this.command.kind !== 'read') this.#services.partitionQueues.join(this);
+  }
+
+  resume(): void {
+    this.#services.partitionQueues.resume(this);
+  }
+
+  proceed(): boolean {
+    this.#isWaiting = false;
+    this.submit();
+    return !this.#isWaiting;
+  }
+
+  #awaitEarlierWrites({ disk }: Transaction): void {
+    if (this.staleRead || !this.#services.partitionQueues.holdsUp(this)) return;
+    this.#isWaiting = true;
+    disk?.prefetch(changedRows(this.command));
+    throw HELD_UP;
+  }
+
+  /** After a write it is too late to wait for the disk, so all rows are asked for first. */
+  #prepareReads(disk: DiskAccess): void {
+    const { command } = this;
+    // Deliveries to views have an order of their own.
+    if (command.kind === 'views' || command.kind === 'batchEnd') return;
+    disk.suspends(this);
+    if (command.kind !== 'read' && disk.isLikely) disk.fetch(changedRows(command));
+  }
+
   execute(transaction: Transaction): void {
+    this.#awaitEarlierWrites(transaction);
     const { command } = this;
     const { slots, divisions, tables, migration, deferrals } = this.#services;
     const section = slots.sectionOf(this.slot);
@@ -130,6 +176,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       (section !== undefined && !fits(command, section)) ||
       (division?.isHolding === true && mayChangeViews && command.kind !== 'views');
     if (this.#lags) return;
+    if (transaction.disk !== undefined && !mayMigrate) this.#prepareReads(transaction.disk);
     try {
       const own = longKeys.over(transaction, slotFirst);
       const keys = division === undefined ? own : division.mirrored(own, transaction);
@@ -155,7 +202,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       if (deferred?.hasDeferred) this.#noteDeferral(keys, slotFirst, queues);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
-      if (error instanceof DamagedError) throw error;
+      if (error === COLD_READ || error instanceof DamagedError) throw error;
       if (!(error instanceof CqlError)) this.#takeBack(error);
       this.error = error;
     }
@@ -237,6 +284,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   complete(outcome: Outcome): void {
+    if (this.#isWaiting) return;
     if (outcome !== Outcome.done) {
       this.#queued = NOTHING_QUEUED;
       this.#deferral = null;

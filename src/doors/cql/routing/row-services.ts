@@ -19,6 +19,7 @@ import { DecimalMigration } from './decimal-migration.ts';
 import { Deferrals } from './deferrals.ts';
 import { Forwarder } from './forward.ts';
 import { HotPartitions } from './hot-partitions.ts';
+import { PartitionQueues } from './partition-queues.ts';
 import type { BatchDone, ForwardableOperation, LoggedBatch, RowContext } from './row-context.ts';
 import { SectionDivision } from './sections/division.ts';
 import { type SchemaSource, TablesBySpace } from './tables.ts';
@@ -54,6 +55,7 @@ export class RowServices implements RowContext {
   readonly hotPartitions: HotPartitions;
   readonly divisions = new Map<number, SectionDivision>();
   readonly deferrals: Deferrals;
+  readonly partitionQueues = new PartitionQueues();
   supersededWrites = 0;
   /** Set by the background. */
   wake: RowContext['wake'] = () => undefined;

@@ -48,6 +48,10 @@ export class LongKeys implements Transaction {
     return this.#inner.isOnReserve === true;
   }
 
+  get disk(): Transaction['disk'] {
+    return this.#inner.disk;
+  }
+
   get term(): number {
     return this.#inner.term;
   }

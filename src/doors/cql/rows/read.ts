@@ -387,6 +387,7 @@ class RowReader {
     }
     while (lo < hi) {
       const rows = this.#indexedRows(heads, lo, hi);
+      this.#fetch(rows);
       for (const row of rows) {
         if (this.#mustStop()) return;
         this.#readIndexed(source, row, null);
@@ -398,6 +399,15 @@ class RowReader {
       }
       lo = this.#behind(rows.at(-1) as ByteKey).slice(SPACE_BYTES);
     }
+  }
+
+  /** Has the rows read from the disk at once. Rather than begin anew for them, the read ends with what it has. */
+  #fetch(rows: readonly ByteKey[]): void {
+    const { disk } = this.#transaction;
+    if (disk?.isLikely !== true) return;
+    const keys = rows.slice(0, this.#read.limit - page.rowCount).map((row) => row + ROW_VALUE);
+    if (this.#last === '') disk.fetch(keys);
+    else if (!disk.prefetch(keys)) this.#looked += KEYS_MAX.value;
   }
 
   /** Where an index is read on after this row. The entries of a deleted range stay for a while, and are skipped with it. */

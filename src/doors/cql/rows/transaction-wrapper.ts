@@ -19,6 +19,10 @@ export class TransactionWrapper implements Transaction {
     this.inner = inner;
   }
 
+  get disk(): Transaction['disk'] {
+    return this.inner.disk;
+  }
+
   get isOnReserve(): boolean {
     return this.inner.isOnReserve === true;
   }

@@ -5,6 +5,7 @@
 
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
+import { queuedRequests } from '../execution/named-keys.ts';
 import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../execution/scan.ts';
 import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../execution/visit-counts.ts';
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
@@ -15,7 +16,7 @@ import { POSITION_BITS } from '../keys/scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
-import { Request } from '../protocol/request.ts';
+import type { Request } from '../protocol/request.ts';
 import { clearParts } from '../search/tablet-parts.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
@@ -67,13 +68,7 @@ export const execStep = {
       reply.nullArray();
       return;
     }
-    const requests: Request[] = [];
-    while (at < packed.count) {
-      const count = Number(packed.string(at));
-      const from = at + 1;
-      requests.push(new Request(packed.buffer, packed.offsets.slice(from * 2, (from + count) * 2)));
-      at = from + count;
-    }
+    const requests = queuedRequests(packed);
     if (context.isOutOfMemory && requests.some((request) => context.findRunnable(request)?.needsMemory))
       throw replyError(`EXECABORT Transaction discarded because of: ${ErrorText.outOfMemory}`);
     context.isPinned = watched > 0 || requests.some((request) => context.findRunnable(request)?.hasKeys);

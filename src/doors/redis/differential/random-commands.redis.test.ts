@@ -5,6 +5,7 @@
  */
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, test } from 'vitest';
+import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 import { families } from './families.test-support.ts';
@@ -44,6 +45,7 @@ describe.skipIf(!hasCurrent)(
 
       beforeAll(async () => {
         doors = await startDoors(1, 1, { configuration: settings });
+        new ColdRig(doors.cluster).atRandom(SEED, 0.05);
         ours = await doors.single();
       });
       afterAll(() => doors.stop());

@@ -6,7 +6,13 @@
 
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { Outcome, RefusedError, type Transaction } from '../../../tablet/operation.ts';
+import {
+  type DiskAccess,
+  Outcome,
+  RefusedError,
+  type Suspendable,
+  type Transaction,
+} from '../../../tablet/operation.ts';
 import {
   completeWithoutResult,
   Ending,
@@ -31,9 +37,10 @@ import type { Waiter } from '../protocol/turn-budget.ts';
 import type { Message } from '../pubsub/kinds.ts';
 import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import type { Command } from '../table/command-table.ts';
+import type { Command, CommandTable } from '../table/command-table.ts';
 import { type Evaluation, Evaluator, type EvaluatorParts } from './evaluator.ts';
 import { Forwarder } from './forward.ts';
+import { isRestartable, namedKeys } from './named-keys.ts';
 import { onlyRemoves } from './removals.ts';
 
 export const WhenElsewhere = {
@@ -52,6 +59,8 @@ export interface OperationRun extends Waiter {
   evaluated(operation: CommandOperation): void;
   /** One was refused, or what was evaluated has been dropped. */
   dropped(): void;
+  /** The next so many that have yet to start. */
+  upcoming(count: number): readonly Step[];
 }
 
 /** The owner of the parts of a split command (fan-out.ts). */
@@ -72,8 +81,10 @@ const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Ou
 const SLOT_CHANGES_MAX = 4;
 /** Room comes with what the disks write; that can take longer than an election. */
 const ROOM_DEADLINES = 6;
+/** While a command waits for the disk, the keys of so many behind it are read too. */
+const PREFETCHED_STEPS = 16;
 
-export class CommandOperation extends PendingReply implements LeaderOperation, Step {
+export class CommandOperation extends PendingReply implements LeaderOperation, Step, Suspendable {
   declare readonly owner: PartOwner;
   /** By which it is routed. */
   slot: number;
@@ -111,8 +122,9 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   position = 0;
   /** A transaction with a script or a message. */
   mayPublish = false;
-  /** It waits for its script, or for the end of a claim that it has met in `execute`. */
+  /** It waits for its script, or for the disk or the end of a claim that it has met in `execute`. */
   isParked = false;
+  suspensions = 0;
   #hasWaitedForTablet = false;
   /** Nothing was executed, since it spans tablets. */
   #isMisrouted = false;
@@ -248,6 +260,38 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     this.run?.nextTurn();
   }
 
+  suspended(): void {
+    const { claims, clock } = this.#executor;
+    this.isParked = true;
+    this.lane?.unplace(this);
+    if (this.ticket !== 0) claims.prolong(this.ticket);
+    // The rest of its pipeline may not have been parsed yet.
+    clock.endOfTurn(() => {
+      for (const step of (this.run ?? this.lane)?.upcoming(PREFETCHED_STEPS) ?? []) step.prefetch?.();
+    });
+  }
+
+  resume(): void {
+    const window = this.lane?.window;
+    this.nextTurn();
+    window?.nextTurn();
+  }
+
+  prefetch(): void {
+    if (this.suspensions > 0) return;
+    // It counts as a suspension, and so is done once.
+    this.suspensions = 1;
+    this.#executor.router.prefetch?.(this, namedKeys(this.#executor.table, this.request, this.keySlot));
+  }
+
+  /** After a write it is too late to wait for the disk, so all keys are asked for first. */
+  #prepareReads(disk: DiskAccess): void {
+    disk.suspends(this);
+    if (this.command.singleKeyIndex !== 0) return;
+    if (disk.isLikely) disk.fetch(namedKeys(this.#executor.table, this.request, this.keySlot));
+    if (!isRestartable(this.command)) disk.blocks();
+  }
+
   /** A script without declared keys has met its first one. Who does not settle is told so. */
   toSlot(slot: number): void {
     this.wantedSlot = -1;
@@ -270,8 +314,11 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (this.#isMisrouted) return;
     if (this.run?.admits(this, transaction.term) === false || !this.#passesClaims(transaction.term)) throw OUT_OF_ORDER;
     // A replica takes no refusal. Its read does no harm: the lane repeats it behind the step that has returned.
-    if (lane?.place(this, HERE) === false && !this.staleRead) throw OUT_OF_ORDER;
+    const isPlaced = lane?.place(this, HERE) !== false;
+    if (!isPlaced && !this.staleRead) throw OUT_OF_ORDER;
+    if (isPlaced && transaction.disk !== undefined) this.#prepareReads(transaction.disk);
     const messages = this.#executor.run(this, transaction);
+    if (this.ticket !== 0 && this.endsClaim) this.#executor.claims.releaseHere(this.ticket);
     this.run?.evaluated(this);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
@@ -287,7 +334,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     const { claims } = this.#executor;
     if (this.ticket !== 0) {
       const isHeld = claims.use(this.ticket, this.keySlot, term);
-      if (this.endsClaim) claims.releaseHere(this.ticket);
+      if (this.endsClaim && !isHeld) claims.releaseHere(this.ticket);
       return isHeld;
     }
     // Marks know nothing of the writes of another leader.
@@ -476,6 +523,7 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
   readonly deadline_ms: number;
   readonly forwarder = new Forwarder(this);
   readonly forwardedReplyBytes_max: number;
+  readonly table: CommandTable;
   readonly claims: Claims;
   readonly marks: WriteMarks;
   stepsUnderWay = 0;
@@ -484,6 +532,7 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
 
   constructor(parts: ExecutorParts) {
     super(parts);
+    this.table = parts.table;
     this.deadline_ms = parts.deadline_ms;
     this.forwardedReplyBytes_max = parts.forwardedReplyBytes_max;
     // Leaders may remember the lanes of this node's last run.

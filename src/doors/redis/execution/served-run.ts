@@ -125,6 +125,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   #evaluate(): boolean {
     const { turn } = this.#executor;
     const operations = this.#operations;
+    // It may have been parked.
+    if (this.#started > 0) this.#weigh(operations[this.#started - 1] as CommandOperation);
     while (this.#started === 0 || !operations[this.#started - 1]?.isParked) {
       if (this.#started === operations.length) return true;
       if (this.#replyBytes >= PIECES_AHEAD_MAX * PIECE_BYTES.value) break;
@@ -134,10 +136,18 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       }
       const operation = operations[this.#started++] as CommandOperation;
       if (!operation.done) operation.submit();
-      operation.weight = operation.replyBytes;
-      this.#replyBytes += operation.weight;
+      this.#weigh(operation);
     }
     return false;
+  }
+
+  #weigh(operation: CommandOperation): void {
+    this.#replyBytes += operation.replyBytes - operation.weight;
+    operation.weight = operation.replyBytes;
+  }
+
+  upcoming(count: number): readonly CommandOperation[] {
+    return this.#operations.slice(this.#started, this.#started + count);
   }
 
   admits({ position, term: knownTerm }: CommandOperation, term: number): boolean {

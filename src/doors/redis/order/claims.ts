@@ -35,6 +35,8 @@ const HASHED_BYTES_MAX = 32;
 const SWEEP_MS = 500;
 /** Only a window whose node has died or stands still leaves its claim unused for so long. */
 const IDLE_SWEEPS_MAX = 4;
+/** So many more while its next step waits for the disk. */
+const SUSPENDED_SWEEPS = 16;
 const Ask = { claim: 1, release: 2, claimParts: 3 } as const;
 const GRANT_BYTES = 6;
 
@@ -139,6 +141,12 @@ export class Claims {
     claim.idleSweeps = 0;
     const hasSlot = this.#written[slot] !== 0 || this.#readers[slot] !== 0;
     return hasSlot && holdOf(claim, this.#tabletOf(slot))?.term === term;
+  }
+
+  /** Its next step is here, and waits for the disk. */
+  prolong(ticket: number): void {
+    const claim = this.#byTicket.get(ticket);
+    if (claim !== undefined) claim.idleSweeps = -SUSPENDED_SWEEPS;
   }
 
   /** Whether a read of this slot would have to wait. */

@@ -9,7 +9,7 @@
  * 1. The steps that are under way together, a flight, go to one node, which evaluates them in their order. They are of one tablet,
  *    unless the lane spans the tablets that this node leads. Or they are all messages, or a window (window.ts). A message that
  *    nobody can hear is a read, which this node evaluates.
- * 2. Nothing starts while a step waits for a leader, or after one has returned, until the whole flight is back.
+ * 2. Nothing starts while a step waits for a leader or the disk, or after one has returned, until the whole flight is back.
  * 3. A step starts again only if no later one can have changed anything; otherwise it fails. Later reads are repeated behind it.
  *
  * The order rests on these alone. A leader that refuses what follows a refused step (arrivals.ts) only makes the failure of 3 rare.
@@ -133,6 +133,23 @@ export class Lane implements Waiter, WindowOwner {
       this.#context.clock.endOfTurn(() => this.nextTurn());
     }
     return true;
+  }
+
+  /** The step that was placed last waits for the disk, and will be placed again. */
+  unplace(step: Step): void {
+    if (this.#window === undefined) this.#unplaced = step;
+  }
+
+  get window(): Waiter | undefined {
+    return this.#window;
+  }
+
+  /** The next so many steps that have yet to start. */
+  upcoming(count: number): readonly Step[] {
+    if (this.#window !== undefined) return this.#window.upcoming(count);
+    const steps: Step[] = [];
+    for (let step = this.#next; step !== undefined && steps.length < count; step = step.nextStep) steps.push(step);
+    return steps;
   }
 
   #gather(step: Step): void {

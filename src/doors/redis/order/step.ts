@@ -44,6 +44,10 @@ export interface Step {
   /** It can start at once, and publishes nothing that anybody may hear: claims keep no order among messages. */
   fitsWindow(): boolean;
   submit(): void;
+  /** It has been submitted, and waits to be evaluated. */
+  readonly isParked?: boolean;
+  /** Has its keys read from the disk in the background. */
+  prefetch?(): void;
   /** Of a returned step: whether it has waited long enough for a leader, or for room. The first call starts the time. */
   isOverdue(): boolean;
   /** Gives it the error of `ending`. */

@@ -163,6 +163,7 @@ export class Window implements Waiter {
   #evaluate({ steps, ticket, mark }: Share): void {
     const { turn } = this.#context;
     while (this.#ownStarted < steps.length) {
+      if (this.#ownStarted > 0 && steps[this.#ownStarted - 1]?.isParked) return;
       if (turn.isSpent) {
         turn.wait(this);
         return;
@@ -173,6 +174,11 @@ export class Window implements Waiter {
       step.mark = mark?.count ?? UNMARKED;
       step.submit();
     }
+  }
+
+  /** As `Lane.upcoming`, of the steps for this node. */
+  upcoming(count: number): readonly Step[] {
+    return this.#ownShare?.steps.slice(this.#ownStarted, this.#ownStarted + count) ?? [];
   }
 
   /** None of its steps is under way any more. */

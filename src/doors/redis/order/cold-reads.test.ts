@@ -1,0 +1,87 @@
+/** Commands that wait for the disk. Node 1 leads the slot of `b`, and node 2 that of `a`. */
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { slotOfString } from '../protocol/slot.ts';
+import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+
+let doors: TestDoors;
+let disk: ColdRig;
+let release: () => void;
+beforeEach(async () => {
+  doors = await startDoors(2, 2);
+  disk = new ColdRig(doors.cluster);
+  release = disk.hold((key) => key.includes('cold'));
+});
+afterEach(() => {
+  release();
+  return doors.stop();
+});
+
+function send(client: RawClient, lines: string): Promise<unknown[]> {
+  const commands = lines.split('|');
+  client.write(Buffer.concat(commands.map((line) => encode(line.split(' ')))));
+  return commands.reduce(
+    async (before) => [...(await before), decode(await client.next())],
+    Promise.resolve<unknown[]>([]),
+  );
+}
+
+test.each([
+  ['a flight here', 'clustered', 'b', 'b'],
+  ['a forwarded run', 'single', 'a', 'a'],
+  ['the share of a window that is here', 'single', 'b', 'a'],
+  ['the forwarded share of a window', 'single', 'a', 'b'],
+] as const)('%s keeps its order, asks for its keys at once, and holds up nobody else', async (_, port, tag, other) => {
+  const replies = send(
+    await doors[port](),
+    `SET {${other}}x 1|RPUSH {${tag}}list 1|LMOVE {${tag}}list {${tag}}cold1 LEFT LEFT|LLEN {${tag}}list|INCR {${tag}}cold2|SET {${other}}x 2`,
+  );
+  await expect.poll(() => disk.asked.size).toBe(2);
+  expect(await send(await doors.single(), 'INCR c|INCR d')).toEqual([1, 1]);
+  release();
+  expect([await replies, disk.stalls]).toEqual([['OK', 1, '1', 0, 1, 'OK'], 0]);
+});
+
+test('who sees a later write of a window waits for the earlier one that needs the disk', async () => {
+  const written = send(await doors.single(), 'MSET {b}cold 1 {b}job 1|SET a name');
+  const reader = await doors.single();
+  await expect.poll(() => reader.line('GET a')).toBe('name');
+  const read = reader.line('GET {b}job');
+  await expect.poll(() => doors.doors[0]?.clients.all()[1]?.inFlightCount).toBe(1);
+  release();
+  expect([await written, await read]).toEqual([['OK', 'OK'], '1']);
+});
+
+test.each([
+  ['GET {b}cold', null],
+  ['READONLY|GET {a}cold', null],
+  ['MSET b 1 {b}cold 1', 'OK'],
+  ['WATCH {b}cold', 'OK'],
+  ['BLPOP {b}cold 0.001', null],
+  ['MULTI|INCR b|INCR {b}cold|EXEC', [1, 1]],
+  ["EVAL return{redis.call('INCR',KEYS[1]),redis.call('INCR',KEYS[2])} 2 b {b}cold", [1, 1]],
+])('%s waits without the thread, and is done once', async (lines, last) => {
+  const replies = send(await doors.clustered(), lines);
+  await expect.poll(() => disk.waits).toBe(1);
+  release();
+  expect([(await replies).at(-1), disk.stalls]).toEqual([last, 0]);
+});
+
+test('the thread waits for a key that a script has not named', async () => {
+  const replies = await send(await doors.single(), "EVAL return(redis.call('INCR','{b}cold')) 1 b");
+  expect([replies, disk.waits, disk.stalls]).toEqual([[1], 0, 1]);
+});
+
+test('a command whose blocks never stay in memory still ends', async () => {
+  disk.isSlow = () => false;
+  expect([await send(await doors.single(), 'INCR cold'), disk.stalls]).toEqual([[1], 1]);
+});
+
+test('commands follow a leader that has moved meanwhile, in their order', async () => {
+  const replies = send(await doors.single(), 'RPUSH {b}cold 1|RPUSH {b}cold 2');
+  await expect.poll(() => disk.waits).toBe(1);
+  doors.cluster.setLeader(doors.cluster.tabletOf(slotOfString('b')).id, 2);
+  release();
+  expect(await replies).toEqual([1, 2]);
+});

@@ -1,0 +1,82 @@
+/** On the real disk, whose files are dropped from the kernel's cache. */
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { Prng } from '../base/prng.ts';
+import { withoutStalls } from '../storage/cold-reads.ts';
+import type { LsmStore } from '../storage/lsm/lsm-store.ts';
+import { storeChange } from '../storage/ordered-store.ts';
+import { openLsmStore } from './open-lsm-store.ts';
+import { RealDisk } from './real-disk.ts';
+
+const KEYS = 20_000;
+const key = (number: number) => `\0\0\0\0\0\0${String(number).padStart(6, '0')}`;
+const prng = new Prng(1);
+const values = Array.from({ length: KEYS }, () =>
+  Buffer.from(Uint32Array.from({ length: 50 }, () => prng.below(2 ** 31)).buffer),
+);
+let folder: string;
+let store: LsmStore;
+/** Other systems, and file systems in memory, cannot tell what is cached. The answers are the same there. */
+let isCold: boolean;
+
+function dropCache(): string[] {
+  const paths = readdirSync(folder).flatMap((name) => (name.endsWith('.run') ? `${folder}/${name}` : []));
+  if (process.platform === 'linux')
+    for (const path of paths) execFileSync('dd', [`if=${path}`, 'iflag=nocache', 'count=0', 'status=none']);
+  return paths;
+}
+
+beforeAll(async () => {
+  mkdirSync('node_modules/.cache', { recursive: true });
+  folder = mkdtempSync('node_modules/.cache/cold-reads-');
+  store = await openLsmStore(folder);
+  await store.write(
+    [],
+    values.map((value, number) => storeChange(key(number), value)),
+    [],
+  );
+  const file = new RealDisk().openToRead(dropCache()[0] as string);
+  isCold = file.readCached?.(0, Buffer.alloc(1_000_000)) === false;
+  file.readNow(0, Buffer.alloc(1_000_000));
+  file.close();
+});
+beforeEach(async () => {
+  await store.close();
+  store = await openLsmStore(folder, { checkedBytesMax: 0 });
+  dropCache();
+});
+afterAll(async () => {
+  await store.close();
+  rmSync(folder, { recursive: true });
+});
+
+test('many keys are read without a stall', async () => {
+  const { coldReads } = store;
+  const numbers = Array.from({ length: 200 }, () => prng.below(KEYS));
+  const found = await Promise.all(
+    numbers.map((number) => withoutStalls(coldReads, () => store.get(key(number)) ?? null)),
+  );
+  expect(found).toEqual(numbers.map((number) => values[number]));
+  expect([coldReads.stalls, coldReads.waits > 0, coldReads.areLikely]).toEqual([0, isCold, isCold]);
+});
+
+test.each([false, true])('a long scan begins anew only a few times; reverse: %s', async (reverse) => {
+  const count = await withoutStalls(store.coldReads, () => {
+    let right = 0;
+    store.scan(
+      key(0),
+      key(KEYS),
+      reverse,
+      (at, value) => value.equals(values[Number(at.slice(6))] as Buffer) && ++right > 0,
+    );
+    return right;
+  });
+  expect([count, store.coldReads.stalls]).toEqual([KEYS, 0]);
+  expect(store.coldReads.waits).toBeLessThan(20);
+});
+
+test('a read that may not be interrupted is counted', () => {
+  for (let number = 0; number < KEYS; number += 100) expect(store.get(key(number))).toEqual(values[number]);
+  expect(store.coldReads.stalls > 0).toBe(isCold);
+});

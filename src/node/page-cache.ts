@@ -1,0 +1,58 @@
+/** Reads that never wait for the disk, by two system calls of Linux that Node.js lacks. */
+import { constants } from 'node:os';
+import { lazyPackage } from '../base/lazy-package.ts';
+
+const RWF_NOWAIT = 8;
+const Advice = { normal: 0, random: 1, willNeed: 3 } as const;
+/** For one advice the kernel reads no more than the device's readahead, which is seldom less than this. */
+const ADVICE_BYTES = 128 * 1024;
+/** The caller's thread allocates the pages. */
+const ADVISED_BYTES_MAX = 2 * 1024 * 1024;
+
+export interface PageCache {
+  /** As `ReadOnlyFile.readCached`. */
+  read(descriptor: number, position: number, into: Buffer): boolean | undefined;
+  willNeed(descriptor: number, position: number, length: number): void;
+  /** Around a random read, the kernel would fill its cache with what nobody needs. */
+  stopReadahead(descriptor: number): void;
+  resumeReadahead(descriptor: number): void;
+}
+
+let loaded: PageCache | null | undefined;
+
+/** Null on other systems, and without the optional package `koffi`. */
+export function pageCache(): PageCache | null {
+  if (loaded !== undefined) return loaded;
+  try {
+    loaded = process.platform === 'linux' && ['x64', 'arm64'].includes(process.arch) ? load() : null;
+  } catch {
+    loaded = null;
+  }
+  return loaded;
+}
+
+function load(): PageCache {
+  const koffi = lazyPackage<typeof import('koffi')>('koffi')();
+  const libc = koffi.load(null);
+  const preadv2 = libc.func('intptr_t preadv2(int, uintptr_t, int, int64_t, int)');
+  const advise = libc.func('int posix_fadvise(int, int64_t, int64_t, int)');
+  // A `struct iovec`: address and length.
+  const vector = new DataView(new ArrayBuffer(16));
+  const vectorAt = koffi.address(vector.buffer);
+  return {
+    read(descriptor, position, into) {
+      vector.setBigUint64(0, koffi.address(into), true);
+      vector.setUint32(8, into.length, true);
+      const bytes: number = preadv2(descriptor, vectorAt, 1, position, RWF_NOWAIT);
+      if (bytes > 0) return bytes === into.length;
+      // The end of the file, and any other error, is left to a plain read.
+      return bytes < 0 && koffi.errno() === constants.errno.EAGAIN ? false : undefined;
+    },
+    willNeed(descriptor, position, length) {
+      for (let done = 0; done < Math.min(length, ADVISED_BYTES_MAX); done += ADVICE_BYTES)
+        advise(descriptor, position + done, Math.min(ADVICE_BYTES, length - done), Advice.willNeed);
+    },
+    stopReadahead: (descriptor) => void advise(descriptor, 0, 0, Advice.random),
+    resumeReadahead: (descriptor) => void advise(descriptor, 0, 0, Advice.normal),
+  };
+}

@@ -1,0 +1,70 @@
+import { expect, test, vi } from 'vitest';
+import { Prng } from '../../base/prng.ts';
+import { withoutStalls } from '../cold-reads.ts';
+import { withColdReads } from '../page-cache.test-support.ts';
+import { OpenFiles } from './open-files.ts';
+import {
+  type Change,
+  keyOf,
+  randomKey,
+  randomRange,
+  randomWrite,
+  SMALL,
+  StoreRig,
+  scanned,
+  sorted,
+} from './store-rig.test-support.ts';
+
+function coldRig(prng: Prng, share: number, delay: () => Promise<unknown>): Promise<StoreRig> {
+  const rig = new StoreRig();
+  const open = rig.disk.openToRead.bind(rig.disk);
+  rig.disk.openToRead = (path) => withColdReads(open(path), prng, share, delay);
+  return rig.open();
+}
+
+test('reads that are interrupted anywhere give the right answers, also when their files are merged away meanwhile', async () => {
+  const prng = new Prng(1);
+  const rig: StoreRig = await coldRig(prng, 0.1, () => (prng.chance(0.2) ? rig.quiet() : Promise.resolve()));
+  const { store } = rig;
+  for (let step = 0; step < 60; step += 1) {
+    await rig.write(randomWrite(prng));
+    const reads = Array.from({ length: 5 }, async () => {
+      const [range, key, reverse] = [randomRange(prng), randomKey(prng), prng.chance(0.5)];
+      const within = sorted(rig.expected, range);
+      store.coldReads.prefetch(key);
+      const read = () => [
+        scanned(store, range, reverse),
+        store.count(range.lo, range.hi),
+        store.get(key)?.latin1Slice(),
+      ];
+      expect(await withoutStalls(store.coldReads, read)).toEqual([
+        reverse ? within.toReversed() : within,
+        within.length,
+        rig.expected.get(key),
+      ]);
+    });
+    await Promise.all(reads);
+  }
+  expect(store.coldReads.waits).toBeGreaterThan(100);
+});
+
+test('those who wait for a disk that hangs try again, and only one thread of the pool hangs', async () => {
+  const hang = vi.fn(() => new Promise(() => undefined));
+  const rig = await coldRig(new Prng(1), 1, hang);
+  await rig.write({ entries: [[keyOf(0, 0, 'k'), 'value']] });
+  const read = vi.fn(() => rig.store.get(keyOf(0, 0, 'k')));
+  for (let reader = 0; reader < 3; reader += 1) void withoutStalls(rig.store.coldReads, read);
+  await rig.quiet();
+  expect([read.mock.calls.length, hang.mock.calls.length]).toEqual([6, 1]);
+});
+
+test('a read needs only a few pages of an index that does not fit into memory', async () => {
+  const rig = await new StoreRig({ ...SMALL, fileBytes: 128 * 1024 }).open({ indexBytesMax: 16 * 1024 });
+  const key = (number: number) => keyOf(0, 0, `${number}`.padStart(5, '0'));
+  await rig.write({ entries: Array.from({ length: 20_000 }, (_, number): Change => [key(number), `value ${number}`]) });
+  await rig.merged();
+  const reads = vi.spyOn(OpenFiles.prototype, 'read');
+  for (let at = 0; at < 100; at += 1) expect(rig.store.get(key((at * 7_919) % 20_000))).toBeDefined();
+  expect(reads.mock.calls.reduce((sum, [, , into]) => sum + into.length, 0) / 100).toBeLessThan(6_000);
+  reads.mockRestore();
+});
