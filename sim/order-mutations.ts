@@ -54,7 +54,12 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     ),
   ].map((mutation) => ({ ...mutation, firstSeed: LSM_SEED_FIRST })),
   {
-    ...mistake('cold-read-ends-its-claim', 'execution/operation.ts', 'this.endsClaim && !isHeld', 'this.endsClaim'),
+    ...mistake(
+      'cold-read-ends-its-claim',
+      'execution/operation.ts',
+      'claims.prolong(this.ticket)',
+      'this.#releaseClaim()',
+    ),
     testFile: 'src/doors/redis/order/cold-reads.test.ts',
   },
   {

@@ -12,6 +12,7 @@ import { OpenFiles } from '../../src/storage/lsm/open-files.ts';
 import { StoreReader } from '../../src/storage/lsm/store-reader.ts';
 import type { ByteKey, OrderedStore } from '../../src/storage/ordered-store.ts';
 import { withColdReads } from '../../src/storage/page-cache.test-support.ts';
+import { addColdKeys } from './cold-keys.ts';
 import type { Lane, Scheduler } from './scheduler.ts';
 import { type DiskShape, SimDisk } from './sim-disk.ts';
 import type { MachineStore } from './sim-store.ts';
@@ -127,6 +128,12 @@ export class SimLsmStore implements MachineStore {
       descriptorsMax: 4,
       checkedBytesMax: Number.POSITIVE_INFINITY,
     });
+    if (this.#coldShare > 0)
+      addColdKeys(
+        store.coldReads,
+        () => prng.chance(this.#coldShare / 2),
+        (resume) => clock.after(prng.pick(COLD_READS_MS), resume),
+      );
     return store;
   }
 }

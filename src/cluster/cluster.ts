@@ -405,6 +405,10 @@ export class Cluster implements Router, Tunnels {
     return this.#routing.slots.readNow(slot, read);
   }
 
+  linkWith(node: NodeId): { readonly isOpen: boolean } | undefined {
+    return this.#peers.calls.linkWith(node);
+  }
+
   prefetch(operation: RoutedOperation, keys: readonly string[]): void {
     this.#routing.slots.prefetch(operation, keys);
   }

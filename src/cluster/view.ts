@@ -186,6 +186,8 @@ export interface Router {
   ): void;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
+  /** The present connection with a node. When it closes, all calls over it have ended for their callers. */
+  linkWith?(node: NodeId): { readonly isOpen: boolean } | undefined;
   /** A node that is being removed stays a member as long as `isNeeded` says so on the leader of the metadata. */
   holdRemovals?(isNeeded: (node: NodeId) => boolean): void;
   /** Registers a door that keeps state by section. */

@@ -23,7 +23,11 @@ export interface ColdReads {
 const INTERRUPTED = new Error('a block is being read in the background');
 
 /** Undefined when `read` has needed the disk, and is to be repeated after `whenRead`. `waits`: how often that has happened before. */
-export function unlessCold<T>(cold: ColdReads | undefined, waits: number, read: () => T): T | undefined {
+export function unlessCold<T>(
+  cold: Pick<ColdReads, 'misses' | 'stalls' | 'interruptWith'> | undefined,
+  waits: number,
+  read: () => T,
+): T | undefined {
   if (cold === undefined || waits >= COLD_WAITS_MAX.value) return read();
   const { misses, stalls } = cold;
   const outer = cold.interruptWith(INTERRUPTED);

@@ -154,6 +154,11 @@ export class PeerCalls {
     for (const onReply of pending) onReply(null, true);
   }
 
+  /** As `Router.linkWith`. */
+  linkWith(node: NodeId): { readonly isOpen: boolean } | undefined {
+    return this.#sessions.get(node);
+  }
+
   stats(): PeerCallsStats {
     let outstanding = 0;
     let serving = 0;

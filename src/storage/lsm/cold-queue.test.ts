@@ -15,8 +15,8 @@ import {
   sorted,
 } from './store-rig.test-support.ts';
 
-function coldRig(prng: Prng, share: number, delay: () => Promise<unknown>): Promise<StoreRig> {
-  const rig = new StoreRig();
+function coldRig(prng: Prng, share: number, delay: () => Promise<unknown>, sizes = SMALL): Promise<StoreRig> {
+  const rig = new StoreRig(sizes);
   const open = rig.disk.openToRead.bind(rig.disk);
   rig.disk.openToRead = (path) => withColdReads(open(path), prng, share, delay);
   return rig.open();
@@ -67,4 +67,15 @@ test('a read needs only a few pages of an index that does not fit into memory', 
   for (let at = 0; at < 100; at += 1) expect(rig.store.get(key((at * 7_919) % 20_000))).toBeDefined();
   expect(reads.mock.calls.reduce((sum, [, , into]) => sum + into.length, 0) / 100).toBeLessThan(6_000);
   reads.mockRestore();
+});
+
+test('a write of many deleted ranges does not wait for the pages of the indexes below', async () => {
+  const rig = await coldRig(new Prng(1), 1, () => Promise.resolve(), { ...SMALL, fileBytes: 2 ** 20 });
+  const key = (number: number) => keyOf(0, 0, `${number}`.padStart(5, '0'));
+  await rig.write({ entries: Array.from({ length: 20_000 }, (_, number): Change => [key(number), `value ${number}`]) });
+  rig.mayMerge = false;
+  await rig.write({ ranges: Array.from({ length: 100 }, (_, at) => ({ lo: key(200 * at), hi: key(200 * at + 100) })) });
+  const [above, below] = rig.store.stripes[0]?.runs ?? [];
+  expect(rig.store.coldReads.stalls).toBeLessThan(10);
+  expect(Math.abs(Number(above?.hiddenBytes) / Number(below?.bytes) - 0.5)).toBeLessThan(0.15);
 });

@@ -28,6 +28,7 @@ export class ColdQueue implements ColdReads {
   /** The first is being read. */
   readonly #queue: Waiting[] = [];
   #isReading = false;
+  #isClosed = false;
   #timer: Timer | undefined;
   #missesSeen = 0;
   #prefetchesLeft = 0;
@@ -53,7 +54,7 @@ export class ColdQueue implements ColdReads {
   }
 
   interruptWith(error: Error | null): Error | null {
-    return this.#files.interruptWith(error);
+    return this.#files.interruptWith(this.#isClosed ? null : error);
   }
 
   prefetch(key: string | null): boolean {
@@ -77,6 +78,7 @@ export class ColdQueue implements ColdReads {
 
   /** Those who wait go on now, and find out for themselves. */
   close(): void {
+    this.#isClosed = true;
     this.#timer?.cancel();
     this.#retryAll();
   }

@@ -43,6 +43,9 @@ export class FileIndex {
   readonly #filterBytes: number;
   /** The pages of the filter follow so many with rows. */
   readonly #rowPages: number;
+  /** The row before each page, and the last. */
+  readonly #sums: Buffer;
+  #isFilterDamaged = false;
   readonly #fenceEnds: DataView;
   readonly #fences: Buffer;
   /** After `#rowOf`: where the rows of that page begin and end in the cache. */
@@ -57,6 +60,7 @@ export class FileIndex {
     this.#pageShift = fields.number();
     this.#filterBytes = fields.number();
     this.pages = new IndexPages(fields.bytes(), source.rootAt, source.cache, source.load);
+    this.#sums = fields.bytes();
     const ends = fields.bytes();
     this.#fenceEnds = new DataView(ends.buffer, ends.byteOffset, ends.length);
     this.#rowPages = ends.length / CELL_BYTES - 1;
@@ -66,20 +70,33 @@ export class FileIndex {
 
   /** A damaged filter lets every key pass. */
   mayHave(hash: number): boolean {
+    if (this.#isFilterDamaged) return true;
     const line = lineOf(this.#filterBytes, hash);
     const start = this.pages.open(this.#rowPages + Math.floor(line / FILTER_PAGE_BYTES));
+    if (start === UNREADABLE) this.#isFilterDamaged = true;
     return start === UNREADABLE || mayContain(this.#cache.bytes, start + (line % FILTER_PAGE_BYTES), hash);
   }
 
   /** The first block whose last key is not before `key`, or `blocks`. */
   blockFrom(key: KeyBytes): number {
+    const page = this.#pageFrom(key);
+    return page === this.#rowPages ? this.blocks : this.#blockIn(page, key);
+  }
+
+  /** By the root alone, about the bytes of a range. Small ones that are scattered are right on average. */
+  roughBytesOf({ lo, hi }: KeyRange): number {
+    const startOf = (key: ByteKey): number => Math.min(this.blocks, this.#pageFrom(bound.of(key)) << this.#pageShift);
+    return this.totalsOf(startOf(lo), startOf(hi)).bytes;
+  }
+
+  #pageFrom(key: KeyBytes): number {
     let page = 0;
     for (let end = this.#rowPages; page < end; ) {
       const middle = (page + end) >>> 1;
       if (key.compare(this.#fences, this.#fenceEnd(middle - 1), this.#fenceEnd(middle)) > 0) page = middle + 1;
       else end = middle;
     }
-    return page === this.#rowPages ? this.blocks : this.#blockIn(page, key);
+    return page;
   }
 
   #blockIn(page: number, key: KeyBytes): number {
@@ -176,12 +193,17 @@ export class FileIndex {
 
   /** The block in which `column` has grown by `amount` since the start of block `first`; before `end` in any case. */
   blockAfter(first: number, end: number, column: 'bytes' | 'rawBytes', amount: number): number {
-    return firstOrLast(first, end, (block) => this.#between(first, block + 1, Column[column]) > amount);
+    return firstOrLast(
+      first,
+      end,
+      this.#pageShift,
+      (block) => this.#between(first, block + 1, Column[column]) > amount,
+    );
   }
 
   /** The block that has value number `count`, from 1 and from the start of block `first`; before `end` in any case. */
   blockWithValue(first: number, end: number, count: number): number {
-    return firstOrLast(first, end, (block) => this.valuesOf(first, block + 1) >= count);
+    return firstOrLast(first, end, this.#pageShift, (block) => this.valuesOf(first, block + 1) >= count);
   }
 
   #between(first: number, end: number, column: number): number {
@@ -190,8 +212,9 @@ export class FileIndex {
 
   /** The sum over the blocks before this one. Each page begins with the last row of the page before. */
   #before(block: number, column: number): number {
-    if (block === 0) return 0;
-    return this.#cell(block === this.blocks ? this.#rowOf(block - 1) : this.#rowOf(block) - ROW_BYTES, column);
+    const page = block === this.blocks ? this.#rowPages : block >> this.#pageShift;
+    if (page << this.#pageShift < block) return this.#cell(this.#rowOf(block) - ROW_BYTES, column);
+    return this.#sums.readUInt32LE(page * ROW_BYTES + column * CELL_BYTES);
   }
 
   /** Where the block's row is in the cache, until the next page is opened. */
@@ -233,11 +256,14 @@ export function hintOf(bytes: Uint8Array, from: number, end: number): number {
 }
 
 /** The first block from which on `isReached` holds, or the last one before `end`. */
-function firstOrLast(first: number, end: number, isReached: (block: number) => boolean): number {
+function firstOrLast(first: number, end: number, pageShift: number, isReached: (block: number) => boolean): number {
   let low = first;
   let high = end - 1;
   while (low < high) {
-    const middle = (low + high) >>> 1;
+    // The root has the sums at the ends of pages, so only the last steps read one.
+    const lowPage = low >> pageShift;
+    const highPage = high >> pageShift;
+    const middle = lowPage < highPage ? (((lowPage + highPage + 1) >>> 1) << pageShift) - 1 : (low + high) >>> 1;
     if (isReached(middle)) high = middle;
     else low = middle + 1;
   }

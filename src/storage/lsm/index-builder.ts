@@ -37,18 +37,20 @@ export class IndexBuilder {
     const positions: number[] = [];
     const fences = new FieldWriter();
     const fenceEnds = [0];
+    const sums = this.#cells.slice(0, COLUMNS);
     for (let first = 0; first < blocks; first += 1 << pageShift) {
       const end = Math.min(blocks, first + (1 << pageShift));
       positions.push(append(this.#page(first, end), true));
       fences.raw(this.#lastKey(end - 1));
       fenceEnds.push(fences.length);
+      sums.push(...this.#cells.slice(end * COLUMNS, (end + 1) * COLUMNS));
     }
     const filter = buildFilter(this.hashes);
     for (let at = 0; at < filter.length; at += FILTER_PAGE_BYTES)
       positions.push(append(filter.subarray(at, at + FILTER_PAGE_BYTES), false));
     const root = new FieldWriter();
     for (const number of [blocks, pageShift, filter.length]) root.number(number);
-    for (const bytes of [cellsOf(positions), cellsOf(fenceEnds), fences.finish()]) root.bytes(bytes);
+    for (const bytes of [cellsOf(positions), cellsOf(sums), cellsOf(fenceEnds), fences.finish()]) root.bytes(bytes);
     root.list(deleted, (range) => root.range(range));
     return root.finish();
   }

@@ -4,6 +4,7 @@
  */
 import type { Disk } from '../../base/disk.ts';
 import { viewOf } from '../../base/view-of.ts';
+import { StoreDamagedError } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, type MayRest, type StoreChange } from '../ordered-store.ts';
 import { COMPRESSED_BYTES_MAX } from './block.ts';
 import { BufferedFile } from './buffered-file.ts';
@@ -118,7 +119,12 @@ function weightLeft(files: OpenFiles, { runs, hi }: MergeInput, lo: ByteKey): nu
   for (const run of runs) {
     const left = common(run, { lo, hi });
     const index = files.loaded(run.file)?.index;
-    if (left !== null) bytes += weightOf(index?.totalsOf(...index.blocksOf(left)) ?? run);
+    try {
+      if (left !== null) bytes += weightOf(index?.totalsOf(...index.blocksOf(left)) ?? run);
+    } catch (error) {
+      // The merge may never need that page of the index.
+      if (!(error instanceof StoreDamagedError)) throw error;
+    }
   }
   return bytes;
 }

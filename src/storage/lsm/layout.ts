@@ -341,8 +341,8 @@ function assertStripe({ lo, hi, runs }: Stripe): void {
   }
 }
 
-export function assertFile({ bytes, indexAt, largestBytes, extents }: StoredFile): void {
-  assert(largestBytes <= indexAt && indexAt < bytes, 'a file is its blocks and then an index');
+export function assertFile({ bytes, indexAt, rootAt, largestBytes, extents }: StoredFile): void {
+  assert(largestBytes <= indexAt && indexAt <= rootAt && rootAt < bytes, 'a file is its blocks and then an index');
   assert(extents.length > 0 && ascends(extents), 'the extents of a file ascend');
   assert((extents.at(-1) as KeyRange).hi <= RECORDS_FIRST, 'no file says anything of records');
 }

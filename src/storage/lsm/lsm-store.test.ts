@@ -639,7 +639,7 @@ test('the store of a later version is left alone', async () => {
   await rig.store.close();
   await rig.disk.replaceFile(
     `${FOLDER}/manifest`,
-    Buffer.concat(sealBlock(Buffer.of(2), saltOf('manifest'), 0, false)),
+    Buffer.concat(sealBlock(Buffer.of(3), saltOf('manifest'), 0, false)),
   );
   await expect(rig.open()).rejects.toThrow(StorageVersionError);
   expect(rig.runFiles).toHaveLength(1);

@@ -14,7 +14,7 @@ import { FieldReader, FieldWriter } from './fields.ts';
 import { type Run, runOf, type StoredFile, type Stripe, stripeOf } from './layout.ts';
 
 export const MANIFEST_NAME = 'manifest';
-const VERSION = 1;
+const VERSION = 2;
 const SALT = saltOf(MANIFEST_NAME);
 const NUMBER_MAX = 2 ** 32 - 1;
 const STRETCH_ITEMS = threshold('storage.manifest-stretch-items', 32);

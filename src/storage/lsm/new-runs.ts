@@ -1,6 +1,9 @@
 /** The runs that a new file gives to stripes. */
+
+import { unlessCold } from '../cold-reads.ts';
 import { StoreDamagedError } from '../errors.ts';
-import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
+import type { ByteKey, KeyRange } from '../ordered-store.ts';
+import type { FileIndex } from './file-index.ts';
 import { clipped, hullOf } from './key-ranges.ts';
 import { bytesOf, concerns, type MergeInput, type Run, runOf, type StoredFile, type Stripe } from './layout.ts';
 import type { OpenFiles } from './open-files.ts';
@@ -8,6 +11,8 @@ import { RunCursor } from './run-cursor.ts';
 
 /** What a deletion takes itself, about. */
 const TOMBSTONE_BYTES = 16;
+/** Such an index is one read, and its root says little. */
+const FEW_PAGES = 8;
 
 /** Null when the file of a flush has no entry for the stripe, and deletes nothing of it. */
 export function flushedRun(files: OpenFiles, stored: StoredFile, stripe: Stripe): Run | null {
@@ -55,23 +60,33 @@ function contentsOf(files: OpenFiles, stored: StoredFile, bounds: KeyRange): Con
   return { run: runOf(hull, stored, { ...amount, bytes }, 0), tombstones, deleted };
 }
 
-/** The ranges ascend. One within one block counts as nothing, since there may be thousands of them. */
+/**
+ * The ranges ascend. One within one block counts as nothing, since there may be thousands of them. For the same reason, the root of the
+ * index alone gives the figure when one of its pages is not in memory.
+ */
 function bytesWithin(files: OpenFiles, run: Run, ranges: readonly KeyRange[]): number {
-  let bytes = 0;
-  let blockLast: ByteKey = '';
+  const within = clipped(ranges, run);
+  if (within.length === 0) return 0;
   try {
-    for (const range of ranges) {
-      const within = range.hi > blockLast ? common(run, range) : null;
-      if (within === null) continue;
-      const { index } = files.open(run.file, within);
-      const [first, end] = index.blocksOf(within);
-      if (first === index.blocks) break;
-      blockLast = index.lastKey(first);
-      if (end > first + 1 || (end > first && index.isOneValue(first))) bytes += index.totalsOf(first, end).bytes;
-    }
+    const { index } = files.open(run.file, run);
+    const count = (): number => bytesOfBlocks(index, within);
+    const bytes = index.pages.count <= FEW_PAGES ? count() : unlessCold(files, 0, count);
+    return Math.min(run.bytes, bytes ?? within.reduce((sum, range) => sum + index.roughBytesOf(range), 0));
   } catch (error) {
     if (!(error instanceof StoreDamagedError)) throw error;
     return run.bytes;
   }
-  return Math.min(bytes, run.bytes);
+}
+
+function bytesOfBlocks(index: FileIndex, ranges: readonly KeyRange[]): number {
+  let bytes = 0;
+  let blockLast: ByteKey = '';
+  for (const range of ranges) {
+    if (range.hi <= blockLast) continue;
+    const [first, end] = index.blocksOf(range);
+    if (first === index.blocks) break;
+    blockLast = index.lastKey(first);
+    if (end > first + 1 || (end > first && index.isOneValue(first))) bytes += index.totalsOf(first, end).bytes;
+  }
+  return bytes;
 }

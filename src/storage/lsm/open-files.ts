@@ -2,12 +2,15 @@
 import type { Disk, ReadOnlyFile } from '../../base/disk.ts';
 import type { KeyRange } from '../ordered-store.ts';
 import { BlockCache } from './block-cache.ts';
+import { BlockTable } from './block-table.ts';
 import type { StoredFile } from './layout.ts';
 import { type FileSource, SortedFile } from './sorted-file.ts';
 
 /** The blocks of scans take this part of the memory for indexes besides. The kernel has more of them, compressed, a system call away. */
 const SCANNED_PART = 1 / 16;
 const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
+/** Their table has a place for so many bytes of them, about eight for a block. */
+const PLACE_BYTES = 256;
 /** Single keys have the read cache above the store. Their blocks go to memory so small that it stays in the processor's cache. */
 const PROBED_BYTES = 16 * 1024;
 /** The cache of pages grows to this multiple of the pages of the files in use. Those are compressed, and the pages of removed files stay a while. */
@@ -40,6 +43,7 @@ interface Loaded {
 
 export class OpenFiles implements FileSource {
   readonly scanned: BlockCache;
+  readonly scannedAt: BlockTable;
   readonly probed = new BlockCache(PROBED_BYTES);
   readonly indexes = new BlockCache(0);
   /** Reads that the kernel's cache could not serve, those of them for which the thread stood still, and the last one that was interrupted. */
@@ -57,6 +61,7 @@ export class OpenFiles implements FileSource {
   constructor(options: OpenFilesOptions) {
     this.#options = options;
     this.scanned = new BlockCache(Math.min(SCANNED_BYTES_MAX, SCANNED_PART * options.indexBytesMax));
+    this.scannedAt = new BlockTable(Math.max(1, this.scanned.bytesMax / PLACE_BYTES));
   }
 
   loaded(stored: StoredFile): SortedFile | undefined {
@@ -139,10 +144,11 @@ export class OpenFiles implements FileSource {
     return false;
   }
 
-  /** False when in doubt. It opens nothing, since the file may be gone. */
+  /** By its two ends, and false when in doubt. It opens nothing, since the file may be gone. */
   isCached({ file, from, to }: Miss): boolean {
-    if (to - from > probe.length) return false;
-    return this.#descriptors.get(file.name)?.readCached?.(from, probe.subarray(0, to - from)) === true;
+    const descriptor = this.#descriptors.get(file.name);
+    if (descriptor?.readCached?.(from, probe.subarray(0, to - from)) !== true) return false;
+    return to - from <= probe.length || descriptor.readCached(to - 1, probe.subarray(0, 1)) === true;
   }
 
   /** Brings this part into the kernel's cache. */

@@ -2,6 +2,7 @@
 import { threshold } from '../../base/thresholds.ts';
 import { StoreDamagedError } from '../errors.ts';
 import type { ByteKey, KeyRange, StoreChange } from '../ordered-store.ts';
+import { type IndexPages, UNREADABLE } from './index-pages.ts';
 import { type StoredFile, type Stripe, stripeOf, withFlushed } from './layout.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles, type OpenFilesOptions } from './open-files.ts';
@@ -30,6 +31,7 @@ export async function readBack(
   try {
     let stripes: readonly Stripe[] = options.bounds.map((range) => stripeOf(range, { runs: [], written_ms: 0 }));
     for (const file of made) stripes = withFlushed(stripes, file, (stripe) => flushedRun(files, file, stripe), 0);
+    for (const file of made) checkPages(files.open(file, file.extents[0] as KeyRange).index.pages);
     const reader = new StoreReader({ stripes, records: new Map() }, files, () => undefined);
     await compare(reader, (stripes.at(-1) as Stripe).hi, puts, options.nextTurn);
   } catch (error) {
@@ -37,6 +39,12 @@ export async function readBack(
   } finally {
     files.close();
   }
+}
+
+/** A walk reads no page of the filter. */
+function checkPages(pages: IndexPages): void {
+  for (let page = 0; page < pages.count; page += 1)
+    if (pages.open(page) === UNREADABLE) throw new ReadBackError('the index of a copy cannot be read');
 }
 
 async function compare(

@@ -5,6 +5,7 @@ import { type ByteKey, common, type KeyRange, rangeOfKey } from '../ordered-stor
 import type { RangeSet } from '../overlay/range-set.ts';
 import { openBlock, saltOf } from './block.ts';
 import { type BlockCache, NOT_CACHED, stage } from './block-cache.ts';
+import type { BlockTable } from './block-table.ts';
 import { EntryReader } from './entry-reader.ts';
 import { FileIndex } from './file-index.ts';
 import type { KeyBytes } from './key-bytes.ts';
@@ -16,6 +17,7 @@ export interface FileSource {
   readonly scanned: BlockCache;
   readonly probed: BlockCache;
   readonly indexes: BlockCache;
+  readonly scannedAt: BlockTable;
   pathOf(file: StoredFile): string;
   /**
    * Fills `into`. False when the file is gone or shorter, or the disk cannot read it. If the disk has to be asked, it is asked for
@@ -27,8 +29,6 @@ export interface FileSource {
 /** A scan that misses the kernel's cache asks for this multiple of what it has passed, so a long one misses seldom. */
 const READAHEAD_FACTOR = 7;
 const LONG_SCAN_BLOCKS = 8;
-/** A file remembers one block for each remainder of their numbers. */
-const SCANNED_BLOCKS_MAX = 4_096;
 
 const INDEX_DAMAGED = 'its index cannot be read';
 
@@ -42,8 +42,8 @@ export class SortedFile {
   readonly #source: FileSource;
   readonly #salt: number;
   readonly #deletedIn = new WeakMap<Run, RangeSet | null>();
-  /** Pairs of a block and where the cache of scans has or had it. */
-  #scanned: Float64Array | undefined;
+  /** Its first block among those of all files. */
+  readonly #firstBlock: number;
   /** Where the last long scan began, and where it is. Its next piece has a new cursor. */
   #longScan = { origin: 0, block: -LONG_SCAN_BLOCKS };
   /** Keys that are read one after the other are often neighbours. */
@@ -64,13 +64,13 @@ export class SortedFile {
       load: (cache, from, to, readahead_bytes) => this.#load(cache, from, to, readahead_bytes),
       fail,
     });
+    this.#firstBlock = source.scannedAt.number(this.index.blocks);
   }
 
-  /** What it takes at most, without the caches. */
+  /** Without the caches. */
   get memoryBytes(): number {
     const { bytes, rootAt } = this.#file;
-    const { pages, blocks } = this.index;
-    return bytes - rootAt + Float64Array.BYTES_PER_ELEMENT * (pages.count + 2 * Math.min(blocks, SCANNED_BLOCKS_MAX));
+    return bytes - rootAt + Float64Array.BYTES_PER_ELEMENT * this.index.pages.count;
   }
 
   /** The deleted ranges that count for a run of this file; null for none. */
@@ -127,18 +127,14 @@ export class SortedFile {
 
   /** Of a block that is not one value, and until any file is read again. An error is for the `wanted` keys of the block. */
   entriesOf(block: number, wanted: KeyRange, origin: number): EntryReader {
-    const cache = this.#source.scanned;
-    this.#scanned ??= new Float64Array(2 * Math.min(this.index.blocks, SCANNED_BLOCKS_MAX));
-    const scanned = this.#scanned;
-    const at = 2 * (block % SCANNED_BLOCKS_MAX);
-    let position = scanned[at + 1] as number;
-    if (scanned[at] !== block || !cache.has(position)) {
+    const { scanned: cache, scannedAt } = this.#source;
+    let position = scannedAt.get(this.#firstBlock + block);
+    if (!cache.has(position)) {
       const from = this.index.positionOf(block);
       const to = this.index.endOf(block);
       position = this.#load(cache, from, to, this.#readahead(block, origin) * (to - from));
       if (position === NOT_CACHED) this.#fail(block, wanted);
-      scanned[at] = block;
-      scanned[at + 1] = position;
+      scannedAt.set(this.#firstBlock + block, position);
     }
     return reader.open(cache, position);
   }
@@ -146,7 +142,7 @@ export class SortedFile {
   /** In blocks. */
   #readahead(block: number, origin: number): number {
     const scan = this.#longScan;
-    if (block !== origin && Math.abs(block - scan.block) <= 2) scan.block = block;
+    if ((block - origin) * (scan.block - scan.origin) > 0 && Math.abs(block - scan.block) <= 2) scan.block = block;
     else if (Math.abs(block - origin) < LONG_SCAN_BLOCKS) return READAHEAD_FACTOR * (block - origin);
     else this.#longScan = { origin, block };
     return READAHEAD_FACTOR * (block - this.#longScan.origin);

@@ -19,9 +19,11 @@
  *                                                                               than the batch has stayed
  *   space 18 | first slot of the tablet | 'o' first slot of the log u16         no lesser id is open
  */
+
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
+import { CqlError } from '../errors.ts';
 import { CommandReader, CommandWriter } from '../rows/byte-codec.ts';
 import { encodeCommand } from '../rows/command-codec.ts';
 import type { BatchName, BatchPart, BatchWrite, BatchWritePart, WriteResult } from '../rows/commands.ts';
@@ -98,20 +100,23 @@ export function doPart(
   const note = notes + batch.id + u16(index);
   const noted = transaction.get(note);
   if (batch.id < open || noted !== undefined) return { applied: (noted?.length ?? 0) === 0, current: null };
-  let result: WriteResult | null = null;
+  let result: WriteResult | CqlError;
   try {
     const whole = withPresentKeys(transaction, write);
     // The coordinator has found each index, so a later write has shortened the list, and stays.
     const left = withoutMissingIndexes(transaction, whole);
     result = writeRows(transaction, left, slotFirst, age_ms, ceilings);
     if (left !== whole) result = { applied: false, current: null };
-  } finally {
-    transaction.put(note, result?.applied === false ? YIELDED : NOTHING);
-    if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT.value) {
-      transaction.put(openKey, Buffer.from(batch.open, 'latin1'));
-      transaction.deleteRange(notes, notes + batch.open);
-    }
+  } catch (error) {
+    if (!(error instanceof CqlError)) throw error;
+    result = error;
   }
+  transaction.put(note, result instanceof CqlError || result.applied ? NOTHING : YIELDED);
+  if (batch.open > open && countBefore(transaction, notes, notes + batch.open) >= NOTES_KEPT.value) {
+    transaction.put(openKey, Buffer.from(batch.open, 'latin1'));
+    transaction.deleteRange(notes, notes + batch.open);
+  }
+  if (result instanceof CqlError) throw result;
   return result;
 }
 

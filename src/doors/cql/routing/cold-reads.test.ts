@@ -1,15 +1,20 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
+import { slotKey, TABLE_SPACE_FIRST } from '../../../cluster/routing/key-spaces.ts';
 import { startDoor } from '../conformance/test-door.test-support.ts';
 import { RowOperation } from './row-operation.ts';
 
-async function start() {
-  const door = await startDoor(1);
+async function start(tablets = 1) {
+  const door = await startDoor(tablets);
   onTestFinished(() => door.stop());
-  const query = async (text: string) => (await (await door.connect()).query(text)).slice(1).map((row) => row.slice(2));
+  const query = async (text: string) => {
+    const [head, ...rows] = await (await door.connect()).query(text);
+    expect(head).not.toMatch(/^error/);
+    return rows.filter((row) => row[0] === '=').map((row) => row.slice(2));
+  };
   await query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
   await query('CREATE TABLE ks.t (k int, c text, v int, PRIMARY KEY (k, c))');
-  return { query, disk: new ColdRig(door.rig) };
+  return { query, rig: door.rig, disk: new ColdRig(door.rig) };
 }
 
 const set = (k: number, c: string, v: number) => `UPDATE ks.t SET v = ${v} WHERE k = ${k} AND c = '${c}'`;
@@ -39,13 +44,25 @@ it('what reaches a partition behind a write that waits for the disk stays behind
 });
 
 it('the rows of an index are asked for many at once', async () => {
-  const { query, disk } = await start();
+  const { query, disk, rig } = await start();
   await query('CREATE INDEX ON ks.t (v)');
   await query(batch(...Array.from({ length: 300 }, (_, k) => set(k, 'cold', 1))));
   const count = () => query('SELECT count(*) FROM ks.t WHERE v = 1');
-  await expect.poll(count).toEqual(['300']);
+  const stored = rig.storeOf(0).entries(slotKey(TABLE_SPACE_FIRST, 0), slotKey(TABLE_SPACE_FIRST + 1, 0));
   const rows = new Set<string>();
-  disk.prefetch = (key) => !key.includes('cold') || !/cold\0+.$/s.test(key) || rows.size === rows.add(key).size;
+  disk.isCold = (key) => stored.has(key) && rows.size < rows.add(key).size;
   expect([await count(), rows.size, disk.stalls]).toEqual([['300'], 300, 0]);
   expect(disk.waits).toBeLessThan(5);
+});
+
+it('a part of a logged batch is not noted as done when it has to wait', async () => {
+  const { query, disk } = await start(4);
+  disk.areLikely = false;
+  disk.isCold = (key) => key.includes('cold') && !disk.asked.has(key);
+  await query(
+    batch(...[1, 2, 3, 4].map((k) => set(k, 'cold', k)))
+      .replace('UNLOGGED', '')
+      .replace('BATCH', 'BATCH USING TIMESTAMP 1'),
+  );
+  expect(await query('SELECT v FROM ks.t WHERE k IN (1, 2, 3, 4)')).toEqual(['1', '2', '3', '4']);
 });

@@ -3,8 +3,11 @@
  * the queues of all its partitions, and goes on when it is the first in each. It joins them at one moment, so there is no deadlock.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import { Outcome, RefusedError } from '../../../tablet/operation.ts';
 import type { RowCommand, RowMutation } from '../rows/commands.ts';
 import { ROW_VALUE, rowKey } from '../rows/layout.ts';
+
+const QUEUED_MAX = 10_000;
 
 export interface QueuedCommand {
   readonly command: RowCommand;
@@ -16,10 +19,12 @@ export class PartitionQueues {
   readonly #queues = new Map<ByteKey, QueuedCommand[]>();
   readonly #partitions = new Map<QueuedCommand, readonly ByteKey[]>();
 
-  /** True when it has to wait behind others, whom it then joins. */
+  /** True when it has to wait behind others, whom it then joins. Throws when too many wait. */
   holdsUp(operation: QueuedCommand): boolean {
     if (this.#queues.size === 0 || this.#partitions.has(operation)) return false;
     if (!partitionsOf(operation.command).some((partition) => this.#queues.has(partition))) return false;
+    if (this.#partitions.size >= QUEUED_MAX)
+      throw new RefusedError('too many commands wait for the disk', Outcome.overloaded);
     this.join(operation);
     return true;
   }

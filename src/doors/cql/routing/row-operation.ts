@@ -17,7 +17,7 @@ import {
 } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
 import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
-import type { BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
+import type { BatchPart, BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
 import { readRows } from '../rows/read.ts';
@@ -83,6 +83,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   suspensions = 0;
   /** For the disk, or behind a write that does. */
   #isWaiting = false;
+  #waitsSince_ms: number | undefined;
 
   /** `slot`: any slot of the tablet that the command is about. */
   constructor(
@@ -125,7 +126,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   suspended(): void {
-    this.#isWaiting = true;
+    this.#wait();
     // Reads of one partition wait side by side.
     if (this.command.kind !== 'read') this.#services.partitionQueues.join(this);
   }
@@ -140,9 +141,20 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     return !this.#isWaiting;
   }
 
+  #wait(): void {
+    this.#isWaiting = true;
+    this.#waitsSince_ms ??= this.#services.clock.monotonic_ms();
+  }
+
+  /** A late part from another node says how old it was when it was sent. */
+  #aged(part: BatchPart): BatchPart {
+    if (!this.isForwarded || part.age_ms === 0 || this.#waitsSince_ms === undefined) return part;
+    return { ...part, age_ms: part.age_ms + Math.ceil(this.#services.clock.monotonic_ms() - this.#waitsSince_ms) };
+  }
+
   #awaitEarlierWrites({ disk }: Transaction): void {
     if (this.staleRead || !this.#services.partitionQueues.holdsUp(this)) return;
-    this.#isWaiting = true;
+    this.#wait();
     disk?.prefetch(changedRows(this.command));
     throw HELD_UP;
   }
@@ -251,7 +263,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
         this.#beginBatch(transaction, command, slotFirst);
         return;
       case 'part':
-        this.result = doPart(transaction, this.#services.surviving(command), slotFirst, ceilings);
+        this.result = doPart(transaction, this.#services.surviving(this.#aged(command)), slotFirst, ceilings);
         return;
       case 'views':
         applyDelivery(transaction, command, slotFirst, this.#services.tables);

@@ -26,7 +26,7 @@ function pickDistinct(context: CommandContext, hash: RedisHash, count: number): 
   if (wanted * 4 < size && hash.picksDirectly(wanted, size)) {
     const picked = new Map<string, Picked>();
     while (picked.size < wanted) {
-      const one = hash.pick((bound) => context.prng.below(bound)) as Picked;
+      const one = hash.pick((bound) => context.draw(bound)) as Picked;
       picked.set(one.field, one);
     }
     return [...picked.values()];
@@ -56,7 +56,7 @@ export const hrandfield = {
   run(context: CommandContext): void {
     const { request, reply } = context;
     if (request.count === 2) {
-      const picked = findHash(context, context.slot, context.key(1))?.pick((bound) => context.prng.below(bound));
+      const picked = findHash(context, context.slot, context.key(1))?.pick((bound) => context.draw(bound));
       if (picked === undefined) reply.null();
       else reply.text(picked.field);
       return;
@@ -75,7 +75,7 @@ export const hrandfield = {
     const length = picks?.length ?? -count;
     reply.array(withValues && !reply.resp3 ? length * 2 : length);
     for (let index = 0; index < length; index += 1) {
-      const below = (bound: number): number => context.prng.below(bound);
+      const below = (bound: number): number => context.draw(bound);
       const repeated = all?.[below(all.length)];
       const picked = picks?.[index] ?? repeated ?? (hash.pick(below) as Picked);
       write(reply, picked, withValues);

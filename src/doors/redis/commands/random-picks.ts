@@ -20,16 +20,15 @@ export function randomCount(context: CommandContext, index: number, pairs: boole
 
 /** `count` different numbers from 0 to size - 1, in random order. */
 export function distinctRanks(context: CommandContext, size: number, count: number): number[] {
-  const { prng } = context;
   // Few of many: drawn again when drawn already. Many: a shuffle, cut off when there are enough.
   if (count * 4 < size) {
     const drawn = new Set<number>();
-    while (drawn.size < count) drawn.add(prng.below(size));
+    while (drawn.size < count) drawn.add(context.draw(size));
     return [...drawn];
   }
   const all = Array.from({ length: size }, (_, index) => index);
   for (let index = 0; index < count; index += 1) {
-    const other = index + prng.below(size - index);
+    const other = index + context.draw(size - index);
     const moved = all[other] as number;
     all[other] = all[index] as number;
     all[index] = moved;

@@ -164,7 +164,7 @@ export const spop = {
         reply.null();
         return;
       }
-      const member = set.at(context.prng.below(set.count));
+      const member = set.at(context.draw(set.count));
       set.delete(member);
       set.save();
       reply.text(member);
@@ -218,12 +218,12 @@ export const srandmember = {
   tips: ['nondeterministic_output'],
   keys: [oneKey(1, 'RO', 'access')],
   run(context: CommandContext): void {
-    const { request, reply, prng } = context;
+    const { request, reply } = context;
     if (request.count > 3) context.syntaxError();
     if (request.count === 2) {
       const set = find(context);
       if (set === undefined) reply.null();
-      else reply.text(set.at(prng.below(set.count)));
+      else reply.text(set.at(context.draw(set.count)));
       return;
     }
     const count = randomCount(context, 2, false);
@@ -237,7 +237,7 @@ export const srandmember = {
     const length = ranks?.length ?? -count;
     reply.array(length);
     for (let index = 0; index < length; index += 1) {
-      const rank = ranks?.[index] ?? prng.below(set.count);
+      const rank = ranks?.[index] ?? context.draw(set.count);
       reply.text(members === undefined ? set.at(rank) : (members[rank] as string));
     }
   },

@@ -123,11 +123,11 @@ export const zrandmember = {
   tips: ['nondeterministic_output'],
   keys: [oneKey(1, 'RO', 'access')],
   run(context: CommandContext): void {
-    const { request, reply, prng } = context;
+    const { request, reply } = context;
     if (request.count === 2) {
       const set = findSortedSet(context, context.slot, context.key(1));
       if (set === undefined) reply.null();
-      else reply.text(set.at(prng.below(set.count)).member);
+      else reply.text(set.at(context.draw(set.count)).member);
       return;
     }
     randomCount(context, 2, false);
@@ -143,7 +143,7 @@ export const zrandmember = {
     const length = ranks?.length ?? -count;
     beginMembers(reply, length, withScores);
     for (let index = 0; index < length; index += 1) {
-      const { member, score } = set.at(ranks?.[index] ?? prng.below(set.count));
+      const { member, score } = set.at(ranks?.[index] ?? context.draw(set.count));
       writeMember(reply, member, score, withScores);
     }
   },

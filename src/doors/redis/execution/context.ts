@@ -105,6 +105,12 @@ export class CommandContext {
     this.scripts = scripts;
   }
 
+  /** A random number below `bound`. A command that began anew after this would draw again, and so favour what is in memory. */
+  draw(bound: number): number {
+    this.keyspace.transaction.disk?.blocks();
+    return this.prng.below(bound);
+  }
+
   get now_ms(): number {
     return this.keyspace.now_ms;
   }

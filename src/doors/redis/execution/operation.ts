@@ -125,6 +125,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   /** It waits for its script, or for the disk or the end of a claim that it has met in `execute`. */
   isParked = false;
   suspensions = 0;
+  /** Only then may it be suspended: when the router has kept it waiting, later steps may have been started. */
+  #isRouting = false;
   #hasWaitedForTablet = false;
   /** Nothing was executed, since it spans tablets. */
   #isMisrouted = false;
@@ -250,7 +252,9 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   #route(): void {
+    this.#isRouting = true;
     this.#executor.router.submit(this);
+    this.#isRouting = false;
     this.#executor.blocking.wakeDue();
   }
 
@@ -316,9 +320,9 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     // A replica takes no refusal. Its read does no harm: the lane repeats it behind the step that has returned.
     const isPlaced = lane?.place(this, HERE) !== false;
     if (!isPlaced && !this.staleRead) throw OUT_OF_ORDER;
-    if (isPlaced && transaction.disk !== undefined) this.#prepareReads(transaction.disk);
+    if (isPlaced && this.#isRouting && transaction.disk !== undefined) this.#prepareReads(transaction.disk);
     const messages = this.#executor.run(this, transaction);
-    if (this.ticket !== 0 && this.endsClaim) this.#executor.claims.releaseHere(this.ticket);
+    this.#releaseClaim();
     this.run?.evaluated(this);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
@@ -332,11 +336,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   #passesClaims(term: number): boolean {
     const { claims } = this.#executor;
-    if (this.ticket !== 0) {
-      const isHeld = claims.use(this.ticket, this.keySlot, term);
-      if (this.endsClaim && !isHeld) claims.releaseHere(this.ticket);
-      return isHeld;
-    }
+    if (this.ticket !== 0) return claims.use(this.ticket, this.keySlot, term);
     // Marks know nothing of the writes of another leader.
     if (this.mark !== UNMARKED) return term === this.term && this.#isUnchanged();
     if (claims.isEmpty || this.staleRead || this.#hasWaitedForTablet) return true;
@@ -348,6 +348,10 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
       : claims.blocks(this.keySlot, !this.isPureRead, this);
     this.#hasWaitedForTablet = hasManySlots && this.isParked;
     return !this.isParked;
+  }
+
+  #releaseClaim(): void {
+    if (this.ticket !== 0 && this.endsClaim) this.#executor.claims.releaseHere(this.ticket);
   }
 
   #isUnchanged(): boolean {
@@ -371,6 +375,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   complete(outcome: Outcome): void {
     if (this.isParked) return;
+    if (outcome !== Outcome.done) this.#releaseClaim();
     if (outcome === Outcome.notLeader) this.run?.dropped();
     if (this.#isMisrouted) {
       this.#isMisrouted = false;

@@ -27,6 +27,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   readonly #executor: Executor;
   readonly #run: DecodedRun;
   readonly #lane: ArrivedLane;
+  readonly #link: { readonly isOpen: boolean } | undefined;
   /** The runs of its flight that are not wholly evaluated. */
   readonly #flight: ArrivedRun[];
   /** Those whose replies have not been handed over. */
@@ -52,6 +53,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     this.#executor = executor;
     this.#run = run;
     this.#lane = lane;
+    this.#link = executor.router.linkWith?.(from);
     // What is left of an earlier flight has been given up.
     if (!run.isFollowing && lane.runs.length > 0) lane.runs = [];
     this.#flight = lane.runs;
@@ -152,6 +154,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
 
   admits({ position, term: knownTerm }: CommandOperation, term: number): boolean {
     const run = this.#run;
+    // Its client has been told TIMEOUT, and may have gone on by another way than its lane.
+    if (this.#link?.isOpen === false) return false;
     // The order within a window rests on its claim or its mark.
     if (run.ticket !== 0 || run.mark !== undefined)
       return !this.#lane.hasPassed(run.position + run.commands.length - 1);

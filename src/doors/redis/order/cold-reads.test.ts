@@ -85,3 +85,37 @@ test('commands follow a leader that has moved meanwhile, in their order', async 
   release();
   expect(await replies).toEqual([1, 2]);
 });
+
+test('the steps of a window that have waited in the router together do not pass each other', async () => {
+  const router = doors.cluster.router(1);
+  const submit = router.submit.bind(router);
+  const waiting: Parameters<typeof submit>[0][] = [];
+  router.submit = (operation) => void waiting.push(operation);
+  const replies = send(await doors.single(), 'SET a 1|MSET {b}cold 1 b 1|INCR b|GET {b}cold');
+  await expect.poll(() => waiting.length).toBe(3);
+  router.submit = submit;
+  for (const operation of waiting) submit(operation);
+  release();
+  expect(await replies).toEqual(['OK', 'OK', 2, '1']);
+});
+
+test('a forwarded write is not evaluated once its link has broken, since its client may have gone on', async () => {
+  const link = { isOpen: true };
+  Object.assign(doors.cluster.router(2), { linkWith: () => link });
+  doors.cluster.loseNextReply = true;
+  const replies = send(await doors.single(), 'SET {a}cold 1');
+  await expect.poll(() => disk.waits).toBe(1);
+  link.isOpen = false;
+  release();
+  expect(await replies).toEqual([expect.stringMatching(/^-TIMEOUT/)]);
+  expect(await (await doors.single(2)).line('GET {a}cold')).toBe(null);
+});
+
+test('a random member is not drawn again because it is cold', async () => {
+  const client = await doors.single();
+  release();
+  await client.call('SADD', 'b', ...Array.from({ length: 600 }, (_, at) => `${at % 2 === 0 ? 'cold' : 'warm'}${at}`));
+  disk.isCold = (key) => key.includes('cold');
+  expect(await send(client, Array(40).fill('SPOP b').join('|'))).toContainEqual(expect.stringMatching(/cold/));
+  expect(disk.waits).toBe(0);
+});
