@@ -78,7 +78,7 @@ export class RequestBatch {
 
 let documents: readonly Buffer[] | undefined;
 
-function randomDocument(): Buffer {
+export function randomDocument(): Buffer {
   const word = (): string => Math.random().toString(36).slice(2, 10);
   const record = (): string =>
     JSON.stringify({ id: word(), state: 'active', amount: Math.floor(Math.random() * 100_000), name: word() });

@@ -76,7 +76,7 @@ async function splitSome(cluster: Cluster): Promise<void> {
   }
 }
 
-function isEven({ tablets, nodes }: ClusterStatus, node: number): boolean {
+export function isEven({ tablets, nodes }: ClusterStatus, node: number): boolean {
   const isAtRest = tablets.every(({ leader, rebuilding, leaving }) => leader !== 0 && !rebuilding?.length && !leaving);
   const held = tablets.filter(({ replicas }) => replicas.includes(node)).length;
   const led = tablets.filter(({ leader }) => leader === node).length;

@@ -1,4 +1,4 @@
-/** Limits on the CPU and the memory of some processes, by control groups of Linux (version 1 or 2). Needs root. */
+/** Limits on the CPU, the reads and the memory of some processes, by control groups of Linux (version 1 or 2). Needs root. */
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
@@ -28,12 +28,27 @@ function makeGroup(controller: string, settings: Record<string, string | number>
 /** Returns what lifts the cap. */
 export function capCpu(pids: readonly number[], cores: number): () => void {
   const quota_us = Math.round(cores * PERIOD_US);
-  const { group, home } = makeGroup(
+  return cap(
+    pids,
     'cpu',
     IS_UNIFIED
       ? { 'cpu.max': `${quota_us} ${PERIOD_US}` }
       : { 'cpu.cfs_period_us': PERIOD_US, 'cpu.cfs_quota_us': quota_us },
   );
+}
+
+/** Of a process in a `MemoryCap`, from the whole device MAJOR:MINOR. Returns what lifts the cap. */
+export function capReads(pid: number, device: string, perSecond: number): () => void {
+  if (!IS_UNIFIED) return cap([pid], 'blkio', { 'blkio.throttle.read_iops_device': `${device} ${perSecond}` });
+  // In version 2 a process has one group for all limits.
+  const group = /^0::(.*\/folkmoot-bench-.*)$/m.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8'))?.[1];
+  if (group === undefined) throw new Error(`process ${pid} is in no control group of this benchmark`);
+  writeFileSync(join(ROOT, group, 'io.max'), `${device} riops=${perSecond}`);
+  return () => undefined;
+}
+
+function cap(pids: readonly number[], controller: string, settings: Record<string, string | number>): () => void {
+  const { group, home } = makeGroup(controller, settings);
   moveTo(group, pids);
   return () => {
     // With the children that they have started meanwhile.

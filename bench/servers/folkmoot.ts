@@ -22,6 +22,8 @@ export interface FolkmootSetup {
   readonly root: string;
   readonly folder: string;
   readonly nodeCount: number;
+  /** So many may be added. */
+  readonly spareCount?: number;
   /** Further flags of `folkmoot start`. */
   readonly flags?: readonly string[];
   /** Flags of the Node.js that runs node number `index`. */
@@ -33,25 +35,31 @@ export interface FolkmootSetup {
 export class FolkmootCluster implements Deployment {
   readonly side = 'folkmoot';
   readonly waitReplicas = 0;
-  readonly nodes: readonly Endpoint[];
-  readonly folders: readonly string[];
   readonly #setup: FolkmootSetup;
-  readonly #hosts: readonly string[];
+  readonly #hosts: string[];
+  readonly #spareHosts: string[];
   readonly #port: number;
   readonly #processes: (ServerProcess | undefined)[] = [];
   #formed = false;
 
   private constructor(setup: FolkmootSetup, hosts: readonly string[], port: number) {
     this.#setup = setup;
-    this.#hosts = hosts;
+    this.#hosts = hosts.slice(0, setup.nodeCount);
+    this.#spareHosts = hosts.slice(setup.nodeCount);
     this.#port = port;
-    this.nodes = hosts.map((host, index) => ({ host, port: this.#portOf(index) }));
-    this.folders = hosts.map((_, index) => join(setup.folder, `node-${index + 1}`));
+  }
+
+  get nodes(): readonly Endpoint[] {
+    return this.#hosts.map((host, index) => ({ host, port: this.#portOf(index) }));
+  }
+
+  get folders(): readonly string[] {
+    return this.#hosts.map((_, index) => join(this.#setup.folder, `node-${index + 1}`));
   }
 
   static async create(setup: FolkmootSetup): Promise<FolkmootCluster> {
-    const hosts = loopbackHosts(setup.nodeCount);
-    const port = await freePorts(hosts, 4 * setup.nodeCount);
+    const hosts = loopbackHosts(setup.nodeCount + (setup.spareCount ?? 0));
+    const port = await freePorts(hosts, 4 * hosts.length);
     mkdirSync(setup.folder, { recursive: true });
     const cluster = new FolkmootCluster(setup, hosts, port);
     await cluster.start();
@@ -104,6 +112,12 @@ export class FolkmootCluster implements Deployment {
     ]);
     this.#processes[index] = process_;
     if (ready) await process_.line('ready', READY_TIMEOUT_MS);
+  }
+
+  addNode(): Promise<void> {
+    const host = this.#spareHosts.shift();
+    if (host === undefined) throw new Error('the cluster has no spare address');
+    return this.startNode(this.#hosts.push(host) - 1);
   }
 
   processOf(index: number): ServerProcess {

@@ -13,7 +13,7 @@ const LINE = 16;
 const TITLE = 'Three nodes under a job queue, a cache and a time series';
 const COLORS = ['var(--wins)', 'var(--loses)', '#2da44e', '#a371f7', '#db61a2', '#bf8700', 'var(--faint)'];
 
-export function soakSvg({ run: { machine, load, step_s }, panels, count }: Samples): string {
+export function soakSvg({ run: { machine, load, step_s }, panels, count }: Samples, heading = TITLE): string {
   const body: string[] = [];
   let top = TOP;
   for (const [title, series] of panels) {
@@ -26,10 +26,10 @@ export function soakSvg({ run: { machine, load, step_s }, panels, count }: Sampl
   }
   const where = `Folkmoot ${machine.folkmoot} on Node.js ${machine.node}, ${machine.cores} cores, shared by all nodes and the load.`;
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${top}" viewBox="0 0 ${WIDTH} ${top}" role="img">
-<title>${TITLE}</title>
+<title>${heading}</title>
 <style>${STYLE}.line{fill:none;stroke-width:1.5;stroke-linejoin:round}</style>
 <rect width="${WIDTH}" height="${top}" rx="6"/>
-${text('head', MARGIN, 24, TITLE)}
+${text('head', MARGIN, 24, heading)}
 ${text('note', MARGIN, 42, 'Time is in minutes. On the right is the drift: the mean of the last quarter over that of the second.')}
 ${body.join('\n')}
 ${text('note', MARGIN, top - 12, `${where} Load ${load}; a sample every ${step_s} s.`)}

@@ -5,7 +5,7 @@ import { output } from '../measure/machine.ts';
 import type { Routes } from '../measure/points.ts';
 import { settle } from '../measure/processes.ts';
 import { FolkmootCluster, type FolkmootSetup } from '../servers/folkmoot.ts';
-import { KVROCKS_PROGRAM, startKvrocksServers } from '../servers/kvrocks.ts';
+import { KVROCKS_PROGRAM, type MemoryLimit, startKvrocksServers } from '../servers/kvrocks.ts';
 import { REDIS_SERVER } from '../servers/redis.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
 import { Profiler } from './profiler.ts';
@@ -49,7 +49,7 @@ export async function startCommit(commit: string, folder: string): Promise<Subje
   return startFolkmoot('commit', commit, { root: await rootOfCommit(commit), folder });
 }
 
-async function startFolkmoot(
+export async function startFolkmoot(
   kind: Subject['kind'],
   name: string,
   setup: Omit<FolkmootSetup, 'nodeCount'>,
@@ -108,8 +108,8 @@ export async function startRedis(folder: string): Promise<Subject> {
   };
 }
 
-export async function startKvrocks(folder: string): Promise<Subject> {
-  const { primary, processes } = await startKvrocksServers(folder);
+export async function startKvrocks(folder: string, limit?: MemoryLimit): Promise<Subject> {
+  const { primary, processes } = await startKvrocksServers(folder, limit);
   const pids = processes.map(({ pid }) => pid);
   return {
     kind: 'kvrocks',

@@ -16,7 +16,7 @@ const READ_TIMES = { warmup_ms: 1_000, window_ms: 3_000 };
 const LOADS_IN_A_TURN = 2;
 const SIZE_SAMPLE_MS = 2_000;
 
-const pointOf = (isWrite: boolean, pipeline: number): Point => ({
+export const pointOf = (isWrite: boolean, pipeline: number): Point => ({
   name: '',
   title: '',
   shape: { command: isWrite ? ['SET', KEY, DOCUMENT] : ['GET', KEY], expects: isWrite ? '+' : '$', members: 1 },
@@ -74,7 +74,7 @@ function filesShare(side: Side, keys: number): number {
   return storeBytes(side) / (keys * (KEY_BYTES + DOCUMENT.length));
 }
 
-async function load({ subject }: Side, firstKey: number, end: number): Promise<number> {
+export async function load({ subject }: Side, firstKey: number, end: number): Promise<number> {
   const plan = await planFor(subject, pointOf(true, PIPELINE), end);
   const { seconds, errors } = await fillKeys({ ...plan, firstKey }, FILL_TIMEOUT_MS);
   if (errors > 0) throw new Error(`${subject.name} refused ${errors} writes`);
@@ -106,7 +106,7 @@ async function overwrite(side: Side, keys: number, seconds: number): Promise<Rec
   };
 }
 
-function checked(result: LoadResult): LoadResult {
+export function checked(result: LoadResult): LoadResult {
   const { errors, misses, waitShort, errorSamples } = result;
   if (errors + misses + waitShort === 0) return result;
   throw new Error([`${errors} errors, ${misses} misses, ${waitShort} short WAITs`, ...errorSamples].join('\n'));

@@ -1,0 +1,195 @@
+/** The life of a cluster with far more data than memory: `npm run bench -- large`. Needs root, for control groups. */
+import { execFile } from 'node:child_process';
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import type { ClusterStatus } from 'folkmoot/testing';
+import { RESULTS } from './comparison.ts';
+import { loadRows, openDoors, Sample } from './large/data-set.ts';
+import { Traffic } from './large/traffic.ts';
+import { Histogram } from './load/histogram.ts';
+import { fillKeys, pause } from './load/run.ts';
+import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { planFor } from './measure/points.ts';
+import { memoryOf } from './measure/processes.ts';
+import { Flags } from './options.ts';
+import { isEven } from './scale/growth.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
+import { MemoryCap } from './servers/control-group.ts';
+import { waitUntil } from './servers/deployment.ts';
+import { FolkmootCluster } from './servers/folkmoot.ts';
+import { type Reading, Samples } from './soak/samples.ts';
+import { soakSvg } from './soak/svg.ts';
+import { sum } from './statistics.ts';
+import { pointOf } from './store/many-keys.ts';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const NODES_MAX = 4;
+const STEP_S = 10;
+const TIMEOUT_MS = 6 * 3_600_000;
+const DOWN_MS = 10_000;
+
+const flags = Flags.parse(
+  'Loads keys and CQL rows, then restarts, kills and adds a node, backs up and restores. A sample is checked after each step.',
+  {
+    count: { default: '50000000', help: 'keys of 16 + 200 bytes, and as many rows with a text of 50' },
+    mebibytes: { default: '1024', help: 'of memory for a node, with its page cache' },
+    rate: { default: '500', help: 'random requests a second at each door after loading; a fifth are writes' },
+    seconds: { default: '120', help: 'of the step with nothing but those requests' },
+    out: { default: RESULTS, help: 'where to write large.md, large.json and large.svg' },
+  },
+);
+const count = flags.number('count');
+const folder = makeWorkFolder(ROOT, undefined);
+const caps = Array.from({ length: NODES_MAX }, () => new MemoryCap(flags.number('mebibytes') * 2 ** 20));
+const remove = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
+endServersWithThisProcess(() => {
+  for (const cap of caps) cap.remove();
+  remove(folder);
+});
+
+const create = (): Promise<FolkmootCluster> =>
+  FolkmootCluster.create({
+    root: ROOT,
+    folder: join(folder, 'nodes'),
+    nodeCount: 3,
+    spareCount: 1,
+    launcher: (index) => caps[index]?.launcher ?? [],
+  });
+let cluster = await create();
+let doors = openDoors(cluster);
+const machine = describeMachine(ROOT, folder);
+const samples = new Samples({ machine, load: flags.number('rate'), step_s: STEP_S });
+const sample = new Sample(count);
+const traffic = new Traffic();
+const began_ms = performance.now();
+let peak_bytes = 0;
+const lines = [
+  `${count.toLocaleString('en')} keys and as many rows, ${flags.text('mebibytes')} MiB a node, ${flags.text('rate')} requests a second at each door. Folkmoot ${machine.folkmoot}, ${machine.cores} cores for all.`,
+  '',
+  '| step | from minute | seconds | 99th percentile, ms | longest wait, ms | errors | most memory of a node, MB | stores afterwards, GB |',
+  '|---|--:|--:|--:|--:|--:|--:|--:|',
+];
+
+function adminOf(index: number): string {
+  const { host, port = 0 } = cluster.nodes[index] ?? {};
+  return `${host}:${port + 2}`;
+}
+
+/** Zeros for a node that does not run. */
+async function stateOf(index: number) {
+  try {
+    const { pid } = cluster.processOf(index);
+    const text = await (await fetch(`http://${adminOf(index)}/metrics`)).text();
+    const metric = (name: string): number =>
+      Number(new RegExp(`^folkmoot_${name}\\S* (\\S+)$`, 'm').exec(text)?.[1] ?? 0);
+    return {
+      memory: memoryOf(pid).anonymous_bytes,
+      store: metric('store_size_bytes'),
+      stalls: metric('store_blocking_reads_total'),
+      commands: metric('redis_commands_total'),
+    };
+  } catch {
+    return { memory: 0, store: 0, stalls: 0, commands: 0 };
+  }
+}
+
+async function readNodes() {
+  const states = await Promise.all(caps.map((_, index) => stateOf(index)));
+  peak_bytes = Math.max(peak_bytes, ...states.map(({ memory }) => memory));
+  return states;
+}
+
+let keysLoaded = 0;
+setInterval(async () => {
+  const states = await readNodes();
+  const loaded = Math.max(keysLoaded, Math.min(count, sum(states.map(({ commands }) => commands))));
+  traffic.count('keys loaded', loaded - keysLoaded);
+  keysLoaded = loaded;
+  const ofNodes = states.flatMap(({ memory, store, stalls }, index): Reading[] => [
+    ['Memory without the page cache, MB', `node ${index + 1}`, memory / 1e6],
+    ['Store, GB', `node ${index + 1}`, store / 1e9],
+    ['Blocking reads since its start', `node ${index + 1}`, stalls],
+  ]);
+  samples.add([...traffic.readings(STEP_S), ...ofNodes]);
+  writeFileSync(join(flags.text('out'), 'large.json'), samples.json());
+  writeFileSync(join(flags.text('out'), 'large.svg'), soakSvg(samples, 'More data than memory'));
+}, STEP_S * 1_000);
+
+/** `then`: what becomes of the sample. */
+async function step(
+  name: string,
+  work: () => Promise<unknown>,
+  then: 'nothing' | 'checked' | 'changed' = 'changed',
+): Promise<void> {
+  const from_ms = performance.now();
+  [traffic.errors, traffic.waits, peak_bytes] = [0, new Histogram(), 0];
+  await work();
+  const seconds = (performance.now() - from_ms) / 1_000;
+  if (then !== 'nothing') await sample.check(doors, then === 'changed');
+  if (traffic.lost > 0) throw new Error(`${traffic.lost} reads found nothing`);
+  if (caps.some(({ kills }) => kills > 0)) throw new Error('the kernel has killed a node for lack of memory');
+  const stores = (await readNodes()).flatMap(({ store }) => (store > 0 ? (store / 1e9).toFixed(2) : []));
+  const { waits, errors } = traffic;
+  const felt =
+    waits.max_us === 0 ? ['', ''] : [waits.percentile_us(0.99), waits.max_us].map((us) => Math.round(us / 1_000));
+  const cells = [
+    name,
+    Math.round((from_ms - began_ms) / 60_000),
+    seconds.toFixed(1),
+    ...felt,
+    errors,
+    Math.round(peak_bytes / 1e6),
+    stores.join(', '),
+  ];
+  lines.push(`| ${cells.join(' | ')} |`);
+  console.log(lines.at(-1));
+  writeFileSync(join(flags.text('out'), 'large.md'), `${lines.join('\n')}\n\n![Over time](large.svg)\n`);
+}
+
+function folkmoot(...words: string[]): Promise<{ stdout: string }> {
+  return promisify(execFile)(process.execPath, [join(ROOT, 'bin/folkmoot.js'), ...words, `--host=${adminOf(0)}`], {
+    maxBuffer: 2 ** 26,
+  });
+}
+
+async function loadKeys(): Promise<void> {
+  const { errors } = await fillKeys(await planFor(cluster, pointOf(true, 16), count), TIMEOUT_MS);
+  if (errors > 0) throw new Error(`${errors} writes were refused`);
+}
+
+async function addNode(): Promise<void> {
+  await cluster.addNode();
+  await waitUntil('an even cluster', TIMEOUT_MS, async () => {
+    await pause(2_000);
+    const status = (await (await fetch(`http://${adminOf(0)}/api/status`)).json()) as ClusterStatus;
+    return isEven(status, NODES_MAX);
+  });
+}
+
+await step('load the keys', loadKeys, 'nothing');
+await step('load the rows', () => loadRows(cluster, count, (rows) => traffic.count('rows loaded', rows)));
+const stopTraffic = traffic.start(doors, sample, flags.number('rate'));
+await step('read and write at random', () => pause(flags.number('seconds') * 1_000));
+await step('stop a node', () => cluster.processOf(1).stop());
+await step('start it', () => cluster.startNode(1));
+await cluster.untilBalanced();
+await step('kill a node', () =>
+  cluster
+    .processOf(2)
+    .kill()
+    .then(() => pause(DOWN_MS)),
+);
+await step('start it', () => cluster.startNode(2));
+await step('add a fourth, until it has its share', addNode);
+stopTraffic();
+await step('back up', () => folkmoot('backup', join(folder, 'backup')), 'checked');
+await Promise.all([cluster.kill(), ...Object.values(doors).map((door) => door.close())]);
+remove(join(folder, 'nodes'));
+cluster = await create();
+await step('restore into three new nodes', async () => {
+  await folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`);
+  doors = openDoors(cluster);
+});
+process.exit();
