@@ -55,7 +55,7 @@ const rooms = {
         'restore',
         'scripting',
       ],
-      ['keys', 'bitmap', 'collections', 'geo', 'hyperloglog', 'search', 'json', 'rdb', 'streams'],
+      ['keys', 'bitmap', 'collections', 'geo', 'hyperloglog', 'search', 'json', 'rdb', 'streams', 'strings'],
       ['stats'],
       ['protocol'],
     ],

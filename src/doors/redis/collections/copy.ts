@@ -3,6 +3,7 @@
 import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix, elementPrefix } from '../keys/key-layout.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
+import { typeOf, ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { bodyStart, collectionIdOf, readLargeHead } from './payload.ts';
 
@@ -17,10 +18,15 @@ export function assertFitsOneCommand(count: number, bytes: number): void {
   if (bytes + count * ENTRY_BYTES > COPY_BYTES_MAX) throw replyError(ErrorText.tooLargeToCopy);
 }
 
+/** The same for a value with elements outside. A string has a limit of its own, and always fits. */
+export function assertCanBeCopied(value: Buffer): void {
+  const { count, bytes } = readLargeHead(value);
+  if (typeOf(value) !== ValueType.string) assertFitsOneCommand(count, bytes);
+}
+
 /** Returns a metadata value that names the copy. */
 export function copyElements(keyspace: Keyspace, slot: number, value: Buffer): Buffer {
-  const head = readLargeHead(value);
-  assertFitsOneCommand(head.count, head.bytes);
+  assertCanBeCopied(value);
   const { transaction } = keyspace;
   const from = elementPrefix(slot, collectionIdOf(value));
   const id = keyspace.newCollectionId(slot);

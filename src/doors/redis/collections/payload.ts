@@ -9,7 +9,7 @@
  *
  * `count` counts elements that are stored, expired fields included; `bytes` is the sum of the elements' bytes; `levels`
  * belongs to the counted index; `expiring` is the number of fields that have an expiry time (for the other types see
- * stream.ts, list-bytes.ts and stale-members.ts).
+ * stream.ts, list-bytes.ts, stale-members.ts and stored-string.ts).
  *
  * How a collection is stored and what OBJECT ENCODING says are two things: the first keeps what a write has to rewrite
  * small (limits.ts), the second follows Redis's rules, since tools and tests look at it.

@@ -1,18 +1,49 @@
 /** Single bits and ranges of them in strings: SETBIT, GETBIT, BITCOUNT, BITPOS. */
 
-import { countOnes, countOnesOfBits, findBit } from '../bitmap/bit-range.ts';
+import { threshold } from '../../../base/thresholds.ts';
+import { type ByteRange, countOnesOfBits, findBit } from '../bitmap/bit-range.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { payloadStart } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
+import { lengthOf, StoredString } from '../strings/stored-string.ts';
+import { editString } from '../strings/string-editor.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { bitOffset, editable } from './bitmap-arguments.ts';
+import { bitOffset } from './bitmap-arguments.ts';
 
-/** Bit `offset` of the string's payload; past its end all bits are zero. */
-function bitAt(value: Buffer | undefined, offset: number): number {
-  if (value === undefined) return 0;
-  const byte = value[payloadStart(value) + Math.floor(offset / 8)] ?? 0;
-  return (byte >>> (7 - (offset % 8))) & 1;
+/** A long range is read in windows, so that it takes little memory and a search can end early. */
+const WINDOW_BYTES = threshold('redis.bitWindowBytes', 131_072, 8);
+
+/** The byte with bit `offset`; past the string's end all bits are zero. */
+function byteAt(context: CommandContext, value: Buffer | undefined, offset: number): number {
+  const at = Math.floor(offset / 8);
+  return new StoredString(context, value).read(at, at + 1)[0] ?? 0;
+}
+
+const maskOf = (offset: number): number => 0x80 >>> (offset % 8);
+
+/** The window that begins with the byte of bit `first`, and goes no further than that of bit `last`. */
+function windowAt(string: StoredString, first: number, last: number): ByteRange {
+  const start = Math.floor(first / 8);
+  const bytes = string.read(start, Math.min(start + WINDOW_BYTES.value, Math.floor(last / 8) + 1));
+  return { bytes, start: 0, end: bytes.length };
+}
+
+function countInString(string: StoredString, first: number, last: number): number {
+  let count = 0;
+  for (let base = first - (first % 8); base <= last; base += WINDOW_BYTES.value * 8) {
+    const window = windowAt(string, base, last);
+    count += countOnesOfBits(window, Math.max(0, first - base), Math.min(last - base, window.end * 8 - 1));
+  }
+  return count;
+}
+
+function findInString(string: StoredString, bit: number, first: number, last: number): number {
+  for (let base = first - (first % 8); base <= last; base += WINDOW_BYTES.value * 8) {
+    const window = windowAt(string, base, last);
+    const found = findBit(window, bit, Math.max(0, first - base), Math.min(last - base, window.end * 8 - 1));
+    if (found >= 0) return base + found;
+  }
+  return -1;
 }
 
 export const setbit = {
@@ -20,12 +51,12 @@ export const setbit = {
   group: 'bitmap',
   since: '2.2.0',
   summary: 'Sets or clears a bit of the string at a key and returns the bit it was.',
-  complexity: 'O(N), N bytes of the string',
+  complexity: 'O(1)',
   arity: 4,
   flags: ['write', 'denyoom'],
   categories: ['bitmap'],
   keys: [oneKey(1, 'RW', 'access', 'update')],
-  note: 'A change writes the whole string to the log: cut a large bitmap that changes often into several keys. One that changes nothing writes nothing, and leaves the encoding that OBJECT tells.',
+  note: 'One that changes nothing writes nothing, and leaves the encoding that OBJECT tells.',
   run(context: CommandContext): void {
     const { keyspace, slot } = context;
     const key = context.key(1);
@@ -35,13 +66,12 @@ export const setbit = {
     if (bit !== 0 && bit !== 1) throw replyError(text);
     const value = keyspace.findString(slot, key);
     const bytes_min = Math.floor(offset / 8) + 1;
-    const before = bitAt(value, offset);
-    const isLongEnough = value !== undefined && value.length - payloadStart(value) >= bytes_min;
-    if (before !== bit || !isLongEnough) {
-      const changed = editable(context, value, bytes_min);
-      if (before !== bit)
-        changed.payload[bytes_min - 1] = (changed.payload[bytes_min - 1] as number) ^ (0x80 >>> (offset % 8));
-      keyspace.put(slot, key, changed.value, changed.expire_ms);
+    const byte = byteAt(context, value, offset);
+    const before = (byte & maskOf(offset)) === 0 ? 0 : 1;
+    if (before !== bit || lengthOf(value) < bytes_min) {
+      const editor = editString(context, value, bytes_min);
+      if (before !== bit) editor.write(bytes_min - 1, Buffer.of(byte ^ maskOf(offset)));
+      editor.save(key);
     }
     context.reply.constant(before === 1 ? Constant.one : Constant.zero);
   },
@@ -60,8 +90,8 @@ export const getbit = {
   run(context: CommandContext): void {
     const key = context.key(1);
     const offset = bitOffset(context, 2);
-    const bit = bitAt(context.keyspace.findString(context.slot, key), offset);
-    context.reply.constant(bit === 1 ? Constant.one : Constant.zero);
+    const byte = byteAt(context, context.keyspace.findString(context.slot, key), offset);
+    context.reply.constant((byte & maskOf(offset)) === 0 ? Constant.zero : Constant.one);
   },
 } as const satisfies CommandSpec;
 
@@ -100,14 +130,13 @@ export const bitcount = {
       reply.constant(Constant.zero);
       return;
     }
-    const payload = payloadStart(value);
-    const total = (value.length - payload) * (inBits ? 8 : 1);
+    const string = new StoredString(context, value);
+    const total = string.length * (inBits ? 8 : 1);
     const first = fromEnd(start, total);
     const last = Math.min(fromEnd(end, total), total - 1);
     if (first > last) reply.constant(Constant.zero);
-    else if (inBits) {
-      reply.integer(countOnesOfBits({ bytes: value, start: payload, end: value.length }, first, last));
-    } else reply.integer(countOnes({ bytes: value, start: payload + first, end: payload + last + 1 }));
+    else if (inBits) reply.integer(countInString(string, first, last));
+    else reply.integer(countInString(string, first * 8, last * 8 + 7));
   },
 } as const satisfies CommandSpec;
 
@@ -137,8 +166,8 @@ export const bitpos = {
       reply.integer(bit === 1 ? -1 : 0);
       return;
     }
-    const payload = payloadStart(value);
-    const bits = (value.length - payload) * 8;
+    const string = new StoredString(context, value);
+    const bits = string.length * 8;
     const unit = inBits ? 1 : 8;
     const total = bits / unit;
     const first = fromEnd(start, total) * unit;
@@ -147,7 +176,7 @@ export const bitpos = {
       reply.integer(-1);
       return;
     }
-    const found = findBit({ bytes: value, start: payload, end: value.length }, bit, first, last);
+    const found = findInString(string, bit, first, last);
     // A string goes on in zeros for ever, unless the caller said where to end.
     reply.integer(found < 0 && bit === 0 && !endGiven ? bits : found);
   },

@@ -14,10 +14,11 @@ import {
   writeField,
 } from '../bitmap/bit-field.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { payloadStart } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
+import { lengthOf, StoredString } from '../strings/stored-string.ts';
+import { editString, type StringEditor } from '../strings/string-editor.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { bitOffset, editable } from './bitmap-arguments.ts';
+import { bitOffset } from './bitmap-arguments.ts';
 
 interface FieldOperation {
   readonly kind: 'GET' | 'SET' | 'INCRBY';
@@ -64,13 +65,17 @@ function writeNumber(context: CommandContext, value: number | bigint): void {
   else context.reply.integer(value);
 }
 
-const EMPTY = Buffer.alloc(0);
+/** The bytes in which a field lies, as far as the string goes. */
+function bytesOfField(string: Pick<StringEditor, 'read'>, offset: number, { width }: FieldType): Buffer {
+  return string.read(Math.floor(offset / 8), Math.ceil((offset + width) / 8));
+}
 
 function runReads(context: CommandContext, operations: readonly FieldOperation[]): void {
   const value = context.keyspace.findString(context.slot, context.key(1));
-  const payload = value === undefined ? EMPTY : value.subarray(payloadStart(value));
+  const string = new StoredString(context, value);
   context.reply.array(operations.length);
-  for (const { offset, type } of operations) writeNumber(context, readField(payload, offset, type));
+  for (const { offset, type } of operations)
+    writeNumber(context, readField(bytesOfField(string, offset, type), offset % 8, type));
 }
 
 function runWrites(context: CommandContext, operations: readonly FieldOperation[]): void {
@@ -80,11 +85,12 @@ function runWrites(context: CommandContext, operations: readonly FieldOperation[
   let bits = 0;
   for (const { kind, offset, type } of operations) if (kind !== 'GET') bits = Math.max(bits, offset + type.width);
   // The string is made as long as the farthest write needs, even if that write then fails.
-  const changed = editable(context, value, Math.ceil(bits / 8));
-  let wrote = value === undefined || changed.value.length > value.length;
+  const editor = editString(context, value, Math.ceil(bits / 8));
+  let wrote = bits > lengthOf(value) * 8;
   reply.array(operations.length);
   for (const { kind, type, offset, amount, overflow } of operations) {
-    const before = readField(changed.payload, offset, type);
+    const bytes = bytesOfField(editor, offset, type);
+    const before = readField(bytes, offset % 8, type);
     if (kind === 'GET') {
       writeNumber(context, before);
       continue;
@@ -94,11 +100,14 @@ function runWrites(context: CommandContext, operations: readonly FieldOperation[
       reply.null();
       continue;
     }
-    writeField(changed.payload, offset, type, after);
-    if (readField(changed.payload, offset, type) !== before) wrote = true;
+    writeField(bytes, offset % 8, type, after);
+    if (readField(bytes, offset % 8, type) !== before) {
+      editor.write(Math.floor(offset / 8), bytes);
+      wrote = true;
+    }
     writeNumber(context, kind === 'SET' ? before : after);
   }
-  if (wrote) keyspace.put(slot, key, changed.value, changed.expire_ms);
+  if (wrote) editor.save(key);
 }
 
 export const bitfield = {
@@ -106,7 +115,7 @@ export const bitfield = {
   group: 'bitmap',
   since: '3.2.0',
   summary: 'Reads, sets and increments integers of any width inside the string at a key.',
-  complexity: 'O(N), N bytes of the string',
+  complexity: 'O(1) for each',
   arity: -2,
   flags: ['write', 'denyoom'],
   categories: ['bitmap'],

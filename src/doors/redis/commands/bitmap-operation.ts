@@ -3,8 +3,8 @@
 import type { CommandContext } from '../execution/context.ts';
 import { headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
+import { bytesOf, lengthOf } from '../strings/stored-string.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
-import { payloadAt } from './bitmap-arguments.ts';
 
 /** Each changes `target` in place. `source` is as long as `target` or shorter, and goes on in zeros. */
 const operations: Readonly<Record<string, (target: Buffer, source: Buffer) => void>> = {
@@ -30,7 +30,7 @@ const AGAINST_OTHERS: Readonly<Record<string, (first: number, others: number) =>
 };
 
 /** `target` holds the first source. */
-function combine(name: string, target: Buffer, others: readonly Buffer[]): void {
+function combine(name: string, target: Buffer, others: Iterable<Buffer>): void {
   const against = AGAINST_OTHERS[name];
   if (against !== undefined) {
     const joined = Buffer.alloc(target.length);
@@ -41,7 +41,7 @@ function combine(name: string, target: Buffer, others: readonly Buffer[]): void 
   else for (const other of others) operations[name]?.(target, other);
 }
 
-function keepSingleBits(target: Buffer, others: readonly Buffer[]): void {
+function keepSingleBits(target: Buffer, others: Iterable<Buffer>): void {
   const seen = Buffer.from(target);
   for (const other of others) {
     for (let at = 0; at < other.length; at += 1) {
@@ -50,6 +50,11 @@ function keepSingleBits(target: Buffer, others: readonly Buffer[]): void {
     }
     or(seen, other);
   }
+}
+
+/** One at a time, since a string in pieces is read into a copy. */
+function* readEach(context: CommandContext, values: readonly (Buffer | undefined)[]): Generator<Buffer> {
+  for (const value of values) yield bytesOf(context, value);
 }
 
 export const bitop = {
@@ -73,17 +78,17 @@ export const bitop = {
       throw replyError('ERR BITOP NOT must be called with a single source key.');
     }
     const target = context.key(2);
-    const sources: Buffer[] = [];
-    for (let index = 3; index < request.count; index += 1) sources.push(payloadAt(context, index));
-    const length = sources.reduce((longest, source) => Math.max(longest, source.length), 0);
+    const sources: (Buffer | undefined)[] = [];
+    for (let index = 3; index < request.count; index += 1) sources.push(keyspace.findString(slot, context.key(index)));
+    const length = sources.reduce((longest, source) => Math.max(longest, lengthOf(source)), 0);
     if (length === 0) keyspace.remove(slot, target);
     else {
       const value = keyspace.newValue(ValueType.string, ValueFlag.changedInPlace, 0, length);
       const payload = value.subarray(headerBytes(0));
-      const [first, ...others] = sources as [Buffer, ...Buffer[]];
+      const first = bytesOf(context, sources[0]);
       payload.set(first);
       payload.fill(0, first.length);
-      combine(name, payload, others);
+      combine(name, payload, readEach(context, sources.slice(1)));
       keyspace.put(slot, target, value, 0);
     }
     reply.integer(length);

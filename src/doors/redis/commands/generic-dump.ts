@@ -1,6 +1,6 @@
 /** DUMP and RESTORE, in Redis's own format (rdb/value.ts). */
 
-import { assertFitsOneCommand } from '../collections/copy.ts';
+import { assertCanBeCopied } from '../collections/copy.ts';
 import {
   findHash,
   findList,
@@ -11,7 +11,6 @@ import {
   newSet,
   newSortedSet,
 } from '../collections/open.ts';
-import { readLargeHead } from '../collections/payload.ts';
 import { FREQUENCY_NEW } from '../eviction/access-table.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { parseJson } from '../json/json-parser.ts';
@@ -22,16 +21,14 @@ import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
 import { dumpStream, restoreStream } from '../streams/dump.ts';
 import { RedisStream } from '../streams/stream.ts';
+import { bytesOf } from '../strings/stored-string.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { putDocument, textOf } from './json-document.ts';
 
 /** The whole value at a key that is there. */
 export function readValue(context: CommandContext, key: string, raw: Buffer): RdbValue {
   const { slot } = context;
-  if (hasFlag(raw, ValueFlag.elementsOutside)) {
-    const { count, bytes } = readLargeHead(raw);
-    assertFitsOneCommand(count, bytes);
-  }
+  if (hasFlag(raw, ValueFlag.elementsOutside)) assertCanBeCopied(raw);
   const type = typeOf(raw);
   if (type === ValueType.hash) {
     const fields = new Map<string, { value: string; expire_ms: number }>();
@@ -57,7 +54,7 @@ export function readValue(context: CommandContext, key: string, raw: Buffer): Rd
   }
   if (type === ValueType.stream) return dumpStream(new RedisStream(context, key, raw));
   if (type === ValueType.json) return { type: 'json', text: raw.subarray(payloadStart(raw)) };
-  return { type: 'string', value: raw.subarray(payloadStart(raw)) };
+  return { type: 'string', value: bytesOf(context, raw) };
 }
 
 export const dump = {

@@ -4,6 +4,7 @@ import type { CommandContext } from '../execution/context.ts';
 import { expireOf } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
+import { detachString } from '../strings/string-editor.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 interface Conditions {
@@ -52,7 +53,7 @@ function expire(context: CommandContext, unit_ms: number, relative: boolean): vo
     return;
   }
   if (expire_ms <= context.now_ms) keyspace.remove(slot, key);
-  else keyspace.setExpire(slot, key, value, expire_ms);
+  else keyspace.setExpire(slot, key, detachString(context, value), expire_ms);
   context.reply.constant(Constant.one);
 }
 
@@ -170,7 +171,7 @@ export const persist = {
     const key = context.key(1);
     const value = context.keyspace.find(context.slot, key);
     const expires = value !== undefined && expireOf(value) !== 0;
-    if (expires) context.keyspace.setExpire(context.slot, key, value, 0);
+    if (expires) context.keyspace.setExpire(context.slot, key, detachString(context, value), 0);
     context.reply.constant(expires ? Constant.one : Constant.zero);
   },
 } as const satisfies CommandSpec;

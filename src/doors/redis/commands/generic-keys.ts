@@ -16,6 +16,7 @@ import {
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
+import { detachString } from '../strings/string-editor.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { copyToDatabase, databaseAt } from './generic-move.ts';
 import { changesAll } from './scripting.ts';
@@ -141,7 +142,7 @@ function rename(context: CommandContext, onlyIfFree: boolean): boolean {
   if (value === undefined) throw replyError(ErrorText.noSuchKey);
   if (from === to) return !onlyIfFree;
   if (onlyIfFree && keyspace.find(slot, to) !== undefined) return false;
-  assign(context, value, to);
+  assign(context, detachString(context, value), to);
   keyspace.removeAfterMove(slot, from);
   return true;
 }

@@ -19,7 +19,7 @@ export function encodingOf(value: Buffer): string {
   if (type === ValueType.json) return 'raw';
   if (type !== ValueType.string) return ENCODING_NAMES[encodingOfCollection(value)];
   const from = payloadStart(value);
-  if (hasFlag(value, ValueFlag.changedInPlace)) return 'raw';
+  if (hasFlag(value, ValueFlag.changedInPlace | ValueFlag.elementsOutside)) return 'raw';
   if (parseInteger(value, from, value.length) !== undefined) return 'int';
   return value.length - from <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
 }

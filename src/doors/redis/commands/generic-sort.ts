@@ -3,11 +3,12 @@
 import { findHash, findList, findSet, findSortedSet, newList } from '../collections/open.ts';
 import { type CommandContext, ELEMENT_BYTES_MAX } from '../execution/context.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
-import { payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { typeOf, ValueType } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { parseLooseFloat } from '../protocol/number-format.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOfString } from '../protocol/slot.ts';
+import { bytesOf, lengthOf } from '../strings/stored-string.ts';
 import type { OptionKey } from '../table/command-shape.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
@@ -90,8 +91,8 @@ function lookUp(context: CommandContext, pattern: string, element: string): stri
   }
   if (typeOf(value) !== ValueType.string) return undefined;
   // A string may be a little longer than an element, which goes through JavaScript's own texts.
-  if (value.length - payloadStart(value) > ELEMENT_BYTES_MAX) throw replyError(ErrorText.stringTooLong);
-  return value.latin1Slice(payloadStart(value));
+  if (lengthOf(value) > ELEMENT_BYTES_MAX) throw replyError(ErrorText.stringTooLong);
+  return bytesOf(context, value).latin1Slice();
 }
 
 /** The elements of a list, set or sorted set, and what they are ordered by when nothing sorts them. */

@@ -11,9 +11,10 @@ import {
   mergeInto,
 } from '../hyperloglog/hyperloglog.ts';
 import { markOf, REGISTER_COUNT } from '../hyperloglog/registers.ts';
-import { expireOf, headerBytes, payloadStart, ValueFlag, ValueType } from '../keys/value.ts';
+import { expireOf, headerBytes, ValueFlag, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
+import { bytesOf } from '../strings/stored-string.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** The HyperLogLog at the key that argument `index` is, and when it expires; undefined when there is none. */
@@ -23,7 +24,7 @@ export function hyperLogLogAt(
 ): { payload: Buffer; expire_ms: number } | undefined {
   const value = context.keyspace.findString(context.slot, context.key(index));
   if (value === undefined) return undefined;
-  const payload = value.subarray(payloadStart(value));
+  const payload = bytesOf(context, value);
   if (!isHyperLogLog(payload)) throw replyError('WRONGTYPE Key is not a valid HyperLogLog string value.');
   return { payload, expire_ms: expireOf(value) };
 }

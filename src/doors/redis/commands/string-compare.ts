@@ -1,8 +1,9 @@
 /** Conditions on the value of a string, or on its digest: of SET, DELEX and DELIFEQ. */
 import type { CommandContext } from '../execution/context.ts';
-import { payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { typeOf, ValueType } from '../keys/value.ts';
 import { arityText, replyError } from '../protocol/errors.ts';
 import { xxh3 } from '../protocol/xxh3.ts';
+import { bytesOf } from '../strings/stored-string.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 const DIGEST_LENGTH = 16;
@@ -12,15 +13,11 @@ export const isComparison = (word: string): boolean => /^IFD?(EQ|NE)$/.test(word
 const digestOf = (payload: Buffer): string => xxh3(payload).toString(16).padStart(DIGEST_LENGTH, '0');
 
 /** Whether `comparison` holds between a string and argument `index`. A key that is not there differs from everything. */
-export function holds(
-  { request }: CommandContext,
-  comparison: string,
-  value: Buffer | undefined,
-  index: number,
-): boolean {
+export function holds(context: CommandContext, comparison: string, value: Buffer | undefined, index: number): boolean {
+  const { request } = context;
   const wantsEqual = comparison.endsWith('EQ');
   if (value === undefined) return !wantsEqual;
-  const payload = value.subarray(payloadStart(value));
+  const payload = bytesOf(context, value);
   if (!comparison.startsWith('IFD')) return payload.equals(request.bytes(index)) === wantsEqual;
   if (request.length(index) !== DIGEST_LENGTH)
     throw replyError(`ERR must be exactly ${DIGEST_LENGTH} hexadecimal characters`);
@@ -44,7 +41,7 @@ export const digest = {
   run(context: CommandContext): void {
     const value = context.keyspace.findString(context.slot, context.key(1));
     if (value === undefined) context.reply.null();
-    else context.reply.text(digestOf(value.subarray(payloadStart(value))));
+    else context.reply.text(digestOf(bytesOf(context, value)));
   },
 } as const satisfies CommandSpec;
 

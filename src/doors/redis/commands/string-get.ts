@@ -1,15 +1,17 @@
 /** Reading strings. */
 
 import type { CommandContext } from '../execution/context.ts';
-import { expireOf, payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { expireOf, typeOf, ValueType } from '../keys/value.ts';
 import { Constant } from '../protocol/reply-writer.ts';
+import { lengthOf, replyString, StoredString } from '../strings/stored-string.ts';
+import { detachString } from '../strings/string-editor.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 
 function runGet(context: CommandContext): void {
   const value = context.keyspace.findString(context.slot, context.key(1));
   if (value === undefined) context.reply.null();
-  else context.reply.bulkSlice(value, payloadStart(value), value.length);
+  else replyString(context, context.slot, value);
 }
 
 export const get = {
@@ -41,9 +43,10 @@ export const mget = {
     const { request, reply, keyspace } = context;
     reply.array(request.count - 1);
     for (let index = 1; index < request.count; index += 1) {
-      const value = keyspace.find(context.slotAt(index), context.key(index));
+      const slot = context.slotAt(index);
+      const value = keyspace.find(slot, context.key(index));
       if (value === undefined || typeOf(value) !== ValueType.string) reply.null();
-      else reply.bulkSlice(value, payloadStart(value), value.length);
+      else replyString(context, slot, value);
     }
   },
 } as const satisfies CommandSpec;
@@ -90,10 +93,10 @@ export const getex = {
       return;
     }
     const expire_ms = timed ? expireOption(context, option, 3) : 0;
-    context.reply.bulkSlice(value, payloadStart(value), value.length);
+    replyString(context, context.slot, value);
     if (timed && expire_ms <= context.now_ms) keyspace.remove(context.slot, key);
     else if (timed || (option === 'PERSIST' && expireOf(value) !== 0)) {
-      keyspace.setExpire(context.slot, key, value, expire_ms);
+      keyspace.setExpire(context.slot, key, detachString(context, value), expire_ms);
     }
   },
 } as const satisfies CommandSpec;
@@ -110,7 +113,7 @@ export const strlen = {
   keys: [oneKey(1, 'RO')],
   run(context: CommandContext): void {
     const value = context.keyspace.findString(context.slot, context.key(1));
-    context.reply.integer(value === undefined ? 0 : value.length - payloadStart(value));
+    context.reply.integer(lengthOf(value));
   },
 } as const satisfies CommandSpec;
 
@@ -123,13 +126,12 @@ function runGetrange(context: CommandContext): void {
     reply.constant(Constant.emptyBulk);
     return;
   }
-  const from = payloadStart(value);
-  const length = value.length - from;
+  const length = lengthOf(value);
   if (start < 0) start = Math.max(0, length + start);
   if (end < 0) end = Math.max(0, length + end);
   end = Math.min(end, length - 1);
   if (start > end || length === 0) reply.constant(Constant.emptyBulk);
-  else reply.bulkSlice(value, from + start, from + end + 1);
+  else reply.bulk(new StoredString(context, value).read(start, end + 1));
 }
 
 export const getrange = {

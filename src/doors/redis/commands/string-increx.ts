@@ -1,9 +1,10 @@
 /** INCREX: an increment within bounds and an expiry time in one command, as rate limiters need it. */
 import type { CommandContext } from '../execution/context.ts';
-import { expireOf, payloadStart } from '../keys/value.ts';
+import { expireOf } from '../keys/value.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { addDecimal, parseFloatText } from '../protocol/number-format.ts';
 import { fitsInt64, parseInteger } from '../protocol/request.ts';
+import { bytesOf } from '../strings/stored-string.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 
@@ -110,7 +111,7 @@ export const increx = {
     const [sumOf, expiry] = [(isFloat ? floatSum : integerSum)(context, options), expiryOf(context, options)];
     const key = context.key(1);
     const value = keyspace.findString(slot, key);
-    const stored = value?.subarray(payloadStart(value)) ?? Buffer.from('0');
+    const stored = value === undefined ? Buffer.from('0') : bytesOf(context, value);
     const sum = sumOf(stored);
     reply.array(2);
     for (const text of sum ?? [stored.latin1Slice(), '0']) {

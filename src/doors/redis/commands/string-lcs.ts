@@ -1,8 +1,9 @@
 /** LCS key1 key2 [LEN] [IDX] [MINMATCHLEN n] [WITHMATCHLEN]: the longest common subsequence of two strings. */
 
 import type { CommandContext } from '../execution/context.ts';
-import { payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { typeOf, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
+import { bytesOf } from '../strings/stored-string.ts';
 import { type CommandSpec, keyRange } from '../table/command-spec.ts';
 
 interface Options {
@@ -40,7 +41,7 @@ function stringAt(context: CommandContext, index: number): Buffer {
   const value = context.keyspace.find(context.slot, context.key(index));
   if (value === undefined) return Buffer.alloc(0);
   if (typeOf(value) !== ValueType.string) throw replyError('ERR The specified keys must contain string values');
-  return value.subarray(payloadStart(value));
+  return bytesOf(context, value);
 }
 
 /** lengths[i * (b.length + 1) + j]: length of the answer for the first i bytes of `a` and the first j of `b`. */

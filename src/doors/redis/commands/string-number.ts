@@ -5,6 +5,7 @@ import { expireOf, headerBytes, payloadStart, ValueType } from '../keys/value.ts
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { addDecimal, parseFloatText } from '../protocol/number-format.ts';
 import { fitsInt64, parseInteger, parseSmallInteger } from '../protocol/request.ts';
+import { bytesOf, lengthOf } from '../strings/stored-string.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 
 /** Doubles are exact below this; sums beyond take the way with bigints. */
@@ -18,13 +19,13 @@ function add(context: CommandContext, amount: number, exact: bigint | undefined)
   let now = 0;
   if (value !== undefined) now = parseSmallInteger(value, payloadStart(value), value.length);
   const sum = now + amount;
-  // NaN fails the comparison too: a number too long for the short way, or none at all.
+  // NaN fails the comparison too: a number too long for the short way, or none at all, as in the head of a string in pieces.
   if (exact === undefined && sum <= EXACT_MAX && sum >= -EXACT_MAX) {
     store(context, key, value, String(sum));
     context.reply.integer(sum);
     return;
   }
-  const stored = value === undefined ? 0n : parseInteger(value, payloadStart(value), value.length);
+  const stored = value === undefined ? 0n : parseInteger(bytesOf(context, value), 0, lengthOf(value));
   if (stored === undefined) throw replyError(ErrorText.notInteger);
   const total = stored + (exact ?? BigInt(amount));
   if (!fitsInt64(total)) throw replyError(ErrorText.overflow);
@@ -106,7 +107,7 @@ export const incrbyfloat = {
   run(context: CommandContext): void {
     const key = context.key(1);
     const value = context.keyspace.findString(context.slot, key);
-    const stored = value === undefined ? '0' : value.latin1Slice(payloadStart(value));
+    const stored = value === undefined ? '0' : bytesOf(context, value).latin1Slice();
     const added = context.request.string(2);
     const left = parseFloatText(stored);
     const right = parseFloatText(added);

@@ -1,9 +1,11 @@
 /** Writing strings. */
 
 import type { CommandContext } from '../execution/context.ts';
-import { expireOf, headerBytes, payloadStart, ValueFlag, ValueType } from '../keys/value.ts';
+import { expireOf } from '../keys/value.ts';
 import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
+import { lengthOf, replyString } from '../strings/stored-string.ts';
+import { editString } from '../strings/string-editor.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 import { holds, isComparison } from './string-compare.ts';
@@ -79,7 +81,7 @@ function setWithOptions(context: CommandContext, key: string): void {
   const met = conditionMet(context, options, value);
   if (options.get) {
     if (value === undefined) reply.null();
-    else reply.bulkSlice(value, payloadStart(value), value.length);
+    else replyString(context, slot, value);
   } else if (met) reply.ok();
   else reply.null();
   if (!met) return;
@@ -175,17 +177,34 @@ export const getset = {
     const key = context.key(1);
     const value = context.keyspace.findString(context.slot, key);
     if (value === undefined) context.reply.null();
-    else context.reply.bulkSlice(value, payloadStart(value), value.length);
+    else replyString(context, context.slot, value);
     putArgument(context, context.slot, key, 2, 0);
   },
 } as const satisfies CommandSpec;
+
+/** Writes argument `index` into a string, and answers with its new length. */
+function writeArgument(
+  context: CommandContext,
+  key: string,
+  value: Buffer | undefined,
+  offset: number,
+  index: number,
+): void {
+  const bytes = context.request.bytes(index);
+  const end = offset + bytes.length;
+  if (end > context.limits.bulkBytes_max) throw replyError(ErrorText.stringTooLong);
+  const editor = editString(context, value, end);
+  editor.write(offset, bytes);
+  editor.save(key);
+  context.reply.integer(Math.max(lengthOf(value), end));
+}
 
 export const append = {
   name: 'APPEND',
   group: 'string',
   since: '2.0.0',
   summary: 'Appends to the string at a key, which is made when it is not there.',
-  complexity: 'O(N), N bytes of the new string',
+  complexity: 'O(N), N bytes written',
   arity: 3,
   flags: ['write', 'denyoom', 'fast'],
   categories: ['string'],
@@ -199,15 +218,7 @@ export const append = {
       context.reply.integer(request.length(2));
       return;
     }
-    const from = payloadStart(value);
-    const length = value.length - from + request.length(2);
-    if (length > context.limits.bulkBytes_max) throw replyError(ErrorText.stringTooLong);
-    const expire_ms = expireOf(value);
-    const changed = keyspace.newValue(ValueType.string, ValueFlag.changedInPlace, expire_ms, length);
-    value.copy(changed, from, from);
-    request.buffer.copy(changed, value.length, request.start(2), request.end(2));
-    keyspace.put(slot, key, changed, expire_ms);
-    context.reply.integer(length);
+    writeArgument(context, key, value, lengthOf(value), 2);
   },
 } as const satisfies CommandSpec;
 
@@ -216,7 +227,7 @@ export const setrange = {
   group: 'string',
   since: '2.2.0',
   summary: 'Overwrites part of the string at a key, zero bytes filling a gap.',
-  complexity: 'O(N), N bytes of the new string',
+  complexity: 'O(N), N bytes written',
   arity: 4,
   flags: ['write', 'denyoom'],
   categories: ['string'],
@@ -227,22 +238,8 @@ export const setrange = {
     const offset = context.number(2);
     if (offset < 0) throw replyError(ErrorText.offsetRange);
     const value = keyspace.findString(slot, key);
-    const from = value === undefined ? headerBytes(0) : payloadStart(value);
-    const before = value === undefined ? 0 : value.length - from;
-    const added = request.length(3);
-    if (added === 0) {
-      context.reply.integer(before);
-      return;
-    }
-    if (offset + added > context.limits.bulkBytes_max) throw replyError(ErrorText.stringTooLong);
-    const length = Math.max(before, offset + added);
-    const expire_ms = value === undefined ? 0 : expireOf(value);
-    const changed = keyspace.newValue(ValueType.string, ValueFlag.changedInPlace, expire_ms, length);
-    value?.copy(changed, from, from);
-    if (offset > before) changed.fill(0, from + before, from + offset);
-    request.buffer.copy(changed, from + offset, request.start(3), request.end(3));
-    keyspace.put(slot, key, changed, expire_ms);
-    context.reply.integer(length);
+    if (request.length(3) === 0) context.reply.integer(lengthOf(value));
+    else writeArgument(context, key, value, offset, 3);
   },
 } as const satisfies CommandSpec;
 
