@@ -9,6 +9,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   'redis-queues': 'streams, queues, pub/sub, scripts and BullMQ beside Redis',
   cutover: 'how long clients wait for import --follow, into the cluster and back',
   search: 'FT.SEARCH as an index grows, and vector search',
+  'large-values': 'CPU and writes of small changes to large strings and documents',
   sustained: 'writes that last long enough to reach the store',
   store: 'rates, device bytes and disk space with ten million keys, beside Redis Cluster and Kvrocks',
   migration: 'ten million keys go from LMDB to sorted files, under load and with a kill',

@@ -14,8 +14,8 @@ import {
 import { FREQUENCY_NEW } from '../eviction/access-table.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { parseJson } from '../json/json-parser.ts';
-import { printDocument } from '../json/json-printer.ts';
-import { hasFlag, payloadStart, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
+import { StoredText } from '../json/stored-text.ts';
+import { hasFlag, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 import { RdbError } from '../rdb/rdb-error.ts';
 import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
@@ -53,7 +53,7 @@ export function readValue(context: CommandContext, key: string, raw: Buffer): Rd
     return { type: 'list', elements };
   }
   if (type === ValueType.stream) return dumpStream(new RedisStream(context, key, raw));
-  if (type === ValueType.json) return { type: 'json', text: raw.subarray(payloadStart(raw)) };
+  if (type === ValueType.json) return { type: 'json', text: new StoredText(context.keyspace, slot, raw).whole() };
   return { type: 'string', value: bytesOf(context, raw) };
 }
 
@@ -129,7 +129,7 @@ export function writeValue(context: CommandContext, key: string, value: RdbValue
     return;
   }
   if (value.type === 'json') {
-    putDocument(context, key, printDocument(parseJson(textOf(value.text))), expire_ms);
+    putDocument(context, key, parseJson(textOf(value.text)), expire_ms);
     return;
   }
   const collection = build(context, key, value);

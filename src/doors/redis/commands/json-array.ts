@@ -1,6 +1,7 @@
 /** JSON commands that change arrays. */
 import type { CommandContext } from '../execution/context.ts';
 import type { JsonValue } from '../json/json-model.ts';
+import { isArray, type JsonArray, replaceRange } from '../json/json-model.ts';
 import { printJson } from '../json/json-printer.ts';
 import { replyError } from '../protocol/errors.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
@@ -10,11 +11,11 @@ import { editMatches, GROWS, limitArguments, missingPath, SHRINKS, writeCounts, 
 const EXPECTED = 'not an array';
 
 /** Answers with the new lengths. */
-function editArrays(context: CommandContext, added: number, edit: (array: JsonValue[]) => void): void {
+function editArrays(context: CommandContext, added: number, edit: (array: JsonArray) => void): void {
   const path = pathArgument(context, 2);
   // By the value that matched: an edit of an outer array moves the inner ones.
   const lengths = editMatches(context, path, EXPECTED, (_now, { value }, document) => {
-    if (!Array.isArray(value)) return undefined;
+    if (!isArray(value)) return undefined;
     document.budget.spend(value.length + added);
     edit(value);
     return value.length;
@@ -28,9 +29,7 @@ function insertValues(context: CommandContext, first: number, index?: number): v
   editArrays(context, values.length, (array) => {
     const at = index === undefined ? array.length : index < 0 ? index + array.length : index;
     if (at < 0 || at > array.length) throw replyError('ERR index out of bounds');
-    const tail = array.splice(at);
-    for (const value of values) array.push(value);
-    for (const value of tail) array.push(value);
+    replaceRange(array, at, at, values);
   });
 }
 
@@ -51,7 +50,7 @@ export const arrinsert = {
 } as const satisfies CommandSpec;
 
 /** The nearest index that the array has, or 0. Negative ones count from the end. */
-export function nearestIndex(index: number, { length }: readonly unknown[]): number {
+export function nearestIndex(index: number, { length }: JsonArray): number {
   return Math.max(0, index < 0 ? index + length : Math.min(index, length - 1));
 }
 
@@ -64,8 +63,8 @@ export const arrtrim = {
     const [start, stop] = [context.number(3), context.number(4)];
     editArrays(context, 0, (array) => {
       const first = start < 0 ? nearestIndex(start, array) : start;
-      array.splice(nearestIndex(stop, array) + 1);
-      array.splice(0, first);
+      replaceRange(array, nearestIndex(stop, array) + 1, array.length);
+      replaceRange(array, 0, first);
     });
   },
 } as const satisfies CommandSpec;
@@ -83,10 +82,12 @@ export const arrpop = {
     const index = request.count > 3 ? context.number(3) : -1;
     const document = requireDocument(context);
     const matches = document.matches(path);
-    if (path.isLegacy && !matches.some(({ value }) => Array.isArray(value))) throw missingPath(path, EXPECTED);
+    if (path.isLegacy && !matches.some(({ value }) => isArray(value))) throw missingPath(path, EXPECTED);
     const popped = matches.map(({ value }) => {
-      if (!Array.isArray(value) || value.length === 0) return undefined;
-      const text = printJson(value.splice(nearestIndex(index, value), 1)[0] as JsonValue);
+      if (!isArray(value) || value.length === 0) return undefined;
+      const at = nearestIndex(index, value);
+      const text = printJson(value.at(at) as JsonValue);
+      replaceRange(value, at, at + 1);
       document.budget.spend(value.length);
       document.budget.spendOnText(text.length);
       return text;

@@ -1,4 +1,4 @@
-/** A document as one command sees it: read once, changed in memory, and checked before it is written as a whole. */
+/** A document as one command sees it: read as far as needed, changed in memory, and checked before it is written. */
 import { isUtf8 } from 'node:buffer';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
@@ -6,28 +6,31 @@ import { JsonDocument } from '../json/document.ts';
 import type { JsonValue } from '../json/json-model.ts';
 import { parseJson, parseJsonTexts } from '../json/json-parser.ts';
 import { compilePath, type JsonPath } from '../json/json-path.ts';
-import { printDocument } from '../json/json-printer.ts';
-import { documentOf } from '../json/json-value.ts';
-import { DOCUMENT_BYTES_MAX, LimitText } from '../json/limits.ts';
-import { expireOf, headerBytes, ValueType } from '../keys/value.ts';
+import { type Budget, DOCUMENT_BYTES_MAX, LimitText } from '../json/limits.ts';
+import { StoredText } from '../json/stored-text.ts';
+import { expireOf, ValueType } from '../keys/value.ts';
 import { replyError } from '../protocol/errors.ts';
 
 const LEGACY_ROOT = compilePath('.');
 
 export class StoredDocument extends JsonDocument {
   readonly #context: CommandContext;
+  readonly #text: StoredText;
   readonly #key: string;
   readonly #expire_ms: number;
 
   constructor(context: CommandContext, key: string, stored: Buffer) {
-    super(documentOf(stored));
+    const text = new StoredText(context.keyspace, context.slot, stored);
+    super(text.root());
+    this.#text = text;
     this.#context = context;
     this.#key = key;
     this.#expire_ms = expireOf(stored);
   }
 
   save(): void {
-    putDocument(this.#context, this.#key, printDocument(this.root), this.#expire_ms);
+    setRoot(this.#context, this.#text, this.root);
+    this.#text.put(this.#key, this.#expire_ms);
   }
 }
 
@@ -50,12 +53,17 @@ export function refuseMissingKey(): never {
   throw replyError("ERR could not perform this operation on a key that doesn't exist");
 }
 
-/** `text` is from `printDocument`. */
-export function putDocument(context: CommandContext, key: string, text: Buffer, expire_ms: number): void {
+/** `StoredText.set`, in a form that all nodes read. */
+export function setRoot(context: CommandContext, text: StoredText, root: JsonValue, budget?: Budget): void {
   context.requireUpgraded('JSON documents', ClusterVersion.v0_4);
-  const value = context.keyspace.newValue(ValueType.json, 0, expire_ms, text.length);
-  text.copy(value, headerBytes(expire_ms));
-  context.keyspace.put(context.slot, key, value, expire_ms);
+  text.set(root, context.hasVersion(ClusterVersion.v0_5), budget);
+}
+
+/** Replaces whatever is at the key. */
+export function putDocument(context: CommandContext, key: string, root: JsonValue, expire_ms: number): void {
+  const text = new StoredText(context.keyspace, context.slot);
+  setRoot(context, text, root);
+  text.put(key, expire_ms);
 }
 
 export function textOf(bytes: Buffer): string {

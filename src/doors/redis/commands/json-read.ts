@@ -1,13 +1,12 @@
 /** JSON commands that only read. What a missing key or a value of another type gives differs among them, as in Redis. */
 import type { CommandContext } from '../execution/context.ts';
 import { JsonDocument } from '../json/document.ts';
-import { isInteger, isSameJson, type JsonValue, numberOf, typeNameOf } from '../json/json-model.ts';
-import { parseJsonWithin } from '../json/json-parser.ts';
+import { isArray, isInteger, isObject, isSameJson, type JsonValue, numberOf, typeNameOf } from '../json/json-model.ts';
 import { compilePath, type JsonPath } from '../json/json-path.ts';
 import { COMPACT, type JsonLayout, printJson } from '../json/json-printer.ts';
-import { documentOf } from '../json/json-value.ts';
 import { Budget } from '../json/limits.ts';
-import { payloadStart, typeOf, ValueType } from '../keys/value.ts';
+import { StoredText } from '../json/stored-text.ts';
+import { typeOf, ValueType } from '../keys/value.ts';
 import { arityText, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { fitsInt64 } from '../protocol/request.ts';
@@ -57,14 +56,14 @@ export const get = {
   arity: -2,
   note: 'Without `FORMAT`.',
   run(context: CommandContext): void {
-    const { reply } = context;
+    const { reply, keyspace, slot } = context;
     const { paths, layout } = parseGet(context);
     const stored = findStored(context, context.key(1));
     const [only] = paths.size === 1 ? paths.values() : [];
     if (stored === undefined) reply.null();
-    else if (only?.isRoot && layout === COMPACT) writeWhole(reply, stored, only);
+    else if (only?.isRoot && layout === COMPACT) writeWhole(reply, new StoredText(keyspace, slot, stored), only);
     else {
-      const document = new JsonDocument(documentOf(stored));
+      const document = new JsonDocument(new StoredText(keyspace, slot, stored).root());
       const isLegacy = [...paths.values()].every((path) => path.isLegacy);
       const answer = (path: JsonPath): JsonValue =>
         isLegacy ? (requireValues(document, path)[0] as JsonValue) : path.values(document.root, document.budget);
@@ -75,9 +74,9 @@ export const get = {
 } as const satisfies CommandSpec;
 
 /** The stored text is the answer, so it is not parsed. */
-function writeWhole(reply: ReplyWriter, stored: Buffer, root: JsonPath): void {
-  if (root.isLegacy) reply.bulkSlice(stored, payloadStart(stored), stored.length);
-  else reply.bulk(Buffer.concat([Buffer.from('['), stored.subarray(payloadStart(stored)), Buffer.from(']')]));
+function writeWhole(reply: ReplyWriter, text: StoredText, root: JsonPath): void {
+  if (root.isLegacy) reply.bulk(text.whole());
+  else reply.bulk(Buffer.concat([Buffer.from('['), text.whole(), Buffer.from(']')]));
 }
 
 export const mget = {
@@ -93,11 +92,12 @@ export const mget = {
     const budget = new Budget();
     reply.array(request.count - 2);
     for (let at = 1; at < request.count - 1; at += 1) {
-      const stored = keyspace.find(context.slotAt(at), context.key(at));
+      const slot = context.slotAt(at);
+      const stored = keyspace.find(slot, context.key(at));
       if (stored === undefined || typeOf(stored) !== ValueType.json) reply.null();
-      else if (path.isRoot) writeWhole(reply, stored, path);
+      else if (path.isRoot) writeWhole(reply, new StoredText(keyspace, slot, stored), path);
       else {
-        const values = path.values(parseJsonWithin(stored.toString('utf8', payloadStart(stored)), budget), budget);
+        const values = path.values(new StoredText(keyspace, slot, stored).root(budget), budget);
         const answer = path.isLegacy ? values[0] : values;
         const text = answer === undefined ? undefined : printJson(answer);
         budget.spendOnText(text?.length ?? 0);
@@ -154,7 +154,7 @@ export const arrlen = {
     const [document, path] = open(context);
     if (document === undefined && !path.isLegacy) refuseMissingKey();
     const values = document === undefined ? [] : requireValues(document, path);
-    const lengths = values.map((value) => (Array.isArray(value) ? value.length : undefined));
+    const lengths = values.map((value) => (isArray(value) ? value.length : undefined));
     if (path.isLegacy && lengths.includes(undefined)) throw missingPath(path, 'not an array');
     writeCounts(context.reply, path, lengths);
   },
@@ -173,10 +173,10 @@ export const arrindex = {
     const document = findDocument(context);
     if (document === undefined) throw missingPath(path);
     const indexes = requireValues(document, path, 'array').map((array) => {
-      if (!Array.isArray(array)) return undefined;
+      if (!isArray(array)) return undefined;
       const end = stop === 0 ? array.length : stop < 0 ? stop + array.length : Math.min(stop, array.length);
       for (let at = nearestIndex(start, array); at < end; at += 1)
-        if (isSameJson(wanted, array[at], document.budget)) return at;
+        if (isSameJson(wanted, array.at(at), document.budget)) return at;
       return -1;
     });
     writeCounts(context.reply, path, indexes);
@@ -193,7 +193,7 @@ export const objlen = {
     if (document === undefined && !path.isLegacy) throw missingPath(path, 'not an object');
     const values = document === undefined ? [] : valuesAt(document, path);
     if (path.isLegacy && values[0] !== undefined) requireType(values[0], 'object');
-    const sizes = values.map((value) => (value instanceof Map ? value.size : undefined));
+    const sizes = values.map((value) => (isObject(value) ? value.size : undefined));
     writeCounts(context.reply, path, sizes);
   },
 } as const satisfies CommandSpec;
@@ -208,11 +208,11 @@ export const objkeys = {
     const [document, path] = open(context);
     if (document === undefined && !path.isLegacy) refuseMissingKey();
     const values = document === undefined ? [] : valuesAt(document, path);
-    const objects = values.map((value) => (value instanceof Map ? value : undefined));
+    const objects = values.map((value) => (isObject(value) ? value : undefined));
     if (path.isLegacy && objects.includes(undefined)) throw missingPath(path, 'not an object');
     writeResults(reply, path, objects, (object) => {
       reply.array(object.size);
-      for (const name of object.keys()) {
+      for (const [name] of object.entries()) {
         document?.budget.spendOnText(name.length);
         reply.utf8(name);
       }
@@ -225,10 +225,10 @@ function writeResp(reply: ReplyWriter, value: JsonValue, budget: Budget): void {
   if (value === null) reply.null();
   else if (typeof value === 'boolean') reply.status(String(value));
   else if (typeof value === 'string') reply.utf8(value);
-  else if (Array.isArray(value) || value instanceof Map) {
-    const items = Array.isArray(value) ? value : [...value].flat();
+  else if (isArray(value) || isObject(value)) {
+    const items = isArray(value) ? value : [...value.entries()].flat();
     reply.array(1 + items.length);
-    reply.status(Array.isArray(value) ? '[' : '{');
+    reply.status(isArray(value) ? '[' : '{');
     for (const item of items) writeResp(reply, item, budget);
   } else if (isInteger(value) && fitsInt64(BigInt(value))) reply.bigInteger(BigInt(value));
   else reply.double(numberOf(value) as number);

@@ -11,7 +11,7 @@ import { requireDocument, type StoredDocument } from './json-document.ts';
 const shared = {
   group: 'json',
   since: '8.0.0',
-  complexity: 'O(N), N bytes of the document',
+  complexity: 'O(N), N bytes that the path visits',
   categories: ['json'],
 } as const;
 

@@ -2,10 +2,9 @@
 import type { CommandContext } from '../execution/context.ts';
 import { JsonDocument } from '../json/document.ts';
 import { type Condition, clearAt, deleteAt, isEmpty, mergeAt, setAt } from '../json/edits.ts';
-import { parseJsonWithin } from '../json/json-parser.ts';
-import { printDocument } from '../json/json-printer.ts';
 import { Budget } from '../json/limits.ts';
-import { expireOf, payloadStart } from '../keys/value.ts';
+import { StoredText } from '../json/stored-text.ts';
+import { expireOf } from '../keys/value.ts';
 import { arityText, replyError } from '../protocol/errors.ts';
 import { allKeys, type CommandSpec } from '../table/command-spec.ts';
 import {
@@ -15,6 +14,7 @@ import {
   putDocument,
   requireDocument,
   StoredDocument,
+  setRoot,
 } from './json-document.ts';
 import { GROWS, limitArguments, SHRINKS } from './json-shared.ts';
 
@@ -41,7 +41,7 @@ function write(context: CommandContext, edit: typeof setAt, condition: Condition
   if (stored === undefined || (path.isRoot && edit === setAt)) {
     if (condition === (stored === undefined ? 'XX' : 'NX')) return false;
     if (!path.isRoot) throw replyError(NOT_AT_ROOT);
-    putDocument(context, key, printDocument(value), stored === undefined ? 0 : expireOf(stored));
+    putDocument(context, key, value, stored === undefined ? 0 : expireOf(stored));
     return true;
   }
   const document = new StoredDocument(context, key, stored);
@@ -74,7 +74,7 @@ export const merge = {
 } as const satisfies CommandSpec;
 
 interface Draft {
-  readonly text: Buffer;
+  readonly text: StoredText;
   readonly expire_ms: number;
 }
 
@@ -82,13 +82,16 @@ interface Draft {
 function nextDraft(context: CommandContext, at: number, before: Draft | undefined, budget: Budget): Draft | undefined {
   const path = pathArgument(context, at + 1);
   const value = jsonArgument(context, at + 2);
-  if (path.isRoot) return { text: printDocument(value), expire_ms: before?.expire_ms ?? 0 };
+  if (path.isRoot) {
+    const text = new StoredText(context.keyspace, context.slot);
+    setRoot(context, text, value);
+    return { text, expire_ms: before?.expire_ms ?? 0 };
+  }
   if (before === undefined) throw replyError(NOT_AT_ROOT);
-  const document = new JsonDocument(parseJsonWithin(before.text.toString(), budget), budget);
+  const document = new JsonDocument(before.text.root(budget), budget);
   if (!setAt(document, path, value)) return undefined;
-  const text = printDocument(document.root);
-  budget.spendOnText(text.length);
-  return { text, expire_ms: before.expire_ms };
+  setRoot(context, before.text, document.root, budget);
+  return before;
 }
 
 export const mset = {
@@ -104,12 +107,15 @@ export const mset = {
     const budget = new Budget();
     for (let at = 1; at < request.count; at += 3) {
       const key = context.key(at);
-      const stored = findStored(context, key);
-      const before = stored && { text: stored.subarray(payloadStart(stored)), expire_ms: expireOf(stored) };
+      const stored = drafts.has(key) ? undefined : findStored(context, key);
+      const before = stored && {
+        text: new StoredText(context.keyspace, context.slot, stored),
+        expire_ms: expireOf(stored),
+      };
       const draft = nextDraft(context, at, drafts.get(key) ?? before, budget);
       if (draft !== undefined) drafts.set(key, draft);
     }
-    for (const [key, { text, expire_ms }] of drafts) putDocument(context, key, text, expire_ms);
+    for (const [key, { text, expire_ms }] of drafts) text.put(key, expire_ms);
     context.reply.ok();
   },
 } as const satisfies CommandSpec;

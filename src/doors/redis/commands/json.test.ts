@@ -157,11 +157,12 @@ test('a command that passes a limit has no effect, and leaves no part of a reply
   ]);
 });
 
-test('the values of each document that a command reads count as its work', async () => {
-  await client.line(`JSON.SET k $ [${Array(700_000).fill(0)}]`);
-  expect(await client.line('JSON.MGET k k $[0]')).toEqual(['[0]', '[0]']);
-  expect(await client.line('JSON.MGET k k k $[0]')).toBe(`-${LimitText.steps}`);
-  expect(await client.line('JSON.MSET k $[0] 1 k $[1] 1 k $[2] 1')).toBe(`-${LimitText.steps}`);
+test('the values that a command parses in each document count as its work', async () => {
+  await client.line(`JSON.SET k $ [${Array(700).fill(`[${Array(1_000).fill(0)}]`)}]`);
+  expect(await client.line('JSON.MGET k k k $[0][0]')).toEqual(['[0]', '[0]', '[0]']);
+  expect(await client.line('JSON.MGET k k $[*].a')).toEqual(['[]', '[]']);
+  expect(await client.line('JSON.MGET k k k $[*].a')).toBe(`-${LimitText.steps}`);
+  expect(await client.line('JSON.MSET k $[*][0] 1 k $[*][1] 1 k $[*][2] 1')).toBe(`-${LimitText.steps}`);
 });
 
 test('events have the class of modules and the names of their commands', async () => {

@@ -4,7 +4,16 @@
  */
 import { replyError } from '../protocol/errors.ts';
 import type { JsonDocument } from './document.ts';
-import { type JsonObject, type JsonValue, numberOf } from './json-model.ts';
+import {
+  isArray,
+  isObject,
+  type JsonObject,
+  type JsonValue,
+  loadedValues,
+  numberOf,
+  removeElements,
+  replaceRange,
+} from './json-model.ts';
 import { JsonPath, type Match } from './json-path.ts';
 import type { Budget } from './limits.ts';
 import type { Step } from './path-parser.ts';
@@ -31,10 +40,10 @@ export function mergeAt(document: JsonDocument, path: JsonPath, patch: JsonValue
 }
 
 function merged(target: JsonValue | undefined, patch: JsonValue, budget: Budget): JsonValue {
-  if (!(patch instanceof Map)) return patch;
+  if (!isObject(patch)) return patch;
   budget.spend(1 + patch.size);
-  const object: JsonObject = target instanceof Map ? target : new Map();
-  for (const [name, member] of patch) {
+  const object: JsonObject = isObject(target) ? target : new Map();
+  for (const [name, member] of patch.entries()) {
     if (member === null) object.delete(name);
     else object.set(name, merged(object.get(name), member, budget));
   }
@@ -48,8 +57,8 @@ function addMember(document: JsonDocument, path: JsonPath, value: JsonValue, isT
   const last = path.steps.at(-1);
   if (last?.kind !== 'names') throw replyError('ERR array index out of range');
   const parent = document.matches(new JsonPath(path.text, path.steps.slice(0, -1), false))[0]?.value;
-  if (parent instanceof Map) parent.set(last.names[0] as string, value);
-  return parent instanceof Map;
+  if (isObject(parent)) parent.set(last.names[0] as string, value);
+  return isObject(parent);
 }
 
 function namesOnePlace(step: Step): boolean {
@@ -62,8 +71,8 @@ export function deleteAt(document: JsonDocument, path: JsonPath): number {
   editInwards(document, path, (parent, matches) => {
     if (parent === undefined) return;
     count += matches.size;
-    if (parent instanceof Map) for (const name of matches.keys()) parent.delete(name as string);
-    else removeElements(parent, matches);
+    if (isObject(parent)) for (const name of matches.keys()) parent.delete(name as string);
+    else removeElements(parent, (index) => matches.has(index));
   });
   return count;
 }
@@ -74,8 +83,8 @@ export function clearAt(document: JsonDocument, path: JsonPath): number {
   editInwards(document, path, (_parent, matches) => {
     for (const match of matches.values()) {
       const { value } = match;
-      if (value instanceof Map && value.size > 0) value.clear();
-      else if (Array.isArray(value) && value.length > 0) value.length = 0;
+      if (isObject(value) && value.size > 0) value.clear();
+      else if (isArray(value) && value.length > 0) replaceRange(value, 0, value.length);
       else if ((numberOf(value) ?? 0) !== 0) document.replace(match, 0);
       else continue;
       count += 1;
@@ -99,18 +108,12 @@ function editInwards(
     if (parent !== undefined && isEmpty(parent)) return;
     const matches = byParent.get(parent);
     if (matches !== undefined) edit(parent, matches);
-    for (const child of parent?.values() ?? [document.root])
-      if (child instanceof Map || Array.isArray(child)) visit(child);
+    for (const child of parent === undefined ? [document.root] : loadedValues(parent))
+      if (isObject(child) || isArray(child)) visit(child);
   };
   visit(undefined);
 }
 
 export function isEmpty(value: JsonValue): boolean {
-  return value instanceof Map ? value.size === 0 : Array.isArray(value) && value.length === 0;
-}
-
-function removeElements(array: JsonValue[], indexes: Siblings): void {
-  let kept = 0;
-  for (const [index, element] of array.entries()) if (!indexes.has(index)) array[kept++] = element;
-  array.length = kept;
+  return isObject(value) ? value.size === 0 : isArray(value) && value.length === 0;
 }

@@ -7,10 +7,81 @@
  *   WholeFloat   a float without a fraction
  */
 import type { Budget } from './limits.ts';
+import type { Part } from './outline.ts';
 
 export type JsonNumber = number | bigint | WholeFloat;
-export type JsonObject = Map<string, JsonValue>;
-export type JsonValue = null | boolean | string | JsonNumber | JsonValue[] | JsonObject;
+export type JsonObject = Map<string, JsonValue> | LazyObject;
+export type JsonArray = JsonValue[] | LazyArray;
+export type JsonValue = null | boolean | string | JsonNumber | JsonArray | JsonObject;
+
+/** Neighbouring members of a large array or object. */
+export interface Run<Members> {
+  /** Undefined for members that were added. */
+  readonly part: Part | undefined;
+  /** Undefined until they are loaded. */
+  members: Members | undefined;
+}
+
+/** A large array, of which only parts are in memory (paged-values.ts). No index may be negative. */
+export abstract class LazyArray {
+  abstract readonly runs: readonly Run<JsonValue[]>[];
+  abstract readonly length: number;
+  abstract at(index: number): JsonValue | undefined;
+  abstract set(index: number, value: JsonValue): void;
+  abstract replaceRange(start: number, end: number, values: readonly JsonValue[]): void;
+  abstract removeLoaded(isRemoved: (index: number) => boolean): void;
+  abstract entries(): Iterable<[number, JsonValue]>;
+  abstract [Symbol.iterator](): Iterator<JsonValue>;
+}
+
+/** The same for a large object. */
+export abstract class LazyObject {
+  abstract readonly runs: readonly Run<Map<string, JsonValue>>[];
+  abstract readonly size: number;
+  abstract get(name: string): JsonValue | undefined;
+  abstract set(name: string, value: JsonValue): void;
+  abstract delete(name: string): void;
+  abstract clear(): void;
+  abstract entries(): Iterable<[string, JsonValue]>;
+}
+
+export function isArray(value: JsonValue | undefined): value is JsonArray {
+  return Array.isArray(value) || value instanceof LazyArray;
+}
+
+export function isObject(value: JsonValue | undefined): value is JsonObject {
+  return value instanceof Map || value instanceof LazyObject;
+}
+
+/** Puts `values`, which may be too many for the arguments of a call, in the place of the elements [start, end). */
+export function replaceRange(array: JsonArray, start: number, end: number, values: readonly JsonValue[] = []): void {
+  if (array instanceof LazyArray) {
+    array.replaceRange(start, end, values);
+    return;
+  }
+  array.splice(start, end - start);
+  if (values.length === 0) return;
+  const tail = array.splice(start);
+  for (const value of values) array.push(value);
+  for (const value of tail) array.push(value);
+}
+
+/** Only elements that have been read can be removed. */
+export function removeElements(array: JsonArray, isRemoved: (index: number) => boolean): void {
+  if (array instanceof LazyArray) {
+    array.removeLoaded(isRemoved);
+    return;
+  }
+  let kept = 0;
+  for (const [index, element] of array.entries()) if (!isRemoved(index)) array[kept++] = element;
+  array.length = kept;
+}
+
+/** The members that are in memory. */
+export function loadedValues(container: JsonArray | JsonObject): Iterable<JsonValue> {
+  if (Array.isArray(container) || container instanceof Map) return container.values();
+  return container.runs.flatMap(({ members }) => (members === undefined ? [] : [...members.values()]));
+}
 
 export class WholeFloat {
   readonly value: number;
@@ -43,7 +114,7 @@ export function numberOf(value: JsonValue): number | undefined {
 /** What JSON.TYPE answers. */
 export function typeNameOf(value: JsonValue): string {
   if (value === null) return 'null';
-  if (Array.isArray(value)) return 'array';
+  if (isArray(value)) return 'array';
   if (isInteger(value)) return 'integer';
   return value instanceof WholeFloat ? 'number' : typeof value;
 }
@@ -52,10 +123,13 @@ export function typeNameOf(value: JsonValue): string {
 export function isSameJson(a: JsonValue, b: JsonValue | undefined, budget: Budget): boolean {
   budget.spendOnText(typeof a === 'string' && typeof b === 'string' ? Math.min(a.length, b.length) : 0);
   if (a instanceof WholeFloat) return b instanceof WholeFloat && a.value === b.value;
-  if (Array.isArray(a))
-    return Array.isArray(b) && a.length === b.length && a.every((element, at) => isSameJson(element, b[at], budget));
-  if (!(a instanceof Map)) return a === b;
-  if (!(b instanceof Map) || a.size !== b.size) return false;
-  for (const [name, member] of a) if (!isSameJson(member, b.get(name), budget)) return false;
+  if (isArray(a)) {
+    if (!isArray(b) || a.length !== b.length) return false;
+    for (let at = 0; at < a.length; at += 1) if (!isSameJson(a.at(at) as JsonValue, b.at(at), budget)) return false;
+    return true;
+  }
+  if (!isObject(a)) return a === b;
+  if (!isObject(b) || a.size !== b.size) return false;
+  for (const [name, member] of a.entries()) if (!isSameJson(member, b.get(name), budget)) return false;
   return true;
 }

@@ -26,10 +26,10 @@ export function parseJson(text: string): JsonValue {
 }
 
 /** For a command that reads many documents. Each costs its values or its length, whichever is more. */
-export function parseJsonWithin(text: string, budget: Budget): JsonValue {
+export function parseJsonWithin(text: string, budget: Budget | undefined): JsonValue {
   const parser = new JsonParser();
   const value = parser.read(text);
-  budget.spend(Math.max(parser.values, text.length / CHARACTERS_PER_STEP));
+  budget?.spend(Math.max(parser.values, text.length / CHARACTERS_PER_STEP));
   return value;
 }
 

@@ -1,13 +1,22 @@
 /** Finds what a path matches in a document, in the order in which Redis finds it. */
 import { replyError } from '../protocol/errors.ts';
-import { isInteger, isSameJson, type JsonObject, type JsonValue, numberOf } from './json-model.ts';
+import {
+  isArray,
+  isInteger,
+  isObject,
+  isSameJson,
+  type JsonArray,
+  type JsonObject,
+  type JsonValue,
+  numberOf,
+} from './json-model.ts';
 import { Budget, LimitText, PATH_LENGTH_MAX } from './limits.ts';
 import { type Filter, type Operand, type Operator, parsePath, type Step } from './path-parser.ts';
 
 /** A value and its place. */
 export type Match = { readonly value: JsonValue } & (
   | { readonly parent: JsonObject; readonly key: string }
-  | { readonly parent: JsonValue[]; readonly key: number }
+  | { readonly parent: JsonArray; readonly key: number }
   | { readonly parent: undefined; readonly key: undefined }
 );
 
@@ -70,17 +79,16 @@ class Walk {
     const { value } = match;
     if (step.kind === 'names') {
       this.#budget.spend(step.names.length);
-      if (value instanceof Map) for (const name of step.names) addMember(value, name, found);
+      if (isObject(value)) for (const name of step.names) addMember(value, name, found);
     } else if (step.kind === 'indexes') {
       this.#budget.spend(step.indexes.length);
-      if (Array.isArray(value))
-        for (const at of step.indexes) addElement(value, at < 0 ? at + value.length : at, found);
+      if (isArray(value)) for (const at of step.indexes) addElement(value, at < 0 ? at + value.length : at, found);
     } else if (step.kind === 'slice') {
       this.#budget.spend(1);
-      if (Array.isArray(value)) this.#slice(value, step, found);
+      if (isArray(value)) this.#slice(value, step, found);
     } else if (step.kind === 'filter') {
       // Redis tests a scalar itself.
-      const tested = value instanceof Map || Array.isArray(value) ? this.#children(value, []) : [match];
+      const tested = isObject(value) || isArray(value) ? this.#children(value, []) : [match];
       for (const each of tested) if (this.#holds(step.filter, each.value)) found.push(each);
     } else if (step.kind === 'children') this.#children(value, found);
     else {
@@ -90,17 +98,17 @@ class Walk {
   }
 
   #children(value: JsonValue, found: Match[]): Match[] {
-    if (value instanceof Map) {
+    if (isObject(value)) {
       this.#budget.spend(1 + value.size);
-      for (const [key, member] of value) found.push({ value: member, parent: value, key });
-    } else if (Array.isArray(value)) {
+      for (const [key, member] of value.entries()) found.push({ value: member, parent: value, key });
+    } else if (isArray(value)) {
       this.#budget.spend(1 + value.length);
       for (let at = 0; at < value.length; at += 1) addElement(value, at, found);
     } else this.#budget.spend(1);
     return found;
   }
 
-  #slice(array: JsonValue[], { start, end, stride }: Step & { kind: 'slice' }, found: Match[]): void {
+  #slice(array: JsonArray, { start, end, stride }: Step & { kind: 'slice' }, found: Match[]): void {
     const place = (at: number): number => (at < 0 ? Math.max(0, at + array.length) : Math.min(at, array.length));
     for (let at = place(start); at < place(end); at += stride) {
       this.#budget.spend(1);
@@ -150,7 +158,7 @@ function addMember(parent: JsonObject, key: string, found: Match[]): void {
   if (value !== undefined) found.push({ value, parent, key });
 }
 
-function addElement(parent: JsonValue[], key: number, found: Match[]): void {
-  const value = parent[key];
+function addElement(parent: JsonArray, key: number, found: Match[]): void {
+  const value = key < 0 ? undefined : parent.at(key);
   if (value !== undefined) found.push({ value, parent, key });
 }

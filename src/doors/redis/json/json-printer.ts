@@ -1,7 +1,16 @@
 /** Writes JSON text as Redis does. */
 import { replyError } from '../protocol/errors.ts';
-import { isInteger, type JsonNumber, type JsonObject, type JsonValue, numberOf } from './json-model.ts';
-import { DOCUMENT_BYTES_MAX, DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX, LimitText } from './limits.ts';
+import {
+  isArray,
+  isInteger,
+  type JsonArray,
+  type JsonNumber,
+  type JsonObject,
+  type JsonValue,
+  numberOf,
+  WholeFloat,
+} from './json-model.ts';
+import { DOCUMENT_BYTES_MAX, DOCUMENT_DEPTH_MAX, DOCUMENT_VALUES_MAX } from './limits.ts';
 
 /** The options of JSON.GET. */
 export interface JsonLayout {
@@ -12,31 +21,24 @@ export interface JsonLayout {
 
 export const COMPACT: JsonLayout = { indent: '', newline: '', space: '' };
 
-interface Bounds {
-  readonly length: number;
-  readonly values: number;
-  readonly depth: number;
-}
-
-const OF_DOCUMENT: Bounds = { length: DOCUMENT_BYTES_MAX, values: DOCUMENT_VALUES_MAX, depth: DOCUMENT_DEPTH_MAX };
 /** A reply may hold parts of a document several times, in a list in an object. */
-const OF_REPLY: Bounds = {
+const BOUNDS = {
   length: 4 * DOCUMENT_BYTES_MAX,
   values: 4 * DOCUMENT_VALUES_MAX,
   depth: DOCUMENT_DEPTH_MAX + 2,
 };
+const TOO_LONG = 'ERR the reply is too long; ask for less at a time';
 
 /** Throws a ReplyError for a text that is far larger than any document. */
 export function printJson(value: JsonValue, layout: JsonLayout = COMPACT): string {
-  const tooLong = 'ERR the reply is too long; ask for less at a time';
-  return new JsonPrinter(layout, OF_REPLY, { bytes: tooLong, values: tooLong, depth: tooLong }).print(value);
+  return new JsonPrinter(layout).print(value);
 }
 
-/** The text that is stored. Throws a ReplyError beyond the limits of a document. */
-export function printDocument(value: JsonValue): Buffer {
-  const bytes = Buffer.from(new JsonPrinter(COMPACT, OF_DOCUMENT, LimitText).print(value));
-  if (bytes.length > DOCUMENT_BYTES_MAX) throw replyError(LimitText.bytes);
-  return bytes;
+/** Undefined for an array or an object. */
+export function printScalar(value: JsonValue): string | undefined {
+  if (typeof value === 'string') return JSON.stringify(value);
+  if (value === null || typeof value === 'boolean') return String(value);
+  return typeof value !== 'object' || value instanceof WholeFloat ? printNumber(value) : undefined;
 }
 
 function printNumber(number: JsonNumber): string {
@@ -48,21 +50,15 @@ function printNumber(number: JsonNumber): string {
   return Number.isInteger(value) ? `${value}.0` : String(value);
 }
 
-type Refusals = Readonly<Record<'bytes' | 'values' | 'depth', string>>;
-
 class JsonPrinter {
   readonly #layout: JsonLayout;
-  readonly #bounds: Bounds;
-  readonly #refusals: Refusals;
   /** Joined once: a join at each level would copy the text as often as it is deep. */
   readonly #pieces: string[] = [];
   #length = 0;
   #values = 0;
 
-  constructor(layout: JsonLayout, bounds: Bounds, refusals: Refusals) {
+  constructor(layout: JsonLayout) {
     this.#layout = layout;
-    this.#bounds = bounds;
-    this.#refusals = refusals;
   }
 
   print(value: JsonValue): string {
@@ -73,35 +69,34 @@ class JsonPrinter {
   /** `lead` goes before it. */
   #value(lead: string, value: JsonValue, depth: number): void {
     this.#values += 1;
-    if (this.#values > this.#bounds.values) throw replyError(this.#refusals.values);
-    if (typeof value === 'string') this.#add(lead + JSON.stringify(value));
-    else if (value === null || typeof value === 'boolean') this.#add(lead + String(value));
-    else if (Array.isArray(value) || value instanceof Map) this.#container(lead, value, depth);
-    else this.#add(lead + printNumber(value));
+    if (this.#values > BOUNDS.values) throw replyError(TOO_LONG);
+    const scalar = printScalar(value);
+    if (scalar === undefined) this.#container(lead, value as JsonArray | JsonObject, depth);
+    else this.#add(lead + scalar);
   }
 
-  #container(lead: string, value: JsonValue[] | JsonObject, depth: number): void {
-    if (depth === this.#bounds.depth) throw replyError(this.#refusals.depth);
+  #container(lead: string, value: JsonArray | JsonObject, depth: number): void {
+    if (depth === BOUNDS.depth) throw replyError(TOO_LONG);
     const { indent, newline, space } = this.#layout;
-    const isArray = Array.isArray(value);
-    if ((isArray ? value.length : value.size) === 0) {
-      this.#add(lead + (isArray ? '[]' : '{}'));
+    const isList = isArray(value);
+    if ((isList ? value.length : value.size) === 0) {
+      this.#add(lead + (isList ? '[]' : '{}'));
       return;
     }
     const outer = newline + indent.repeat(depth);
     const between = `,${outer}${indent}`;
-    let next = `${lead}${isArray ? '[' : '{'}${outer}${indent}`;
+    let next = `${lead}${isList ? '[' : '{'}${outer}${indent}`;
     for (const [name, member] of value.entries()) {
       this.#add(next);
-      this.#value(isArray ? '' : `${JSON.stringify(name)}:${space}`, member, depth + 1);
+      this.#value(isList ? '' : `${JSON.stringify(name)}:${space}`, member, depth + 1);
       next = between;
     }
-    this.#add(outer + (isArray ? ']' : '}'));
+    this.#add(outer + (isList ? ']' : '}'));
   }
 
   #add(text: string): void {
     this.#length += text.length;
-    if (this.#length > this.#bounds.length) throw replyError(this.#refusals.bytes);
+    if (this.#length > BOUNDS.length) throw replyError(TOO_LONG);
     this.#pieces.push(text);
   }
 }

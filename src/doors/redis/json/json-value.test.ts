@@ -2,9 +2,11 @@ import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { ReplyError } from '../protocol/errors.ts';
 import { documents, SEEDED } from './json.test-support.ts';
-import { printDocument } from './json-printer.ts';
+import type { JsonValue } from './json-model.ts';
 import { parseJson, printJson } from './json-value.ts';
 import { DOCUMENT_BYTES_MAX, DOCUMENT_VALUES_MAX, LimitText } from './limits.ts';
+import { PageStore } from './page-store.ts';
+import { Paginator } from './paginator.ts';
 
 test.each([
   ['[1, 1.0, 1e2, -0, 1e15, 1E+16, 0.00001, 1e-6]', '[1,1.0,100.0,-0.0,1000000000000000.0,1e16,0.00001,1e-6]'],
@@ -60,7 +62,8 @@ test('a damaged text is taken if JSON.parse takes it, and means the same', () =>
 
 test('documents are bounded in depth, values and bytes, when read and when stored', () => {
   const nested = (depth: number) => '['.repeat(depth) + ']'.repeat(depth);
-  expect(printDocument(parseJson(nested(128))).toString()).toBe(nested(128));
+  const printDocument = (root: JsonValue) => new Paginator(new PageStore()).print(root, false);
+  expect(printDocument(parseJson(nested(128)))?.toString()).toBe(nested(128));
   expect(() => parseJson(nested(129))).toThrow(LimitText.depth);
   expect(() => parseJson('['.repeat(1_000_000))).toThrow(LimitText.depth);
   expect(() => printDocument([parseJson(nested(128))])).toThrow(LimitText.depth);

@@ -1,4 +1,4 @@
-/** A command works on a whole document without yielding, so documents and the work on them are bounded. */
+/** A command may work on a whole document without yielding, so documents and the work on them are bounded. */
 import { replyError } from '../protocol/errors.ts';
 
 export const DOCUMENT_BYTES_MAX = 32 * 1_048_576;

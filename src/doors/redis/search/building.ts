@@ -46,7 +46,8 @@ function buildBatch(keyspace: Keyspace, part: IndexPart, from: string, budget: A
   for (const [stored, next] of covered) {
     const document = extractDocument(keyspace, part.schema, stored);
     const entries = part.update(keyspace.transaction, stored.key, document);
-    if (!budget.spend(entries + (stored.value.length + document.bytes.length) / ENTRY_BYTES)) return next;
+    const read = Math.max(stored.value.length, part.schema.isJson ? document.valueBytes : 0);
+    if (!budget.spend(entries + (read + document.bytes.length) / ENTRY_BYTES)) return next;
   }
   budget.spend(keys);
   return end;

@@ -2,8 +2,8 @@
 import { scoreOfBytes } from '../collections/element-keys.ts';
 import { type JsonValue, numberOf, printJson } from '../json/json-value.ts';
 import { Budget } from '../json/limits.ts';
+import { StoredText } from '../json/stored-text.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
-import { payloadStart } from '../keys/value.ts';
 import { formatDouble } from '../protocol/number-format.ts';
 import { hashOf, rootOf, type StoredKey } from './extraction.ts';
 import { checkResultBytes, type Hit, memoryOf } from './ranking.ts';
@@ -27,7 +27,7 @@ export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: St
   const budget = new Budget();
   for (const { label, source, isDistance } of request.columns) {
     if (typeof source === 'object') {
-      const values = source.values(rootOf(stored), budget);
+      const values = source.values(rootOf(keyspace, stored), budget);
       if (values.length > 0) add(label, isList ? toUtf8(printJson(values)) : textOf(values[0] as JsonValue));
       continue;
     }
@@ -37,7 +37,7 @@ export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: St
   if (!request.isWhole) return content;
   if (hash !== undefined) hash.visit((field, { buffer, start, end }) => add(field, buffer.latin1Slice(start, end)));
   else {
-    const text = stored.value.latin1Slice(payloadStart(stored.value));
+    const text = new StoredText(keyspace, stored.slot, stored.value).whole().latin1Slice();
     add('$', isList ? `[${text}]` : text);
   }
   return content;

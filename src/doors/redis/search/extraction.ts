@@ -2,11 +2,13 @@
 import { scoreBytes } from '../collections/element-keys.ts';
 import { RedisHash } from '../collections/hash.ts';
 import type { CollectionLimits } from '../collections/limits.ts';
-import { nextExpiryOf } from '../collections/payload.ts';
-import { documentOf, type JsonValue, numberOf } from '../json/json-value.ts';
+import { nextExpiryOf, readLargeHead } from '../collections/payload.ts';
+import { isArray } from '../json/json-model.ts';
+import { type JsonValue, numberOf } from '../json/json-value.ts';
 import { Budget } from '../json/limits.ts';
+import { StoredText } from '../json/stored-text.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
-import { expireOf } from '../keys/value.ts';
+import { expireOf, hasFlag, ValueFlag } from '../keys/value.ts';
 import { ReplyError } from '../protocol/errors.ts';
 import { parseScore } from '../protocol/number-format.ts';
 import { Document, type FieldValues } from './document.ts';
@@ -28,12 +30,12 @@ export interface StoredKey {
   readonly slot: number;
   readonly key: string;
   readonly value: Buffer;
-  /** Of a JSON document, once it has been parsed. */
+  /** Of a JSON document, once it has been opened. It reads from the transaction of that moment. */
   root?: JsonValue;
 }
 
-export function rootOf(stored: StoredKey): JsonValue {
-  stored.root ??= documentOf(stored.value);
+export function rootOf(keyspace: Keyspace, stored: StoredKey): JsonValue {
+  stored.root ??= new StoredText(keyspace, stored.slot, stored.value).root();
   return stored.root;
 }
 
@@ -59,10 +61,10 @@ export function extractDocument(keyspace: Keyspace, schema: Schema, stored: Stor
     key,
     expire_ms: expireOf(value),
     freshUntil_ms: (hash && nextExpiryOf(value)) || Number.POSITIVE_INFINITY,
-    valueBytes: hash?.bytes ?? value.length,
+    valueBytes: hash?.bytes ?? (hasFlag(value, ValueFlag.elementsOutside) ? readLargeHead(value).bytes : value.length),
   };
   try {
-    return Document.of(facts, hash === undefined ? fromJson(schema, rootOf(stored)) : fromHash(schema, hash));
+    return Document.of(facts, hash === undefined ? fromJson(schema, rootOf(keyspace, stored)) : fromHash(schema, hash));
   } catch (error) {
     // A path also refuses a document in which it would have to visit too much.
     if (!(error instanceof ReplyError)) throw error;
@@ -102,7 +104,7 @@ function fromJson({ fields }: Schema, root: JsonValue): FieldValues {
     const { vector } = field;
     const texts: string[] = [];
     for (const match of found) {
-      const values = vector === undefined && Array.isArray(match) ? match : [match];
+      const values = vector === undefined && isArray(match) ? match : [match];
       budget.spend(values.length);
       for (const value of values)
         if (value !== null)
@@ -119,8 +121,8 @@ function ofScalar(field: Field, value: JsonValue): string {
 }
 
 function ofArray(shape: VectorShape, value: JsonValue): string {
-  if (!Array.isArray(value) || value.length !== shape.dimensions) unfit();
-  const elements = value.map((element) => numberOf(element) ?? unfit());
+  if (!isArray(value) || value.length !== shape.dimensions) unfit();
+  const elements = [...value].map((element) => numberOf(element) ?? unfit());
   return storedVector(shape, elements);
 }
 

@@ -1,0 +1,175 @@
+/** Strings in pieces and documents in pages. A cluster that is held at version 4 stores them whole, and serves as the model. */
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
+import { shrinkThresholds, shrunkThresholds } from '../../../base/thresholds.ts';
+import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
+import { startDoors } from '../door.test-support.ts';
+import { LimitText } from '../json/limits.ts';
+import { type Outline, totalsOf } from '../json/outline.ts';
+import { keyItems } from '../restore/key-items.ts';
+import { ELEMENT_PREFIX_BYTES } from './key-layout.ts';
+
+const SEEDS = Number(process.env['LARGE_VALUE_SEEDS'] ?? '3');
+const MEGABYTE = 'x'.repeat(1_000_000);
+const ITEMS = Array.from({ length: 8_000 }, (_, id) => ({ id, text: 'x'.repeat(40) }));
+const DOCUMENT = JSON.stringify({
+  n: 1,
+  text: 'x'.repeat(100_000),
+  items: ITEMS,
+  byId: Object.fromEntries(ITEMS.map((item) => [`u${item.id}`, item])),
+});
+
+afterEach(() => {
+  shrinkThresholds(null);
+  vi.restoreAllMocks();
+});
+
+async function start(version = 5) {
+  const { cluster, doors, single, stop } = await startDoors(1, 1, { deadline_ms: 30_000 });
+  onTestFinished(stop);
+  const setVersion = (from: number): void => {
+    cluster.upgrade = from < 5 ? { from, waitsFor: ['n2'] } : undefined;
+    cluster.version += 1;
+  };
+  setVersion(version);
+  const elements = () => [...cluster.entries()].filter(([key]) => key[3] === '\0' && key[6] === 'e');
+  return { cluster, doors, client: await single(), elements, setVersion };
+}
+
+/** Each of the commands reads and writes little. */
+async function expectCheap({ client }: Awaited<ReturnType<typeof start>>, lines: string): Promise<void> {
+  const [gets, puts] = [vi.spyOn(LeaderTransaction.prototype, 'get'), vi.spyOn(LeaderTransaction.prototype, 'put')];
+  for (const line of lines.split(/\||\n */)) {
+    vi.clearAllMocks();
+    expect(String(await client.line(line)), line).not.toMatch(/^-[A-Z]/);
+    expect
+      .soft(
+        gets.mock.results.reduce((sum, { value }) => sum + (value?.length ?? 0), 0),
+        line,
+      )
+      .toBeLessThan(80_000);
+    expect
+      .soft(
+        puts.mock.calls.reduce((sum, [, value]) => sum + value.length, 0),
+        line,
+      )
+      .toBeLessThan(20_000);
+  }
+}
+
+test('a part of a large string costs what it touches', async () => {
+  const rig = await start();
+  await rig.client.line(`SET k ${MEGABYTE}`);
+  expect(rig.elements()).toHaveLength(0);
+  await rig.client.line('EXPIRE k 9000');
+  expect(rig.elements()).toHaveLength(1);
+  await expectCheap(rig, 'PERSIST k|EXPIRE k 8000|STRLEN k|RENAME k {k}2|RENAME {k}2 k');
+  await rig.client.line('APPEND k y');
+  await expectCheap(
+    rig,
+    `APPEND k z|SETRANGE k 8190 abcd|GETRANGE k 5 9|SETBIT k 800000 1|GETBIT k 9|BITCOUNT k 7 90|BITPOS k 1 -9
+    BITFIELD k INCRBY u8 0 1 SET u8 7000000 1|EXPIRE k 7000|SETBIT sparse 4000000000 1|COPY sparse {sparse}2`,
+  );
+  expect(await rig.client.line('MEMORY USAGE k')).toBeGreaterThan(MEGABYTE.length);
+});
+
+test('a path of a large document costs what it touches, also with an index', async () => {
+  const rig = await start();
+  await rig.client.last(`FT.CREATE i ON JSON SCHEMA $.n AS n NUMERIC|FT.SEARCH i *|JSON.SET k $ ${DOCUMENT}`);
+  await expectCheap(
+    rig,
+    `JSON.GET k $.n|JSON.NUMINCRBY k n 9|JSON.ARRAPPEND k items 1|JSON.ARRINSERT k items 4000 1|JSON.ARRPOP k items 0
+    JSON.ARRLEN k items|JSON.SET k items[77].id 1|JSON.DEL k items[900]|JSON.MGET k byId.u7000|JSON.SET k byId.new 1
+    JSON.DEL k byId.u5|JSON.MERGE k $ {"byId":{"u99":{"id":1}}}|JSON.MSET k byId.u3 1|JSON.OBJLEN k byId|EXPIRE k 9000
+    JSON.ARRTRIM k items 2000 5000|JSON.CLEAR k items`,
+  );
+  const puts = vi.spyOn(LeaderTransaction.prototype, 'put').mockClear();
+  expect(await rig.client.line('JSON.NUMINCRBY k $.byId[?(@.id==500)].id 1')).toBe('[501]');
+  expect(puts.mock.calls.length).toBeLessThan(6);
+  expect(await rig.client.call('FT.SEARCH', 'i', '@n:[10 10]')).toEqual([
+    1,
+    'k',
+    ['$', await rig.client.line('JSON.GET k')],
+  ]);
+});
+
+test('pages that a command does not read count towards the limits', async () => {
+  const { client } = await start();
+  await client.line(`JSON.SET k $ [[${Array(999_997).fill(0)}]]`);
+  expect(await client.line('JSON.ARRAPPEND k . 1')).toBe(2);
+  expect(await client.line('JSON.ARRAPPEND k . 1')).toBe(`-${LimitText.values}`);
+});
+
+test('values of version 4 are cut after the upgrade, reclaimed, and restored', async () => {
+  const { cluster, doors, client, elements, setVersion } = await start(4);
+  await client.last(`SET s ${MEGABYTE}|JSON.SET j $ ${DOCUMENT}`);
+  setVersion(5);
+  await client.last('APPEND s y|JSON.SET j n 1');
+  expect(elements().length).toBeGreaterThan(300);
+  const items = [...keyItems(cluster.storeOf(0).transaction(), cluster.tabletOf(0), '*', 'salt')];
+  await client.last('SET s small|JSON.CLEAR j');
+  await expect.poll(() => elements().length, { timeout: 20_000 }).toBe(0);
+  doors[0]?.loader.load(cluster.storeOf(0).transaction(), items, cluster.tabletOf(0), true);
+  expect((await client.line('GET s')) === `${MEGABYTE}y`).toBe(true);
+  expect((await client.line('JSON.GET j')) === DOCUMENT).toBe(true);
+});
+
+/** `%k` is a key, `%n` and `%b` are offsets of bytes and bits, `%t` is a text, `%i` an index, `%p` a path and `%j` a JSON value. */
+const STRING_COMMANDS = `SET %k %t|SET %k %t GET|SET %k %b|APPEND %k %t|APPEND %k %b|SETRANGE %k %n %t|GETRANGE %k %n %n|STRLEN %k
+  SETBIT %k %b 1|SETBIT %k %b 0|GETBIT %k %b|BITCOUNT %k|BITCOUNT %k %b %b BIT|BITPOS %k 1 %n|BITPOS %k 0 %b %b BIT|INCR %k
+  BITFIELD %k INCRBY i64 %b %n SET u13 %b %n GET i60 %b|BITFIELD_RO %k GET u31 %b|BITOP XOR %k %k %k|GETEX %k EX 9000|DIGEST %k
+  LCS %k %k LEN|MGET %k %k|GETDEL %k|OBJECT ENCODING %k|PFADD %k %t|PFCOUNT %k|INCRBYFLOAT %k 1`;
+const JSON_COMMANDS = `SET %k $ {"a":[%j,%j,%j],"b":%j,"c":%j}|SET %k %p %j|SET %k %p %j|SET %k %p %j NX|MERGE %k %p %j|DEL %k %p
+  MSET %k %p %j %k %p %j|CLEAR %k %p|GET %k %p %p|MGET %k %k %p|ARRAPPEND %k %p %j|ARRINSERT %k %p %i %j %j|ARRPOP %k %p %i
+  ARRTRIM %k %p %i %i|ARRLEN %k %p|ARRINDEX %k %p 1|OBJLEN %k %p|OBJKEYS %k %p|RESP %k %p|TYPE %k %p|NUMINCRBY %k %p 99
+  STRAPPEND %k %p "%t"|TOGGLE %k %p`;
+const KEY_COMMANDS = ['EXPIRE %k 9000', 'PERSIST %k', 'RENAME %k %k', 'COPY %k %k REPLACE'];
+
+function fill(template: string, random: Prng, depth = 0): string {
+  const below = (bound: number): number => Math.floor(random.fraction() * bound);
+  const oneOf = (words: string): string => fill(random.pick(words.split(' ')), random, depth + 1);
+  const some = (words: string, count: number): string[] => Array.from({ length: count }, () => oneOf(words));
+  const draws: Record<string, () => string | number> = {
+    k: () => oneOf('{t}a {t}b'),
+    n: () => below(400) - 50,
+    b: () => below(2_000),
+    i: () => below(9) - 4,
+    t: () => String(below(1_000)).repeat(1 + below(60)),
+    m: () => oneOf('a a b c d e \xc3\xa9'),
+    p: () => `$${some('.a .%m .%m .* [%i] [%i,%i] [1:4] ..%m ..* [?(@.a==$.b)]', 1 + below(2)).join('')}`,
+    j: () => {
+      if (random.chance(0.2 + depth * 0.3)) return oneOf('1 %b 2.0 null true "%m" "%m" "%t" [] {}');
+      return random.chance(0.5) ? `[${some('%j', below(9))}]` : `{${some('"%m":%j', below(9))}}`;
+    },
+  };
+  return template.replace(/%(.)/g, (_, letter: string) => String(draws[letter]?.()));
+}
+
+test.each(
+  Array.from({ length: SEEDS }, (_, seed) => [
+    { seed, size: 'redis.stringPieceBytes', prefix: '', commands: STRING_COMMANDS },
+    { seed, size: 'redis.jsonPageBytes', prefix: 'JSON.', commands: JSON_COMMANDS },
+  ]).flat(),
+)('a small $size changes no reply, seed $seed', async ({ seed, size, prefix, commands }) => {
+  for (let draw = seed * 100; !(size in shrunkThresholds()); draw += 1) shrinkThresholds(draw);
+  const [cut, whole] = [await start(), await start(4)];
+  const random = new Prng(seed);
+  const templates = [...commands.split(/\||\n */).map((command) => prefix + command), ...KEY_COMMANDS];
+  let wasCut = false;
+  for (let step = 0; step < 400; step += 1) {
+    const command = fill(random.pick(templates), random);
+    for (const line of [command, 'DUMP {t}a'])
+      expect(await cut.client.line(line), command).toEqual(await whole.client.line(line));
+    if (step % 20 !== 0) continue;
+    expect(whole.elements()).toEqual([]);
+    wasCut ||= cut.elements().length > 0;
+    expectNoLostPages(cut.elements());
+  }
+  expect(wasCut).toBe(true);
+});
+
+function expectNoLostPages(elements: [string, Buffer][]): void {
+  const ofKind = (kind: string) => elements.filter(([key]) => key[ELEMENT_PREFIX_BYTES] === kind);
+  const named = ofKind('o').flatMap(([, value]) => totalsOf(JSON.parse(value.toString()) as Outline).pages);
+  expect(ofKind('p').length).toBe(named.length);
+}
