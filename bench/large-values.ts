@@ -1,7 +1,11 @@
-/** What a command on a value of 1 MB costs three nodes: `npm run bench -- large-values`. One client, which waits for each reply. */
+/**
+ * What a command on a value of 1 MB costs three nodes: `npm run bench -- large-values`. One client, which waits for each reply.
+ * The bytes are those of the device under the temporary folder, so nothing else should write to it.
+ */
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { createCluster } from 'folkmoot/testing';
+import { deviceBytesWritten } from './measure/device.ts';
 import { childrenOf, cpuOf_ms } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { ask, connectRedis } from './servers/ask-redis.ts';
@@ -11,6 +15,7 @@ const flags = Flags.parse('Measures the CPU time and the writes to disk of comma
 });
 
 const REPLY_TIMEOUT_MS = 60_000;
+const WARM_UP_CALLS = 300;
 const ITEMS = 8_000;
 const below = (bound: number): number => Math.floor(Math.random() * bound);
 const string = randomBytes(750_000).toString('base64');
@@ -19,6 +24,7 @@ const document = JSON.stringify({ n: 0, items, byId: Object.fromEntries(items.ma
 
 /** Whole writes come last, so that the others do not pay for flushing them. */
 const COMMANDS: Readonly<Record<string, () => (string | number)[]>> = {
+  'SET of one byte, to compare': () => ['SET', 'small', 1],
   GET: () => ['GET', 's'],
   EXPIRE: () => ['EXPIRE', 's', 9_000],
   APPEND: () => ['APPEND', 's', 'more'],
@@ -38,20 +44,19 @@ const [node] = cluster.nodes;
 if (node === undefined) throw new Error('the cluster has no node');
 const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, REPLY_TIMEOUT_MS);
 const pids = childrenOf(process.pid);
-const total = (measure: (pid: number) => number): number => pids.reduce((sum, pid) => sum + measure(pid), 0);
-const writtenBytes = (pid: number): number =>
-  Number(/^write_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1]);
+const nodesCpu_ms = (): number => pids.reduce((sum, pid) => sum + cpuOf_ms(pid), 0);
 
 try {
   await ask(client, 'SET', 's', string);
   await ask(client, 'JSON.SET', 'j', '$', document);
+  for (let call = 0; call < WARM_UP_CALLS; call += 1) await ask(client, 'SET', 'small', '0');
   const count = flags.number('count');
   console.log('| command | CPU, ms | written, KB |\n|---|--:|--:|');
   for (const [name, words] of Object.entries(COMMANDS)) {
-    const [cpu_ms, bytes] = [total(cpuOf_ms), total(writtenBytes)];
+    const [cpu_ms, bytes] = [nodesCpu_ms(), deviceBytesWritten(tmpdir())];
     for (let call = 0; call < count; call += 1) await ask(client, ...words().map(String));
-    const kilobytes = (total(writtenBytes) - bytes) / 1_000;
-    console.log(`| ${name} | ${((total(cpuOf_ms) - cpu_ms) / count).toFixed(1)} | ${(kilobytes / count).toFixed(0)} |`);
+    const kilobytes = (deviceBytesWritten(tmpdir()) - bytes) / 1_000;
+    console.log(`| ${name} | ${((nodesCpu_ms() - cpu_ms) / count).toFixed(1)} | ${(kilobytes / count).toFixed(0)} |`);
   }
 } finally {
   client.close();

@@ -57,6 +57,8 @@ async function fill(node: ClusterNode): Promise<void> {
     'SET cart:1 first EX 90000',
     `SET ${LONG_KEY} long`,
     'SETRANGE big 3000000 end',
+    // Makes one large entry of the pieces.
+    'BITOP OR big big',
     ['ZADD', 'cart:ranks', ...MEMBERS],
     'XADD events 1-1 a b',
     'XGROUP CREATE events workers 0',
