@@ -17,7 +17,9 @@ export class BenchClient {
   readonly #waiting: (Answered | undefined)[] = [];
   readonly #free: number[] = [];
   #out: Buffer[] = [];
-  #received: Buffer = Buffer.alloc(0);
+  /** The beginning of an answer, and how much is known to be missing of it. */
+  #received: Buffer[] = [];
+  #missing_bytes = 0;
 
   private constructor(socket: Socket) {
     this.#socket = socket;
@@ -91,10 +93,14 @@ export class BenchClient {
   }
 
   #receive(chunk: Buffer): void {
-    const bytes = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
+    this.#received.push(chunk);
+    this.#missing_bytes -= chunk.length;
+    if (this.#missing_bytes > 0) return;
+    const bytes = this.#received.length === 1 ? chunk : Buffer.concat(this.#received);
     let at = 0;
     while (bytes.length - at >= HEADER_BYTES) {
       const end = at + HEADER_BYTES + bytes.readInt32BE(at + 5);
+      this.#missing_bytes = end - bytes.length;
       if (bytes.length < end) break;
       const stream = bytes.readUInt16BE(at + 2);
       const body = bytes.subarray(at + HEADER_BYTES, end);
@@ -105,7 +111,7 @@ export class BenchClient {
       answered?.(isError ? body.toString('utf8', 6, 6 + body.readUInt16BE(4)) : undefined, body);
       at = end;
     }
-    this.#received = bytes.subarray(at);
+    this.#received = at === bytes.length ? [] : [bytes.subarray(at)];
   }
 
   #end(reason: string): void {
