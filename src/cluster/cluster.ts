@@ -441,6 +441,10 @@ export class Cluster implements Router, Tunnels {
     this.#peers.calls.call(node, service, request, onReply);
   }
 
+  hasReplyBacklog(node: NodeId): boolean {
+    return this.#peers.calls.hasReplyBacklog(node);
+  }
+
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void {
     this.#peers.calls.serve(service, handler);
   }

@@ -182,6 +182,8 @@ export interface Router {
     request: Uint8Array,
     onReply: (reply: Buffer | null, sent: boolean) => void,
   ): void;
+  /** While this is true, a read for `node` should wait: its reply would only take memory behind others. */
+  hasReplyBacklog?(node: NodeId): boolean;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
   /** A node that is being removed stays a member as long as `isNeeded` says so on the leader of the metadata. */

@@ -63,6 +63,8 @@ export class RouterRig {
   refusalOf: (request: Buffer) => Buffer | null = () => null;
   /** Calls to these nodes are not sent. */
   readonly unreachable = new Set<NodeId>();
+  /** On all links. */
+  hasReplyBacklog = false;
   /** Between nodes, so far. */
   calls = 0;
   #operations = 0;
@@ -366,6 +368,10 @@ export class RigRouter implements Router {
 
   handler(service: number): Handler | undefined {
     return this.#handlers.get(service);
+  }
+
+  hasReplyBacklog(): boolean {
+    return this.#rig.hasReplyBacklog;
   }
 
   serve(service: number, handler: Handler): void {

@@ -53,6 +53,19 @@ const echo = (_from: number, request: Buffer, respond: (reply: Uint8Array) => vo
   respond(Buffer.concat([Buffer.from('re: '), request]));
 
 describe('calls between members', () => {
+  it('tell of a backlog of large replies until those are sent', async () => {
+    const [a, b] = await pair();
+    const backlogs: boolean[] = [];
+    b.calls.serve(ECHO, (from, _request, respond) => {
+      respond(Buffer.alloc(2_500_000));
+      backlogs.push(b.calls.hasReplyBacklog(from));
+    });
+    a.ask(2, 'first');
+    a.ask(2, 'second');
+    clock.advance(500);
+    expect([...backlogs, b.calls.hasReplyBacklog(1)]).toEqual([false, true, false]);
+  });
+
   it('end when the peer falls silent, and a late answer counts for nothing', async () => {
     const [a, b] = await pair();
     const late: (() => void)[] = [];

@@ -11,6 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { IdTable } from '../../base/id-table.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../view.ts';
+import type { FrameBuffer } from './frame-buffer.ts';
 import type { Transport } from './transport.ts';
 import { Channel, defaultTransportOptions } from './types.ts';
 
@@ -21,6 +22,8 @@ const REPLY_HEADER_BYTES = 5;
 export const CALL_BYTES_MAX = defaultTransportOptions.frame_bytes_max - REQUEST_HEADER_BYTES;
 /** A reply of this size leaves even when the peer's queue is full. */
 const SMALL_REPLY_BYTES = 4 * 1024;
+/** Only replies count, so that the log of a lagging replica does not keep reads waiting. */
+const UNSENT_REPLY_BYTES_MAX = 4 * 1024 * 1024;
 
 export type OnReply = (reply: Buffer | null, sent: boolean) => void;
 export type ServiceHandler = (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void;
@@ -38,6 +41,8 @@ class CallSession {
   isOpen = true;
   /** Requests of the peer that have no reply yet. */
   serving = 0;
+  /** Where the last reply went. It is emptied when it has been sent. */
+  output: FrameBuffer | undefined;
 
   constructor(lastId: number) {
     this.pending = new IdTable(lastId);
@@ -126,6 +131,11 @@ export class PeerCalls {
     return true;
   }
 
+  /** So many replies wait to be sent to `node` that another would only take memory behind them. */
+  hasReplyBacklog(node: NodeId): boolean {
+    return (this.#sessions.get(node)?.output?.replyBytes ?? 0) >= UNSENT_REPLY_BYTES_MAX;
+  }
+
   peerUp(node: NodeId): void {
     this.peerDown(node);
     this.#sessions.set(node, new CallSession(this.#lastId));
@@ -177,11 +187,11 @@ export class PeerCalls {
       if (responded) return;
       responded = true;
       session.serving--;
-      if (session.isOpen) this.#reply(from, id, reply);
+      if (session.isOpen) this.#reply(from, session, id, reply);
     });
   }
 
-  #reply(node: NodeId, id: number, reply: Uint8Array): void {
+  #reply(node: NodeId, session: CallSession, id: number, reply: Uint8Array): void {
     if (!this.#fits(node, REPLY_HEADER_BYTES + reply.length)) {
       this.#refuse(node, id, CallKind.lost);
       return;
@@ -211,6 +221,8 @@ export class PeerCalls {
     bytes.writeUInt32LE(id, at + 1);
     bytes.set(reply, at + REPLY_HEADER_BYTES);
     out.length = at + REPLY_HEADER_BYTES + reply.length;
+    out.replyBytes += reply.length;
+    session.output = out;
     this.#transport.end(node);
   }
 

@@ -17,6 +17,8 @@ const NO_INSERTIONS: readonly Insertion[] = [];
 export class FrameBuffer {
   bytes: Buffer;
   length = 0;
+  /** How much of it answers calls. */
+  replyBytes = 0;
   /** Where the open frame begins, -1 for none. */
   #start = -1;
   readonly #startSize: number;
@@ -98,6 +100,7 @@ export class FrameBuffer {
   reset(keep_bytes_max: number): void {
     assert(this.#start < 0, 'a frame is still open');
     this.length = 0;
+    this.replyBytes = 0;
     if (this.#insertedBytes > 0) {
       this.#insertions = [];
       this.#insertedBytes = 0;
