@@ -8,7 +8,7 @@
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import { Service, SLOT_COUNT } from '../../../cluster/view.ts';
-import { encodeAnswer, sendToLeader } from '../../common/leader-operation.ts';
+import { BACKLOG_DELAY_MS, encodeAnswer, sendToLeader } from '../../common/leader-operation.ts';
 import { changedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
 import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
@@ -48,25 +48,25 @@ export class Forwarder {
   }
 
   serve(): void {
-    this.#services.router.serve(Service.cqlRows, (_from, request, respond) => {
+    this.#services.router.serve(Service.cqlRows, (from, request, respond) => {
       if (request.length < HEADER_BYTES || request[0] !== VERSION || request.readUInt16BE(1) >= SLOT_COUNT) {
         // A newer node's command: it was not executed.
         respond(encodeRefusal(0, 'this node does not know the command yet'));
         return;
       }
       const { clock, deadline_ms } = this.#services;
-      this.#whenApplied(request, respond, clock.monotonic_ms() + deadline_ms);
+      this.#whenApplied(from, request, respond, clock.monotonic_ms() + deadline_ms);
     });
   }
 
-  #whenApplied(request: Buffer, respond: (reply: Uint8Array) => void, deadline_ms: number): void {
+  #whenApplied(from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void, deadline_ms: number): void {
     const { clock, tables } = this.#services;
-    if (tables.version >= request.readUIntBE(3, 6)) this.#run(request, respond);
+    if (tables.version >= request.readUIntBE(3, 6)) this.#run(from, request, respond);
     else if (clock.monotonic_ms() >= deadline_ms) respond(encodeAnswer(Ending.notExecuted));
-    else clock.after(SCHEMA_DELAY_MS, () => this.#whenApplied(request, respond, deadline_ms));
+    else clock.after(SCHEMA_DELAY_MS, () => this.#whenApplied(from, request, respond, deadline_ms));
   }
 
-  #run(request: Buffer, respond: (reply: Uint8Array) => void): void {
+  #run(from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void): void {
     let command: RowCommand;
     try {
       command = this.#decode(request.subarray(HEADER_BYTES));
@@ -79,7 +79,14 @@ export class Forwarder {
       return;
     }
     const owner = new ForwardedOwner(respond);
-    new RowOperation(this.#services, command, request.readUInt16BE(1), owner, false, true).submit();
+    this.#submit(from, new RowOperation(this.#services, command, request.readUInt16BE(1), owner, false, true));
+  }
+
+  #submit(from: NodeId, operation: RowOperation): void {
+    const { router, clock } = this.#services;
+    if (operation.command.kind === 'read' && router.hasReplyBacklog?.(from))
+      clock.after(BACKLOG_DELAY_MS, () => this.#submit(from, operation));
+    else operation.submit();
   }
 
   #decode(bytes: Buffer): RowCommand {

@@ -58,7 +58,8 @@ export class RunServer {
   #serveRun(from: NodeId, request: Buffer, respond: Respond): void {
     const run = decodeRun(request);
     const answered: RunReply[] = [];
-    if (run?.mark !== undefined && this.#markedReads.answer(run, this.#arrivals.laneOf(from, run.lane), answered)) {
+    const isImmediate = run?.mark !== undefined && !this.#executor.router.hasReplyBacklog?.(from);
+    if (isImmediate && this.#markedReads.answer(run, this.#arrivals.laneOf(from, run.lane), answered)) {
       this.#executor.statistics.forwardedIn += answered.length;
       respond(encodeReplies(answered, 0, this.#executor.marks.own));
     } else this.#answer(run && this.#accept(from, run, answered), respond);

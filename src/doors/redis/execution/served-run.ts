@@ -2,6 +2,7 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
+import { BACKLOG_DELAY_MS } from '../../common/leader-operation.ts';
 import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
 import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
@@ -123,8 +124,12 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   }
 
   #evaluate(): boolean {
-    const { turn } = this.#executor;
+    const { turn, router, clock } = this.#executor;
     const operations = this.#operations;
+    if (router.hasReplyBacklog?.(this.node) && operations[this.#started]?.isPureRead) {
+      clock.after(BACKLOG_DELAY_MS, () => this.nextTurn());
+      return false;
+    }
     while (this.#started === 0 || !operations[this.#started - 1]?.isParked) {
       if (this.#started === operations.length) return true;
       if (this.#replyBytes >= PIECES_AHEAD_MAX * PIECE_BYTES.value) break;
