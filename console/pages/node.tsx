@@ -47,6 +47,7 @@ function Summary({ node }: { readonly node: NodeStatus }) {
   const { live } = useCluster();
   const usage = live.usage.find((each) => each.node === node.id);
   const disk = usage?.disk;
+  const memory = usage?.memoryBudget;
   const groups = postgresGroupsOf(live.status);
   const roles = groups.flatMap(({ id, servers }) =>
     servers
@@ -72,6 +73,10 @@ function Summary({ node }: { readonly node: NodeStatus }) {
             ['Uptime', duration(usage && 1_000 * usage.uptime_s)],
             ['CPU', percent(usage?.cpu)],
             ['Memory', size(usage?.memory_bytes)],
+            [
+              'Memory budget',
+              memory ? `${percent(memory.used_bytes / memory.budget_bytes)} of ${size(memory.budget_bytes)}` : NOTHING,
+            ],
             ['Free disk', disk ? `${size(disk.free_bytes)}, ${percent(disk.free_bytes / disk.size_bytes)}` : NOTHING],
             ['PostgreSQL', roles.join(', ') || NOTHING],
           ]}

@@ -37,6 +37,8 @@ export interface ClusterStatus {
   readonly postgresGroups?: readonly PostgresGroupStatus[];
   /** The last move of a database to a new group. */
   readonly postgresMove?: PostgresMoveStatus;
+  /** Of the node that answered; `used_bytes` is without the page cache. Left out before 0.5. */
+  readonly memory?: { readonly used_bytes: number; readonly budget_bytes: number; readonly waitingClients: number };
   /** Version of the software of the node that answered. */
   readonly version: string;
   /** What all members understand: 1 for release 0.1, which leaves the field out, 2 for 0.2, and so on. */

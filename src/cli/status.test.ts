@@ -55,6 +55,11 @@ describe('what people see of a cluster', () => {
     expect(statusLines({ ...STATUS, clusterId: '' })[0]).toContain('folkmoot init');
   });
 
+  test('tells the memory of the node, and who waits for it', () => {
+    const memory = { used_bytes: 2 ** 28, budget_bytes: 2 ** 29, waitingClients: 3 };
+    expect(statusLines({ ...STATUS, memory })).toContain('memory of this node: 256 MB of 512 MB; 3 clients waiting');
+  });
+
   test('status names the SQL primary and its standbys', () => {
     const servers = [
       { node: 1, name: 'node-1', role: 'primary', alive: true },

@@ -6,7 +6,7 @@ import { migrationText } from '../admin/doctor/version-findings.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
 import { ledElsewhere } from '../admin/preferred-zone.ts';
 import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../admin/risks.ts';
-import { count } from '../base/count.ts';
+import { bytesText, count, counted } from '../base/count.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
 import { portList } from '../base/ports.ts';
 import { lackOfRoom, MAKE_ROOM_TO_MIGRATE } from '../cluster/cluster-version.ts';
@@ -89,6 +89,7 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
     );
   summary.push(...postgresLines(status));
   if (status.preferredZone !== undefined) summary.push(zoneLine(status));
+  summary.push(...memoryLines(status));
   for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
   for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
   for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is DEGRADED: ${sick}`);
@@ -106,6 +107,12 @@ function postgresLines(status: ClusterStatus): string[] {
       ...others.map(({ name, role, alive }) => `${name} ${alive ? role : 'DEAD'}`),
     ].join('; ');
   });
+}
+
+function memoryLines({ memory }: ClusterStatus): string[] {
+  if (memory === undefined) return [];
+  const waiting = memory.waitingClients === 0 ? '' : `; ${counted(memory.waitingClients, 'client')} waiting`;
+  return [`memory of this node: ${bytesText(memory.used_bytes)} of ${bytesText(memory.budget_bytes)}${waiting}`];
 }
 
 function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgradeWaitsFor }: ClusterStatus): string[] {

@@ -120,14 +120,14 @@ export class LiveView {
     const usage: NodeUsage[] = [];
     let perSecond: DoorCounts[] = [];
     for (const { node, result } of answers) {
-      const { version, uptime_ms, cpu_ms, memory_bytes, disk, doors } = result;
+      const { version, uptime_ms, cpu_ms, memory_bytes, memoryBudget, disk, doors } = result;
       const before = this.#readings.get(node);
       const span_ms = uptime_ms - (before?.uptime_ms ?? 0);
       // Not across a restart, nor across a time in which nobody looked.
       const isSpan = before !== undefined && span_ms > 0 && span_ms < span_ms_max;
       if (isSpan) perSecond = combine(perSecond, combine(doors, before.doors, -1), 1_000 / span_ms);
       const cpu = isSpan ? rounded(Math.max(0, cpu_ms - before.cpu_ms) / span_ms) : null;
-      usage.push({ node, version, uptime_s: Math.round(uptime_ms / 1_000), cpu, memory_bytes, disk });
+      usage.push({ node, version, uptime_s: Math.round(uptime_ms / 1_000), cpu, memory_bytes, memoryBudget, disk });
       for (const [index, { door }] of doors.entries()) {
         connections.set(door, (connections.get(door) ?? 0) + (result.connections[index] ?? 0));
       }

@@ -5,7 +5,8 @@
 import type { DoorName, DoorRates } from '../admin/console-api.ts';
 import { LATENCY_BOUNDS_S } from '../base/metrics.ts';
 import { VERSION } from '../base/package.ts';
-import { finite, listOf, oneOf, orNull, recordOf, type TypeOf, text } from '../base/shape.ts';
+import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
+import { finite, listOf, oneOf, optional, orNull, recordOf, type TypeOf, text } from '../base/shape.ts';
 import type { ConsoleNode } from './console-node.ts';
 
 export const doorCounts = recordOf({
@@ -24,6 +25,7 @@ export const reading = recordOf({
   uptime_ms: finite,
   cpu_ms: finite,
   memory_bytes: finite,
+  memoryBudget: optional(recordOf({ used_bytes: finite, budget_bytes: finite })),
   disk: orNull(recordOf({ free_bytes: finite, size_bytes: finite })),
   doors: listOf(doorCounts),
   /** In the order of `doors`. */
@@ -39,6 +41,7 @@ export function takeReading(node: ConsoleNode): Reading {
     uptime_ms: performance.now(),
     cpu_ms: (user + system) / 1_000,
     memory_bytes: residentBytes(),
+    memoryBudget: { used_bytes: usedMemory_bytes(), budget_bytes: PROCESS_MEMORY_BYTES },
     disk: node.disk(),
     doors: open.map(({ door, requests, monitor }) => ({
       door: door.name as DoorName,

@@ -34,7 +34,7 @@ export function allowGarbage(): void {
     const { used_heap_size, total_heap_size, external_memory } = getHeapStatistics();
     const isQuiet = performance.eventLoopUtilization(load).utilization < QUIET_UTILIZATION;
     load = performance.eventLoopUtilization();
-    if (releases.isDue(total_heap_size + external_memory, isQuiet)) release();
+    if (releases.isDue(total_heap_size + external_memory, isQuiet)) releaseMemory(COLLECTION_MS);
     const percent = growthPercent(used_heap_size);
     if (percent === set) return;
     set = percent;
@@ -45,14 +45,14 @@ export function allowGarbage(): void {
 }
 
 /** V8 collects when something is allocated, so a node that has become quiet would keep its garbage. */
-function release(): void {
+export function releaseMemory(collection_ms: number): void {
   try {
     // Never touched, so it takes no memory. It makes V8 mark in steps, where `gc()` would stop the event loop.
     Buffer.allocUnsafeSlow(2 * ALLOWED_BYTES);
   } catch {
     // Under a limit of address space. V8 has collected before it refused.
   }
-  setTimeout(() => void mallocTrim(), COLLECTION_MS).unref();
+  setTimeout(() => void mallocTrim(), collection_ms).unref();
 }
 
 /** When memory is given back: a few times after a node has grown and become quiet, and never while it rests or works. */

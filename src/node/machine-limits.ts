@@ -2,7 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import type { OptionName } from '../base/options.ts';
-import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
+import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
+import { releaseMemory } from './garbage.ts';
+import type { ProcessMemory } from './memory-budget.ts';
 import type { NodeOptions } from './node-api.ts';
 
 const MIB = 1_024 * 1_024;
@@ -10,6 +12,14 @@ const MIB = 1_024 * 1_024;
 const AMPLE_MEMORY_BYTES = 3_072 * MIB;
 /** For log, store, peers, the admin port and connections to PostgreSQL; half of the limit where that is less. */
 const OWN_FILES = 512;
+/** For V8 to mark and sweep while the node works. */
+const BUSY_COLLECTION_MS = 100;
+
+export const processMemory: ProcessMemory = {
+  limit_bytes: PROCESS_MEMORY_BYTES,
+  used_bytes: usedMemory_bytes,
+  collect: () => releaseMemory(BUSY_COLLECTION_MS),
+};
 
 /** Half of a node's memory is outside V8's heap, in buffers. */
 export function memoryLimit_bytes(): number {

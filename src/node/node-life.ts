@@ -127,6 +127,7 @@ export class NodeLife implements Life {
     if (this.#stopped) return;
     this.#stopped = true;
     loopDelay.stop();
+    this.#parts.memoryBudget.stop();
     for (const watch of this.#primaryWatches) watch.cancel();
     await this.admin.console.recorder.stop();
     for (const door of doors) await door.stop();
@@ -197,6 +198,7 @@ export class NodeLife implements Life {
       await closeToOthers(dataFolder, this.#log);
       await audit?.open();
       loopDelay.start();
+      this.#parts.memoryBudget.start();
       diskUsage.refresh();
       this.#diskUsageTimer = clock.every(DISK_USAGE_INTERVAL_MS, () => diskUsage.refresh());
       for (const door of doors) await door.start();

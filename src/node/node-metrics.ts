@@ -1,10 +1,12 @@
 /** What `/metrics` says about a node beside the process itself: every number is read when somebody scrapes. */
 
 import type { Metrics, Sample } from '../base/metrics.ts';
+import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Liveness } from '../cluster/liveness/liveness.ts';
 import { misplacedTablets } from '../cluster/placement/balance.ts';
 import type { Door } from '../doors/common/door.ts';
+import type { RequestWindow } from '../doors/common/request-window.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { clusterStatus } from './cluster-status-of.ts';
@@ -44,6 +46,12 @@ export function registerDiskMetrics(metrics: Metrics, disk: DiskUsage): void {
     );
   gauge('free_bytes', 'Free space on the file system of the data folder');
   gauge('size_bytes', 'Size of the file system of the data folder');
+}
+
+export function registerMemoryMetrics(metrics: Metrics, window: RequestWindow): void {
+  metrics.gauge('folkmoot_memory_budget_bytes', 'Memory of the machine or cgroup', () => PROCESS_MEMORY_BYTES);
+  metrics.gauge('folkmoot_memory_used_bytes', 'Memory in use, without the page cache', usedMemory_bytes);
+  metrics.gauge('folkmoot_memory_waiting_clients', 'Connections that wait for memory', () => window.waitingCount);
 }
 
 function registerMembers(metrics: Metrics, cluster: Cluster): void {

@@ -33,12 +33,14 @@ import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
 import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
-import { clientBuffer_bytes_max, clientFiles_max } from './machine-limits.ts';
+import { clientBuffer_bytes_max, clientFiles_max, processMemory } from './machine-limits.ts';
+import { MemoryBudget } from './memory-budget.ts';
 import { nameOf, parseMember } from './node-address.ts';
 import type { NodeOptions } from './node-api.ts';
 import {
   registerCertificateMetrics,
   registerDiskMetrics,
+  registerMemoryMetrics,
   registerNodeMetrics,
   registerPostgresMetrics,
 } from './node-metrics.ts';
@@ -95,6 +97,8 @@ export interface NodeParts extends Ground {
   readonly metrics: PrometheusMetrics;
   readonly cluster: Cluster;
   readonly diskUsage: DiskUsage;
+  readonly memoryBudget: MemoryBudget;
+  readonly clientMemory: ClientMemory;
   readonly audit: AuditFile | null;
   readonly servers: LocalServers;
   readonly groups: PostgresGroups;
@@ -121,13 +125,15 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   const servers = new LocalServers(options, logger);
   serveInstalledFiles(cluster.rpc, (version) => servers.binariesOf(version));
   const groups = makeGroups(ground, cluster);
+  const memoryBudget = new MemoryBudget(clock, processMemory);
+  const clientMemory = new ClientMemory(clock, clientBuffer_bytes_max(options), logger, memoryBudget);
   const { doors, redis, gateway } = makeDoors({
     options,
     cluster,
     groups,
     clock: cluster.clock,
     budget: new ConnectionBudget(clientFiles_max(), logger),
-    memory: new ClientMemory(clientBuffer_bytes_max(options), logger),
+    memory: clientMemory,
     prng,
     certificates,
     knowsUsers: life.knowsUsers,
@@ -139,6 +145,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   cluster.administration.guardRemoval(GROUP_SECTION, groupsRemovalGuard);
   registerNodeMetrics(metrics, cluster, doors, liveness);
   registerDiskMetrics(metrics, diskUsage);
+  registerMemoryMetrics(metrics, clientMemory.window);
   registerPostgresMetrics(metrics, groups);
   if (certificates !== null) registerCertificateMetrics(metrics, certificates);
   return {
@@ -147,6 +154,8 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
     metrics,
     cluster,
     diskUsage,
+    memoryBudget,
+    clientMemory,
     audit,
     servers,
     groups,

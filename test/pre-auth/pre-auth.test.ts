@@ -3,6 +3,7 @@
  * `FUZZ_SEED` says where it begins; a finding names its seed, and `FUZZ_SEED=n FUZZ_RUNS=1` shows it again.
  */
 import { expect, test } from 'vitest';
+import { TestClock } from '../../src/base/test-clock.test-support.ts';
 import { ClientMemory } from '../../src/doors/common/client-memory.ts';
 import { adminSurface } from './admin.test-support.ts';
 import { cqlSurface } from './cql.test-support.ts';
@@ -101,7 +102,7 @@ test('one request at the sentinel port cannot ask for thousands of replies', asy
 });
 
 test('what strangers leave at the sentinel port counts as client buffers', async () => {
-  const surface = await sentinelSurface({ memory: new ClientMemory(200_000) });
+  const surface = await sentinelSurface({ memory: new ClientMemory(new TestClock(), 200_000) });
   const wires = Array.from({ length: 20 }, () => surface.connect());
   for (const wire of wires) {
     wire.deliver(Buffer.alloc(60_000, 'x'));

@@ -1,10 +1,13 @@
 /**
  * Bounds what the connections of all doors buffer together. Past the limit the largest are closed, as Redis does with
  * `maxmemory-clients`. Pausing them instead could deadlock: half-received requests free nothing until they are whole.
+ * Clients that send and read promptly rarely get there, since they wait in the request window first.
  *
  * Nothing is accounted per request. Buffers grow only with traffic, so they are added up after every so many bytes of it.
  */
+import type { Clock } from '../../base/clock.ts';
 import { type Logger, silentLogger } from '../../base/log.ts';
+import { RequestWindow } from './request-window.ts';
 
 export interface BufferingClient {
   /** Requests that are incomplete, queued or unanswered, and replies that the client has not read. */
@@ -13,12 +16,28 @@ export interface BufferingClient {
   evict(reason: string): void;
 }
 
+/** How the node as a whole stands with its memory, as of the last look. */
+export interface MemoryPressure {
+  readonly isShort: boolean;
+  /** Above 0: so much has to go at once. */
+  readonly excess_bytes: number;
+  look(): void;
+}
+
+const NO_PRESSURE: MemoryPressure = { isShort: false, excess_bytes: 0, look: () => undefined };
+const WINDOWS_PER_LIMIT = 16;
+/** A client that holds less is not why a node's memory is used up. */
+const LARGE_BYTES = 1_024 * 1_024;
 /** The limit can be exceeded by one such part of it. */
 const CHECKS_PER_LIMIT = 16;
 const REASON =
   'the memory for client buffers is used up, and this connection held the most: send less at a time, read replies promptly, or raise --max-client-buffer-bytes';
+const NODE_REASON =
+  'the memory of the node is used up, and this connection held the most: send less at a time, read replies promptly, or give the node more memory';
 
 export class ClientMemory {
+  readonly window: RequestWindow;
+  readonly #pressure: MemoryPressure;
   readonly #limit_bytes: number;
   readonly #log: Logger;
   readonly #doors: (() => Iterable<BufferingClient>)[] = [];
@@ -26,7 +45,14 @@ export class ClientMemory {
   readonly #evicted = new WeakSet<BufferingClient>();
   #untilCheck_bytes: number;
 
-  constructor(limit_bytes = Number.POSITIVE_INFINITY, logger: Logger = silentLogger) {
+  constructor(
+    clock: Pick<Clock, 'every'>,
+    limit_bytes = Number.POSITIVE_INFINITY,
+    logger: Logger = silentLogger,
+    pressure = NO_PRESSURE,
+  ) {
+    this.window = new RequestWindow(clock, limit_bytes / WINDOWS_PER_LIMIT, () => pressure.isShort);
+    this.#pressure = pressure;
     this.#limit_bytes = limit_bytes;
     this.#log = logger;
     this.#untilCheck_bytes = limit_bytes / CHECKS_PER_LIMIT;
@@ -51,14 +77,23 @@ export class ClientMemory {
       .flatMap((clients) => [...clients()])
       .filter((client) => !this.#evicted.has(client))
       .map((client) => ({ client, bytes: client.bufferedBytes }));
-    let excess = holders.reduce((sum, { bytes }) => sum + bytes, 0) - this.#limit_bytes;
-    if (excess <= 0) return;
-    for (const { client, bytes } of holders.sort((a, b) => b.bytes - a.bytes)) {
-      this.#log.warn({ bytes, limit_bytes: this.#limit_bytes }, `a client was disconnected: ${REASON}`);
-      this.#evicted.add(client);
-      client.evict(REASON);
-      excess -= bytes;
-      if (excess <= 0) return;
+    const excess_bytes = holders.reduce((sum, { bytes }) => sum + bytes, 0) - this.#limit_bytes;
+    this.#pressure.look();
+    if (excess_bytes > 0) this.#evict(holders, excess_bytes, REASON);
+    else if (this.#pressure.excess_bytes > 0) {
+      const large = holders.filter(({ bytes }) => bytes >= LARGE_BYTES);
+      this.#evict(large, this.#pressure.excess_bytes, NODE_REASON);
     }
   };
+
+  #evict(holders: { client: BufferingClient; bytes: number }[], excess_bytes: number, reason: string): void {
+    let freed_bytes = 0;
+    for (const { client, bytes } of holders.sort((a, b) => b.bytes - a.bytes)) {
+      this.#log.warn({ bytes, limit_bytes: this.#limit_bytes }, `a client was disconnected: ${reason}`);
+      this.#evicted.add(client);
+      client.evict(reason);
+      freed_bytes += bytes;
+      if (freed_bytes >= excess_bytes) return;
+    }
+  }
 }

@@ -35,7 +35,7 @@ export class DoorPorts {
 
   constructor(options: ListenOptions, socketOptions: ServerOpts = {}) {
     this.#options = options;
-    this.memory = options.memory ?? new ClientMemory();
+    this.memory = options.memory ?? new ClientMemory(options.clock);
     this.#socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS, ...socketOptions };
   }
 

@@ -388,7 +388,7 @@ export class RedisDoor implements Door {
     if (limit_ms === 0) return this.#host.lobby.size > 0;
     const now_ms = this.#services.clock.wall_ms();
     for (const connection of this.#connections) {
-      if (this.#services.monitors.has(connection)) continue;
+      if (this.#services.monitors.has(connection) || connection.waitsForMemory) continue;
       if (connection.inFlightCount === 0 && !connection.isListening && now_ms - connection.lastActive_ms > limit_ms)
         connection.destroy();
     }

@@ -8,6 +8,7 @@ import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { NEWEST_VERSION } from '../../../cluster/cluster-version.ts';
 import { type RigRouter, RouterRig } from '../../../cluster/routing/router-rig.test-support.ts';
+import type { ListenOptions } from '../../common/door-ports.ts';
 import type { CqlDoor } from '../door.ts';
 import { makeCqlDoor } from '../make-door.ts';
 import { slotOfKey } from '../rows/layout.ts';
@@ -46,7 +47,12 @@ async function load({ records, keys }: StoredData, catalog: MemoryCatalog, rig: 
 }
 
 /** With `stored` it is the door of a cluster that an earlier release has formed. */
-export async function startDoor(tablets = 8, stored?: StoredData, nodes = 1): Promise<TestDoor> {
+export async function startDoor(
+  tablets = 8,
+  stored?: StoredData,
+  nodes = 1,
+  options: Pick<ListenOptions, 'memory'> = {},
+): Promise<TestDoor> {
   const clock = new TestClock();
   const catalog = new MemoryCatalog();
   const rig = await RouterRig.start({ clock, nodes, tablets });
@@ -65,6 +71,7 @@ export async function startDoor(tablets = 8, stored?: StoredData, nodes = 1): Pr
       port: 0,
       clients_max: 100,
       deadline_ms: 5_000,
+      ...options,
     }),
   );
   for (const each of doors) await each.start();

@@ -53,6 +53,11 @@ export class FrameParser {
     return this.#held.length + this.#inner.length;
   }
 
+  /** What has yet to arrive of the frame under way. */
+  get missingBytes(): number {
+    return Math.max(0, this.#awaited - this.heldBytes);
+  }
+
   /** The stream of a frame whose body has not arrived in full. */
   get awaitedStream(): number | undefined {
     if (this.#awaited === HEADER_BYTES) return undefined;

@@ -17,12 +17,12 @@ export interface AnswerOwner {
   /** A request has ended. `statement`: null for a batch. */
   timed(statement: Statement | null, start_ms: number): void;
   answered(
-    stream: number,
+    request: Request,
     warnings: readonly string[] | null,
     opcode: number,
     body: (writer: ByteWriter) => void,
   ): void;
-  answeredError(stream: number, error: CqlError): void;
+  answeredError(request: Request, error: CqlError): void;
   /** Does the request once more; false when that is over. */
   repeat(request: Request): boolean;
 }
@@ -114,11 +114,11 @@ export class Answer implements ResultSink, Request {
     // It had no effect, and means something else now, or nothing any more.
     if (isChangedMeanwhile(error) && this.#connection.repeat(this)) return;
     this.#connection.timed(this.#statement, this.start_ms);
-    this.#connection.answeredError(this.stream, error);
+    this.#connection.answeredError(this, error);
   }
 
   #result(body: (writer: ByteWriter) => void): void {
     this.#connection.timed(this.#statement, this.start_ms);
-    this.#connection.answered(this.stream, this.#warnings, Opcode.result, body);
+    this.#connection.answered(this, this.#warnings, Opcode.result, body);
   }
 }

@@ -9,13 +9,16 @@
  * 1. Every request gets one answer on its stream, or the connection is closed.
  * 2. At most REQUESTS_MAX requests are unanswered; past that the socket is paused.
  * 3. What is written within one turn of the event loop leaves with one write.
+ * 4. The socket is read only while its requests fit into the node's window (common/request-window.ts).
  */
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { readDirectly, writeTo } from '../../../base/direct-socket.ts';
+import { PROCESS_MEMORY_BYTES } from '../../../base/process-memory.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { localUserOf } from '../../common/local-socket.ts';
+import { WindowShare } from '../../common/request-window.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { ByteReader, ProtocolError } from '../protocol/byte-reader.ts';
@@ -36,7 +39,7 @@ import { withoutValues } from './without-values.ts';
 
 const REQUESTS_MAX = 8_192;
 /** Bytes that wait to be sent; past it no more requests are taken. */
-const OUTPUT_BYTES_MAX = 64 * 1_024 * 1_024;
+const OUTPUT_BYTES_MAX = Math.min(64 * 1_024 * 1_024, PROCESS_MEMORY_BYTES / 32);
 const STRANGER_OUTPUT_BYTES_MAX = 128 * 1_024;
 /** What the schema has changed under is done again for about two seconds. */
 const REPEATS_MAX = 100;
@@ -69,6 +72,9 @@ export class Connection implements Requester, AnswerOwner {
   /** As it was at the log-in. */
   #role: Role | undefined;
   #requests = 0;
+  /** Of those that are unanswered. */
+  #requestBytes = 0;
+  readonly #share = new WindowShare(() => this.#take());
   #paused = false;
   #isTaking = false;
   #closing = false;
@@ -168,12 +174,22 @@ export class Connection implements Requester, AnswerOwner {
     const isHeld = this.#host.isHeld();
     if (!isHeld) this.#host.inBatch(this.#takeFrames);
     this.#isTaking = false;
-    const stop = isHeld || this.#isFull();
+    const stop = !this.#fitsWindow() || isHeld || this.#isFull();
     if (stop !== this.#paused) {
       this.#paused = stop;
       if (stop) this.#socket.pause();
       else this.#socket.resume();
     }
+  }
+
+  /** Others are not made to wait for a client that does not read its answers. */
+  #fitsWindow(): boolean {
+    const { window } = this.#host.memory;
+    const parser = this.#parser;
+    if (!parser.isStranger && !this.#closing && this.#outputBytes() <= OUTPUT_BYTES_MAX)
+      return window.mayRead(this.#share, this.#requestBytes, parser.heldBytes, parser.missingBytes);
+    window.leave(this.#share);
+    return true;
   }
 
   readonly #takeFrames = (): void => {
@@ -268,7 +284,8 @@ export class Connection implements Requester, AnswerOwner {
   }
 
   /** As it was asked: another keyspace may be in use by now, and requests that came since then are not taken in between. */
-  #repeatNow({ stream, opcode, body, keyspaceInUse, attempts }: Request): void {
+  #repeatNow(request: Request): void {
+    const { stream, opcode, body, keyspaceInUse, attempts } = request;
     const current = this.keyspace;
     this.keyspace = keyspaceInUse;
     this.#attempts = attempts + 1;
@@ -276,9 +293,10 @@ export class Connection implements Requester, AnswerOwner {
     try {
       this.#do(stream, opcode, body);
       // The place of the earlier attempt.
+      this.#requestBytes -= body.length;
       this.#requests -= 1;
     } catch (error) {
-      this.answeredError(stream, errorFor(error));
+      this.answeredError(request, errorFor(error));
     }
     this.keyspace = current;
     this.#attempts = 0;
@@ -419,6 +437,7 @@ export class Connection implements Requester, AnswerOwner {
     known: Buffer | null,
   ): Answer {
     this.#requests += 1;
+    this.#requestBytes += body.length;
     const answer = new Answer(this, stream, opcode, body, this.#attempts, statement, skipMetadata, known);
     answer.start_ms = this.#host.clock.monotonic_ms();
     return answer;
@@ -437,24 +456,25 @@ export class Connection implements Requester, AnswerOwner {
 
   /** An answer is there. */
   answered(
-    stream: number,
+    request: Request,
     warnings: readonly string[] | null,
     opcode: number,
     body: (writer: ByteWriter) => void,
   ): void {
     this.#requests -= 1;
-    this.#respond(stream, opcode, body, warnings);
+    this.#requestBytes -= request.body.length;
+    this.#respond(request.stream, opcode, body, warnings);
     if (this.#paused) this.#take();
     if (this.#closing) this.#endIfDue();
   }
 
-  answeredError(stream: number, error: CqlError): void {
+  answeredError(request: Request, error: CqlError): void {
     const { statistics } = this.#host;
     statistics.errors += 1;
     statistics.monitor.failed(errorClassOf(error.code));
     if (error.code === ErrorCode.writeTimeout || error.code === ErrorCode.casWriteUnknown)
       statistics.unknownOutcomes += 1;
-    this.answered(stream, null, Opcode.error, (writer) => writeError(writer, error, this.version));
+    this.answered(request, null, Opcode.error, (writer) => writeError(writer, error, this.version));
   }
 
   useKeyspace(name: string): void {
@@ -510,7 +530,7 @@ export class Connection implements Requester, AnswerOwner {
     this.#write();
     this.longPages.admit();
     this.#endIfDue();
-    if (this.#paused) this.#take();
+    if (this.#paused || this.#share.state !== 'free') this.#take();
   }
 
   #write(): void {
@@ -556,6 +576,7 @@ export class Connection implements Requester, AnswerOwner {
     this.#closed = true;
     this.#closing = true;
     this.#host.lobby.leave(this);
+    this.#host.memory.window.leave(this.#share);
     this.#host.closed(this);
   }
 }

@@ -11,6 +11,7 @@
  * 5. While the node's lease on its users is being renewed, no request is taken and no message is delivered.
  * 6. While the client does not read its replies, no request is taken but the socket is read, up to the limit of the query buffer: many
  *    clients send a whole pipeline before they read.
+ * 7. Otherwise it is read only while its requests fit into the node's window (common/request-window.ts).
  */
 
 import type { Socket } from 'node:net';
@@ -21,6 +22,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { LeaseState } from '../../../cluster/catalog/catalog-lease.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
 import type { HotKeys } from '../../common/hot-keys.ts';
+import { WindowShare } from '../../common/request-window.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
 import { BlockedCommand } from '../blocking/blocked-command.ts';
 import { bracketed, clientLine } from '../commands/client-line.ts';
@@ -112,6 +114,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   readonly #admission: Admission;
   readonly #dispatcher: Dispatcher;
   readonly #replies = new ReplyQueue();
+  readonly #share = new WindowShare(() => this.#wake());
   /** Undefined as long as it has never listened to anything. */
   #subscriptions: Subscriptions | undefined;
   /** A request that is held back, until it is taken. */
@@ -219,6 +222,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
     );
   }
 
+  get waitsForMemory(): boolean {
+    return this.#share.state === 'waiting';
+  }
+
   evict(reason: string): void {
     if (this.#replies.count === 0) this.#socket.write(`-OOM ${reason}\r\n`);
     this.destroy();
@@ -249,6 +256,11 @@ export class Connection implements DispatchContext, Waiter, Listener {
   /** It may be told while requests that have arrived still wait to be taken. */
   #onEnd(): void {
     this.#ended = true;
+    this.#take();
+  }
+
+  #wake(): void {
+    this.lastActive_ms = this.door.clock.wall_ms();
     this.#take();
   }
 
@@ -370,11 +382,21 @@ export class Connection implements DispatchContext, Waiter, Listener {
   /** Back-pressure: the socket is not read while the node is behind. Who has not logged in gets no buffer either. */
   #regulate(): void {
     this.#paused = (this.#isHeld() && this.blocked === undefined) || this.#waitsForTurn || this.#isFull();
-    const reads = !this.#paused || (this.#awaitsClient() && this.authenticated);
+    const reads = this.#fitsWindow() && (!this.#paused || (this.#awaitsClient() && this.authenticated));
     if (reads === this.#isReading) return;
     this.#isReading = reads;
     if (reads) this.#socket.resume();
     else this.#socket.pause();
+  }
+
+  /** Others are not made to wait for a connection that may itself wait for ever. */
+  #fitsWindow(): boolean {
+    const { window } = this.#host.memory;
+    const parser = this.#parser;
+    if (this.blocked === undefined && !parser.isStranger && !this.#closed && !(this.#paused && this.#awaitsClient()))
+      return window.mayRead(this.#share, this.#replies.bytes, parser.heldBytes, parser.missingBytes);
+    window.leave(this.#share);
+    return true;
   }
 
   #dispatchOrRefuse(request: Request): void {
@@ -618,7 +640,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.order.allAnswered();
       if (this.#heldBy === 'order') this.#heldBy = undefined;
     }
-    return this.#paused || (wasHeld && !this.#isHeld());
+    return this.#paused || this.#share.state !== 'free' || (wasHeld && !this.#isHeld());
   }
 
   /** Counts what the socket was given. False when the client has been closed for leaving too much unread. */
@@ -737,6 +759,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     this.#abandonWait();
     this.#detach();
     this.#host.lobby.leave(this);
+    this.#host.memory.window.leave(this.#share);
     this.#host.closed(this);
   }
 }

@@ -81,6 +81,11 @@ export class RespParser {
     return this.#end - this.#begin + this.#backlog.bytes;
   }
 
+  /** What has yet to arrive of the bulk string under way. */
+  get missingBytes(): number {
+    return this.#bulkLength < 0 ? 0 : Math.max(0, this.#at + this.#bulkLength + 2 - this.#end - this.#backlog.bytes);
+  }
+
   /** What the arguments that have arrived of the request under way will take on the heap. */
   get heapBytes(): number {
     return (this.#offsets.length / 2) * ARGUMENT_HEAP_BYTES;

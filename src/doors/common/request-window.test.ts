@@ -1,0 +1,66 @@
+import { setImmediate as turn } from 'node:timers/promises';
+import { beforeEach, expect, test } from 'vitest';
+import { ManualClock } from '../../cluster/transport/world.test-support.ts';
+import { PROGRESS_CHECK_MS, RequestWindow, WindowShare } from './request-window.ts';
+
+const MB = 1_000_000;
+let clock: ManualClock;
+let window: RequestWindow;
+let woken: string;
+let isShort: boolean;
+
+beforeEach(() => {
+  clock = new ManualClock();
+  window = new RequestWindow(clock, 8 * MB, () => isShort);
+  woken = '';
+  isShort = false;
+});
+
+function announce(name: string, bytes: number): WindowShare {
+  const share = new WindowShare(() => {
+    woken += name;
+  });
+  window.mayRead(share, 0, 100, bytes - 100);
+  return share;
+}
+
+test('large requests wait in order for earlier answers, and small ones pass', async () => {
+  const first = announce('a', 3 * MB);
+  const later = [announce('b', 3 * MB), announce('c', 3 * MB), announce('d', MB), announce('e', 1_000)];
+  expect(later.map(({ state }) => state)).toEqual(['reading', 'waiting', 'waiting', 'free']);
+  expect(window.mayRead(first, 3 * MB, 0, 0)).toBe(false);
+  await turn();
+  expect(woken).toBe('');
+  expect(window.mayRead(first, 0, 0, 0)).toBe(true);
+  await turn();
+  expect(woken).toBe('cd');
+  for (const share of later) window.leave(share);
+  expect([window.used_bytes, window.waitingCount]).toEqual([0, 0]);
+});
+
+test('requests that outgrow the window go one after the other, and before new ones', async () => {
+  const [first, second] = [announce('a', 20 * MB), announce('b', 20 * MB), announce('c', MB)];
+  expect(window.mayRead(first, 0, 5 * MB, 15 * MB)).toBe(false);
+  await turn();
+  expect(window.mayRead(second, 0, 19 * MB, MB)).toBe(true);
+  window.leave(second);
+  await turn();
+  expect(woken).toBe('ac');
+});
+
+test('a sender that stalls loses its turn, and one that goes on keeps it', () => {
+  const [stalled, busy] = [announce('a', 4 * MB), announce('b', 4 * MB), announce('c', 4 * MB)];
+  clock.advance(PROGRESS_CHECK_MS);
+  window.mayRead(busy, 0, MB, 3 * MB);
+  clock.advance(PROGRESS_CHECK_MS);
+  expect([woken, busy.state]).toEqual(['c', 'reading']);
+  expect(window.mayRead(stalled, 0, MB, 3 * MB)).toBe(false);
+});
+
+test('fewer are read while the node is short of memory', () => {
+  isShort = true;
+  expect([announce('a', 3 * MB).state, announce('b', 3 * MB).state]).toEqual(['reading', 'waiting']);
+  isShort = false;
+  clock.advance(PROGRESS_CHECK_MS);
+  expect(woken).toBe('b');
+});
