@@ -2,10 +2,12 @@
  * Many clients with large values on nodes with little memory: `npm run bench -- large-values`, as root. Each node runs in a control group.
  * Every client writes and reads its value a few times, through a node that mostly has to forward it. Then all read at the same moment.
  */
+import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { Redis } from 'ioredis';
 import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
 import { bytesValue, intValue } from './cql/client.ts';
@@ -34,6 +36,7 @@ const flags = Flags.parse('Writes and reads large values from many clients, on n
     isSwitch: true,
     help: 'then kill a node, write the other nodes’ values again, and start it',
   },
+  backup: { default: '', isSwitch: true, help: 'at the end, back up, and restore into a new cluster' },
   root: { default: REPOSITORY, help: 'the built package that the nodes run' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
   out: { default: RESULTS, help: 'where to write large-values.json and large-values.md' },
@@ -107,6 +110,27 @@ async function catchUp(clients: readonly Client[]): Promise<void> {
   await cluster.untilBalanced();
 }
 
+function startCluster(name: string): Promise<FolkmootCluster> {
+  return FolkmootCluster.create({
+    root: flags.text('root'),
+    folder: join(folder, name),
+    nodeCount: caps.length,
+    launcher: (index) => (caps[index] as MemoryCap).launcher,
+  });
+}
+
+/** The command itself runs outside the control groups. */
+function measureCommand(name: 'backup' | 'restore'): Promise<void> {
+  const { host, port } = cluster.nodes[0] as Endpoint;
+  const words = [
+    join(flags.text('root'), 'bin', 'folkmoot.js'),
+    name,
+    join(folder, 'backup'),
+    `--host=${host}:${port + 2}`,
+  ];
+  return measure(name, [promisify(execFile)(process.execPath, words)]);
+}
+
 const folder = makeWorkFolder(REPOSITORY, flags.text('data') || undefined);
 const caps: MemoryCap[] = [];
 endServersWithThisProcess(() => {
@@ -115,12 +139,7 @@ endServersWithThisProcess(() => {
 });
 const machine = describeMachine(REPOSITORY, folder);
 while (caps.length < 3) caps.push(new MemoryCap(flags.number('memory') * MIB));
-const cluster = await FolkmootCluster.create({
-  root: flags.text('root'),
-  folder: join(folder, 'data'),
-  nodeCount: caps.length,
-  launcher: (index) => (caps[index] as MemoryCap).launcher,
-});
+let cluster = await startCluster('data');
 const isWhole = (): boolean => cluster.pids.length === caps.length;
 for (const door of flags.list('doors')) {
   if (!isWhole()) break;
@@ -134,6 +153,12 @@ for (const door of flags.list('doors')) {
   if (isWhole() && flags.isOn('catch-up')) await measure(`${door}, catch-up`, [catchUp(clients)]);
 }
 note('CPU of the running nodes, s', sum(cluster.pids.map(cpuOf_ms)) / 1_000);
+if (isWhole() && flags.isOn('backup')) {
+  await measureCommand('backup');
+  await cluster.kill();
+  cluster = await startCluster('restored');
+  await measureCommand('restore');
+}
 note('nodes killed by the kernel', sum(caps.map(({ kills }) => kills)));
 const settings = Object.fromEntries(
   ['memory', 'clients', 'value-bytes', 'rounds'].map((name) => [name, flags.number(name)]),
