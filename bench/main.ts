@@ -13,7 +13,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   store: 'rates, device bytes and disk space with ten million keys, beside Redis Cluster and Kvrocks',
   migration: 'ten million keys go from LMDB to sorted files, under load and with a kill',
   'small-memory': 'a store larger than the memory of its node',
-  'large-values': 'many clients with large values, on nodes with little memory',
+  'memory-budget': 'many clients with large values, on nodes with little memory',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',
   sites: 'requests and failover over three distant sites',

@@ -1,5 +1,5 @@
 /**
- * Many clients with large values on nodes with little memory: `npm run bench -- large-values`, as root. Each node runs in a control group.
+ * Many clients with large values on nodes with little memory: `npm run bench -- memory-budget`, as root. Each node runs in a control group.
  * Every client writes and reads its value a few times, through a node that mostly has to forward it. Then all read at the same moment.
  */
 import { execFile } from 'node:child_process';
