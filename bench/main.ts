@@ -16,6 +16,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   large: 'fifty million keys and rows on nodes of 1 GiB, from loading to a restore',
   migration: 'ten million keys go from LMDB to sorted files, under load and with a kill',
   'small-memory': 'a store larger than the memory of its node',
+  'memory-budget': 'many clients with large values, on nodes with little memory',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',
   sites: 'requests and failover over three distant sites',

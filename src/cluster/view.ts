@@ -184,6 +184,8 @@ export interface Router {
     request: Uint8Array,
     onReply: (reply: Buffer | null, sent: boolean) => void,
   ): void;
+  /** While this is true, a read for `node` should wait: its reply would only take memory behind others. */
+  hasReplyBacklog?(node: NodeId): boolean;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
   /** The present connection with a node. When it closes, all calls over it have ended for their callers. */
