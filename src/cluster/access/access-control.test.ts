@@ -1,3 +1,4 @@
+import { createHook } from 'node:async_hooks';
 import { createHmac } from 'node:crypto';
 import { beforeEach, describe, expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
@@ -57,6 +58,19 @@ describe('passwords', () => {
     expect(await access.authenticate('guest', 'right', '10.0.0.9')).toMatchObject({ name: 'guest' });
     clock.advance(1_000);
     expect(await access.authenticate('guest', 'right', '10.0.0.9')).toBe('wrong');
+  });
+
+  test('the key of a right password is derived once, until roles change', async ({ onTestFinished }) => {
+    await create(newRole('anna', { login: true, passwords: [await makeVerifier('right')] }));
+    const started: string[] = [];
+    const hook = createHook({ init: (_id, type) => started.push(type) }).enable();
+    onTestFinished(() => void hook.disable());
+    const before = access.roles.get('anna') as Role;
+    for (let i = 0; i < 5; i += 1) expect(await access.authenticate('anna', 'right', '10.0.0.9')).toBe(before);
+    expect(started.filter((type) => type === 'PBKDF2REQUEST')).toHaveLength(1);
+    const after = { ...before, passwords: [await makeVerifier('new')] };
+    await access.change(() => [{ name: 'anna', before, after }]);
+    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toBe('wrong');
   });
 
   test('a long name is not logged whole', async () => {

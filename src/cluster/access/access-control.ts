@@ -96,6 +96,11 @@ export class AccessControl {
       this.#warn(name, from, door, 'a log-in was not looked at: too many failed from there');
       return 'throttled';
     }
+    const role = this.#roles.get(name);
+    if (role !== undefined && this.#throttle.isKnownRight(guess) && this.mayLogIn(role)) {
+      this.#throttle.succeeded(name, from);
+      return role;
+    }
     this.#throttle.count(name, from);
     const check = this.#check(name, password).finally(() => this.#checks.delete(guess));
     this.#checks.set(guess, check);
@@ -104,6 +109,7 @@ export class AccessControl {
       this.#throttle.rememberWrong(guess);
       this.#warn(name, from, door, 'a log-in was refused');
     } else {
+      this.#throttle.rememberRight(guess);
       this.#throttle.takeBack(name, from);
       this.#throttle.succeeded(name, from);
     }

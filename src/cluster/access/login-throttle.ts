@@ -30,6 +30,7 @@ export class LoginThrottle {
   /** Users with an address from which they have logged in. */
   readonly #known = new Recent<true>();
   readonly #wrong = new Recent<true>();
+  readonly #right = new Recent<true>();
 
   constructor(clock: Clock) {
     this.#pairs = new Buckets(clock);
@@ -75,6 +76,15 @@ export class LoginThrottle {
 
   isKnownWrong(guess: string): boolean {
     return this.#wrong.has(guess);
+  }
+
+  rememberRight(guess: string): void {
+    this.#right.set(guess, true);
+  }
+
+  /** To be asked only while `isOpen`: otherwise it would check guesses without a limit. */
+  isKnownRight(guess: string): boolean {
+    return this.#right.has(guess);
   }
 }
 
