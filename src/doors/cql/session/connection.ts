@@ -457,6 +457,10 @@ export class Connection implements Requester, AnswerOwner {
     this.answered(stream, null, Opcode.error, (writer) => writeError(writer, error, this.version));
   }
 
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   useKeyspace(name: string): void {
     this.keyspace = name;
   }
