@@ -66,6 +66,11 @@ export function isChangedMeanwhile(error: CqlError): boolean {
   return error.code === ErrorCode.invalid && error.message === CHANGED_MEANWHILE;
 }
 
+/** Ends a read whose connection is closed. Only the metrics see it. */
+export function clientGone(): CqlError {
+  return new CqlError(ErrorCode.readTimeout, 'the client has closed its connection');
+}
+
 export function invalidRequest(text: string): CqlError {
   return new CqlError(ErrorCode.invalid, text);
 }

@@ -3,7 +3,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import { bytesText } from '../../../base/count.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import type { CqlError } from '../errors.ts';
+import { type CqlError, clientGone } from '../errors.ts';
 import type { PagePosition } from '../routing/paged-read.ts';
 import type { RowPage, RowRead } from '../rows/commands.ts';
 import { NearestRows } from '../rows/nearest-rows.ts';
@@ -60,7 +60,7 @@ export type PageSource = (
   reads: readonly RowRead[],
   from: PagePosition | null,
   limit: number,
-  owner: { pageDone(page: PageOfRows): void },
+  owner: { readonly isAbandoned: boolean; pageDone(page: PageOfRows): void },
 ) => void;
 
 export class SelectExecution {
@@ -98,6 +98,10 @@ export class SelectExecution {
     this.#nearest = nearest && new NearestRows(nearest);
     const reads = plan.reads(at);
     this.#reads = nearest ? reads.map((read) => ({ ...read, nearest })) : reads;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#sink.isAbandoned === true;
   }
 
   start(): void {
@@ -181,6 +185,7 @@ export class SelectExecution {
       while (rows.next()) {
         visit();
         if (callsFunctions && clock.monotonic_ms() >= until_ms) {
+          if (this.isAbandoned) throw clientGone();
           clock.endOfTurn(() => this.#evaluate(read, rows));
           return;
         }

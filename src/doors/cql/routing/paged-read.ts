@@ -8,7 +8,7 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
-import type { CqlError } from '../errors.ts';
+import { type CqlError, clientGone } from '../errors.ts';
 import type { IndexSource, Position, RowPage, RowRead, TokenSource } from '../rows/commands.ts';
 import { slotOfKey } from '../rows/layout.ts';
 import { PAGE_BYTES_MAX } from '../rows/read.ts';
@@ -24,6 +24,8 @@ export interface PagePosition {
 }
 
 export interface PagedReadOwner {
+  /** Nobody waits for the rows any more: the read fails after its next piece. */
+  readonly isAbandoned?: boolean;
   /** `error`, or `rowCount`, `pages` and `next`, are set. Called once. */
   pageDone(read: PagedRead): void;
 }
@@ -81,7 +83,7 @@ export class PagedRead {
   /** The first part whose rows are not given out, and the first that has not begun. */
   #head = 0;
   #begun = 0;
-  #ahead = 1;
+  readonly #ahead_min: number;
   #bytes = 0;
   #isOver = false;
   #isAdvancing = false;
@@ -105,8 +107,8 @@ export class PagedRead {
     this.#staleRead = staleRead;
     const first = from?.read ?? 0;
     for (let i = first; i < reads.length; i += 1) this.#addParts(i, i === first ? (from?.after ?? null) : null);
-    // Among several partitions each has a row or two as a rule; of tablets the first may fill the page.
-    if (reads.length > 1) this.#ahead = AHEAD_MAX.value;
+    // Several partitions have a row or two each as a rule, unless they have filled a page. Of tablets the first may fill it.
+    this.#ahead_min = reads.length > 1 && from === null ? AHEAD_MAX.value : 1;
   }
 
   start(): void {
@@ -173,7 +175,8 @@ export class PagedRead {
   /** Called by parts. */
   partRead(part: Part, operation: RowOperation): void {
     if (this.#isOver) return;
-    const { page, error, ending } = operation;
+    const { page, ending } = operation;
+    const error = this.#owner.isAbandoned ? clientGone() : operation.error;
     if (ending === Ending.regroup) {
       this.#regroup(part);
       return;
@@ -208,9 +211,9 @@ export class PagedRead {
     this.#isAdvancing = true;
     for (let begun = 0; ; begun += 1) {
       this.#giveOut();
-      if (this.#isOver || this.#begun >= this.#parts.length || this.#begun >= this.#head + this.#ahead) break;
-      // What was begun did not fill the page: more at once from now on.
-      if (this.#head > 0 && this.#head === this.#begun) this.#ahead = Math.min(AHEAD_MAX.value, 2 * this.#ahead);
+      // Each part that has not filled the page lets one more be under way, which doubles them with each round trip.
+      const ahead = Math.min(AHEAD_MAX.value, this.#ahead_min + this.#head);
+      if (this.#isOver || this.#begun >= this.#parts.length || this.#begun >= this.#head + ahead) break;
       if (begun === PARTS_A_TURN.value) {
         this.#services.clock.endOfTurn(() => this.#advance());
         break;

@@ -13,6 +13,7 @@ export interface AnswerOwner {
   readonly version: number;
   readonly keyspace: string | null;
   readonly longPages: LongPages;
+  readonly isClosed: boolean;
   useKeyspace(name: string): void;
   /** A request has ended. `statement`: null for a batch. */
   timed(statement: Statement | null, start_ms: number): void;
@@ -72,6 +73,10 @@ export class Answer implements ResultSink, Request {
     this.#statement = statement;
     this.#skipMetadata = skipMetadata;
     this.#known = known;
+  }
+
+  get isAbandoned(): boolean {
+    return this.#connection.isClosed;
   }
 
   warn(text: string): void {

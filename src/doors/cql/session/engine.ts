@@ -41,6 +41,8 @@ export interface Requester {
 
 /** Is told one thing, once. */
 export interface ResultSink {
+  /** The client has gone, so a read need not go on. */
+  readonly isAbandoned?: boolean;
   done(): void;
   /** `rows`: of each row its values as [bytes], one row after the other. */
   rows(columns: readonly ColumnSpec[], rowCount: number, rows: Buffer, pagingState: Buffer | null): void;
