@@ -1,4 +1,4 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { TestClock } from '../../../base/test-clock.test-support.ts';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { Outcome } from '../../../tablet/operation.ts';
@@ -108,6 +108,47 @@ test.each([
   };
   doors.cluster.unreachable.clear();
   await listener.closed;
+});
+
+/** Three nodes, of which the listener's has not heard of the third, and gets no batch from the first. */
+async function missJoin(): Promise<{ heal(transit_ms: number): void }> {
+  await doors.stop();
+  doors = await startDoors(3, 1, { deadline_ms: 30_000 });
+  [publisher, listener] = [await doors.single(1), await doors.single(2)];
+  await listener.line('SUBSCRIBE c');
+  const [first, second] = [doors.cluster.router(1), doors.cluster.router(2)];
+  const stale = { ...second.view(), nodes: doors.cluster.nodes.slice(0, 2) };
+  const view = vi.spyOn(second, 'view').mockReturnValue(stale);
+  const call = first.call.bind(first);
+  first.call = (node, service, request, onReply) =>
+    node === 2 ? void setImmediate(() => onReply(null, false)) : call(node, service, request, onReply);
+  await publisher.line('PUBLISH c earlier');
+  return {
+    heal(transit_ms) {
+      view.mockRestore();
+      first.call = (node, service, request, onReply) => {
+        if (node === 2 && Buffer.from(request).includes('earlier')) doors.clock.monotonicOffset_ms += transit_ms;
+        call(node, service, request, onReply);
+      };
+    },
+  };
+}
+
+const nextOrClosed = (): Promise<unknown> =>
+  Promise.race([listener.next().then(decode, () => 'closed'), listener.closed.then(() => 'closed')]);
+
+test('also when a third node has joined meanwhile', async () => {
+  const { heal } = await missJoin();
+  await (await doors.single(2)).line('PUBLISH c later');
+  expect(await nextOrClosed()).toContain('later');
+  heal(5_000);
+  expect(await nextOrClosed()).toBe('closed');
+});
+
+test('a message of a third node that is not known yet does not pass one that is kept', async () => {
+  await missJoin();
+  await (await doors.single(3)).line('PUBLISH c later');
+  expect(await nextOrClosed()).toBe('closed');
 });
 
 test('also when a copy whose call has failed arrives just before the next', async () => {

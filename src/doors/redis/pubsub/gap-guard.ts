@@ -75,6 +75,8 @@ export class GapGuard {
   #isChecking = false;
   /** The last check got no answer in time, so the next does not try twice. */
   #isFailing = false;
+  /** A message is held that comes from a third node, while this one knows of two. */
+  #hasNewcomer = false;
 
   constructor(
     router: Router,
@@ -93,8 +95,10 @@ export class GapGuard {
 
   /** Whether messages of that node can be delivered at once. If not, they go through `hold`. */
   isOpen(from: NodeId): boolean {
-    if (this.#isChecking) return false;
-    if (this.#listeners.isEmpty) return true;
+    if (this.#listeners.isEmpty) return !this.#isChecking;
+    const { nodes } = this.#router.view();
+    this.#hasNewcomer ||= nodes.length === 2 && nodes[0]?.id !== from && nodes[1]?.id !== from;
+    if (this.#isChecking || this.#hasNewcomer) return false;
     const now_ms = this.#clock.monotonic_ms();
     if (!this.#knowsKeepersAt(now_ms)) return false;
     if (hasWitnesses(this.#router) && now_ms - this.#renewed_ms > KEEPERS_LEASE_MS / 2)
@@ -115,7 +119,7 @@ export class GapGuard {
   }
 
   #knowsKeepersAt(time_ms: number): boolean {
-    return !hasWitnesses(this.#router) || time_ms - this.#asked_ms < KEEPERS_LEASE_MS;
+    return !(hasWitnesses(this.#router) || this.#hasNewcomer) || time_ms - this.#asked_ms < KEEPERS_LEASE_MS;
   }
 
   #keepers(): Keeper[] {
@@ -146,6 +150,7 @@ export class GapGuard {
       for (const deliver of held) deliver(hasGap);
       this.#isChecking = false;
       if (this.#waiting.length > 0) this.#checkSoon();
+      else this.#hasNewcomer = false;
     };
     let timer = this.#clock.after(CHECK_TIMEOUT_MS, () => {
       // This node was paused, and has yet to read the answers.
@@ -176,8 +181,8 @@ export class GapGuard {
     this.#renewed_ms = asked_ms;
     const request = encode([Word.keepers]);
     const named: Keeper[] = [];
-    // Half of the nodes, this one included, meet every majority.
-    let missing = Math.ceil(nodes.length / 2) - 1;
+    // Half of the nodes, this one included, meet every majority. With a newcomer, two are three.
+    let missing = Math.max(1, Math.ceil(nodes.length / 2) - 1);
     let open = nodes.length - 1;
     for (const { id } of nodes) {
       if (id === self) continue;

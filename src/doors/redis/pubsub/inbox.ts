@@ -16,6 +16,8 @@ import { PreparedInbox } from './prepared.ts';
 
 const HEAD_PARTS = 6;
 const ENVELOPE_PARTS = 6;
+/** No batch is taken to be on its way for longer. */
+const TRANSIT_MS_MAX = 120_000;
 
 interface TakenBatch {
   readonly life: string;
@@ -32,6 +34,8 @@ export class Inbox {
   readonly #started_ms: number;
   readonly #lastBatches = new Map<NodeId, TakenBatch>();
   readonly #terms = new NewestTerms();
+  /** When this node last delivered a message with no majority to ask (gap-guard.ts). */
+  #unguarded_ms = Number.NEGATIVE_INFINITY;
 
   constructor(
     router: Router,
@@ -77,9 +81,15 @@ export class Inbox {
 
   /** What another node has published since then may be the later message. */
   #closeOvertaken(from: NodeId, kind: Exclude<MessageKind, 'tracking'>, channel: string, made_ms: number): void {
-    // An age leaves out the time on the way. A batch that has taken longer than this comes again.
-    const since_ms = hasWitnesses(this.#router) ? made_ms : made_ms - CONFIRM_TIMEOUT_MS;
+    const since_ms = made_ms - this.#transit_ms(made_ms);
     this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= since_ms);
+  }
+
+  /** What to allow for the time on the way, which an age leaves out. It matters only for messages that no guard has checked. */
+  #transit_ms(made_ms: number): number {
+    // Between two nodes, a batch that has taken longer comes again. Once a third has joined, it does not.
+    if (!hasWitnesses(this.#router)) return CONFIRM_TIMEOUT_MS;
+    return made_ms - this.#unguarded_ms < TRANSIT_MS_MAX ? TRANSIT_MS_MAX : 0;
   }
 
   #deliverBatch(from: NodeId, request: Request, made_ms: number | undefined, hasGap: HasGap | undefined): void {
@@ -113,7 +123,9 @@ export class Inbox {
     if (hasGap !== undefined) this.#listeners.close(kind, channel, (listener) => hasGap(listener, from));
     if (made_ms !== undefined) this.#closeOvertaken(from, kind, channel, made_ms);
     const places = prepared === undefined ? undefined : this.prepared.add(prepared);
-    return this.#listeners.deliver(kind, channel, bytes, from, this.#clock.monotonic_ms(), isOwn, places);
+    const now_ms = this.#clock.monotonic_ms();
+    if (!hasWitnesses(this.#router)) this.#unguarded_ms = now_ms;
+    return this.#listeners.deliver(kind, channel, bytes, from, now_ms, isOwn, places);
   }
 }
 
