@@ -3,7 +3,7 @@
  * every change of it.
  *
  * Keys in space fffffff0, after the group's own: 'z' section 00 'v' the version | 'z' section 00 'i' counter: the id that it
- * gave out last | 'z' section 00 'r' key: a record.
+ * gave out last | 'z' section 00 'r' key: a record | 'z' section 00 'c': a version and the keys that it changed, from cluster version 5 on.
  */
 import { assert } from '../../base/assert.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
@@ -30,6 +30,7 @@ const CATALOG_VERSION_KEY = `${METADATA_SPACE}f`;
 const SECTION_NAME = /^[a-z][a-z-]{0,31}$/;
 /** A catalog key that fits a key of the store with everything before it. */
 export const CATALOG_KEY_BYTES_MAX = 1_024;
+const NOTED_KEYS_MAX = 64;
 
 /** Changes are kept back until `commit`, since a transaction of a tablet knows no way back and a handler may refuse at its end. */
 export class TransactionRecords implements CatalogRecords {
@@ -56,7 +57,7 @@ export class TransactionRecords implements CatalogRecords {
 
   get(key: string): unknown {
     if (this.#changes.has(key)) return this.#changes.get(key);
-    const value = this.#transaction.get(recordKey(this.#section, key));
+    const value = readRecord(this.#transaction, this.#section, key);
     return value === undefined ? undefined : parse(value);
   }
 
@@ -99,6 +100,13 @@ export class TransactionRecords implements CatalogRecords {
     return this.nextVersion;
   }
 
+  /** With `commit`, if it is wanted: lets readers of the version before read only what has changed. */
+  noteChangedKeys(): void {
+    const { size } = this.#changes;
+    if (size === 0 || size > NOTED_KEYS_MAX) return;
+    this.#transaction.put(`${sectionPrefix(this.#section)}c`, toBytes([this.nextVersion, ...this.#changes.keys()]));
+  }
+
   #lastId(counter: string): number {
     const last = this.#transaction.get(this.#counterKey(counter));
     return last === undefined ? 0 : (parse(last) as number);
@@ -136,6 +144,18 @@ export function readVersion(transaction: Transaction, section: string): number {
   return value === undefined ? 0 : (parse(value) as number);
 }
 
+/** Undefined unless they were noted, and no later ones since. */
+export function readChangedKeys(transaction: Transaction, section: string, version: number): string[] | undefined {
+  const value = transaction.get(`${sectionPrefix(section)}c`);
+  if (value === undefined) return undefined;
+  const [noted, ...keys] = parse(value) as [number, ...string[]];
+  return noted === version ? keys : undefined;
+}
+
+export function readRecord(transaction: Transaction, section: string, key: string): Buffer | undefined {
+  return transaction.get(recordKey(section, key));
+}
+
 /** Visits the records whose keys begin with `prefix`, undecoded: the bytes belong to the visitor. */
 export function scanRecords(
   transaction: Transaction,
@@ -163,7 +183,8 @@ function sectionPrefix(section: string): ByteKey {
   return `${METADATA_SPACE}z${section}\x00`;
 }
 
-function toByteKey(text: string): ByteKey {
+/** Records are in the order of these. */
+export function toByteKey(text: string): ByteKey {
   return Buffer.from(text, 'utf8').toString('latin1');
 }
 

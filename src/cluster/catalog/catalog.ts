@@ -11,6 +11,7 @@ import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
+import { ClusterVersion } from '../cluster-version.ts';
 import { delay, type MetadataGroup, NotMetadataLeader, OutcomeUnknown } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { OnReply } from '../transport/calls.ts';
@@ -23,11 +24,11 @@ import {
   raiseCatalogVersion,
   readCatalogVersion,
   readVersion,
-  scanRecords,
   sectionNames,
   TransactionRecords,
 } from './catalog-store.ts';
 import { AWAIT_VERSION, type ChangeFencing } from './change-fencing.ts';
+import { type HeldSection, loadSection } from './held-section.ts';
 
 export type { CatalogRecords } from './catalog-store.ts';
 
@@ -112,10 +113,6 @@ export interface CatalogOptions {
 const RETRY_MS = 20;
 const EMPTY: CatalogSection = { version: 0, records: new Map() };
 
-interface Held extends CatalogSection {
-  readonly bytes: ReadonlyMap<string, Buffer>;
-}
-
 interface Waiter {
   readonly isDue: () => boolean;
   readonly done: () => void;
@@ -124,7 +121,7 @@ interface Waiter {
 export class ClusterCatalog implements Catalog {
   readonly #options: CatalogOptions;
   readonly #handlers = new Map<string, CatalogHandler>();
-  readonly #sections = new Map<string, Held>();
+  readonly #sections = new Map<string, HeldSection>();
   readonly #watched = new Map<string, Set<() => void>>();
   /** The versions that listeners know of. `section` may load a newer one before `refresh` does. */
   readonly #told = new Map<string, number>();
@@ -227,28 +224,11 @@ export class ClusterCatalog implements Catalog {
     }
   }
 
-  /** Reads the section anew if its version has changed; records that are the same bytes stay the same objects. */
-  #load(name: string): Held | undefined {
-    const held = this.#sections.get(name);
-    let loaded = held;
-    this.#options
-      .host()
-      ?.get(METADATA_TABLET)
-      ?.readLocal((transaction) => {
-        const version = readVersion(transaction, name);
-        if (held !== undefined && version === held.version) return;
-        const records = new Map<string, unknown>();
-        const bytes = new Map<string, Buffer>();
-        scanRecords(transaction, name, '', (key, value) => {
-          const known = held?.bytes.get(key);
-          const isSame = known?.equals(value) === true;
-          records.set(key, isSame ? held?.records.get(key) : JSON.parse(value.toString('utf8')));
-          bytes.set(key, isSame ? known : Buffer.from(value));
-        });
-        loaded = { version, records, bytes };
-        this.#sections.set(name, loaded);
-      });
-    return loaded;
+  #load(name: string): HeldSection | undefined {
+    const sections = this.#sections;
+    const replica = this.#options.host()?.get(METADATA_TABLET);
+    replica?.readLocal((transaction) => sections.set(name, loadSection(transaction, name, sections.get(name))));
+    return sections.get(name);
   }
 
   #ask(request: CatalogRequest): Promise<CatalogReply> {
@@ -296,6 +276,7 @@ export class ClusterCatalog implements Catalog {
       const records = new TransactionRecords(transaction, section);
       const reply = handler(request.request, records) ?? null;
       const version = records.commit();
+      if ((this.#options.metadata.state.cluster?.version ?? 0) >= ClusterVersion.v0_5) records.noteChangedKeys();
       if (request.isFenced === true && version === records.nextVersion) raiseCatalogVersion(transaction);
       return { type: 'done', version, reply };
     });

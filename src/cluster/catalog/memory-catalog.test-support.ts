@@ -4,29 +4,19 @@ import { MemoryStore } from '../../storage/memory-store.test-support.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { type Catalog, type CatalogHandler, CatalogRefusal, type CatalogSection } from './catalog.ts';
 import type { Lease } from './catalog-lease.ts';
-import { readVersion, scanRecords, TransactionRecords } from './catalog-store.ts';
+import { TransactionRecords } from './catalog-store.ts';
+import { type HeldSection, loadSection } from './held-section.ts';
 
 export class MemoryCatalog implements Catalog {
   readonly lease: Lease = { state: 'held', watch: () => () => undefined };
   now_ms = 1_700_000_000_000;
   readonly #store = new MemoryStore();
   readonly #handlers = new Map<string, CatalogHandler>();
-  readonly #sections = new Map<string, CatalogSection>();
+  readonly #sections = new Map<string, HeldSection>();
   readonly #listeners = new Map<string, Set<() => void>>();
 
   section(name: string): CatalogSection {
-    const transaction = this.#transaction();
-    const version = readVersion(transaction, name);
-    const held = this.#sections.get(name);
-    if (held?.version === version) return held;
-    const records = new Map<string, unknown>();
-    scanRecords(transaction, name, '', (key, value) => {
-      const text = value.toString('utf8');
-      const before = held?.records.get(key);
-      // As in the cluster's: a record that has not changed stays the same object.
-      records.set(key, before !== undefined && JSON.stringify(before) === text ? before : JSON.parse(text));
-    });
-    const section = { version, records };
+    const section = loadSection(this.#transaction(), name, this.#sections.get(name));
     this.#sections.set(name, section);
     return section;
   }
@@ -49,6 +39,7 @@ export class MemoryCatalog implements Catalog {
     // As over the network: what arrives is a copy.
     const reply = handler(JSON.parse(JSON.stringify(request)), records);
     const before = this.section(name).version;
+    records.noteChangedKeys();
     if (records.commit() !== before) for (const listener of this.#listeners.get(name) ?? []) listener();
     return reply ?? null;
   }
