@@ -3,12 +3,19 @@
  * through the catalog and are true on every live node when they are answered.
  */
 
-import { createHmac, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 import type { Audit, AuditDoor, AuditEntry } from '../../base/audit.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Catalog } from '../catalog/catalog.ts';
-import { ACCESS_SECTION, type AccessExchange, exchangeRoles, readRoles, readSettings } from './access-records.ts';
+import {
+  ACCESS_SECTION,
+  type AccessExchange,
+  exchangeRoles,
+  type Grant,
+  readRoles,
+  readSettings,
+} from './access-records.ts';
 import { DecoySecret } from './decoy-secret.ts';
 import { LoginThrottle } from './login-throttle.ts';
 import { isHashed } from './password-hashes.ts';
@@ -44,7 +51,7 @@ export class AccessControl {
   #decoy: ScramVerifier | null = null;
   /** Passwords that are being looked at: many connections of one program at once are one guess. */
   readonly #checks = new Map<string, Promise<Role | 'wrong'>>();
-  readonly #guessKey = randomBytes(32);
+  readonly #guessKey = randomBytes(32).toString('base64');
 
   constructor(options: AccessOptions) {
     this.#options = options;
@@ -78,10 +85,27 @@ export class AccessControl {
 
   /** `from`: the client's address without its port. The password is never kept nor logged. */
   async authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
+    const known = this.recognize(name, password, from, door);
+    if (known !== undefined) return known;
     const result = await this.#authenticate(name, password, from, door);
-    // Each request to the admin port is a log-in.
-    if (typeof result === 'object' && door !== 'admin') this.audit?.record({ event: 'login', door, user: name, from });
+    if (typeof result === 'object') this.#loggedIn(name, from, door);
     return result;
+  }
+
+  /** Logs in at once who has come from there with this password since roles last changed. All others need `authenticate`. */
+  recognize(name: string, password: string, from: string, door?: AuditDoor): Role | undefined {
+    const throttle = this.#throttle;
+    if (!throttle.isOpen(name, from) || !throttle.isKnownRight(this.#guessOf(name, password, from))) return undefined;
+    const role = this.#roles.get(name);
+    if (role === undefined || !this.mayLogIn(role)) return undefined;
+    this.#loggedIn(name, from, door);
+    return role;
+  }
+
+  #loggedIn(name: string, from: string, door: AuditDoor | undefined): void {
+    this.#throttle.succeeded(name, from);
+    // Each request to the admin port is a log-in.
+    if (door !== 'admin') this.audit?.record({ event: 'login', door, user: name, from });
   }
 
   async #authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
@@ -96,11 +120,6 @@ export class AccessControl {
       this.#warn(name, from, door, 'a log-in was not looked at: too many failed from there');
       return 'throttled';
     }
-    const role = this.#roles.get(name);
-    if (role !== undefined && this.#throttle.isKnownRight(guess) && this.mayLogIn(role)) {
-      this.#throttle.succeeded(name, from);
-      return role;
-    }
     this.#throttle.count(name, from);
     const check = this.#check(name, password).finally(() => this.#checks.delete(guess));
     this.#checks.set(guess, check);
@@ -111,7 +130,6 @@ export class AccessControl {
     } else {
       this.#throttle.rememberRight(guess);
       this.#throttle.takeBack(name, from);
-      this.#throttle.succeeded(name, from);
     }
     return result;
   }
@@ -147,8 +165,8 @@ export class AccessControl {
 
   /** Stands for a password of a user from an address, as long as no role has changed; tells nobody else anything about it. */
   #guessOf(name: string, password: string, from: string): string {
-    const guess = JSON.stringify([this.version, name, from, password]);
-    return createHmac('sha256', this.#guessKey).update(guess).digest('base64');
+    // The hash never leaves the process, so the key in front does what an HMAC would, without its native objects.
+    return hash('sha256', JSON.stringify([this.#guessKey, this.version, name, from, password]), 'base64');
   }
 
   /** For a door that checks passwords itself (SCRAM): whether it may go on now. Asked again before it looks at what the client has sent. */
@@ -210,6 +228,12 @@ export class AccessControl {
   async change(edit: RoleEdit): Promise<void> {
     const exchanges = await this.record(edit);
     if (exchanges.some(({ before }) => before?.postgres !== undefined)) await this.untilEnforced?.();
+  }
+
+  /** Needs cluster version 5. Does nothing if the role is gone. */
+  async grant(grant: Grant): Promise<void> {
+    if ((await this.#options.catalog.change(ACCESS_SECTION, grant)) === true)
+      this.audit?.record({ event: 'role-changed', role: grant.name, fields: ['permissions'] });
   }
 
   /** Changes roles, and what follows from that (role-invariants.ts). Rejects with what either throws, or as `Catalog.change` does. */

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
+import { ACCESS_SECTION } from '../../../cluster/access/access-records.ts';
 import { newRole, type Role } from '../../../cluster/access/role.ts';
 import type { ClusterView } from '../../../cluster/view.ts';
 import { ErrorCode } from '../errors.ts';
@@ -27,12 +28,19 @@ class StillClock {
   }
 }
 
-function makeRig() {
+function makeRig(upgrade?: ClusterView['upgrade']) {
   const schema = new SchemaRig();
   const clock = new StillClock();
   const access = new AccessControl({ catalog: schema.catalog, clock, logger: silentLogger });
   const tablet = { id: 1, slotFirst: 0, slotLast: 16_383, leader: 1, term: 1, replicas: [1, 2, 3], rebuilding: [] };
-  const view: ClusterView = { version: 1, clusterId: '', self: 1, nodes: [], tablets: [tablet] };
+  const view: ClusterView = {
+    version: 1,
+    clusterId: '',
+    self: 1,
+    nodes: [],
+    tablets: [tablet],
+    ...(upgrade && { upgrade }),
+  };
   const warnings: string[] = [];
   const run = (text: string, user = ''): Promise<string> =>
     new Promise((resolve) => {
@@ -114,6 +122,23 @@ test('who makes something may do everything with it; what is gone leaves no perm
   await run('DROP KEYSPACE ks', 'anna');
   expect(access.roles.get('anna')?.permissions).toEqual({});
   expect(access.roles.get('ben')?.permissions).toEqual({ data: ['CREATE'] });
+});
+
+test.each([4, 5])("a new table rewrites its maker's role only below cluster version 5: %i", async (from) => {
+  const { run, access, addRole, schema } = makeRig({ from, to: 5, waitsFor: [] });
+  const stored = (): unknown => schema.catalog.section(ACCESS_SECTION).records.get('role/anna');
+  await addRole(newRole('anna'));
+  await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
+  const before = stored();
+  await run('CREATE TABLE t (a int PRIMARY KEY)', 'anna');
+  expect(stored() === before).toBe(from === 5);
+  expect(access.isAllowed('anna', 'DROP', 'data/ks/t')).toBe(true);
+  const anna = access.roles.get('anna');
+  await addRole(newRole('ben'));
+  expect(access.roles.get('anna')).toBe(anna);
+  await access.change((roles) => [{ name: 'anna', before: roles.get('anna') as Role, after: null }]);
+  await addRole(newRole('anna'));
+  expect(access.isAllowed('anna', 'DROP', 'data/ks/t')).toBe(false);
 });
 
 test('a text that is too long for the catalog is refused', async () => {

@@ -87,8 +87,9 @@ async function carryOut(
   const change = (await options.catalog.change(CQL_SECTION, request)) as DdlReply;
   if (change === null) return null;
   // The schema is changed by now: what goes wrong here must not look as if it were not.
-  await followChange(options.access, user, change, options.schema.schema).catch((error: unknown) =>
-    sink.warn(`Permissions could not be changed with it: ${error instanceof Error ? error.message : String(error)}`),
+  await followChange(options.access, user, change, options.schema.schema, options.router.view()).catch(
+    (error: unknown) =>
+      sink.warn(`Permissions could not be changed with it: ${error instanceof Error ? error.message : String(error)}`),
   );
   if (syntax.kind === 'createKeyspace' || syntax.kind === 'alterKeyspace')
     warnOfReplication(options, change.keyspace, sink);

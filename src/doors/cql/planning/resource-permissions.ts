@@ -1,6 +1,9 @@
 /** Permissions that come and go with what they are on: who makes a keyspace or a table may do everything with it, and nobody keeps permissions on what is gone. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
+import type { Grant } from '../../../cluster/access/access-records.ts';
 import type { Permission, Role } from '../../../cluster/access/role.ts';
+import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
+import type { ClusterView } from '../../../cluster/view.ts';
 import type { Schema } from '../schema/model.ts';
 import type { SchemaChange } from '../schema/schema-change.ts';
 
@@ -14,6 +17,7 @@ export async function followChange(
   user: string,
   change: SchemaChange,
   schema: Schema,
+  view: ClusterView,
 ): Promise<void> {
   const { target, keyspace, name } = change;
   if (target === 'TYPE') return;
@@ -33,13 +37,18 @@ export async function followChange(
     );
   } else if (change.change === 'CREATED' && user !== '') {
     const permissions = target === 'KEYSPACE' ? ON_KEYSPACES : isRoutine ? ON_ROUTINES : ON_TABLES;
-    await access.change((roles) => {
-      const before = roles.get(user);
-      if (before === undefined) return [];
-      const after = { ...before, permissions: { ...before.permissions, [resource]: permissions } };
-      return [{ name: user, before, after }];
-    });
+    await give(access, { name: user, resource, permissions }, view);
   }
+}
+
+function give(access: AccessControl, grant: Grant, view: ClusterView): Promise<void> {
+  if (hasVersion(view, ClusterVersion.v0_5)) return access.grant(grant);
+  const { name, resource, permissions } = grant;
+  return access.change((roles) => {
+    const before = roles.get(name);
+    if (before === undefined) return [];
+    return [{ name, before, after: { ...before, permissions: { ...before.permissions, [resource]: permissions } } }];
+  });
 }
 
 /** Before something is made: a crash or a lost answer may have left permissions on an earlier thing of its name. */

@@ -221,7 +221,6 @@ export function makeTable({ others, ...parts }: TableParts): Table {
     ...regulars.toSorted(byName),
   ];
   return {
-    ...parts,
     statics,
     regulars,
     columns,
@@ -232,6 +231,8 @@ export function makeTable({ others, ...parts }: TableParts): Table {
     hasOlderKeys: columns.some(({ type }) => mayBeShorter(type)),
     defaultTtl_s: Number(parts.options['default_time_to_live'] ?? 0),
     gcGrace_s: Number(parts.options['gc_grace_seconds'] ?? GC_GRACE_S),
+    // Last: in an object that begins with a spread, V8 gives each table a hidden class of its own.
+    ...parts,
   };
 }
 

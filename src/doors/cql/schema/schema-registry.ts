@@ -206,6 +206,7 @@ function* changesBetween(before: ReadonlyMap<string, Held>, after: ReadonlyMap<s
   }
   for (const [keyspace, { records }] of after) {
     const older = before.get(keyspace)?.records;
+    if (older === records) continue;
     if (older === undefined) yield { change: 'CREATED', target: 'KEYSPACE', keyspace, name: '' };
     else if (older.keyspace !== records.keyspace) yield { change: 'UPDATED', target: 'KEYSPACE', keyspace, name: '' };
     yield* changesOf('TYPE', keyspace, older?.types ?? NONE, records.types, () => true);

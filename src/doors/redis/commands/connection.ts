@@ -83,7 +83,7 @@ function authenticate(
     connection.becomeUser(user);
     then();
   };
-  if (acl.needsNoPassword(user)) {
+  if (acl.access.recognize(user, password, connection.remoteHost, 'redis') || acl.needsNoPassword(user)) {
     comeIn();
     return;
   }
