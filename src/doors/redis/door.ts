@@ -121,6 +121,7 @@ export class RedisDoor implements Door {
     const acl = new Acl<ClientConnection>(options.access, table, new AclLog(clock, configuration));
     const scripts = new Scripts({
       catalog: options.catalog,
+      router,
       table,
       logger,
       clock,
@@ -342,6 +343,7 @@ export class RedisDoor implements Door {
     this.#services.executor.blocking.stop();
     this.#background.stop();
     this.#evictor.stop();
+    this.#services.scripts.store.stop();
     this.#sentinel.stop();
     this.#idleCheck.stop();
     this.#unwatch();

@@ -2,6 +2,7 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
+import type { Router } from '../../../cluster/view.ts';
 import type { Permissions } from '../acl/permissions.ts';
 import type { CommandContext, ScriptRunner } from '../execution/context.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
@@ -10,7 +11,7 @@ import { type EngineContext, ScriptEngine } from './engine.ts';
 import { FunctionStore, type LibraryRecord } from './function-store.ts';
 import { type LoadedFunction, readLibraryHead } from './library-loader.ts';
 import { sha1Hex } from './redis-library.ts';
-import { ScriptStore } from './script-store.ts';
+import { ScriptStore, SHORT_TEXT_BYTES_MAX } from './script-store.ts';
 import { scriptFlags } from './shebang.ts';
 
 interface Compiled {
@@ -21,6 +22,7 @@ interface Compiled {
 
 export interface ScriptsContext extends EngineContext {
   readonly catalog: Catalog;
+  readonly router: Router;
   /** Null: everything. */
   readonly permissionsOf: (user: string) => Permissions | null | undefined;
 }
@@ -43,7 +45,7 @@ export class Scripts implements ScriptRunner {
   constructor(host: ScriptsContext) {
     this.#host = host;
     this.functions = new FunctionStore(host.catalog);
-    this.store = new ScriptStore(host.catalog, host.clock, () => this.#dropForgotten());
+    this.store = new ScriptStore(host.catalog, host.router, host.clock, () => this.#dropForgotten());
   }
 
   #dropForgotten(): void {
@@ -187,24 +189,39 @@ export class Scripts implements ScriptRunner {
   }
 
   /**
-   * Before a script is run for a client of this node. Undefined when it is known to all; else it resolves when all nodes have been told of a
-   * new one, or this node has asked whether another one knows it.
+   * Before a script is run. Undefined when it is known to all; else it resolves when all nodes have been told of a
+   * new one, or this node has asked whether another one knows it. `isForwarded`: the client's node has told them.
    */
-  whenKnown(given: Request): Promise<void> | undefined {
-    const isForUser = given.string(0) === '@ASUSER';
-    const request = isForUser ? new Request(given.buffer, given.offsets.slice(4)) : given;
+  whenKnown(given: Request, isForwarded = false): Promise<void> | undefined {
+    const request = withoutUser(given);
     if (request.string(0).toLowerCase().startsWith('fcall')) return undefined;
-    const isText = request.length(0) < 'EVALSHA'.length || request.word(0) === 'EVAL_RO';
-    if (isText) {
-      const text = request.bytes(1);
-      const sha = sha1Hex(text);
-      if (!this.#isValid(sha, text)) return undefined;
-      return this.store.isShared(sha) ? undefined : this.store.tellAll(sha, text.latin1Slice());
-    }
+    if (hasText(request)) return isForwarded ? undefined : this.#share(request.bytes(1));
     const sha = request.string(1).toLowerCase();
     if (this.#compiled.has(sha) || sha.length !== SHA_LENGTH) return undefined;
     return this.store.text(sha) === undefined ? this.store.catchUp() : undefined;
   }
+
+  shareEarly(given: Request): boolean {
+    const request = withoutUser(given);
+    if (!hasText(request) || request.length(1) > SHORT_TEXT_BYTES_MAX) return false;
+    void this.#share(request.bytes(1));
+    return true;
+  }
+
+  #share(text: Buffer): Promise<void> | undefined {
+    const sha = sha1Hex(text);
+    if (this.store.isShared(sha) || !this.#isValid(sha, text)) return undefined;
+    return this.store.tellAll(sha, text.latin1Slice());
+  }
+}
+
+function withoutUser(request: Request): Request {
+  return request.string(0) === '@ASUSER' ? new Request(request.buffer, request.offsets.slice(4)) : request;
+}
+
+/** Of a command that runs a script. */
+function hasText(request: Request): boolean {
+  return request.length(0) === 'EVAL'.length || request.word(0) === 'EVAL_RO';
 }
 
 /** Throws when a script with these flags may not run. Returns whether they say that it only reads. */
