@@ -18,7 +18,7 @@ interface Candidate {
 }
 
 /** Left over from one sample to the next, to bridge a run of neighbouring keys that are all in use. */
-const KEPT_MAX = 256;
+export const KEPT_MAX = 256;
 const KEPT_NAME_BYTES_MAX = 1_048_576;
 /** Where less of a segment expires, such keys are found through their index. It is ordered by age: a biased sample. */
 const VOLATILE_SHARE_MIN = 0.25;

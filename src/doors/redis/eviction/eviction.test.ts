@@ -100,7 +100,37 @@ test('documents count with their size, and are evicted', async () => {
   expect(await client.line(`JSON.GET ${left[0]}`)).toBe(`["${VALUE}"]`);
 });
 
-test('writers that outrun the evictor make room themselves', async () => {
+test('writers that outrun the evictor wait for it, and their new keys stay', async () => {
+  await client.last('CONFIG SET maxmemory 500000 maxmemory-policy allkeys-lru|SELECT 1');
+  await repeat(450, `SET old# ${VALUE}`);
+  await expect.poll(used, PATIENCE).toBeGreaterThan(400_000);
+  doors.clock.offset_ms += 10_000;
+  // Every node has heard of the old keys.
+  for (const node of [1, 3]) {
+    client = await doors.single(node);
+    await expect.poll(used, PATIENCE).toBeGreaterThan(400_000);
+  }
+  await client.line('SELECT 3');
+  expect(new Set(await repeat(300, `SET new# ${VALUE}`))).toEqual(new Set(['OK']));
+  await expect.poll(used, PATIENCE).toBeLessThanOrEqual(500_000);
+  expect(await client.line('DBSIZE')).toBe(300);
+});
+
+test('a large excess is taken from a cold database, although that is the smaller one', async () => {
+  await client.last('CONFIG SET maxmemory-policy allkeys-lru|SELECT 1|DEBUG POPULATE 1500 old 40');
+  doors.clock.offset_ms += 10_000;
+  await client.last('SELECT 3|DEBUG POPULATE 3000 new 40');
+  const keyBytes = Number(await client.line('MEMORY USAGE new:1000'));
+  await expect.poll(used, PATIENCE).toBeGreaterThan(4_450 * keyBytes);
+  // The first round teaches the evictor the size of a key.
+  for (const left of [4_400, 3_500]) {
+    await client.call('CONFIG', 'SET', 'maxmemory', left * keyBytes);
+    await expect.poll(used, PATIENCE).toBeLessThanOrEqual(left * keyBytes);
+  }
+  expect(await client.line('DBSIZE')).toBe(3_000);
+});
+
+test('writers make room themselves when the evictor stands still', async () => {
   doors.clock.standStill = true;
   await client.last('CONFIG SET maxmemory 100000 maxmemory-policy allkeys-lru|SELECT 3');
   expect(new Set(await repeat(1_000, `SET k# ${VALUE}`))).toEqual(new Set(['OK']));

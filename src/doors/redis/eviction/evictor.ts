@@ -6,9 +6,13 @@ import type { Job } from '../../../base/scheduler.ts';
 import { askLeader } from '../execution/fan-out.ts';
 import { errorText, integerRows } from '../protocol/resp-reader.ts';
 import type { DoorServices } from '../server/connection-view.ts';
+import { KEPT_MAX } from './candidate-pool.ts';
 import type { MemoryMeter } from './memory-meter.ts';
 
 const PERIOD_MS = 100;
+/** After writers have had to wait, so many pauses are short. */
+const SHORT_PAUSES = 50;
+const SHORT_PAUSE_MS = 10;
 const ROUND_KEYS_MIN = 64;
 const ROUND_KEYS_MAX = 2_000;
 
@@ -26,6 +30,7 @@ export class Evictor implements Job {
   #isStarted = false;
   #isRunning = false;
   #isStopped = false;
+  #shortPauses = 0;
   /** The mean size of the keys that were evicted last. */
   #keyBytes = 256;
 
@@ -55,8 +60,14 @@ export class Evictor implements Job {
     void this.#round().then((hasMore) => {
       this.#isRunning = false;
       router.scheduler.setBehind(this, hasMore);
-      if (executor.meter !== undefined) this.wake(hasMore ? 0 : PERIOD_MS);
+      if (executor.meter !== undefined) this.wake(hasMore ? 0 : this.#nextPause_ms());
     });
+  }
+
+  #nextPause_ms(): number {
+    if (this.#shortPauses === 0) return PERIOD_MS;
+    this.#shortPauses -= 1;
+    return SHORT_PAUSE_MS;
   }
 
   /** True when the next round should follow at once. */
@@ -71,7 +82,7 @@ export class Evictor implements Job {
     const offers = await this.#collectOffers(meter, count);
     // A tablet without a leader may have held that up for seconds.
     await this.#collectSizes(meter);
-    const victims = offers.slice(0, Math.min(count, Math.ceil(offers.length / 2)));
+    const victims = bestOf(offers, count);
     return (await this.#evict(meter, victims)) && (wanted > ROUND_KEYS_MIN || victims.length < wanted);
   }
 
@@ -84,10 +95,11 @@ export class Evictor implements Job {
       for (const row of integerRows(await askLeader(this.#door, slot, '@USAGE'))) meter.takeReport(row);
     };
     await Promise.all([...slotOfNode.values()].map(collect));
+    if (meter.pressure() === 'wait') this.#shortPauses = SHORT_PAUSES;
   }
 
-  /** Each segment samples in proportion to its size. The best offer comes first. */
-  async #collectOffers(meter: MemoryMeter, count: number): Promise<Offer[]> {
+  /** Each segment samples in proportion to its size. Its best offer comes first. */
+  async #collectOffers(meter: MemoryMeter, count: number): Promise<Offer[][]> {
     const { topology, prng } = this.#door;
     const asked = [...meter.segments.values()].map(async (segment): Promise<Offer[]> => {
       const slot = segment.first;
@@ -98,7 +110,7 @@ export class Evictor implements Job {
       const reply = await askLeader(this.#door, slot, '@SAMPLE', String(share));
       return integerRows(reply).map(([rank = 0, bytes = 0]) => ({ slot, rank, bytes }));
     });
-    return (await Promise.all(asked)).flat().sort((a, b) => a.rank - b.rank);
+    return await Promise.all(asked);
   }
 
   /** Takes offers until they cover the excess. False when there was none, or a leader failed. */
@@ -121,4 +133,13 @@ export class Evictor implements Job {
     );
     return freed > 0 && replies.every((reply) => errorText(reply) === undefined);
   }
+}
+
+/** Up to `count` of the better half, the best first. */
+function bestOf(bySegment: readonly (readonly Offer[])[], count: number): Offer[] {
+  // A segment whose long list is used up has more such keys, which go before the warmer ones of others.
+  const long = bySegment.filter(({ length }) => length >= KEPT_MAX);
+  const rank_max = Math.min(...long.map((offers) => (offers.at(-1) as Offer).rank));
+  const all = bySegment.flat().sort((a, b) => a.rank - b.rank);
+  return all.slice(0, Math.min(count, Math.ceil(all.length / 2))).filter(({ rank }) => rank <= rank_max);
 }

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import { TestClock } from '../../../base/test-clock.test-support.ts';
 import type { Topology } from '../execution/topology.ts';
 import { EMPTY_BYTES, MemoryMeter } from './memory-meter.ts';
 import type { EvictionPolicy } from './policy.ts';
@@ -11,8 +12,14 @@ function meterOf(...spans: [number, number][]) {
     view: () => ({ self: 1, tablets: topology.layout.map(([slotFirst, slotLast]) => ({ slotFirst, slotLast })) }),
     tabletOf: (slot: number) => topology.view().tablets.findLast(({ slotFirst }) => slotFirst <= slot),
   };
-  const meter = new MemoryMeter({ eviction: {} as EvictionPolicy }, topology as unknown as Topology, new Prng(1));
-  return { meter, topology, used: () => meter.segments && meter.usedBytes - EMPTY_BYTES };
+  const clock = new TestClock();
+  const meter = new MemoryMeter(
+    { eviction: { bytes_max: 1e6 } as EvictionPolicy },
+    topology as unknown as Topology,
+    new Prng(1),
+    clock,
+  );
+  return { meter, clock, topology, used: () => meter.segments && meter.usedBytes - EMPTY_BYTES };
 }
 
 test('no byte counts twice while the halves of a tablet are reported one by one, or its old size comes late', () => {
@@ -35,4 +42,15 @@ test('a report of an older node names no last slot', () => {
   const { meter, used } = meterOf([0, 99]);
   meter.takeReport([0, 1_000, 0]);
   expect(used()).toBe(1_000);
+});
+
+test('writers that have waited in vain wait again only when the evictor has caught up', () => {
+  const { meter, clock } = meterOf([0, 99]);
+  const pressureAt = (share: number): string => {
+    meter.takeReport([0, share * 1e6, 0, 99]);
+    return meter.pressure();
+  };
+  expect([1.05, 1.2].map(pressureAt)).toEqual(['none', 'wait']);
+  clock.monotonicOffset_ms += 2_000;
+  expect([1.2, 1.09, 1.2, 1, 1.2].map(pressureAt)).toEqual(['evict', 'none', 'evict', 'none', 'wait']);
 });

@@ -2,12 +2,14 @@
  * What one node knows for `maxmemory`: the sizes of all segments of the cluster, and the use of the keys that it leads
  * (docs/internals/eviction.md). It exists only while a limit or a policy is set.
  */
+import type { Clock } from '../../../base/clock.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { TabletView } from '../../../cluster/view.ts';
 import { Outcome, type Transaction } from '../../../tablet/operation.ts';
 import type { Topology } from '../execution/topology.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
+import type { Command } from '../table/command-table.ts';
 import { AccessTable, type KeyAccess } from './access-table.ts';
 import { CandidatePool } from './candidate-pool.ts';
 import type { EvictionPolicy } from './policy.ts';
@@ -15,8 +17,12 @@ import { Segment, Usage } from './segment.ts';
 
 /** An empty cluster is not free: test suites provoke OOM with `maxmemory 1`. */
 export const EMPTY_BYTES = 1_024;
-/** Above this part of the limit, writers evict for themselves. */
+/** Above this part of the limit, writers wait for the evictor. */
 const HARD_LIMIT = 1.1;
+/** After so long they evict for themselves: the evictor is cut off, or has minutes of work. */
+const WAIT_MS_MAX = 2_000;
+/** Below this the evictor has caught up. Writers' own evictions end at the hard limit, and must not start another wait. */
+const CAUGHT_UP = 1.02;
 /** A segment below this part of an even share is not what fills the cluster, and may have no cold key. */
 const FAIR_SHARE_MIN = 0.25;
 /** Bounds the delay of one write. */
@@ -32,13 +38,18 @@ export class MemoryMeter {
   readonly #settings: { readonly eviction: EvictionPolicy };
   readonly #topology: Topology;
   readonly #prng: Prng;
+  readonly #clock: Clock;
+  /** Since when the cluster has been over the hard limit. */
+  #overSince_ms: number | undefined;
+  #hasWaitedInVain = false;
   /** The latest operation's segment, and its size before. */
   #current: Segment | undefined;
   readonly #before = new Usage();
   /** A command that reads a key and then writes it has used it once. */
   #touched: string | undefined;
 
-  constructor(settings: { readonly eviction: EvictionPolicy }, topology: Topology, prng: Prng) {
+  constructor(settings: { readonly eviction: EvictionPolicy }, topology: Topology, prng: Prng, clock: Clock) {
+    this.#clock = clock;
     this.#settings = settings;
     this.#topology = topology;
     this.#prng = prng;
@@ -88,6 +99,26 @@ export class MemoryMeter {
   /** Over the limit by more than eviction can free. */
   get isExhausted(): boolean {
     return this.excessBytes > this.evictableBytes();
+  }
+
+  /** What writers do about the hard limit. Reading it starts and ends the time for which they wait. */
+  pressure(): 'none' | 'wait' | 'evict' {
+    const { bytes_max } = this.policy;
+    if (bytes_max === 0 || this.usedBytes <= bytes_max * HARD_LIMIT) {
+      this.#overSince_ms = undefined;
+      if (bytes_max === 0 || this.usedBytes <= bytes_max * CAUGHT_UP) this.#hasWaitedInVain = false;
+      return 'none';
+    }
+    const now_ms = this.#clock.monotonic_ms();
+    this.#overSince_ms ??= now_ms;
+    this.#hasWaitedInVain ||= now_ms - this.#overSince_ms >= WAIT_MS_MAX;
+    return this.#hasWaitedInVain ? 'evict' : 'wait';
+  }
+
+  /** Whether the command has to wait for the evictor, which alone knows where the coldest keys are. */
+  holdsBack({ needsMemory, isWrite, isScript, fullName }: Command): boolean {
+    const mayGrow = needsMemory || (isWrite && (isScript || fullName === '@exec'));
+    return mayGrow && this.pressure() === 'wait' && !this.isExhausted;
   }
 
   evictableBytes(usage = this.#total): number {
@@ -162,11 +193,11 @@ export class MemoryMeter {
     }
   }
 
-  /** Before a write: when the evictor has fallen behind, the segment gives back what it has grown by. Counts the keys. */
+  /** Before a write: when waiting has not helped, the segment gives back what it has grown by. Counts the keys. */
   makeRoom(slot: number, keyspace: Keyspace): number {
     const segment = this.segmentOf(slot);
     const { bytes_max } = this.policy;
-    if (bytes_max === 0 || this.usedBytes <= bytes_max * HARD_LIMIT) {
+    if (this.pressure() !== 'evict') {
       segment.bytes_max = 0;
       return 0;
     }

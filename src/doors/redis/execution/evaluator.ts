@@ -112,7 +112,7 @@ export class Evaluator {
     const { bytes_max, scope } = this.configuration.eviction;
     const context = this.#context;
     if (bytes_max === 0 && scope === 'noeviction') this.meter = undefined;
-    else this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng);
+    else this.meter ??= new MemoryMeter(this.configuration, this.topology, context.prng, this.clock);
     this.meter?.policyChanged();
     context.keyspace.reader = this.meter && context;
     context.isOutOfMemory = false;
