@@ -3,7 +3,7 @@
  *
  * CLUSTER SLOTS names replicas only with the setting cluster-announce-replicas, since here a node is master of some slots
  * and replica of others, which clients do not expect: ioredis (scaleReads) and node-redis (useReplicas) send READONLY to
- * nodes that are nothing but replicas, read from the others all the same, and end in "Too many Cluster redirections".
+ * nodes that are nothing but replicas, so their reads are forwarded to the leader (execution/redirects.ts).
  * redis-py sends READONLY to all nodes and gains from the setting. It decides by where it sees a node
  * first whether it is a master, so with replicas each master's first slot comes first, without replicas.
  */

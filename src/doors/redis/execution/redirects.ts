@@ -1,0 +1,44 @@
+/**
+ * Decides whether a client of the cluster port is told MOVED when another node leads, or has its command forwarded.
+ *
+ * ioredis (scaleReads) and node-redis (useReplicas) send no READONLY to a node that is the master of any slot. They read from it as a
+ * replica all the same, and come back after each MOVED. So an announced replica forwards such reads. It must not answer them from its
+ * own copy: a client with an old map of slots looks the same, and has not agreed to stale reads.
+ */
+import { isDatabaseSlot } from '../keys/databases.ts';
+import type { Lane } from '../order/lane.ts';
+import type { Evaluation, Evaluator } from './evaluator.ts';
+
+/** A client has followed a MOVED by then. */
+const FOLLOWED_MS = 1_000;
+
+type RedirectContext = Pick<Evaluator, 'clock' | 'configuration' | 'topology'>;
+
+export class Redirects {
+  readonly #context: RedirectContext;
+  /** By connection: the slots whose writes it was told to send elsewhere. A forwarded read would overtake those. */
+  readonly #moved = new WeakMap<object, { readonly slots: Set<number>; readonly until_ms: number }>();
+
+  constructor(context: RedirectContext) {
+    this.#context = context;
+  }
+
+  /** True for MOVED. To be called in the order of the connection's commands. */
+  decide({ command, keySlot, owner, lane }: Evaluation & { readonly lane: Lane | undefined }): boolean {
+    // Clients meet the slot of a database after SWAPDB, and know hash slots only.
+    if (isDatabaseSlot(keySlot)) return false;
+    const { clock, configuration, topology } = this.#context;
+    if (!configuration.announceReplicas || owner.requester === undefined) return true;
+    const now_ms = clock.monotonic_ms();
+    const moved = this.#moved.get(owner.requester);
+    const slots = moved !== undefined && now_ms < moved.until_ms ? moved.slots : undefined;
+    // Blocking reads and the steps before EXEC have no lane.
+    if (command.isReadOnly && lane !== undefined)
+      return slots?.has(keySlot) || !topology.tabletOf(keySlot)?.replicas.includes(topology.view().self);
+    this.#moved.set(owner.requester, {
+      slots: (slots ?? new Set<number>()).add(keySlot),
+      until_ms: now_ms + FOLLOWED_MS,
+    });
+    return true;
+  }
+}
