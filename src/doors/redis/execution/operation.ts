@@ -34,6 +34,7 @@ import type { Publication } from '../pubsub/publications.ts';
 import type { Command } from '../table/command-table.ts';
 import { type Evaluation, Evaluator, type EvaluatorParts } from './evaluator.ts';
 import { Forwarder } from './forward.ts';
+import { Redirects } from './redirects.ts';
 import { onlyRemoves } from './removals.ts';
 
 export const WhenElsewhere = {
@@ -72,6 +73,8 @@ const OUT_OF_ORDER = new RefusedError('an earlier command has to come first', Ou
 const SLOT_CHANGES_MAX = 4;
 /** Room comes with what the disks write; that can take longer than an election. */
 const ROOM_DEADLINES = 6;
+/** Their scripts are compiled in one turn. */
+const STEPS_SHARED_EARLY = 128;
 
 export class CommandOperation extends PendingReply implements LeaderOperation, Step {
   declare readonly owner: PartOwner;
@@ -201,7 +204,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   fitsWindow(): boolean {
-    if (this.mayPublish || this.staleRead || this.#spansTablets()) return false;
+    if (this.mayPublish || this.staleRead || this.#spansTablets() || this.#waitsForEviction()) return false;
     const { command } = this;
     if (command.isWrite && this.#executor.hasHeardEvents) return false;
     return !command.isScript || this.#executor.isQuietAndKnown(command, this.request);
@@ -217,10 +220,29 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     // A window has asked `fitsWindow`, and does not wait for a step.
     if (this.lane !== undefined && (this.ticket !== 0 || this.mark !== UNMARKED)) this.#route();
     else if ((this.retryUntil_ms !== 0 || this.lane !== undefined) && this.#spansTablets()) this.#regroup();
-    else {
-      const known = this.command.isScript ? this.#executor.scripts.whenKnown(this.request) : undefined;
-      if (known === undefined) this.#route();
-      else this.#parkUntil(known);
+    else if (this.#waitsForEviction()) this.#executor.clock.after(RETRY_DELAY_MS, () => this.submit());
+    else if (this.command.isScript) this.#submitScript();
+    else this.#route();
+  }
+
+  /** On the node of its client, and before it starts: a refusal by its leader could come behind a later command. */
+  #waitsForEviction(): boolean {
+    return !this.isForwarded && this.#executor.meter?.holdsBack(this.command) === true;
+  }
+
+  #submitScript(): void {
+    const { scripts } = this.#executor;
+    const known = scripts.whenKnown(this.request, this.isForwarded);
+    if (known === undefined) {
+      this.#route();
+      return;
+    }
+    this.#parkUntil(known);
+    // The new texts behind it travel with its own, up to a step that might ask for one of them by its hash.
+    let step: Step | undefined = this;
+    for (let left = STEPS_SHARED_EARLY; left > 0 && step instanceof CommandOperation; left -= 1) {
+      if (step.mayPublish || (step.isScript && !scripts.shareEarly?.(step.request))) return;
+      step = step.nextStep;
     }
   }
 
@@ -361,8 +383,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   elsewhere(node: NodeId): void {
     if (this.isForwarded) this.end(Ending.notExecuted);
-    // Clients of the cluster port, who meet the slot of a database after SWAPDB, know hash slots only.
-    else if (this.whenElsewhere === WhenElsewhere.redirect && !isDatabaseSlot(this.keySlot)) this.#redirect(node);
+    else if (this.whenElsewhere === WhenElsewhere.redirect && this.#executor.redirects.decide(this))
+      this.#redirect(node);
     else {
       this.term = this.#executor.topology.tabletOf(this.slot)?.term ?? 0;
       if (this.lane === undefined) this.#executor.forwarder.send(node, [this], ALONE);
@@ -475,6 +497,7 @@ interface ExecutorParts extends EvaluatorParts {
 export class Executor extends Evaluator implements LeaderAccess, OrderContext {
   readonly deadline_ms: number;
   readonly forwarder = new Forwarder(this);
+  readonly redirects = new Redirects(this);
   readonly forwardedReplyBytes_max: number;
   readonly claims: Claims;
   readonly marks: WriteMarks;
