@@ -125,7 +125,7 @@ test('who makes something may do everything with it; what is gone leaves no perm
 });
 
 test.each([4, 5])("a new table rewrites its maker's role only below cluster version 5: %i", async (from) => {
-  const { run, access, addRole, schema } = makeRig({ from, to: 5, waitsFor: [] });
+  const { run, access, addRole, schema } = makeRig({ from, waitsFor: [] });
   const stored = (): unknown => schema.catalog.section(ACCESS_SECTION).records.get('role/anna');
   await addRole(newRole('anna'));
   await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);

@@ -9,7 +9,6 @@ import { Outcome, type Transaction } from '../../../tablet/operation.ts';
 import type { Topology } from '../execution/topology.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
-import type { Command } from '../table/command-table.ts';
 import { AccessTable, type KeyAccess } from './access-table.ts';
 import { CandidatePool } from './candidate-pool.ts';
 import type { EvictionPolicy } from './policy.ts';
@@ -27,6 +26,13 @@ const CAUGHT_UP = 1.02;
 const FAIR_SHARE_MIN = 0.25;
 /** Bounds the delay of one write. */
 const TRIES_MAX = 1_000;
+
+interface CommandTraits {
+  readonly fullName: string;
+  readonly needsMemory: boolean;
+  readonly isWrite: boolean;
+  readonly isScript: boolean;
+}
 
 export class MemoryMeter {
   readonly accesses: AccessTable;
@@ -116,7 +122,7 @@ export class MemoryMeter {
   }
 
   /** Whether the command has to wait for the evictor, which alone knows where the coldest keys are. */
-  holdsBack({ needsMemory, isWrite, isScript, fullName }: Command): boolean {
+  holdsBack({ needsMemory, isWrite, isScript, fullName }: CommandTraits): boolean {
     const mayGrow = needsMemory || (isWrite && (isScript || fullName === '@exec'));
     return mayGrow && this.pressure() === 'wait' && !this.isExhausted;
   }
