@@ -477,6 +477,10 @@ export class Connection implements Requester, AnswerOwner {
     this.answered(request, null, Opcode.error, (writer) => writeError(writer, error, this.version));
   }
 
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   useKeyspace(name: string): void {
     this.keyspace = name;
   }
