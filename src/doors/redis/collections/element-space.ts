@@ -21,6 +21,12 @@ export class ElementSpace {
     return this.#transaction.get(this.#prefix + key);
   }
 
+  /** As `DiskAccess.fetch`, where that is worth it. */
+  fetch(keys: () => readonly string[]): void {
+    const { disk } = this.#transaction;
+    if (disk?.isLikely) disk.fetch(keys().map((key) => this.#prefix + key));
+  }
+
   /** `value` must not be changed from here on. */
   put(key: string, value: Buffer): void {
     this.#transaction.put(this.#prefix + key, value);

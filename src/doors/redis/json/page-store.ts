@@ -16,6 +16,8 @@ import { joinPages, type Outline, type Page, totalsOf } from './outline.ts';
 
 const OUTLINE_KEY = 'o';
 const GROUP_PAGES = 16;
+/** A command that has read so many pages will probably read most. */
+const WIDE_PAGES = 8;
 const EMPTY = Buffer.alloc(0);
 
 const pageKey = (number: number): string => numberedKey('p', number);
@@ -55,6 +57,8 @@ export class PageStore {
   }
 
   text([number]: Page): string {
+    if (this.#texts.size === WIDE_PAGES && !this.#texts.has(number))
+      this.#space?.fetch(() => totalsOf(this.#outline).pages.map(([each]) => pageKey(each)));
     const text = this.#texts.get(number) ?? present(this.#space?.get(pageKey(number))).toString();
     this.#texts.set(number, text);
     return text;

@@ -192,6 +192,8 @@ export class Keyspace {
   /** Sets a key to a string: the bytes source[start, end), which are copied, or taken over where there is room before them. */
   putString(slot: number, key: string, source: Buffer, start: number, end: number, expire_ms: number): void {
     if (end - start >= ROOM_DATA_BYTES_MIN) {
+      // The room can be claimed once, so a read that may suspend the command comes first.
+      this.#raw(slot, key);
       const whole = claimRoom(source.subarray(start, end), headerBytes(expire_ms));
       if (whole !== null) {
         this.#writeHeader(whole, ValueType.string, 0, expire_ms);

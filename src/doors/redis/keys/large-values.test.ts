@@ -2,6 +2,7 @@
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds, shrunkThresholds } from '../../../base/thresholds.ts';
+import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoors } from '../door.test-support.ts';
 import { LimitText } from '../json/limits.ts';
@@ -71,6 +72,14 @@ test('a part of a large string costs what it touches', async () => {
     BITFIELD k INCRBY u8 0 1 SET u8 7000000 1|EXPIRE k 7000|SETBIT sparse 4000000000 1|COPY sparse {sparse}2`,
   );
   expect(await rig.client.line('MEMORY USAGE k')).toBeGreaterThan(MEGABYTE.length);
+});
+
+test('a wide path asks the disk for all pages at once', async () => {
+  const { client, cluster } = await start();
+  await client.line(`JSON.SET k $ ${DOCUMENT}`);
+  const disk = new ColdRig(cluster);
+  disk.isCold = (key) => !disk.asked.has(key);
+  expect([await client.line('JSON.GET k $.items[?(@.id==500)].id'), disk.stalls]).toEqual(['[500]', 0]);
 });
 
 test('a path of a large document costs what it touches, also with an index', async () => {

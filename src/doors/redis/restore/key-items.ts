@@ -139,7 +139,13 @@ function* elementItems(
   salt: string,
 ): Generator<Item, { value: Buffer; first: string }> {
   const before = collectionIdOf(stored);
-  const id = createHash('sha256').update(before, 'latin1').update(salt).digest().latin1Slice(0, COLLECTION_ID_BYTES);
+  // Ids differ only within a slot.
+  const origin = slot === fromSlot ? '' : ` ${fromSlot}`;
+  const id = createHash('sha256')
+    .update(before, 'latin1')
+    .update(salt + origin)
+    .digest()
+    .latin1Slice(0, COLLECTION_ID_BYTES);
   const prefix = elementPrefix(fromSlot, before);
   let first = '';
   for (const [key, value] of entriesIn(state, prefix, afterPrefix(prefix))) {

@@ -1,5 +1,6 @@
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { startDoors } from '../door.test-support.ts';
+import { Keyspace } from '../keys/keyspace.ts';
 import { keyItems } from './key-items.ts';
 
 test.each([
@@ -18,4 +19,16 @@ test.each([
   doors[0]?.loader.load(cluster.storeOf(0).transaction(), items.slice(500), tablet, false);
   expect(await client.line('SCARD set')).toBe(size);
   expect(await client.line('SMEMBERS set')).toHaveLength(size);
+});
+
+test('values of different tablets that have the same id stay apart in one database', async () => {
+  const { cluster, doors, single, stop } = await startDoors(1, 1);
+  onTestFinished(stop);
+  const client = await single();
+  const ids = vi.spyOn(Keyspace.prototype, 'newCollectionId').mockReturnValue('0123456789');
+  await client.last('SETRANGE a 100000 a|SETRANGE b 100000 b');
+  ids.mockRestore();
+  const [tablet, state] = [cluster.tabletOf(0), cluster.storeOf(0).transaction()];
+  doors[0]?.loader.load(state, [...keyItems(state, tablet, '*', 'salt', [{ from: 0, to: 1 }])], tablet, false);
+  expect([await client.last('SELECT 1|GETRANGE a -1 -1'), await client.line('GETRANGE b -1 -1')]).toEqual(['a', 'b']);
 });
