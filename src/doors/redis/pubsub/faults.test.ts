@@ -111,7 +111,7 @@ test.each([
 });
 
 /** Three nodes, of which the listener's has not heard of the third, and gets no batch from the first. */
-async function missJoin(): Promise<{ heal(transit_ms: number): void }> {
+async function missJoin(): Promise<{ learn(): void; heal(transit_ms: number): void }> {
   await doors.stop();
   doors = await startDoors(3, 1, { deadline_ms: 30_000 });
   [publisher, listener] = [await doors.single(1), await doors.single(2)];
@@ -124,6 +124,7 @@ async function missJoin(): Promise<{ heal(transit_ms: number): void }> {
     node === 2 ? void setImmediate(() => onReply(null, false)) : call(node, service, request, onReply);
   await publisher.line('PUBLISH c earlier');
   return {
+    learn: () => view.mockRestore(),
     heal(transit_ms) {
       view.mockRestore();
       first.call = (node, service, request, onReply) => {
@@ -143,6 +144,21 @@ test('also when a third node has joined meanwhile', async () => {
   expect(await nextOrClosed()).toContain('later');
   heal(5_000);
   expect(await nextOrClosed()).toBe('closed');
+});
+
+test('but not a subscriber who has come after the join', async () => {
+  const { heal, learn } = await missJoin();
+  const local = await doors.single(2);
+  await local.line('PUBLISH c later');
+  learn();
+  listener = await doors.single(2);
+  await listener.line('SUBSCRIBE d');
+  await local.line('PUBLISH d guarded');
+  expect(await nextOrClosed()).toContain('guarded');
+  doors.clock.monotonicOffset_ms += 5_000;
+  await publisher.line('PUBLISH d kept');
+  heal(0);
+  expect(await nextOrClosed()).toContain('kept');
 });
 
 test('a message of a third node that is not known yet does not pass one that is kept', async () => {

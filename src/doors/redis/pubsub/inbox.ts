@@ -9,7 +9,7 @@ import type { Request } from '../protocol/request.ts';
 import { hasWitnesses, type Keeper } from './debts.ts';
 import type { HasGap } from './gap-guard.ts';
 import { FLUSHED, type MessageKind } from './kinds.ts';
-import type { Listeners } from './listeners.ts';
+import type { Heard, Listeners } from './listeners.ts';
 import { NewestTerms } from './newest-terms.ts';
 import { BATCH_SPAN_MS, CONFIRM_TIMEOUT_MS, type Envelope, IN_DOUBT } from './outbox.ts';
 import { PreparedInbox } from './prepared.ts';
@@ -34,8 +34,6 @@ export class Inbox {
   readonly #started_ms: number;
   readonly #lastBatches = new Map<NodeId, TakenBatch>();
   readonly #terms = new NewestTerms();
-  /** When this node last delivered a message with no majority to ask (gap-guard.ts). */
-  #unguarded_ms = Number.NEGATIVE_INFINITY;
 
   constructor(
     router: Router,
@@ -81,15 +79,18 @@ export class Inbox {
 
   /** What another node has published since then may be the later message. */
   #closeOvertaken(from: NodeId, kind: Exclude<MessageKind, 'tracking'>, channel: string, made_ms: number): void {
-    const since_ms = made_ms - this.#transit_ms(made_ms);
-    this.#listeners.close(kind, channel, ({ heard }) => heard.ofOthers_ms(from) >= since_ms);
+    this.#listeners.close(
+      kind,
+      channel,
+      ({ heard }) => heard.ofOthers_ms(from) >= made_ms - this.#transit_ms(made_ms, heard),
+    );
   }
 
   /** What to allow for the time on the way, which an age leaves out. It matters only for messages that no guard has checked. */
-  #transit_ms(made_ms: number): number {
+  #transit_ms(made_ms: number, heard: Heard): number {
     // Between two nodes, a batch that has taken longer comes again. Once a third has joined, it does not.
     if (!hasWitnesses(this.#router)) return CONFIRM_TIMEOUT_MS;
-    return made_ms - this.#unguarded_ms < TRANSIT_MS_MAX ? TRANSIT_MS_MAX : 0;
+    return made_ms - heard.unguarded_ms < TRANSIT_MS_MAX ? TRANSIT_MS_MAX : 0;
   }
 
   #deliverBatch(from: NodeId, request: Request, made_ms: number | undefined, hasGap: HasGap | undefined): void {
@@ -124,8 +125,7 @@ export class Inbox {
     if (made_ms !== undefined) this.#closeOvertaken(from, kind, channel, made_ms);
     const places = prepared === undefined ? undefined : this.prepared.add(prepared);
     const now_ms = this.#clock.monotonic_ms();
-    if (!hasWitnesses(this.#router)) this.#unguarded_ms = now_ms;
-    return this.#listeners.deliver(kind, channel, bytes, from, now_ms, isOwn, places);
+    return this.#listeners.deliver(kind, channel, bytes, from, now_ms, isOwn, hasWitnesses(this.#router), places);
   }
 }
 

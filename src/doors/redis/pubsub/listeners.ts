@@ -8,6 +8,8 @@ import type { Kind } from './kinds.ts';
 
 /** When a listener last got a message, and from which node. */
 export class Heard {
+  /** When it last got one while there was no majority to ask (gap-guard.ts). */
+  unguarded_ms = Number.NEGATIVE_INFINITY;
   #from: NodeId = 0;
   #at_ms = Number.NEGATIVE_INFINITY;
   #ofAnother_ms = Number.NEGATIVE_INFINITY;
@@ -98,6 +100,7 @@ export class Listeners {
     from: NodeId,
     now_ms: number,
     isOwn: boolean,
+    isGuarded: boolean,
     places?: Place[],
   ): number {
     const isForeignEvent = !isOwn && KEY_EVENT.test(channel);
@@ -109,6 +112,7 @@ export class Listeners {
         if (places === undefined) listener.push(frames.of(listener.resp3));
         else places.push(listener.prepare(frames.of(listener.resp3)));
         listener.heard.note(from, now_ms);
+        if (!isGuarded) listener.heard.unguarded_ms = now_ms;
       }
       count += listeners.size;
     }
