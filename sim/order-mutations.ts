@@ -22,7 +22,7 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     ' || executor.changesSince(mark, keySlot)',
     '',
   ),
-  mistake('marked-read-passes-a-claim', 'execution/operation.ts', ' || this.claims.isToBeWritten(slot)', ''),
+  mistake('marked-read-passes-a-claim', 'execution/executor.ts', ' || this.claims.isToBeWritten(slot)', ''),
   mistake(
     'unheard-message-is-checked-once',
     'order/message-step.ts',

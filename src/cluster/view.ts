@@ -210,7 +210,6 @@ export const Service = {
   redisScan: 17,
   redisBlocking: 21,
   redisClaims: 22,
-  redisScripts: 23,
   clock: 12,
   backup: 31,
 } as const;

@@ -30,8 +30,8 @@ import { Connection, type ConnectionContext } from './connection/connection.ts';
 import { ImmediateReads } from './connection/immediate-reads.ts';
 import { Evictor } from './eviction/evictor.ts';
 import { DATABASES_SECTION, DatabaseMap } from './execution/database-map.ts';
+import { Executor } from './execution/executor.ts';
 import { INDEX_JOB } from './execution/index-sweeps.ts';
-import { Executor } from './execution/operation.ts';
 import { RunServer } from './execution/run-server.ts';
 import { ScanShares } from './execution/scan-shares.ts';
 import { Topology } from './execution/topology.ts';
@@ -121,7 +121,6 @@ export class RedisDoor implements Door {
     const acl = new Acl<ClientConnection>(options.access, table, new AclLog(clock, configuration));
     const scripts = new Scripts({
       catalog: options.catalog,
-      router,
       table,
       logger,
       clock,
@@ -343,7 +342,6 @@ export class RedisDoor implements Door {
     this.#services.executor.blocking.stop();
     this.#background.stop();
     this.#evictor.stop();
-    this.#services.scripts.store.stop();
     this.#sentinel.stop();
     this.#idleCheck.stop();
     this.#unwatch();

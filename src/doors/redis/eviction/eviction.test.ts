@@ -1,14 +1,16 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { CommandOperation } from '../execution/operation.ts';
 import { encodeReplies } from '../execution/run-codec.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { ReplyWriter } from '../protocol/reply-writer.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
-import { EMPTY_BYTES } from './memory-meter.ts';
+import { EMPTY_BYTES, MemoryMeter } from './memory-meter.ts';
 import { Segment, Usage } from './segment.ts';
 
 const PATIENCE = { timeout: 25_000 };
@@ -135,6 +137,39 @@ test('writers make room themselves when the evictor stands still', async () => {
   await client.last('CONFIG SET maxmemory 100000 maxmemory-policy allkeys-lru|SELECT 3');
   expect(new Set(await repeat(1_000, `SET k# ${VALUE}`))).toEqual(new Set(['OK']));
   expect(Math.abs((await trueSize()) - 105_000)).toBeLessThan(10_000);
+});
+
+test('while others keep the cluster full, reads do not wait and a write waits only so long', async ({
+  onTestFinished,
+}) => {
+  await client.line('CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru');
+  expect(await client.last('ACL SETUSER some on nopass ~k* +@all|AUTH some any')).toBe('OK');
+  const pressure = vi.spyOn(MemoryMeter.prototype, 'pressure').mockReturnValue('wait');
+  const submit = vi.spyOn(CommandOperation.prototype, 'submit');
+  onTestFinished(() => {
+    for (const spy of [pressure, submit]) spy.mockRestore();
+  });
+  const attempts = (name: string): number =>
+    (submit.mock.contexts as CommandOperation[]).filter(
+      ({ command, isForwarded }) => command.fullName === name && !isForwarded,
+    ).length;
+  expect(await client.last('EVAL_RO return(7) 1 k|MULTI|GET k|EXEC')).toEqual([null]);
+  expect(['@asuser', '@exec'].map(attempts)).toEqual([1, 1]);
+  const written = client.last('MULTI|SET k v|EXEC');
+  await expect.poll(() => attempts('@exec'), PATIENCE).toBeGreaterThan(2);
+  doors.clock.monotonicOffset_ms += 2_000;
+  expect(await written).toEqual(['OK']);
+});
+
+test('a writer that makes room does not lose a candidate to a cold read', async ({ onTestFinished }) => {
+  doors.clock.standStill = true;
+  await client.last('CONFIG SET maxmemory 20000 maxmemory-policy allkeys-lru|SELECT 3');
+  await repeat(100, `SET cold# ${VALUE}`);
+  const disk = new ColdRig(doors.cluster);
+  onTestFinished(disk.hold((key) => key.includes('cold')));
+  await repeat(5, `SET new# ${VALUE}`);
+  expect(disk.waits).toBe(0);
+  expect(disk.stalls).toBeGreaterThan(0);
 });
 
 test('the size is exact after recounts that run beside writes and changes of leader', async () => {

@@ -19,20 +19,13 @@ export const EMPTY_BYTES = 1_024;
 /** Above this part of the limit, writers wait for the evictor. */
 const HARD_LIMIT = 1.1;
 /** After so long they evict for themselves: the evictor is cut off, or has minutes of work. */
-const WAIT_MS_MAX = 2_000;
+export const EVICTION_WAIT_MS_MAX = 2_000;
 /** Below this the evictor has caught up. Writers' own evictions end at the hard limit, and must not start another wait. */
 const CAUGHT_UP = 1.02;
 /** A segment below this part of an even share is not what fills the cluster, and may have no cold key. */
 const FAIR_SHARE_MIN = 0.25;
 /** Bounds the delay of one write. */
 const TRIES_MAX = 1_000;
-
-interface CommandTraits {
-  readonly fullName: string;
-  readonly needsMemory: boolean;
-  readonly isWrite: boolean;
-  readonly isScript: boolean;
-}
 
 export class MemoryMeter {
   readonly accesses: AccessTable;
@@ -117,14 +110,13 @@ export class MemoryMeter {
     }
     const now_ms = this.#clock.monotonic_ms();
     this.#overSince_ms ??= now_ms;
-    this.#hasWaitedInVain ||= now_ms - this.#overSince_ms >= WAIT_MS_MAX;
+    this.#hasWaitedInVain ||= now_ms - this.#overSince_ms >= EVICTION_WAIT_MS_MAX;
     return this.#hasWaitedInVain ? 'evict' : 'wait';
   }
 
-  /** Whether the command has to wait for the evictor, which alone knows where the coldest keys are. */
-  holdsBack({ needsMemory, isWrite, isScript, fullName }: CommandTraits): boolean {
-    const mayGrow = needsMemory || (isWrite && (isScript || fullName === '@exec'));
-    return mayGrow && this.pressure() === 'wait' && !this.isExhausted;
+  /** Whether commands that add data have to wait for the evictor, which alone knows where the coldest keys are. */
+  holdsBackWriters(): boolean {
+    return this.pressure() === 'wait' && !this.isExhausted;
   }
 
   evictableBytes(usage = this.#total): number {
@@ -212,6 +204,8 @@ export class MemoryMeter {
     let evicted = 0;
     for (let tried = 0; tried < TRIES_MAX; tried += 1) {
       if (segment.bytes <= segment.bytes_max || this.evictableBytes(segment) <= floor) break;
+      // A suspension would lose the candidate that has been taken from the pool.
+      keyspace.transaction.disk?.blocks();
       if (this.poolOf(segment).evictSampling(keyspace)) evicted += 1;
     }
     return evicted;

@@ -43,7 +43,7 @@ export interface ScriptRunner {
    * Asked before a script goes to its tablet. Undefined: it can go. Else it resolves when every node has been told of a new script, or when
    * this node has asked whether another one knows it.
    */
-  whenKnown(request: Request, isForwarded?: boolean): Promise<void> | undefined;
+  whenKnown(request: Request): Promise<void> | undefined;
   /** Begins to tell all nodes the text of an EVAL that is still queued. False for other requests, and for long texts. */
   shareEarly?(request: Request): boolean;
   /** EVAL: the script itself is the first argument. */

@@ -2,8 +2,8 @@
 import { Ending } from '../../common/leader-operation.ts';
 import type { ArrivedLane } from '../order/arrivals.ts';
 import type { CommandTable } from '../table/command-table.ts';
+import type { Executor } from './executor.ts';
 import { ImmediateRead } from './immediate-read.ts';
-import type { Executor } from './operation.ts';
 import type { DecodedRun, RunReply } from './run-codec.ts';
 
 /** With more, the run may need pieces (served-run.ts). */

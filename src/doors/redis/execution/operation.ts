@@ -4,7 +4,6 @@
  * told MOVED instead. One object per command and nothing else, no promise and no closure.
  */
 
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import {
   type DiskAccess,
@@ -16,32 +15,27 @@ import {
 import {
   completeWithoutResult,
   Ending,
-  type LeaderAccess,
   type LeaderOperation,
   RETRY_DELAY_MS,
   tryAgain,
 } from '../../common/leader-operation.ts';
+import { EVICTION_WAIT_MS_MAX } from '../eviction/memory-meter.ts';
 import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
-import { Claims, keyPartOf } from '../order/claims.ts';
-import type { OrderContext } from '../order/command-order.ts';
+import { keyPartOf } from '../order/claims.ts';
 import { HERE, type Lane } from '../order/lane.ts';
-import { QuietScripts } from '../order/quiet-scripts.ts';
 import { OVERTAKEN, type RunPlace, type Step, StepState, UNMARKED } from '../order/step.ts';
-import { WriteMarks } from '../order/write-marks.ts';
 import { ErrorText, unavailableText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { slotOf } from '../protocol/slot.ts';
 import type { Waiter } from '../protocol/turn-budget.ts';
-import type { Message } from '../pubsub/kinds.ts';
 import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import type { Command, CommandTable } from '../table/command-table.ts';
-import { type Evaluation, Evaluator, type EvaluatorParts } from './evaluator.ts';
-import { Forwarder } from './forward.ts';
+import type { Command } from '../table/command-table.ts';
+import { carriedCommands } from './carried-commands.ts';
+import { type Executor, otherSlotsOf } from './executor.ts';
 import { isRestartable, namedKeys } from './named-keys.ts';
-import { Redirects } from './redirects.ts';
 import { onlyRemoves } from './removals.ts';
 
 export const WhenElsewhere = {
@@ -105,6 +99,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   #refusal: string = ErrorText.tooLargeToWrite;
   /** Above 0 once it has waited for room. */
   #roomUntil_ms = 0;
+  /** Above 0 once it has waited for eviction. Other writers may take all the room that is made. */
+  #evictionUntil_ms = 0;
   /** Above -1: nothing was done, since the command belongs to this slot. */
   wantedSlot = -1;
   #slotChanges = 0;
@@ -241,22 +237,26 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   /** On the node of its client, and before it starts: a refusal by its leader could come behind a later command. */
   #waitsForEviction(): boolean {
-    return !this.isForwarded && this.#executor.meter?.holdsBack(this.command) === true;
+    const { meter, table, clock } = this.#executor;
+    if (this.isForwarded || !this.command.isWrite || !meter?.holdsBackWriters()) return false;
+    const now_ms = clock.monotonic_ms();
+    if (this.#evictionUntil_ms === 0 && carriedCommands(table, this.request).some(mayGrow))
+      this.#evictionUntil_ms = now_ms + EVICTION_WAIT_MS_MAX;
+    return now_ms < this.#evictionUntil_ms;
   }
 
   #submitScript(): void {
     const { scripts } = this.#executor;
-    const known = scripts.whenKnown(this.request, this.isForwarded);
+    const known = scripts.whenKnown(this.request);
     if (known === undefined) {
       this.#route();
       return;
     }
     this.#parkUntil(known);
-    // The new texts behind it travel with its own, up to a step that might ask for one of them by its hash.
-    let step: Step | undefined = this;
-    for (let left = STEPS_SHARED_EARLY; left > 0 && step instanceof CommandOperation; left -= 1) {
-      if (step.mayPublish || (step.isScript && !scripts.shareEarly?.(step.request))) return;
-      step = step.nextStep;
+    // The new texts behind it are stored with its own, up to a step that might ask for one of them by its hash.
+    for (const step of [this, ...((this.run ?? this.lane)?.upcoming(STEPS_SHARED_EARLY) ?? [])]) {
+      if (!(step instanceof CommandOperation) || step.mayPublish) return;
+      if (step.isScript && !scripts.shareEarly?.(step.request)) return;
     }
   }
 
@@ -527,84 +527,6 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 }
 
-/** Of a command that may be split: the slots of its keys beside `keySlot`, if there are any. */
-function otherSlotsOf({ command, request, keySlot }: Evaluation): number[] | undefined {
-  if (command.singleKeyIndex !== 0 || request.count <= 2 || command.spec.split === undefined || isDatabaseSlot(keySlot))
-    return undefined;
-  const slots: number[] = [];
-  for (let index = 1, end = command.splitKeysEnd(request); index < end; index += 1) {
-    const slot = slotOf(request.buffer, request.start(index), request.end(index));
-    if (slot !== keySlot) slots.push(slot);
-  }
-  return slots.length === 0 ? undefined : slots;
-}
-
-interface ExecutorParts extends EvaluatorParts {
-  readonly deadline_ms: number;
-  readonly scripts: EvaluatorParts['scripts'] & { readonly store: { text(sha: string): string | undefined } };
-  readonly forwardedReplyBytes_max: number;
-}
-
-/** What all operations of a door share: the evaluator, and the ways to it. */
-export class Executor extends Evaluator implements LeaderAccess, OrderContext {
-  readonly deadline_ms: number;
-  readonly forwarder = new Forwarder(this);
-  readonly redirects = new Redirects(this);
-  readonly forwardedReplyBytes_max: number;
-  readonly table: CommandTable;
-  readonly claims: Claims;
-  readonly marks: WriteMarks;
-  stepsUnderWay = 0;
-  readonly #quietScripts: QuietScripts;
-  #lastLaneId: number;
-
-  constructor(parts: ExecutorParts) {
-    super(parts);
-    this.table = parts.table;
-    this.deadline_ms = parts.deadline_ms;
-    this.forwardedReplyBytes_max = parts.forwardedReplyBytes_max;
-    // Leaders may remember the lanes of this node's last run.
-    this.#lastLaneId = parts.prng.below(2 ** 31);
-    this.claims = new Claims(parts.router, parts.clock, parts.topology, parts.prng.below(2 ** 31));
-    this.marks = new WriteMarks(this.#lastLaneId);
-    this.#quietScripts = new QuietScripts((sha) => parts.scripts.store.text(sha));
-  }
-
-  override run(operation: Evaluation, transaction: Transaction): readonly Message[] | undefined {
-    if (operation.command.isWrite) this.#noteWrite(operation);
-    return super.run(operation, transaction);
-  }
-
-  #noteWrite(operation: Evaluation): void {
-    const { marks } = this;
-    marks.noteWrite(operation.keySlot);
-    if (operation.command.singleKeyIndex !== 0) return;
-    for (const slot of otherSlotsOf(operation) ?? []) marks.noteWrite(slot);
-    if (operation.command.spec.lastSlotArgument !== undefined) marks.noteWriteOfAll();
-  }
-
-  /** The slot has been written since the mark, or is about to be by a window that others may have seen already. */
-  changesSince(mark: number, slot: number): boolean {
-    return this.marks.isWrittenSince(mark, slot) || this.claims.isToBeWritten(slot);
-  }
-
-  /** Whether writes publish events that somebody hears. */
-  get hasHeardEvents(): boolean {
-    const classes = this.configuration.eventClasses;
-    return classes !== '' && this.pubsub.mayHearEvents && /[^KEx]/.test(classes);
-  }
-
-  /** Of a script. A leader before cluster version 4 that has to ask for one lets the rest of the window pass it. */
-  isQuietAndKnown({ fullName }: Command, request: Request): boolean {
-    const isQuiet =
-      fullName === '@asuser'
-        ? this.#quietScripts.isQuiet(request.string(2).toLowerCase(), request.tail(2))
-        : this.#quietScripts.isQuiet(fullName, request);
-    return isQuiet && this.hasVersion(ClusterVersion.v0_4) && this.scripts.whenKnown(request) === undefined;
-  }
-
-  nextLaneId(): number {
-    this.#lastLaneId = (this.#lastLaneId % 0xffff_ffff) + 1;
-    return this.#lastLaneId;
-  }
+function mayGrow({ needsMemory, isWrite, isScript }: Command): boolean {
+  return needsMemory || (isWrite && isScript);
 }

@@ -36,3 +36,26 @@ test('a read does not overtake a write that was redirected', async () => {
   doors.clock.monotonicOffset_ms += 1_000;
   expect(await client.line('GET k0')).toBe('k0');
 });
+
+test('each redirected slot is forgotten in its own time', async () => {
+  const leaderOf = (key: string): number => doors.cluster.tabletOf(slotOfString(key)).leader;
+  const [first, second] = KEYS.filter((key) => leaderOf(key) !== 1);
+  const client = await doors.clustered(1);
+  for (const key of [first, second]) {
+    await client.line(`SET ${key} new`);
+    doors.clock.monotonicOffset_ms += 500;
+  }
+  expect(await client.line(`GET ${first}`)).toBe(first);
+});
+
+test.each([
+  ['EVAL_RO return(7) 1 k0', 7],
+  ['MULTI|GET k0|EVAL_RO return(7) 1 k0|EXEC', ['k0', 7]],
+  ['EVAL return(7) 1 k0', expect.stringMatching(/^-MOVED/)],
+  ['MULTI|GET k0|SET k0 new', expect.stringMatching(/^-MOVED/)],
+  ['SET k0 new|MULTI|GET k0|EXEC', expect.stringMatching(/^-MOVED/)],
+])('a replica forwards only the reads of a restricted user: %s', async (lines, reply) => {
+  const client = await doors.clustered((doors.cluster.tabletOf(slotOfString('k0')).leader % 3) + 1);
+  expect(await client.last('ACL SETUSER some on nopass ~k* +@all|AUTH some any')).toBe('OK');
+  expect(await client.last(lines)).toEqual(reply);
+});

@@ -7,38 +7,47 @@
  */
 import { isDatabaseSlot } from '../keys/databases.ts';
 import type { Lane } from '../order/lane.ts';
+import type { CommandTable } from '../table/command-table.ts';
+import { carriedCommands } from './carried-commands.ts';
 import type { Evaluation, Evaluator } from './evaluator.ts';
 
 /** A client has followed a MOVED by then. */
 const FOLLOWED_MS = 1_000;
 
-type RedirectContext = Pick<Evaluator, 'clock' | 'configuration' | 'topology'>;
+type RedirectContext = Pick<Evaluator, 'clock' | 'configuration' | 'topology'> & { readonly table: CommandTable };
 
 export class Redirects {
   readonly #context: RedirectContext;
-  /** By connection: the slots whose writes it was told to send elsewhere. A forwarded read would overtake those. */
-  readonly #moved = new WeakMap<object, { readonly slots: Set<number>; readonly until_ms: number }>();
+  /** By connection: the slots whose writes it was told to send elsewhere, and when, oldest first. A forwarded read would overtake those. */
+  readonly #moved = new WeakMap<object, Map<number, number>>();
 
   constructor(context: RedirectContext) {
     this.#context = context;
   }
 
   /** True for MOVED. To be called in the order of the connection's commands. */
-  decide({ command, keySlot, owner, lane }: Evaluation & { readonly lane: Lane | undefined }): boolean {
+  decide({ request, keySlot, owner, lane }: Evaluation & { readonly lane: Lane | undefined }): boolean {
     // Clients meet the slot of a database after SWAPDB, and know hash slots only.
     if (isDatabaseSlot(keySlot)) return false;
-    const { clock, configuration, topology } = this.#context;
+    const { clock, configuration, table } = this.#context;
     if (!configuration.announceReplicas || owner.requester === undefined) return true;
     const now_ms = clock.monotonic_ms();
-    const moved = this.#moved.get(owner.requester);
-    const slots = moved !== undefined && now_ms < moved.until_ms ? moved.slots : undefined;
+    const moved = this.#moved.get(owner.requester) ?? new Map<number, number>();
+    this.#moved.set(owner.requester, moved);
+    for (const [slot, moved_ms] of moved) {
+      if (now_ms - moved_ms < FOLLOWED_MS) break;
+      moved.delete(slot);
+    }
     // Blocking reads and the steps before EXEC have no lane.
-    if (command.isReadOnly && lane !== undefined)
-      return slots?.has(keySlot) || !topology.tabletOf(keySlot)?.replicas.includes(topology.view().self);
-    this.#moved.set(owner.requester, {
-      slots: (slots ?? new Set<number>()).add(keySlot),
-      until_ms: now_ms + FOLLOWED_MS,
-    });
+    if (lane !== undefined && carriedCommands(table, request).every(({ isReadOnly }) => isReadOnly))
+      return moved.has(keySlot) || !this.isAnnouncedReplica(keySlot);
+    moved.delete(keySlot);
+    moved.set(keySlot, now_ms);
     return true;
+  }
+
+  isAnnouncedReplica(slot: number): boolean {
+    const { configuration, topology } = this.#context;
+    return configuration.announceReplicas && topology.tabletOf(slot)?.replicas.includes(topology.view().self) === true;
   }
 }

@@ -11,8 +11,9 @@ import { Ending, encodeAnswer } from '../../common/leader-operation.ts';
 import { Arrivals } from '../order/arrivals.ts';
 import { Constant, replyBytes } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
+import type { Executor } from './executor.ts';
 import { MarkedReads } from './marked-reads.ts';
-import { type CommandOperation, type Executor, OTHER_SLOT, REFUSED } from './operation.ts';
+import { type CommandOperation, OTHER_SLOT, REFUSED } from './operation.ts';
 import { decodeRequest } from './request-codec.ts';
 import {
   type DecodedRun,

@@ -7,7 +7,8 @@ import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
 import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
 import type { CommandTable } from '../table/command-table.ts';
-import { CommandOperation, type Executor, type OperationRun, WhenElsewhere } from './operation.ts';
+import type { Executor } from './executor.ts';
+import { CommandOperation, type OperationRun, WhenElsewhere } from './operation.ts';
 import type { DecodedRun, RunName, RunReply } from './run-codec.ts';
 
 /** Replies beyond this are handed over in pieces. */

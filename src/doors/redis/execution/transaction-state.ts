@@ -215,7 +215,10 @@ export class TransactionState {
     const { kind, door, physicalDatabase } = this.#connection;
     // Commands of a database that is on one tablet are forwarded, whatever the slots of their keys.
     if (kind !== 'cluster' || physicalDatabase !== 0 || !command.hasKeys || isFree({ command, request })) return false;
-    const leader = door.topology.tabletOf(commonSlot(command, request, 0))?.leader ?? 0;
+    const slot = commonSlot(command, request, 0);
+    // A transaction that only reads may be forwarded, which EXEC decides.
+    if (command.isReadOnly && door.executor.redirects.isAnnouncedReplica(slot)) return false;
+    const leader = door.topology.tabletOf(slot)?.leader ?? 0;
     return leader !== 0 && leader !== door.topology.view().self;
   }
 

@@ -2,16 +2,11 @@
  * The scripts that clients have sent, by their hashes: records of the catalog, so that every node knows them and no failover forgets one. They are
  * bounded in number and size: the oldest that came with EVAL gives way to a new one.
  *
- * A short text of EVAL does not wait for the catalog. It is sent to the memory of all nodes (script-broadcast.ts), and stored behind
- * that, together with the others of its second.
- *
  * Records: `index`, and `s:` with the hash: the text, one char for each byte.
  */
 
-import type { Clock, Timer } from '../../../base/clock.ts';
+import type { Clock } from '../../../base/clock.ts';
 import { type Catalog, type CatalogRecords, CatalogRefusal, UNFENCED } from '../../../cluster/catalog/catalog.ts';
-import type { Router } from '../../../cluster/view.ts';
-import { ScriptBroadcast, type SentScript } from './script-broadcast.ts';
 
 export const SCRIPT_SECTION = 'redis-scripts';
 export const SCRIPTS_MAX = 2_000;
@@ -22,11 +17,6 @@ export const SENT_PER_MINUTE_MAX = 500;
 /** Scripts beyond that, on this node. */
 const LOCAL_MAX = 500;
 const MINUTE_MS = 60_000;
-/** Bounds what waits in memory for the catalog, and the change that stores it. */
-export const SHORT_TEXT_BYTES_MAX = 16_384;
-const STORE_INTERVAL_MS = 1_000;
-/** After so long a node stores what another has sent it, since that one may have died. */
-const TAKE_OVER_MS = 3_000;
 
 interface Entry {
   readonly sha: string;
@@ -44,8 +34,6 @@ interface NewScript {
   readonly sha: string;
   readonly text: string;
   readonly isLoaded: boolean;
-  /** As in `SentScript`, for a text that no client waits for. */
-  readonly flushes?: number;
 }
 
 type StoreRequest = { readonly type: 'add'; readonly scripts: readonly NewScript[] } | { readonly type: 'flush' };
@@ -62,8 +50,7 @@ function changeScripts(request: unknown, records: CatalogRecords): null {
     return null;
   }
   const entries = new Map(index.entries.map((entry) => [entry.sha, entry]));
-  for (const { sha, text, isLoaded, flushes = index.flushes } of asked.scripts) {
-    if (flushes !== index.flushes) continue;
+  for (const { sha, text, isLoaded } of asked.scripts) {
     const known = entries.get(sha);
     if (known === undefined) records.put(`s:${sha}`, text);
     else if (known.isLoaded || !isLoaded) continue;
@@ -102,15 +89,8 @@ export class ScriptStore {
   readonly #clock: Clock;
   /** Those that this node has run, and the catalog has not (yet). */
   #local = new Map<string, string>();
-  readonly #broadcast: ScriptBroadcast;
-  /** Those that were broadcast, until they are stored. `isEverywhere`: this node has heard that all have it. */
-  readonly #unstored = new Map<string, { readonly script: SentScript; readonly isEverywhere: boolean }>();
-  /** Those that are on their way to all nodes. */
-  readonly #sharing = new Map<string, Promise<void>>();
-  /** Set from when a store is planned until it has ended. */
-  #storeTimer: Timer | undefined;
-  #stored_ms = Number.NEGATIVE_INFINITY;
-  #isStopped = false;
+  /** The texts of EVAL that are on their way to the catalog. */
+  readonly #storing = new Map<string, Promise<void>>();
   #flushes = 0;
   /** The change that has not left yet. */
   #next: { readonly scripts: NewScript[]; readonly done: Promise<unknown> } | undefined;
@@ -120,24 +100,19 @@ export class ScriptStore {
   #sentInMinute = 0;
 
   /** `changed`: some script may be gone. */
-  constructor(catalog: Catalog, router: Router, clock: Clock, changed: () => void) {
+  constructor(catalog: Catalog, clock: Clock, changed: () => void) {
     this.#catalog = catalog;
     this.#clock = clock;
-    this.#broadcast = new ScriptBroadcast(router, clock, (script) => this.#keep(script, false));
     catalog.serve(SCRIPT_SECTION, changeScripts);
     catalog.watch(SCRIPT_SECTION, () => {
       const { flushes } = this.#index();
-      if (flushes !== this.#flushes) this.#local.clear();
+      if (flushes !== this.#flushes) {
+        this.#local.clear();
+        this.#storing.clear();
+      }
       this.#flushes = flushes;
-      for (const [sha, { script }] of this.#unstored)
-        if (script.flushes !== flushes || this.#isStored(sha)) this.#unstored.delete(sha);
       changed();
     });
-  }
-
-  stop(): void {
-    this.#isStopped = true;
-    this.#storeTimer?.cancel();
   }
 
   #index(): Index {
@@ -147,7 +122,7 @@ export class ScriptStore {
   /** Its text, one char for each byte; undefined when nobody has sent it. */
   text(sha: string): string | undefined {
     const record = this.#catalog.section(SCRIPT_SECTION).records.get(`s:${sha}`);
-    return (record as string | undefined) ?? this.#unstored.get(sha)?.script.text ?? this.#local.get(sha);
+    return (record as string | undefined) ?? this.#local.get(sha);
   }
 
   /** This node runs it: EVALSHA finds it here from now on. */
@@ -160,69 +135,33 @@ export class ScriptStore {
   }
 
   isShared(sha: string): boolean {
-    return this.#isStored(sha) || this.#unstored.get(sha)?.isEverywhere === true;
-  }
-
-  #isStored(sha: string): boolean {
     return this.#catalog.section(SCRIPT_SECTION).records.has(`s:${sha}`);
   }
 
   /** EVAL has brought a new one. Undefined when there is nothing to wait for; else it resolves when all nodes know it, or cannot be told. */
   tellAll(sha: string, text: string): Promise<void> | undefined {
     if (text.length > SCRIPT_BYTES_MAX) return undefined;
-    if (this.#sharing.has(sha)) return this.#sharing.get(sha);
+    if (this.#storing.has(sha)) return this.#storing.get(sha);
     const minute = Math.floor(this.#clock.monotonic_ms() / MINUTE_MS);
     if (minute !== this.#minute) this.#sentInMinute = 0;
     this.#minute = minute;
+    if (this.#sentInMinute >= SENT_PER_MINUTE_MAX) return undefined;
     this.#sentInMinute += 1;
-    if (this.#sentInMinute > SENT_PER_MINUTE_MAX) return undefined;
-    const shared = this.#share(sha, text).finally(() => this.#sharing.delete(sha));
-    this.#sharing.set(sha, shared);
-    return shared;
+    const stored = this.load(sha, text, false)
+      .catch(() => {
+        // It is a script of this node until its next EVAL tries again.
+        if (minute === this.#minute) this.#sentInMinute -= 1;
+      })
+      .finally(() => this.#storing.delete(sha));
+    this.#storing.set(sha, stored);
+    return stored;
   }
 
-  async #share(sha: string, text: string): Promise<void> {
-    const script = { sha, text, flushes: this.#index().flushes };
-    if (text.length <= SHORT_TEXT_BYTES_MAX && (await this.#broadcast.send(script)) && this.#keep(script, true)) return;
-    // Without the catalog it is a script of this node.
-    await this.#add({ sha, text, isLoaded: false }).catch(() => undefined);
-  }
-
-  /** False when it has met a SCRIPT FLUSH. */
-  #keep(script: SentScript, isEverywhere: boolean): boolean {
-    if (script.flushes !== this.#index().flushes) return false;
-    if (this.isShared(script.sha)) return true;
-    this.#unstored.set(script.sha, { script, isEverywhere });
-    this.#planStore(isEverywhere ? this.#stored_ms + STORE_INTERVAL_MS - this.#clock.monotonic_ms() : TAKE_OVER_MS);
-    return true;
-  }
-
-  #planStore(delay_ms: number): void {
-    if (!this.#isStopped) this.#storeTimer ??= this.#clock.after(Math.max(0, delay_ms), () => void this.#store());
-  }
-
-  async #store(): Promise<void> {
-    const due = [...this.#unstored];
-    await Promise.allSettled(due.map(([, { script }]) => this.#add({ ...script, isLoaded: false })));
-    // What the catalog has not taken is shared again by its next EVAL.
-    for (const [sha, kept] of due) {
-      if (this.#unstored.get(sha) !== kept) continue;
-      this.#unstored.delete(sha);
-      this.remember(sha, kept.script.text);
+  /** Resolves when all nodes know it. What comes while a change is under way goes together into the next one. */
+  load(sha: string, text: string, isLoaded = true): Promise<void> {
+    if (text.length > SCRIPT_BYTES_MAX) {
+      return Promise.reject(new CatalogRefusal(`a script has at most ${SCRIPT_BYTES_MAX} bytes`));
     }
-    this.#stored_ms = this.#clock.monotonic_ms();
-    this.#storeTimer = undefined;
-    if (this.#unstored.size > 0) this.#planStore(STORE_INTERVAL_MS);
-  }
-
-  /** SCRIPT LOAD. Resolves when all nodes know it. */
-  async load(sha: string, text: string): Promise<void> {
-    if (text.length > SCRIPT_BYTES_MAX) throw new CatalogRefusal(`a script has at most ${SCRIPT_BYTES_MAX} bytes`);
-    await this.#add({ sha, text, isLoaded: true });
-  }
-
-  /** What comes while a change is under way goes together into the next one. */
-  #add(script: NewScript): Promise<void> {
     let batch = this.#next;
     if (batch === undefined) {
       const scripts: NewScript[] = [];
@@ -235,7 +174,7 @@ export class ScriptStore {
       this.#next = batch;
       this.#last = done.catch(() => undefined);
     }
-    batch.scripts.push(script);
+    batch.scripts.push({ sha, text, isLoaded });
     return batch.done as Promise<void>;
   }
 

@@ -2,7 +2,6 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
-import type { Router } from '../../../cluster/view.ts';
 import type { Permissions } from '../acl/permissions.ts';
 import type { CommandContext, ScriptRunner } from '../execution/context.ts';
 import { ErrorText, ReplyError, replyError } from '../protocol/errors.ts';
@@ -11,7 +10,7 @@ import { type EngineContext, ScriptEngine } from './engine.ts';
 import { FunctionStore, type LibraryRecord } from './function-store.ts';
 import { type LoadedFunction, readLibraryHead } from './library-loader.ts';
 import { sha1Hex } from './redis-library.ts';
-import { ScriptStore, SHORT_TEXT_BYTES_MAX } from './script-store.ts';
+import { ScriptStore } from './script-store.ts';
 import { scriptFlags } from './shebang.ts';
 
 interface Compiled {
@@ -22,12 +21,13 @@ interface Compiled {
 
 export interface ScriptsContext extends EngineContext {
   readonly catalog: Catalog;
-  readonly router: Router;
   /** Null: everything. */
   readonly permissionsOf: (user: string) => Permissions | null | undefined;
 }
 
 const SHA_LENGTH = 40;
+/** Bounds the change that stores the texts of a pipeline. */
+const SHORT_TEXT_BYTES_MAX = 16_384;
 /** Compiled texts: beyond that all are compiled anew. */
 const COMPILED_MAX = threshold('redis.compiledScripts', 5_000, 32);
 const WRITES_IN_READ_ONLY = 'ERR Can not execute a script with write flag using *_ro command.';
@@ -45,7 +45,7 @@ export class Scripts implements ScriptRunner {
   constructor(host: ScriptsContext) {
     this.#host = host;
     this.functions = new FunctionStore(host.catalog);
-    this.store = new ScriptStore(host.catalog, host.router, host.clock, () => this.#dropForgotten());
+    this.store = new ScriptStore(host.catalog, host.clock, () => this.#dropForgotten());
   }
 
   #dropForgotten(): void {
@@ -190,12 +190,12 @@ export class Scripts implements ScriptRunner {
 
   /**
    * Before a script is run. Undefined when it is known to all; else it resolves when all nodes have been told of a
-   * new one, or this node has asked whether another one knows it. `isForwarded`: the client's node has told them.
+   * new one, or this node has asked whether another one knows it.
    */
-  whenKnown(given: Request, isForwarded = false): Promise<void> | undefined {
+  whenKnown(given: Request): Promise<void> | undefined {
     const request = withoutUser(given);
     if (request.string(0).toLowerCase().startsWith('fcall')) return undefined;
-    if (hasText(request)) return isForwarded ? undefined : this.#share(request.bytes(1));
+    if (hasText(request)) return this.#share(request.bytes(1));
     const sha = request.string(1).toLowerCase();
     if (this.#compiled.has(sha) || sha.length !== SHA_LENGTH) return undefined;
     return this.store.text(sha) === undefined ? this.store.catchUp() : undefined;

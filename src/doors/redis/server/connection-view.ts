@@ -7,7 +7,7 @@ import type { Lease } from '../../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../../cluster/view.ts';
 import type { Acl } from '../acl/acl.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
-import type { Executor } from '../execution/operation.ts';
+import type { Executor } from '../execution/executor.ts';
 import type { ScanShares } from '../execution/scan-shares.ts';
 import type { Topology } from '../execution/topology.ts';
 import type { TrackedClient, Tracking } from '../notifications/tracking.ts';
