@@ -78,7 +78,7 @@ test('a wide path asks the disk for all pages at once', async () => {
   const { client, cluster } = await start();
   await client.line(`JSON.SET k $ ${DOCUMENT}`);
   const disk = new ColdRig(cluster);
-  disk.isCold = (key) => !disk.asked.has(key);
+  disk.isCold = (key) => key[ELEMENT_PREFIX_BYTES] === 'p' && !disk.asked.has(key);
   expect([await client.line('JSON.GET k $.items[?(@.id==500)].id'), disk.stalls]).toEqual(['[500]', 0]);
 });
 
