@@ -44,6 +44,7 @@ import type { LeaderTable } from './routing/leader-table.ts';
 import { Routing } from './routing/routing.ts';
 import type { SlotRouter } from './routing/slot-router.ts';
 import { Peers } from './transport/peers.ts';
+import type { ReplyBacklog } from './transport/reply-backlog.ts';
 import type { Rpc } from './transport/rpc.ts';
 import type { TunnelHandler, TunnelRoute, Tunnels } from './transport/tunnel.ts';
 import { Channel } from './transport/types.ts';
@@ -449,8 +450,8 @@ export class Cluster implements Router, Tunnels {
     this.#peers.calls.call(node, service, request, onReply);
   }
 
-  hasReplyBacklog(node: NodeId): boolean {
-    return this.#peers.calls.hasReplyBacklog(node);
+  replyBacklog(node: NodeId): ReplyBacklog | undefined {
+    return this.#peers.calls.replyBacklog(node);
   }
 
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void {

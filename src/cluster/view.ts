@@ -6,6 +6,7 @@
 import type { NodePorts } from '../base/ports.ts';
 import type { Scheduler } from '../base/scheduler.ts';
 import type { TabletOperation, TabletRead } from '../tablet/operation.ts';
+import type { ReplyBacklog } from './transport/reply-backlog.ts';
 
 /** Positive integer, given out once by the metadata group, never used again. */
 export type NodeId = number;
@@ -184,8 +185,8 @@ export interface Router {
     request: Uint8Array,
     onReply: (reply: Buffer | null, sent: boolean) => void,
   ): void;
-  /** While this is true, a read for `node` should wait: its reply would only take memory behind others. */
-  hasReplyBacklog?(node: NodeId): boolean;
+  /** Where a read for `node` has to wait, since its reply would only take memory behind others. Undefined when it need not. */
+  replyBacklog?(node: NodeId): ReplyBacklog | undefined;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
   /** The present connection with a node. When it closes, all calls over it have ended for their callers. */

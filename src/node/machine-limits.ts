@@ -40,7 +40,8 @@ export function fittedToMemory(
   memory_bytes: number,
   given: ReadonlySet<OptionName>,
 ): NodeOptions {
-  if (memory_bytes >= AMPLE_MEMORY_BYTES) return options;
+  const requestWindow_bytes_min = given.has('max-inflight-bytes') ? options.inflight_bytes_max : 0;
+  if (memory_bytes >= AMPLE_MEMORY_BYTES) return { ...options, requestWindow_bytes_min };
   const share = (parts: number): number => Math.ceil(memory_bytes / parts / MIB) * MIB;
   const fitted = (name: OptionName, bytes: number, parts: number): number =>
     given.has(name) ? bytes : Math.min(bytes, share(parts));
@@ -51,7 +52,7 @@ export function fittedToMemory(
     unflushed_bytes_max: share(32),
   };
   options.logger.info({ memory_bytes, ...sizes }, 'default limits are lowered to fit the memory');
-  return { ...options, ...sizes };
+  return { ...options, ...sizes, requestWindow_bytes_min };
 }
 
 /** Connections of clients that the limit of open files has room for. Node.js has raised the soft limit to the hard one. */

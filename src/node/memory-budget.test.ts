@@ -1,17 +1,24 @@
 import { setImmediate as turn } from 'node:timers/promises';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { silentLogger } from '../base/log.ts';
+import { ColdRig } from '../cluster/routing/cold-rig.test-support.ts';
 import type { RouterRig } from '../cluster/routing/router-rig.test-support.ts';
+import { FrameBuffer } from '../cluster/transport/frame-buffer.ts';
+import { ReplyBacklog } from '../cluster/transport/reply-backlog.ts';
 import { ManualClock } from '../cluster/transport/world.test-support.ts';
-import { ClientMemory } from '../doors/common/client-memory.ts';
+import { ClientMemory, type ClientMemoryOptions } from '../doors/common/client-memory.ts';
+import { WindowShare } from '../doors/common/request-window.ts';
 import { startDoor } from '../doors/cql/conformance/test-door.test-support.ts';
 import { startDoors } from '../doors/redis/door.test-support.ts';
+import { fittedToMemory } from './machine-limits.ts';
 import { MemoryBudget } from './memory-budget.ts';
+import { completeNodeOptions } from './options.ts';
 
 const MIB = 1_024 * 1_024;
 const PATIENCE = { timeout: 20_000 };
 
-test('as memory runs out, a node collects garbage, is short, and closes large clients only', async () => {
+/** `at` tells the collections so far, whether memory is short, and how many clients were closed. */
+function nodeWithClients(options: ClientMemoryOptions = {}) {
   const clock = new ManualClock();
   let used_mib = 0;
   let collections = 0;
@@ -20,29 +27,95 @@ test('as memory runs out, a node collects garbage, is short, and closes large cl
     used_bytes: () => used_mib * MIB,
     collect: () => collections++,
   });
-  const memory = new ClientMemory(clock, 128 * MIB, silentLogger, budget);
+  const memory = new ClientMemory(clock, 128 * MIB, silentLogger, budget, options);
   const reasons: string[] = [];
-  const clients = [1_000, 2 * MIB].map((bufferedBytes) => ({
-    bufferedBytes,
+  const clients = [1_000, 4 * MIB, 4 * MIB].map((freeableBytes) => ({
+    freeableBytes,
+    bufferedBytes: 30 * MIB,
     evict: (reason: string) => reasons.push(reason),
   }));
   memory.watch(() => clients);
   budget.start();
-  const at = async (mib: number) => {
+  const at = async (mib: number, after_ms = 500) => {
     used_mib = mib;
-    clock.advance(500);
+    clock.advance(after_ms);
     const looked = [collections, budget.isShort];
     memory.noteTraffic(8 * MIB);
     await turn();
     return [...looked, reasons.length];
   };
+  return { at, reasons, memory };
+}
+
+test('as memory runs out, a node collects garbage, is short, and closes clients if that did not help', async () => {
+  const { at, reasons } = nodeWithClients();
   expect(await at(300)).toEqual([0, false, 0]);
   expect(await at(330)).toEqual([1, false, 0]);
   expect(await at(340)).toEqual([1, false, 0]);
   expect(await at(400)).toEqual([2, true, 0]);
-  expect(await at(470)).toEqual([3, true, 1]);
-  expect(await at(300)).toEqual([3, false, 1]);
+  expect(await at(450, 100)).toEqual([3, true, 0]);
+  expect(await at(440)).toEqual([3, true, 0]);
+  expect(await at(450)).toEqual([4, true, 1]);
+  expect(await at(450, 100)).toEqual([5, true, 1]);
+  expect(await at(300)).toEqual([5, false, 1]);
   expect(reasons[0]).toContain('the memory of the node is used up');
+});
+
+test('nobody is closed if that frees too little, or below a limit that was set', async () => {
+  expect(await nodeWithClients().at(470, 1_000)).toEqual([1, true, 0]);
+  expect(await nodeWithClients({ isLimitGiven: true }).at(450, 1_000)).toEqual([1, true, 0]);
+});
+
+test('the window has room for a limit of bytes in flight that was set', () => {
+  const embedded = completeNodeOptions({ dataFolder: 'unused', inflight_bytes_max: 64 * MIB });
+  const started = (...given: 'max-inflight-bytes'[]) =>
+    completeNodeOptions(fittedToMemory(embedded, 512 * MIB, new Set(given)));
+  const fits = [embedded, started('max-inflight-bytes'), started()].map((options) => {
+    const { window } = nodeWithClients({ window_bytes_min: options.requestWindow_bytes_min }).memory;
+    return window.mayRead(new WindowShare(() => undefined), 60 * MIB, 0, MIB);
+  });
+  expect(fits).toEqual([true, true, false]);
+});
+
+function fillBacklog(rig: RouterRig) {
+  const [clock, output] = [new ManualClock(), new FrameBuffer()];
+  rig.replyBacklog = new ReplyBacklog(clock);
+  rig.replyBacklog.add(output, 8 * MIB);
+  return { clock, output };
+}
+
+test('a paused command and a queued transaction count in the window', async () => {
+  const memory = new ClientMemory(new ManualClock(), 128 * MIB);
+  const doors = await startDoors(1, 1, { memory });
+  onTestFinished(doors.stop);
+  const [client, operator] = [await doors.single(), await doors.single()];
+  const [connection] = doors.doors[0]?.clients.all() ?? [];
+  await client.call('MULTI');
+  await client.call('SET', 'k', 'v'.repeat(MIB));
+  expect.soft(memory.window.used_bytes).toBeGreaterThan(MIB);
+  expect.soft(connection).toHaveProperty('freeableBytes', 0);
+  await client.call('EXEC');
+  await operator.call('CLIENT', 'PAUSE', 100_000, 'WRITE');
+  const write = client.call('SET', 'k', 'v'.repeat(MIB));
+  await expect.poll(() => Reflect.get(connection ?? {}, 'freeableBytes'), PATIENCE).toBeGreaterThan(MIB);
+  expect(memory.window.used_bytes).toBeGreaterThan(MIB);
+  await operator.call('CLIENT', 'UNPAUSE');
+  await write;
+  expect(memory.window.used_bytes).toBe(0);
+});
+
+test('reads under a claim do not wait for earlier replies', async () => {
+  const doors = await startDoors(2, 12);
+  onTestFinished(doors.stop);
+  const client = await doors.single();
+  const lines = Array.from({ length: 40 }, (_, key) => (key < 20 ? `GET k${key}\r\n` : `SET k${key} v\r\n`));
+  const pipeline = () => {
+    client.write(lines.join(''));
+    return Promise.all(lines.map(() => client.next()));
+  };
+  const replies = await pipeline();
+  fillBacklog(doors.cluster);
+  expect(await pipeline()).toEqual(replies);
 });
 
 interface Client {
@@ -82,12 +155,15 @@ const cql: Start = async (memory) => {
 describe.each(Object.entries({ redis, cql }))('at the %s door', (_, start) => {
   test('more large writes than the buffers hold wait, and are all served', async () => {
     const memory = new ClientMemory(new ManualClock(), 2 * MIB);
+    const watch = vi.spyOn(memory, 'watch');
     const { rig, connect } = await start(memory);
     const clients = await Promise.all(Array.from({ length: 10 }, (_, key) => connect(key)));
     const value = 'v'.repeat(300_000);
     rig.setLeader(1, 0);
     const writes = Promise.all(clients.map((client) => client.write(value)));
-    await expect.poll(() => memory.window.waitingCount, PATIENCE).toBe(clients.length);
+    const connections = watch.mock.calls.flatMap(([all]) => [...all()]);
+    const inFlight = () => connections.filter((each) => each.bufferedBytes > value.length && each.freeableBytes === 0);
+    await expect.poll(() => [inFlight().length, memory.window.waitingCount], PATIENCE).toEqual([1, clients.length - 1]);
     rig.setLeader(1, 2);
     await writes;
     for (const client of clients) expect(String(await client.read()).includes(value)).toBe(true);
@@ -100,12 +176,28 @@ describe.each(Object.entries({ redis, cql }))('at the %s door', (_, start) => {
     rig.setLeader(1, 2);
     const [reader, writer] = [await connect(1), await connect(1)];
     await writer.write('early');
-    rig.hasReplyBacklog = true;
-    const { calls } = rig;
+    const { clock, output } = fillBacklog(rig);
     const read = reader.read();
-    await expect.poll(() => rig.calls, PATIENCE).toBeGreaterThan(calls);
+    await expect.poll(() => clock.planned, PATIENCE).toBe(1);
     await writer.write('late');
-    rig.hasReplyBacklog = false;
+    output.reset(0);
+    clock.advance(0);
     expect(String(await read)).toContain('late');
+  });
+
+  test('one that comes back from the disk waits too, up to its deadline', async () => {
+    const { rig, connect } = await start(new ClientMemory(new ManualClock()));
+    rig.setLeader(1, 2);
+    const client = await connect(1);
+    await client.write('cold');
+    const disk = new ColdRig(rig);
+    const release = disk.hold(() => true);
+    const read = client.read();
+    await expect.poll(() => disk.waits, PATIENCE).toBeGreaterThan(0);
+    const { clock } = fillBacklog(rig);
+    release();
+    await expect.poll(() => clock.planned, PATIENCE).toBe(1);
+    clock.advance(5_000);
+    expect(String(await read)).toContain('cold');
   });
 });

@@ -4,7 +4,7 @@
  *
  *   from COLLECTING_PART   garbage is collected, and free memory goes back to the system
  *   from SHORT_PART        large requests wait longer (doors/common/request-window.ts)
- *   from EXHAUSTED_PART    the clients that buffer the most are closed (doors/common/client-memory.ts)
+ *   from EXHAUSTED_PART    if a collection does not help, the clients that buffer the most are closed (doors/common/client-memory.ts)
  */
 import type { Clock, Timer } from '../base/clock.ts';
 import type { MemoryPressure } from '../doors/common/client-memory.ts';
@@ -17,6 +17,8 @@ const EXHAUSTED_PART = 7 / 8;
 const GROWN_PART = 1 / 16;
 /** A node that is short of memory collects so often in any case: what it holds may have become garbage. */
 const SHORT_COLLECTION_MS = 5_000;
+/** A collection runs beside the work, and takes about so long to show. */
+const COLLECTION_MS = 300;
 /** The next look comes before the memory could be exhausted at this rate. */
 const GROWTH_BYTES_PER_MS = 1_024 * 1_024;
 const LOOK_MS = { min: 20, max: 10_000 };
@@ -33,6 +35,7 @@ export class MemoryBudget implements MemoryPressure {
   readonly #clock: Clock;
   readonly #memory: ProcessMemory;
   #timer: Timer | undefined;
+  #used_bytes = 0;
   /** The least that was used since the last collection. */
   #least_bytes = 0;
   #collectedAt_ms = 0;
@@ -45,7 +48,8 @@ export class MemoryBudget implements MemoryPressure {
   /** Looks now, and from now on. */
   start(): void {
     this.look();
-    const wait_ms = Math.min(LOOK_MS.max, Math.max(LOOK_MS.min, -this.excess_bytes / GROWTH_BYTES_PER_MS));
+    const room_bytes = this.#memory.limit_bytes * EXHAUSTED_PART - this.#used_bytes;
+    const wait_ms = Math.min(LOOK_MS.max, Math.max(LOOK_MS.min, room_bytes / GROWTH_BYTES_PER_MS));
     this.#timer = this.#clock.after(Math.ceil(wait_ms), () => this.start());
   }
 
@@ -56,15 +60,23 @@ export class MemoryBudget implements MemoryPressure {
   look(): void {
     const { limit_bytes } = this.#memory;
     const used_bytes = this.#memory.used_bytes();
-    this.isShort = used_bytes >= limit_bytes * SHORT_PART;
-    this.excess_bytes = used_bytes - limit_bytes * EXHAUSTED_PART;
+    const exhausted_bytes = limit_bytes * EXHAUSTED_PART;
+    const since_ms = this.#clock.monotonic_ms() - this.#collectedAt_ms;
+    const isCollected = since_ms >= COLLECTION_MS;
+    this.#used_bytes = used_bytes;
     this.#least_bytes = Math.min(this.#least_bytes, used_bytes);
+    this.isShort = used_bytes >= limit_bytes * SHORT_PART;
+    this.excess_bytes = isCollected ? Math.max(0, this.#least_bytes - exhausted_bytes) : 0;
     if (used_bytes < limit_bytes * COLLECTING_PART) return;
-    const now_ms = this.#clock.monotonic_ms();
-    const isOverdue = this.isShort && now_ms - this.#collectedAt_ms >= SHORT_COLLECTION_MS;
-    if (!isOverdue && used_bytes - this.#least_bytes < limit_bytes * GROWN_PART) return;
-    this.#least_bytes = used_bytes;
-    this.#collectedAt_ms = now_ms;
+    const isOverdue = this.isShort && since_ms >= SHORT_COLLECTION_MS;
+    const isNewlyExhausted = isCollected && used_bytes > exhausted_bytes && this.excess_bytes === 0;
+    if (isOverdue || isNewlyExhausted || used_bytes - this.#least_bytes >= limit_bytes * GROWN_PART) this.collect();
+  }
+
+  collect(): void {
+    this.excess_bytes = 0;
+    this.#least_bytes = this.#used_bytes;
+    this.#collectedAt_ms = this.#clock.monotonic_ms();
     this.#memory.collect();
   }
 }

@@ -86,6 +86,8 @@ export interface NodeOptions {
   readonly bulkLength_bytes_max: number;
   /** Bytes of writes in flight in one node; past it the answer is "busy". */
   readonly inflight_bytes_max: number;
+  /** Large requests take turns only beyond so many bytes under way; `inflight_bytes_max` when that is given. */
+  readonly requestWindow_bytes_min?: number;
   /** Memory for the buffers of all clients; a quarter of the machine's when 0 or left out. */
   readonly clientBuffer_bytes_max?: number;
   /** Memory for values that were read from the store lately. */

@@ -129,5 +129,10 @@ export function completeNodeOptions(input: NodeOptionsInput): NodeOptions {
   const defaults = Object.fromEntries(Object.entries(OPTIONS).map(([name, spec]) => [name, spec.default]));
   const base = nodeOptionsFrom(defaults as unknown as OptionValues, input.dataFolder, silentLogger);
   const alone = (input.join ?? base.join).length === 0;
-  return { ...fittedToMemory(base, memoryLimit_bytes(), new Set()), autoInit: alone, ...input };
+  return {
+    ...fittedToMemory(base, memoryLimit_bytes(), new Set()),
+    autoInit: alone,
+    requestWindow_bytes_min: input.inflight_bytes_max ?? 0,
+    ...input,
+  };
 }

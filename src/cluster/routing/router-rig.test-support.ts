@@ -9,6 +9,7 @@ import { turns } from '../../tablet/host-rig.test-support.ts';
 import { Outcome, type TabletOperation, type TabletRead } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
+import type { ReplyBacklog } from '../transport/reply-backlog.ts';
 import {
   type ClusterView,
   type NodeId,
@@ -64,7 +65,7 @@ export class RouterRig {
   /** Calls to these nodes are not sent. */
   readonly unreachable = new Set<NodeId>();
   /** On all links. */
-  hasReplyBacklog = false;
+  replyBacklog: ReplyBacklog | undefined;
   /** Between nodes, so far. */
   calls = 0;
   #operations = 0;
@@ -375,8 +376,8 @@ export class RigRouter implements Router {
     return this.#handlers.get(service);
   }
 
-  hasReplyBacklog(): boolean {
-    return this.#rig.hasReplyBacklog;
+  replyBacklog(): ReplyBacklog | undefined {
+    return this.#rig.replyBacklog?.holdsUp ? this.#rig.replyBacklog : undefined;
   }
 
   serve(service: number, handler: Handler): void {

@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { PeerCalls } from './calls.ts';
+import { FrameBuffer } from './frame-buffer.ts';
 import { Station } from './rig.test-support.ts';
 import { Channel, type TransportOptions } from './types.ts';
 import { ManualClock, MemoryNetwork } from './world.test-support.ts';
@@ -53,17 +54,37 @@ const echo = (_from: number, request: Buffer, respond: (reply: Uint8Array) => vo
   respond(Buffer.concat([Buffer.from('re: '), request]));
 
 describe('calls between members', () => {
-  it('tell of a backlog of large replies until those are sent', async () => {
+  it('let reads wait in order behind large replies, until those are sent', async () => {
     const [a, b] = await pair();
-    const backlogs: boolean[] = [];
-    b.calls.serve(ECHO, (from, _request, respond) => {
-      respond(Buffer.alloc(2_500_000));
-      backlogs.push(b.calls.hasReplyBacklog(from));
+    const events: string[] = [];
+    b.calls.serve(ECHO, (from, request, respond) => {
+      const read = (): void => {
+        respond(Buffer.alloc(2_500_000));
+        events.push(`${request}${b.calls.replyBacklog(from) ? ' full' : ''}`);
+      };
+      const backlog = b.calls.replyBacklog(from);
+      if (backlog === undefined) read();
+      else backlog.wait(5_000, read);
     });
-    a.ask(2, 'first');
-    a.ask(2, 'second');
+    for (const name of 'abcde') a.ask(2, name);
     clock.advance(500);
-    expect([...backlogs, b.calls.hasReplyBacklog(1)]).toEqual([false, true, false]);
+    expect(events).toEqual(['a', 'b full', 'c', 'd full', 'e']);
+  });
+
+  it('let no read overtake one that waits, and end the wait with the link', async () => {
+    const [a, b] = await pair();
+    const linkStates: boolean[] = [];
+    b.calls.serve(ECHO, (from, _request, respond) => {
+      respond(Buffer.alloc(5_000_000));
+      const backlog = b.calls.replyBacklog(from);
+      backlog?.wait(5_000, (isOpen) => linkStates.push(isOpen));
+      backlog?.add(new FrameBuffer(), 1);
+      b.calls.replyBacklog(from)?.wait(5_000, (isOpen) => linkStates.push(isOpen));
+      b.calls.peerDown(from);
+    });
+    a.ask(2, 'read');
+    clock.advance(500);
+    expect(linkStates).toEqual([false, false]);
   });
 
   it('end when the peer falls silent, and a late answer counts for nothing', async () => {

@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts';
 import { IdTable } from '../../base/id-table.ts';
 import type { Logger } from '../../base/log.ts';
 import type { NodeId } from '../view.ts';
-import type { FrameBuffer } from './frame-buffer.ts';
+import { ReplyBacklog } from './reply-backlog.ts';
 import type { Transport } from './transport.ts';
 import { Channel, defaultTransportOptions } from './types.ts';
 
@@ -22,8 +22,6 @@ const REPLY_HEADER_BYTES = 5;
 export const CALL_BYTES_MAX = defaultTransportOptions.frame_bytes_max - REQUEST_HEADER_BYTES;
 /** A reply of this size leaves even when the peer's queue is full. */
 const SMALL_REPLY_BYTES = 4 * 1024;
-/** Only replies count, so that the log of a lagging replica does not keep reads waiting. */
-const UNSENT_REPLY_BYTES_MAX = 4 * 1024 * 1024;
 
 export type OnReply = (reply: Buffer | null, sent: boolean) => void;
 export type ServiceHandler = (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void;
@@ -41,10 +39,10 @@ class CallSession {
   isOpen = true;
   /** Requests of the peer that have no reply yet. */
   serving = 0;
-  /** Where the last reply went. It is emptied when it has been sent. */
-  output: FrameBuffer | undefined;
+  readonly backlog: ReplyBacklog;
 
-  constructor(lastId: number) {
+  constructor(lastId: number, backlog: ReplyBacklog) {
+    this.backlog = backlog;
     this.pending = new IdTable(lastId);
   }
 }
@@ -56,7 +54,7 @@ export interface PeerCallsStats {
 
 /** The owner of the transport passes frames of `Channel.calls` to `frame`, and `onPeerUp` and `onPeerDown` on. */
 export class PeerCalls {
-  readonly #transport: Pick<Transport, 'begin' | 'end' | 'sendUrgent' | 'queued_bytes' | 'options'>;
+  readonly #transport: Pick<Transport, 'begin' | 'end' | 'sendUrgent' | 'queued_bytes' | 'options' | 'world'>;
   readonly #logger: Logger;
   readonly #options: PeerCallsOptions;
   readonly #services = new Map<number, ServiceHandler>();
@@ -65,7 +63,7 @@ export class PeerCalls {
   #lastId = 0;
 
   constructor(
-    transport: Pick<Transport, 'begin' | 'end' | 'sendUrgent' | 'queued_bytes' | 'options'>,
+    transport: Pick<Transport, 'begin' | 'end' | 'sendUrgent' | 'queued_bytes' | 'options' | 'world'>,
     logger: Logger,
     options: Partial<PeerCallsOptions> = {},
   ) {
@@ -131,14 +129,15 @@ export class PeerCalls {
     return true;
   }
 
-  /** So many replies wait to be sent to `node` that another would only take memory behind them. */
-  hasReplyBacklog(node: NodeId): boolean {
-    return (this.#sessions.get(node)?.output?.replyBytes ?? 0) >= UNSENT_REPLY_BYTES_MAX;
+  /** As `Router.replyBacklog`. */
+  replyBacklog(node: NodeId): ReplyBacklog | undefined {
+    const backlog = this.#sessions.get(node)?.backlog;
+    return backlog?.holdsUp ? backlog : undefined;
   }
 
   peerUp(node: NodeId): void {
     this.peerDown(node);
-    this.#sessions.set(node, new CallSession(this.#lastId));
+    this.#sessions.set(node, new CallSession(this.#lastId, new ReplyBacklog(this.#transport.world.clock)));
   }
 
   peerDown(node: NodeId): void {
@@ -146,6 +145,7 @@ export class PeerCalls {
     if (session === undefined) return;
     this.#sessions.delete(node);
     session.isOpen = false;
+    session.backlog.close();
     this.#endPending(session);
   }
 
@@ -226,8 +226,7 @@ export class PeerCalls {
     bytes.writeUInt32LE(id, at + 1);
     bytes.set(reply, at + REPLY_HEADER_BYTES);
     out.length = at + REPLY_HEADER_BYTES + reply.length;
-    out.replyBytes += reply.length;
-    session.output = out;
+    session.backlog.add(out, reply.length);
     this.#transport.end(node);
   }
 

@@ -19,6 +19,7 @@ export class FrameBuffer {
   length = 0;
   /** How much of it answers calls. */
   replyBytes = 0;
+  onRepliesSent: (() => void) | undefined;
   /** Where the open frame begins, -1 for none. */
   #start = -1;
   readonly #startSize: number;
@@ -100,6 +101,7 @@ export class FrameBuffer {
   reset(keep_bytes_max: number): void {
     assert(this.#start < 0, 'a frame is still open');
     this.length = 0;
+    if (this.replyBytes > 0) this.onRepliesSent?.();
     this.replyBytes = 0;
     if (this.#insertedBytes > 0) {
       this.#insertions = [];

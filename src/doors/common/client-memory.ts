@@ -12,6 +12,8 @@ import { RequestWindow } from './request-window.ts';
 export interface BufferingClient {
   /** Requests that are incomplete, queued or unanswered, and replies that the client has not read. */
   readonly bufferedBytes: number;
+  /** What closing it would free, if not all: requests in flight stay. 0 while it has a turn in the window, which spares it. */
+  readonly freeableBytes?: number;
   /** Closes the connection at once. The client is told the reason if it cannot mistake it for another request's answer. */
   evict(reason: string): void;
 }
@@ -19,12 +21,30 @@ export interface BufferingClient {
 /** How the node as a whole stands with its memory, as of the last look. */
 export interface MemoryPressure {
   readonly isShort: boolean;
-  /** Above 0: so much has to go at once. */
+  /** Above 0: so much has to go, and is no garbage. */
   readonly excess_bytes: number;
   look(): void;
+  /** There is no excess until this collection is over. */
+  collect(): void;
 }
 
-const NO_PRESSURE: MemoryPressure = { isShort: false, excess_bytes: 0, look: () => undefined };
+export interface ClientMemoryOptions {
+  /** The operator has set the limit, so nobody is closed below it. */
+  readonly isLimitGiven?: boolean;
+  readonly window_bytes_min?: number | undefined;
+}
+
+interface Holder {
+  readonly client: BufferingClient;
+  readonly bytes: number;
+}
+
+const NO_PRESSURE: MemoryPressure = {
+  isShort: false,
+  excess_bytes: 0,
+  look: () => undefined,
+  collect: () => undefined,
+};
 const WINDOWS_PER_LIMIT = 16;
 /** A client that holds less is not why a node's memory is used up. */
 const LARGE_BYTES = 1_024 * 1_024;
@@ -39,6 +59,7 @@ export class ClientMemory {
   readonly window: RequestWindow;
   readonly #pressure: MemoryPressure;
   readonly #limit_bytes: number;
+  readonly #isLimitGiven: boolean;
   readonly #log: Logger;
   readonly #doors: (() => Iterable<BufferingClient>)[] = [];
   /** They stay on their door's list until their socket has closed. */
@@ -50,10 +71,13 @@ export class ClientMemory {
     limit_bytes = Number.POSITIVE_INFINITY,
     logger: Logger = silentLogger,
     pressure = NO_PRESSURE,
+    { isLimitGiven = false, window_bytes_min = 0 }: ClientMemoryOptions = {},
   ) {
-    this.window = new RequestWindow(clock, limit_bytes / WINDOWS_PER_LIMIT, () => pressure.isShort);
+    const window_bytes = Math.max(window_bytes_min, limit_bytes / WINDOWS_PER_LIMIT);
+    this.window = new RequestWindow(clock, window_bytes, () => pressure.isShort);
     this.#pressure = pressure;
     this.#limit_bytes = limit_bytes;
+    this.#isLimitGiven = isLimitGiven;
     this.#log = logger;
     this.#untilCheck_bytes = limit_bytes / CHECKS_PER_LIMIT;
   }
@@ -77,16 +101,24 @@ export class ClientMemory {
       .flatMap((clients) => [...clients()])
       .filter((client) => !this.#evicted.has(client))
       .map((client) => ({ client, bytes: client.bufferedBytes }));
-    const excess_bytes = holders.reduce((sum, { bytes }) => sum + bytes, 0) - this.#limit_bytes;
+    const excess_bytes = totalBytes(holders) - this.#limit_bytes;
     this.#pressure.look();
     if (excess_bytes > 0) this.#evict(holders, excess_bytes, REASON);
-    else if (this.#pressure.excess_bytes > 0) {
-      const large = holders.filter(({ bytes }) => bytes >= LARGE_BYTES);
-      this.#evict(large, this.#pressure.excess_bytes, NODE_REASON);
-    }
+    else if (this.#pressure.excess_bytes > 0 && !this.#isLimitGiven) this.#relieveNode(holders);
   };
 
-  #evict(holders: { client: BufferingClient; bytes: number }[], excess_bytes: number, reason: string): void {
+  #relieveNode(holders: readonly Holder[]): void {
+    const { excess_bytes } = this.#pressure;
+    const large = holders
+      .map(({ client, bytes }) => ({ client, bytes: client.freeableBytes ?? bytes }))
+      .filter(({ bytes }) => bytes >= LARGE_BYTES);
+    // Something else holds the memory, such as a cache or a program that embeds the node.
+    if (totalBytes(large) < excess_bytes) return;
+    this.#evict(large, excess_bytes, NODE_REASON);
+    this.#pressure.collect();
+  }
+
+  #evict(holders: Holder[], excess_bytes: number, reason: string): void {
     let freed_bytes = 0;
     for (const { client, bytes } of holders.sort((a, b) => b.bytes - a.bytes)) {
       this.#log.warn({ bytes, limit_bytes: this.#limit_bytes }, `a client was disconnected: ${reason}`);
@@ -96,4 +128,8 @@ export class ClientMemory {
       if (freed_bytes >= excess_bytes) return;
     }
   }
+}
+
+function totalBytes(holders: readonly Holder[]): number {
+  return holders.reduce((sum, { bytes }) => sum + bytes, 0);
 }

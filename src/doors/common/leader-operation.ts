@@ -55,8 +55,6 @@ export interface LeaderAccess {
 
 /** A pause before an operation is tried again: long enough not to spin, short against an election. */
 export const RETRY_DELAY_MS = 10;
-/** Between looks at `Router.hasReplyBacklog`. */
-export const BACKLOG_DELAY_MS = 2;
 
 /** It certainly had no effect: tries again, or ends when the deadline has passed. */
 export function tryAgain(operation: LeaderOperation, { clock, deadline_ms }: LeaderAccess): void {

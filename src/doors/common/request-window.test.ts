@@ -64,3 +64,37 @@ test('fewer are read while the node is short of memory', () => {
   clock.advance(PROGRESS_CHECK_MS);
   expect(woken).toBe('b');
 });
+
+test('of the requests that have outgrown their turns, the largest goes on', async () => {
+  const [small, large, other] = [announce('a', MB), announce('b', MB), announce('c', 4 * MB)];
+  window.mayRead(small, 0, 5 * MB, 0);
+  window.mayRead(large, 0, 6 * MB, 0);
+  window.leave(other);
+  await turn();
+  expect(woken).toBe('b');
+});
+
+test('a slow sender takes little of the window until its request is whole', () => {
+  const [slow, ...others] = [announce('a', 4 * MB), announce('b', 4 * MB), announce('c', 4 * MB)];
+  clock.advance(2 * PROGRESS_CHECK_MS);
+  for (const share of others) window.leave(share);
+  expect([window.mayRead(slow, 0, MB, 3 * MB), window.used_bytes]).toEqual([true, 65_536]);
+  window.mayRead(slow, 4 * MB, MB, MB);
+  expect(window.used_bytes).toBe(6 * MB);
+});
+
+test('requests without an answer hold others up for a second, or while memory is short', () => {
+  const stuck = announce('a', 9 * MB);
+  window.mayRead(stuck, 9 * MB, 0, 0);
+  announce('b', MB);
+  clock.advance(3 * PROGRESS_CHECK_MS);
+  expect([woken, window.waitingCount]).toEqual(['', 1]);
+  clock.advance(PROGRESS_CHECK_MS);
+  expect(woken).toBe('ab');
+  isShort = true;
+  expect(announce('c', 100_000).state).toBe('waiting');
+  isShort = false;
+  window.mayRead(stuck, 18 * MB, 0, 0);
+  clock.advance(PROGRESS_CHECK_MS);
+  expect(woken).toBe('ab');
+});

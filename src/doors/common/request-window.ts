@@ -4,10 +4,11 @@
  *
  * Invariants:
  * 1. A connection with no more than FREE_BYTES under way is not counted, and never waits.
- * 2. A turn lasts for one request. Turns are given in order, but first to requests that have outgrown theirs.
+ * 2. A turn lasts for one request. Turns are given in order, but first to requests that have outgrown theirs, the largest first.
  * 3. Nobody waits for a half-received request for long: it does not count while it waits, and a slow sender loses its turn.
- *    What such requests hold is bounded by client-memory.ts.
+ *    The rest of its request counts as FREE_BYTES. What such requests hold is bounded by client-memory.ts.
  * 4. A request that is larger than the window goes alone.
+ * 5. Nobody waits for long behind requests that get no answer, unless the node is short of memory.
  */
 import type { Clock } from '../../base/clock.ts';
 import { Repeater } from '../../base/repeater.ts';
@@ -17,6 +18,8 @@ const FREE_BYTES = 64 * 1_024;
 export const PROGRESS_CHECK_MS = 250;
 /** While others wait, this part of what a connection was granted has to arrive between two checks. */
 const PROGRESS_PART = 1 / 8;
+/** Requests are stuck when their connection has had no answer for so many checks. */
+const STUCK_CHECKS = 4;
 /** What is left of the window while the node is short of memory. */
 const SHORT_PART = 1 / 4;
 
@@ -31,18 +34,30 @@ export class WindowShare {
   wanted_bytes = 0;
   /** So much has to have arrived at the next check. */
   due_bytes = 0;
+  /** The request that is arriving has lost a turn. */
+  isSlow = false;
+  /** A part of `unanswered_bytes`. */
+  stuck_bytes = 0;
+  checksWithoutAnswer = 0;
 
   /** `wake` is called when its turn has come. */
   constructor(wake: () => void) {
     this.wake = wake;
   }
+
+  get hasTurn(): boolean {
+    return this.state === 'reading' && this.arrived_bytes > 0 && !this.isSlow;
+  }
 }
 
 export class RequestWindow {
   used_bytes = 0;
+  /** A part of `used_bytes`. */
+  #stuck_bytes = 0;
   readonly #size_bytes: number;
   readonly #isShort: () => boolean;
-  readonly #reading = new Set<WindowShare>();
+  /** All that are not free. */
+  readonly #shares = new Set<WindowShare>();
   readonly #outgrown = new Set<WindowShare>();
   readonly #queued = new Set<WindowShare>();
   readonly #progressCheck: Repeater;
@@ -54,8 +69,13 @@ export class RequestWindow {
     this.#progressCheck = new Repeater(clock, PROGRESS_CHECK_MS, () => this.#checkProgress());
   }
 
+  /** Without connections that have sent nothing further, and only await their answers. */
   get waitingCount(): number {
-    return this.#outgrown.size + this.#queued.size;
+    return [...this.#outgrown, ...this.#queued].filter((share) => share.arrived_bytes > 0).length;
+  }
+
+  #hasQueue(): boolean {
+    return this.#outgrown.size + this.#queued.size > 0;
   }
 
   /** To be asked whenever a figure has changed. The next request has `arrived_bytes` here, and announces `missing_bytes` more. */
@@ -67,35 +87,48 @@ export class RequestWindow {
   }
 
   leave(share: WindowShare): void {
-    if (share.state !== 'free') this.#move(share, 'free');
+    if (share.state === 'free') return;
+    share.isSlow = false;
+    this.#setStuck(share, 0);
+    this.#shares.delete(share);
+    this.#move(share, 'free');
   }
 
   #ask(share: WindowShare, unanswered_bytes: number, arrived_bytes: number, missing_bytes: number): boolean {
     const isSameRequest = unanswered_bytes <= share.unanswered_bytes && arrived_bytes >= share.arrived_bytes;
     const granted_bytes = share.wanted_bytes;
+    this.#shares.add(share);
+    if (!isSameRequest) share.isSlow = false;
+    if (unanswered_bytes < share.unanswered_bytes) this.#setStuck(share, Math.min(share.stuck_bytes, unanswered_bytes));
     share.unanswered_bytes = unanswered_bytes;
     share.arrived_bytes = arrived_bytes;
     // An announcement alone does not take the whole window.
     const believed_bytes = Math.min(arrived_bytes + missing_bytes, this.#size_bytes / 2);
-    share.wanted_bytes = Math.max(FREE_BYTES, arrived_bytes, believed_bytes);
+    share.wanted_bytes = share.isSlow ? FREE_BYTES : Math.max(FREE_BYTES, arrived_bytes, believed_bytes);
     if (share.state === 'waiting') this.#count(share);
     else if (share.state === 'reading' && isSameRequest) {
       if (share.wanted_bytes <= granted_bytes || this.#fits(share)) this.#count(share);
       else this.#wait(share, this.#outgrown);
-    } else if (this.waitingCount === 0 && this.#fits(share)) this.#grant(share);
+    } else if (!this.#hasQueue() && this.#fits(share)) this.#grant(share);
     else this.#wait(share, this.#queued);
     return share.state === 'reading';
   }
 
+  #setStuck(share: WindowShare, bytes: number): void {
+    this.#stuck_bytes += bytes - share.stuck_bytes;
+    share.stuck_bytes = bytes;
+    share.checksWithoutAnswer = 0;
+  }
+
   #fits({ counted_bytes, unanswered_bytes, wanted_bytes }: WindowShare): boolean {
-    const before_bytes = this.used_bytes - counted_bytes + unanswered_bytes;
-    const size_bytes = this.#isShort() ? this.#size_bytes * SHORT_PART : this.#size_bytes;
+    const isShort = this.#isShort();
+    const before_bytes = this.used_bytes - counted_bytes + unanswered_bytes - (isShort ? 0 : this.#stuck_bytes);
+    const size_bytes = isShort ? this.#size_bytes * SHORT_PART : this.#size_bytes;
     return before_bytes < FREE_BYTES || before_bytes + wanted_bytes <= size_bytes;
   }
 
   #grant(share: WindowShare): void {
     this.#move(share, 'reading');
-    this.#reading.add(share);
     share.due_bytes = 0;
   }
 
@@ -106,7 +139,6 @@ export class RequestWindow {
   }
 
   #move(share: WindowShare, state: WindowShare['state']): void {
-    this.#reading.delete(share);
     this.#outgrown.delete(share);
     this.#queued.delete(share);
     share.state = state;
@@ -118,7 +150,7 @@ export class RequestWindow {
     const bytes = state === 'free' ? 0 : unanswered_bytes + (state === 'reading' ? wanted_bytes : 0);
     this.used_bytes += bytes - share.counted_bytes;
     share.counted_bytes = bytes;
-    if (this.waitingCount === 0 || this.#isAdmissionPlanned) return;
+    if (!this.#hasQueue() || this.#isAdmissionPlanned) return;
     this.#isAdmissionPlanned = true;
     // The caller is in the middle of its connection's work.
     queueMicrotask(this.#admit);
@@ -126,7 +158,7 @@ export class RequestWindow {
 
   readonly #admit = (): void => {
     for (;;) {
-      const [next] = this.#outgrown.size > 0 ? this.#outgrown : this.#queued;
+      const next = this.#next();
       if (next === undefined || !this.#fits(next)) break;
       this.#grant(next);
       next.wake();
@@ -134,11 +166,23 @@ export class RequestWindow {
     this.#isAdmissionPlanned = false;
   };
 
+  /** Requests that grew in rotation would all be held at once. */
+  #next(): WindowShare | undefined {
+    let [next] = this.#outgrown.size > 0 ? this.#outgrown : this.#queued;
+    for (const share of this.#outgrown) if (share.arrived_bytes > (next?.arrived_bytes ?? 0)) next = share;
+    return next;
+  }
+
   #checkProgress(): boolean {
-    if (this.waitingCount === 0) return false;
-    for (const share of this.#reading) {
-      if (share.arrived_bytes < share.due_bytes) this.#move(share, 'counted');
-      else share.due_bytes = share.arrived_bytes + share.wanted_bytes * PROGRESS_PART;
+    if (!this.#hasQueue()) return false;
+    for (const share of this.#shares) {
+      if (share.unanswered_bytes > share.stuck_bytes) share.checksWithoutAnswer += 1;
+      if (share.checksWithoutAnswer >= STUCK_CHECKS) this.#setStuck(share, share.unanswered_bytes);
+      if (share.state !== 'reading') continue;
+      if (share.arrived_bytes < share.due_bytes) {
+        share.isSlow = share.arrived_bytes > 0;
+        this.#move(share, 'counted');
+      } else share.due_bytes = share.arrived_bytes + share.wanted_bytes * PROGRESS_PART;
     }
     this.#admit();
     return true;

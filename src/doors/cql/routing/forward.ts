@@ -8,7 +8,7 @@
  */
 import type { NodeId } from '../../../cluster/view.ts';
 import { Service, SLOT_COUNT } from '../../../cluster/view.ts';
-import { BACKLOG_DELAY_MS, encodeAnswer, sendToLeader } from '../../common/leader-operation.ts';
+import { encodeAnswer, sendToLeader } from '../../common/leader-operation.ts';
 import { changedMeanwhile } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
 import { decodeCommand, encodeCommand } from '../rows/command-codec.ts';
@@ -79,14 +79,8 @@ export class Forwarder {
       return;
     }
     const owner = new ForwardedOwner(respond);
-    this.#submit(from, new RowOperation(this.#services, command, request.readUInt16BE(1), owner, false, true));
-  }
-
-  #submit(from: NodeId, operation: RowOperation): void {
-    const { router, clock } = this.#services;
-    if (operation.command.kind === 'read' && router.hasReplyBacklog?.(from))
-      clock.after(BACKLOG_DELAY_MS, () => this.#submit(from, operation));
-    else operation.submit();
+    const operation = new RowOperation(this.#services, command, request.readUInt16BE(1), owner, false, from);
+    if (!operation.awaitsBacklog()) operation.submit();
   }
 
   #decode(bytes: Buffer): RowCommand {

@@ -29,6 +29,10 @@ export class PartitionQueues {
     return true;
   }
 
+  has(operation: QueuedCommand): boolean {
+    return this.#partitions.has(operation);
+  }
+
   join(operation: QueuedCommand): void {
     if (this.#partitions.has(operation)) return;
     const partitions = [...new Set(partitionsOf(operation.command))];

@@ -68,7 +68,8 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   ending: Ending = Ending.done;
   readonly #owner: RowOwner;
   readonly #services: RowContext;
-  readonly isForwarded: boolean;
+  /** The node that has forwarded it. */
+  readonly #origin: NodeId | undefined;
   /** Its leader lacks the schema that the tablet asks for, has yet to migrate rows, or its section is being or has been divided. */
   #lags = false;
   #migrated = NO_PIECES;
@@ -92,15 +93,19 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     slot: number,
     owner: RowOwner,
     staleRead = false,
-    isForwarded = false,
+    origin?: NodeId,
   ) {
     this.#services = services;
     this.command = command;
     this.slot = slot;
     this.#owner = owner;
     this.staleRead = staleRead;
-    this.isForwarded = isForwarded;
-    if (!isForwarded) services.hotPartitions.note(command);
+    this.#origin = origin;
+    if (origin === undefined) services.hotPartitions.note(command);
+  }
+
+  get isForwarded(): boolean {
+    return this.#origin !== undefined;
   }
 
   /** A part of a batch or a delivery has its effect once, and a batch's end makes no difference. */
@@ -132,7 +137,18 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
   }
 
   resume(): void {
-    this.#services.partitionQueues.resume(this);
+    const { partitionQueues } = this.#services;
+    // Writes may wait behind a read that has a place in a queue.
+    if (partitionQueues.has(this) || !this.awaitsBacklog()) partitionQueues.resume(this);
+  }
+
+  /** True for a forwarded read that goes on by itself, when earlier replies to its node have left. */
+  awaitsBacklog(): boolean {
+    if (this.#origin === undefined || this.command.kind !== 'read') return false;
+    const { router, deadline_ms } = this.#services;
+    const backlog = router.replyBacklog?.(this.#origin);
+    backlog?.wait(deadline_ms, (isLinkOpen) => (isLinkOpen ? this.proceed() : this.end(Ending.notExecuted)));
+    return backlog !== undefined;
   }
 
   proceed(): boolean {

@@ -560,7 +560,11 @@ export class Connection implements Requester, AnswerOwner {
   }
 
   get bufferedBytes(): number {
-    return this.#parser.heldBytes + this.#out.length + this.#socket.writableLength;
+    return this.#parser.heldBytes + this.#requestBytes + this.#outputBytes();
+  }
+
+  get freeableBytes(): number {
+    return this.#share.hasTurn ? 0 : this.bufferedBytes - this.#requestBytes;
   }
 
   evict(reason: string): void {

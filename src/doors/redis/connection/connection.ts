@@ -217,9 +217,17 @@ export class Connection implements DispatchContext, Waiter, Listener {
       this.inputBytes +
       this.#parser.heapBytes +
       this.#transaction.queuedBytes +
-      this.#replies.bytes +
+      this.#unansweredBytes() +
       this.#socket.writableLength
     );
+  }
+
+  get freeableBytes(): number {
+    return this.#share.hasTurn ? 0 : this.bufferedBytes - this.#replies.bytes;
+  }
+
+  #unansweredBytes(): number {
+    return this.#replies.bytes + (this.#held?.weight() ?? 0);
   }
 
   get waitsForMemory(): boolean {
@@ -393,8 +401,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
   #fitsWindow(): boolean {
     const { window } = this.#host.memory;
     const parser = this.#parser;
+    // Until EXEC, a transaction is like one request that is still arriving.
+    const arrived_bytes = parser.heldBytes + this.#transaction.queuedBytes;
     if (this.blocked === undefined && !parser.isStranger && !this.#closed && !(this.#paused && this.#awaitsClient()))
-      return window.mayRead(this.#share, this.#replies.bytes, parser.heldBytes, parser.missingBytes);
+      return window.mayRead(this.#share, this.#unansweredBytes(), arrived_bytes, parser.missingBytes);
     window.leave(this.#share);
     return true;
   }

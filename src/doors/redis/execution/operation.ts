@@ -298,6 +298,13 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   resume(): void {
+    const { router, deadline_ms } = this.#executor;
+    const origin = this.isForwarded && this.isPureRead && this.ticket === 0 ? this.owner.requester?.node : undefined;
+    const backlog = origin === undefined ? undefined : router.replyBacklog?.(origin);
+    if (backlog !== undefined) {
+      backlog.wait(deadline_ms, () => this.nextTurn());
+      return;
+    }
     const window = this.lane?.window;
     this.nextTurn();
     window?.nextTurn();

@@ -58,7 +58,7 @@ export class RunServer {
   #serveRun(from: NodeId, request: Buffer, respond: Respond): void {
     const run = decodeRun(request);
     const answered: RunReply[] = [];
-    const isImmediate = run?.mark !== undefined && !this.#executor.router.hasReplyBacklog?.(from);
+    const isImmediate = run?.mark !== undefined && this.#executor.router.replyBacklog?.(from) === undefined;
     if (isImmediate && this.#markedReads.answer(run, this.#arrivals.laneOf(from, run.lane), answered)) {
       this.#executor.statistics.forwardedIn += answered.length;
       respond(encodeReplies(answered, 0, this.#executor.marks.own));

@@ -2,7 +2,6 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { BACKLOG_DELAY_MS } from '../../common/leader-operation.ts';
 import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
 import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
@@ -37,6 +36,9 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   #finished = 0;
   #replyBytes = 0;
   #isEvaluating = false;
+  #isInBacklog = false;
+  /** The waits for one piece of replies share a deadline. */
+  #waitsUntil_ms: number | undefined;
   #take: TakeReplies | undefined;
 
   /** `answered`: the replies to its first commands, which have been evaluated already. */
@@ -95,6 +97,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   /** `take` is called once, with the next replies. */
   ask(take: TakeReplies): void {
     this.#take = take;
+    this.#waitsUntil_ms = undefined;
     this.replyReady();
     if (this.#flight[0] === this) this.nextTurn();
   }
@@ -126,14 +129,11 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   }
 
   #evaluate(): boolean {
-    const { turn, router, clock } = this.#executor;
+    const { turn } = this.#executor;
     const operations = this.#operations;
     // It may have been parked.
     if (this.#started > 0) this.#weigh(operations[this.#started - 1] as CommandOperation);
-    if (router.hasReplyBacklog?.(this.node) && operations[this.#started]?.isPureRead) {
-      clock.after(BACKLOG_DELAY_MS, () => this.nextTurn());
-      return false;
-    }
+    if (this.#awaitsBacklog()) return false;
     while (this.#started === 0 || !operations[this.#started - 1]?.isParked) {
       if (this.#started === operations.length) return true;
       if (this.#replyBytes >= PIECES_AHEAD_MAX * PIECE_BYTES.value) break;
@@ -146,6 +146,24 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       this.#weigh(operation);
     }
     return false;
+  }
+
+  #awaitsBacklog(): boolean {
+    // Others wait for a claim, and it lapses unless it is used.
+    if (this.#run.ticket !== 0 || !this.#operations[this.#started]?.isPureRead) return false;
+    if (this.#isInBacklog) return true;
+    const { router, clock, deadline_ms } = this.#executor;
+    const backlog = router.replyBacklog?.(this.node);
+    if (backlog === undefined) return false;
+    const now_ms = clock.monotonic_ms();
+    this.#waitsUntil_ms ??= now_ms + deadline_ms;
+    if (now_ms >= this.#waitsUntil_ms) return false;
+    this.#isInBacklog = true;
+    backlog.wait(Math.ceil(this.#waitsUntil_ms - now_ms), () => {
+      this.#isInBacklog = false;
+      this.nextTurn();
+    });
+    return true;
   }
 
   #weigh(operation: CommandOperation): void {
