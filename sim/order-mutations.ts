@@ -44,15 +44,14 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake('claimed-key-is-shared', 'order/claims.ts', 'if ((written & ~own & parts) !== 0) return false;', ''),
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
   mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),
-  ...[
-    mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
-    mistake(
-      'run-passes-a-cold-read',
-      'execution/served-run.ts',
-      '!operations[this.#started - 1]?.isParked',
-      '!operations[this.#started - 1]?.isParked || operations[this.#started - 1]?.suspensions',
-    ),
-  ].map((mutation) => ({ ...mutation, firstSeed: LSM_SEED_FIRST })),
+  {
+    ...mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
+    firstSeed: LSM_SEED_FIRST,
+  },
+  {
+    ...mistake('run-passes-a-cold-read', 'execution/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
+    testFile: 'src/doors/redis/order/cold-reads.test.ts',
+  },
   {
     ...mistake(
       'cold-read-ends-its-claim',
