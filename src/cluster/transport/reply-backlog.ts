@@ -33,8 +33,8 @@ export class ReplyBacklog {
   }
 
   /** Only while it `holdsUp`. */
-  wait(patience_ms: number, resume: Resume): void {
-    const deadline = this.#clock.after(patience_ms, () => {
+  wait(timeout_ms: number, resume: Resume): void {
+    const deadline = this.#clock.after(timeout_ms, () => {
       this.#waiting.delete(waiter);
       resume(this.#isOpen);
     });

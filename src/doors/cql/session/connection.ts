@@ -560,11 +560,11 @@ export class Connection implements Requester, AnswerOwner {
   }
 
   get bufferedBytes(): number {
-    return this.#parser.heldBytes + this.#requestBytes + this.#outputBytes();
+    return this.#parser.heldBytes + this.#outputBytes();
   }
 
   get freeableBytes(): number {
-    return this.#share.hasTurn ? 0 : this.bufferedBytes - this.#requestBytes;
+    return this.#share.hasTurn ? 0 : this.bufferedBytes;
   }
 
   evict(reason: string): void {
