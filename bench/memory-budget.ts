@@ -39,7 +39,7 @@ const flags = Flags.parse('Writes and reads large values from many clients, on n
   backup: { default: '', isSwitch: true, help: 'at the end, back up, and restore into a new cluster' },
   root: { default: REPOSITORY, help: 'the built package that the nodes run' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: RESULTS, help: 'where to write large-values.json and large-values.md' },
+  out: { default: RESULTS, help: 'where to write memory-budget.json and memory-budget.md' },
 });
 const value = randomBytes(flags.number('value-bytes'));
 const rows: ComparedRow[] = [];
@@ -163,5 +163,5 @@ note('nodes killed by the kernel', sum(caps.map(({ kills }) => kills)));
 const settings = Object.fromEntries(
   ['memory', 'clients', 'value-bytes', 'rounds'].map((name) => [name, flags.number(name)]),
 );
-saveComparison(flags.text('out'), 'large-values', { machine, settings, sides: ['Folkmoot'], rows });
+saveComparison(flags.text('out'), 'memory-budget', { machine, settings, sides: ['Folkmoot'], rows });
 process.exit();

@@ -83,18 +83,18 @@ test('a slow sender takes little of the window until its request is whole', () =
   expect(window.used_bytes).toBe(6 * MB);
 });
 
-test('requests without an answer hold others up for a second, or while memory is short', () => {
+test('after a second, small requests pass those without an answer, and large ones do not', () => {
   const stuck = announce('a', 9 * MB);
   window.mayRead(stuck, 9 * MB, 0, 0);
   announce('b', MB);
+  const pipeline = announce('c', 200);
+  window.mayRead(pipeline, 100_000, 100, 100);
   clock.advance(3 * PROGRESS_CHECK_MS);
-  expect([woken, window.waitingCount]).toEqual(['', 1]);
+  expect([woken, window.waitingCount]).toEqual(['', 2]);
   clock.advance(PROGRESS_CHECK_MS);
-  expect(woken).toBe('ab');
+  expect(woken).toBe('ac');
   isShort = true;
-  expect(announce('c', 100_000).state).toBe('waiting');
-  isShort = false;
-  window.mayRead(stuck, 18 * MB, 0, 0);
-  clock.advance(PROGRESS_CHECK_MS);
-  expect(woken).toBe('ab');
+  window.mayRead(pipeline, 200_000, 100, 100);
+  clock.advance(8 * PROGRESS_CHECK_MS);
+  expect(woken).toBe('ac');
 });

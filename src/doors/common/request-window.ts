@@ -8,7 +8,8 @@
  * 3. Nobody waits for a half-received request for long: it does not count while it waits, and a slow sender loses its turn.
  *    The rest of its request counts as FREE_BYTES. What such requests hold is bounded by client-memory.ts.
  * 4. A request that is larger than the window goes alone.
- * 5. Nobody waits for long behind requests that get no answer, unless the node is short of memory.
+ * 5. Small requests pass up to a window of those that get no answer, unless the node is short of memory. Large ones do not: late answers
+ *    are how a slow store holds its writers back.
  */
 import type { Clock } from '../../base/clock.ts';
 import { Repeater } from '../../base/repeater.ts';
@@ -122,7 +123,8 @@ export class RequestWindow {
 
   #fits({ counted_bytes, unanswered_bytes, wanted_bytes }: WindowShare): boolean {
     const isShort = this.#isShort();
-    const before_bytes = this.used_bytes - counted_bytes + unanswered_bytes - (isShort ? 0 : this.#stuck_bytes);
+    const passed_bytes = isShort || wanted_bytes > FREE_BYTES ? 0 : Math.min(this.#stuck_bytes, this.#size_bytes);
+    const before_bytes = this.used_bytes - counted_bytes + unanswered_bytes - passed_bytes;
     const size_bytes = isShort ? this.#size_bytes * SHORT_PART : this.#size_bytes;
     return before_bytes < FREE_BYTES || before_bytes + wanted_bytes <= size_bytes;
   }
@@ -170,7 +172,8 @@ export class RequestWindow {
   #next(): WindowShare | undefined {
     let [next] = this.#outgrown.size > 0 ? this.#outgrown : this.#queued;
     for (const share of this.#outgrown) if (share.arrived_bytes > (next?.arrived_bytes ?? 0)) next = share;
-    return next;
+    if (next === undefined || this.#stuck_bytes === 0 || this.#fits(next)) return next;
+    return [...this.#queued].find((share) => share.wanted_bytes <= FREE_BYTES);
   }
 
   #checkProgress(): boolean {
