@@ -34,6 +34,7 @@ const flags = Flags.parse(
 );
 const keys = flags.number('keys');
 const folder = makeWorkFolder(ROOT, undefined);
+const machine = describeMachine(ROOT, folder);
 const undo: (() => void)[] = [];
 endServersWithThisProcess(() => {
   for (const each of undo.splice(0)) each();
@@ -79,7 +80,7 @@ for (const [name, point] of Object.entries(LOADS)) {
   );
 }
 saveComparison(flags.text('out'), 'cold', {
-  machine: describeMachine(ROOT, folder),
+  machine,
   settings: Object.fromEntries(
     ['keys', 'mebibytes', 'reads', 'rounds', 'seconds'].map((name) => [name, flags.number(name)]),
   ),
