@@ -163,7 +163,7 @@ describe.each(Object.entries({ redis, cql }))('at the %s door', (_, start) => {
     const writes = Promise.all(clients.map((client) => client.write(value)));
     const connections = watch.mock.calls.flatMap(([all]) => [...all()]);
     await expect.poll(() => memory.window.waitingCount, TIMEOUT).toBe(clients.length - 1);
-    expect(connections.filter((each) => each.freeableBytes > value.length)).toEqual([]);
+    expect(connections.filter((each) => Number(each.freeableBytes) > value.length)).toEqual([]);
     rig.setLeader(1, 2);
     await writes;
     for (const client of clients) expect(String(await client.read()).includes(value)).toBe(true);
