@@ -2,6 +2,7 @@
  * Tells who waits for blocks when the kernel has read them (docs/internals/cold-reads.md). The kernel began all these reads when they were
  * missed, so one thread of the pool waits for the oldest, and the others are only looked at then. The rest of the pool stays free for the log.
  */
+import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { threshold } from '../../base/thresholds.ts';
 import type { ColdReads } from '../cold-reads.ts';
@@ -84,6 +85,7 @@ export class ColdQueue implements ColdReads {
   }
 
   #readFirst(): void {
+    assert(!this.#isReading, 'cold reads take one thread of the pool');
     const first = this.#queue[0] as Waiting;
     const end = Math.min(first.to, first.from + PIECE_BYTES.value);
     this.#isReading = true;

@@ -2,6 +2,7 @@
  * Keeps the commands of a partition in the order in which they reached its leader while a write waits for the disk. A command stands in
  * the queues of all its partitions, and goes on when it is the first in each. It joins them at one moment, so there is no deadlock.
  */
+import { assert } from '../../../base/assert.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { Outcome, RefusedError } from '../../../tablet/operation.ts';
 import type { RowCommand, RowMutation } from '../rows/commands.ts';
@@ -53,7 +54,8 @@ export class PartitionQueues {
       this.#partitions.delete(operation);
       for (const partition of partitions) {
         const queue = this.#queues.get(partition) as QueuedCommand[];
-        queue.shift();
+        const left = queue.shift();
+        assert(left === operation, 'a command leaves its queues as their first');
         const [next] = queue;
         if (next === undefined) this.#queues.delete(partition);
         else if (this.#partitions.get(next)?.every((each) => this.#queues.get(each)?.[0] === next)) ready.push(next);
