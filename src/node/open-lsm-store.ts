@@ -18,6 +18,8 @@ const INDEX_BYTES_MAX = PROCESS_MEMORY_BYTES / 8;
 /** Half of those that a node keeps for itself (machine-limits.ts). */
 const DESCRIPTORS_MAX = 256;
 const CHECKED_BYTES_MAX = 32 * 1024 * 1024;
+/** About eight times what a node holds unflushed (machine-limits.ts). */
+const SIZES: StoreSizes = { ...STORE_SIZES, largeStoreBytes: Math.min(PROCESS_MEMORY_BYTES / 4, 2 * 1024 ** 3) };
 
 export interface LsmOpening {
   readonly checkedBytesMax?: number;
@@ -31,7 +33,7 @@ export interface LsmOpening {
 }
 
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
-  const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = STORE_SIZES, isReadOnly = false } = opening;
+  const { checkedBytesMax = CHECKED_BYTES_MAX, threadCode, sizes = SIZES, isReadOnly = false } = opening;
   const { disk = new RealDisk() } = opening;
   // Loading each takes some 15 ms, for which clients would wait at the first small flush, on all replicas at once.
   lz4();

@@ -18,7 +18,8 @@ import { OpenFiles } from './open-files.ts';
 const STEP_BYTES = 512 * 1024;
 /** An entry costs about as much as so many bytes of its value. */
 const ENTRY_COST_BYTES = 256;
-const MERGE_DESCRIPTORS_MAX = 16;
+/** One for each run of a stripe that writers wait for. */
+const MERGE_DESCRIPTORS_MAX = 32;
 
 export interface Job {
   readonly folder: string;
@@ -63,11 +64,15 @@ export async function runFlush(
   output.delete(job.deleted);
   for (const { key, source, from, to } of changes) {
     if (output.isFull) await output.endFile(key);
-    if (output.add(key, source === null ? null : viewOf(source.buffer, source.byteOffset + from, to - from)))
-      await output.pause();
+    if (output.add(key, source === null ? null : partOf(source, from, to))) await output.pause();
   }
   await output.endFile(RECORDS_FIRST);
   return output.files;
+}
+
+function partOf(source: Uint8Array, from: number, to: number): Buffer {
+  if (to - from === source.length && Buffer.isBuffer(source)) return source;
+  return viewOf(source.buffer, source.byteOffset + from, to - from);
 }
 
 /** Rejects with `StoreDamagedError` when an input is damaged where nothing hides it. */

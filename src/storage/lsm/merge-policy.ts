@@ -22,6 +22,8 @@ const LARGE_RUNS_FACTOR = 6;
 const HIDDEN_SHARE = 1 / 4;
 /** A file of which no more is in use is as good as gone. */
 const LEFT_SHARE = 1 / 4;
+/** More would save few merges, and each costs a read a look into its filter. */
+const EXTRA_RUNS_MAX = 8;
 
 export interface MergeFacts extends Pick<Room, 'usableBytes' | 'spareBytes'> {
   readonly runsMax: number;
@@ -40,6 +42,14 @@ export interface MergeFacts extends Pick<Room, 'usableBytes' | 'spareBytes'> {
   readonly failures: Pick<ReadonlyMap<Run, number>, 'get'>;
   /** The bytes that merges have rewritten above a run without taking it. */
   readonly rewritten: Pick<ReadonlyMap<Run, number>, 'get'>;
+}
+
+/**
+ * Memory bounds a flush, so a stripe's part of it shrinks as the store grows. With a fixed number of runs, the merges of a byte would
+ * grow as a root of the store's size. With one more run for each doubling, they grow as its logarithm.
+ */
+export function extraRuns(storeBytes: number, largeStoreBytes = Number.POSITIVE_INFINITY): number {
+  return Math.min(EXTRA_RUNS_MAX, Math.max(0, Math.ceil(Math.log2(storeBytes / largeStoreBytes))));
 }
 
 /** The inputs of the next merge, ascending; none when all is well, or nothing fits on the disk. */

@@ -8,7 +8,7 @@ import { isOutOfDescriptors } from './descriptor-retry.ts';
 import type { JobRunner } from './jobs.ts';
 import { overlapping } from './key-ranges.ts';
 import { filesOf, type MergeInput, type Run, type Stripe, withCuts, withJoined, withMerged } from './layout.ts';
-import { depthOf, isCompact, type MergeFacts, planMerge, wantsMerge, writtenBy } from './merge-policy.ts';
+import { depthOf, extraRuns, isCompact, type MergeFacts, planMerge, wantsMerge, writtenBy } from './merge-policy.ts';
 import { mergedRuns } from './new-runs.ts';
 import type { OpenFiles } from './open-files.ts';
 import type { Reserve, Room } from './reserve.ts';
@@ -36,6 +36,8 @@ export interface StoreSizes {
   readonly fileBytes: number;
   /** A stripe with more runs is merged. */
   readonly runsMax: number;
+  /** The stripes of a larger store may have more runs (`extraRuns`). */
+  readonly largeStoreBytes?: number;
   /** A stripe that was not written for so long is cleaned of less garbage. */
   readonly quiet_ms: number;
 }
@@ -215,7 +217,8 @@ export class Merger {
       return rest !== undefined && now_ms < rest.until_ms && usableBytes <= rest.usableBytes + fileBytes / 8;
     };
     return {
-      ...sizes,
+      fileBytes,
+      runsMax: sizes.runsMax + extraRuns(state.bytes, sizes.largeStoreBytes),
       usableBytes,
       spareBytes,
       quietBefore_ms,
@@ -297,10 +300,11 @@ export class Merger {
     return hit.length > 0;
   }
 
+  /** Without the extra ones of a large store. */
   #runsMost(): number {
     const { state, sizes } = this.#options;
     if (this.#depth?.of !== state.stripes)
       this.#depth = { of: state.stripes, runs: depthOf(state.stripes, { ...sizes, damaged: this.#damaged }) };
-    return this.#depth.runs;
+    return this.#depth.runs - extraRuns(state.bytes, sizes.largeStoreBytes);
   }
 }

@@ -103,7 +103,12 @@ export class Overlay {
 
   /** Memory that a flush would free, or will. The log keeps every value that a key has had since the last one. */
   get heldBytes(): number {
-    return this.#young.heldBytes + (this.#frozen?.heldBytes ?? 0) + this.#uncommittedBytes();
+    return this.appliedBytes + this.#uncommittedBytes();
+  }
+
+  /** The part of it that is committed, and so can be flushed now. */
+  get appliedBytes(): number {
+    return this.#young.heldBytes + (this.#frozen?.heldBytes ?? 0);
   }
 
   #uncommittedBytes(): number {

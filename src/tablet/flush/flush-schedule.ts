@@ -18,8 +18,9 @@ import { isLarge } from './write-pace.ts';
 const FLUSH_ROUNDS = 20;
 /** A short interval has fewer rounds, down to two: an idle node is not to wake hundreds of times a second. */
 const ROUND_MS_MIN = 50;
-/** When all tablets together hold so much of one's limit, each is flushed. */
+/** When all tablets together hold so much of one's limit, the largest are flushed, until the others hold less than the second part. */
 const PRESSED_PART = 3 / 4;
+const RELIEVED_PART = 11 / 16;
 /** Times `flushChangesMax`: a flush holds the store for a second or two. */
 const CHANGES_FACTOR_MAX = 5;
 /** Fewer changes are not worth waiting for more. */
@@ -113,10 +114,12 @@ export class FlushSchedule {
     const { clock, flushChangesMax, limits } = this.#options;
     const now_ms = clock.monotonic_ms();
     // Many tablets with a little each fill the memory, too.
-    const isPressed = isShortOfDisk || heldBytes >= limits.overlayBytesMax * PRESSED_PART;
+    const isPressed = heldBytes >= limits.overlayBytesMax * PRESSED_PART;
+    let excessBytes = isPressed ? heldBytes - limits.overlayBytesMax * RELIEVED_PART : 0;
     const holding = new Set(holders);
     const overdue: { tablet: T; turn: Turn }[] = [];
     const due: typeof overdue = [];
+    const others: typeof overdue = [];
     for (const tablet of unflushed) {
       const { id, overlay } = tablet;
       const turn = this.#turns.get(id);
@@ -125,10 +128,17 @@ export class FlushSchedule {
       // No flush frees entries that are not applied (log/stuck-tails.ts).
       const freesWal = holding.has(id) && overlay.appliedIndex > overlay.flushedIndex;
       if (freesWal || this.#hasWaited(tablet, turn, now_ms)) overdue.push({ tablet, turn });
-      else if (isPressed || this.#holdsMuch(tablet)) due.push({ tablet, turn });
+      else if (isShortOfDisk || this.#holdsMuch(tablet)) due.push({ tablet, turn });
+      else if (isPressed) others.push({ tablet, turn });
     }
     overdue.sort((a, b) => a.turn.flushedAt_ms - b.turn.flushedAt_ms);
-    due.sort((a, b) => b.tablet.overlay.heldBytes - a.tablet.overlay.heldBytes);
+    for (const list of [due, others]) list.sort((a, b) => b.tablet.overlay.heldBytes - a.tablet.overlay.heldBytes);
+    for (const { tablet } of [...overdue, ...due]) excessBytes -= tablet.overlay.appliedBytes;
+    for (const each of others) {
+      if (excessBytes <= 0) break;
+      excessBytes -= each.tablet.overlay.appliedBytes;
+      due.push(each);
+    }
     const taken: T[] = [];
     let changes = 0;
     for (const { tablet, turn } of [...overdue, ...due]) {

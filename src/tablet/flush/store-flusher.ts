@@ -144,7 +144,7 @@ export class StoreFlusher {
     const { wal, walBytesMax, room } = this.#options;
     const isPastBound = wal.closedBytes > Math.min(walBytesMax, DISK_PART * room.spareBytes);
     return {
-      heldBytes: this.heldBytes,
+      heldBytes: this.#heldNow(),
       isShortOfDisk: this.waitingBytes > DISK_PART * room.roomBytes,
       holders: isPastBound ? wal.holdersOfOldest : [],
     };
