@@ -1,11 +1,12 @@
 /** The life of a cluster with far more data than memory: `npm run bench -- large`. Needs root, for control groups. */
 import { execFile } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { ClusterStatus } from 'folkmoot/testing';
 import { RESULTS } from './comparison.ts';
+import { readCheckpoint, saveCheckpoint } from './large/checkpoint.ts';
 import { loadRows, openDoors, Sample } from './large/data-set.ts';
 import { Traffic } from './large/traffic.ts';
 import { Histogram } from './load/histogram.ts';
@@ -29,6 +30,8 @@ const NODES_MAX = 4;
 const STEP_S = 10;
 const TIMEOUT_MS = 6 * 3_600_000;
 const DOWN_MS = 10_000;
+/** Each is a step, so that the report shows whether loading slows down. */
+const LOAD_PARTS = 5;
 
 const flags = Flags.parse(
   'Loads keys and CQL rows, then restarts, kills and adds a node, backs up and restores. A sample is checked after each step.',
@@ -37,40 +40,51 @@ const flags = Flags.parse(
     mebibytes: { default: '1024', help: 'of memory for a node, with its page cache' },
     rate: { default: '500', help: 'random requests a second at each door after loading; a fifth are writes' },
     seconds: { default: '120', help: 'of the step with nothing but those requests' },
+    folder: {
+      default: '',
+      help: 'keeps the data here; a run with the same folder goes on after the last finished step',
+    },
     out: { default: RESULTS, help: 'where to write large.md, large.json and large.svg' },
   },
 );
 const count = flags.number('count');
-const folder = makeWorkFolder(ROOT, undefined);
+const folder = flags.text('folder') || makeWorkFolder(ROOT, undefined);
+mkdirSync(folder, { recursive: true });
+const checkpoint = readCheckpoint(folder);
 const caps = Array.from({ length: NODES_MAX }, () => new MemoryCap(flags.number('mebibytes') * 2 ** 20));
 const remove = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(() => {
   for (const cap of caps) cap.remove();
-  remove(folder);
+  if (flags.text('folder') === '') remove(folder);
 });
 
-const create = (): Promise<FolkmootCluster> =>
-  FolkmootCluster.create({
-    root: ROOT,
-    folder: join(folder, 'nodes'),
-    nodeCount: 3,
-    spareCount: 1,
-    launcher: (index) => caps[index]?.launcher ?? [],
-  });
-let cluster = await create();
+const setup = {
+  root: ROOT,
+  folder: join(folder, 'nodes'),
+  nodeCount: 3,
+  spareCount: 1,
+  launcher: (index: number) => caps[index]?.launcher ?? [],
+};
+let cluster = await (checkpoint.addresses ? FolkmootCluster.reopen(setup, checkpoint.addresses) : createCluster());
 let doors = openDoors(cluster);
 const machine = describeMachine(ROOT, folder);
 const samples = new Samples({ machine, load: flags.number('rate'), step_s: STEP_S });
-const sample = new Sample(count);
+for (const readings of checkpoint.readings) samples.add(readings);
+const sample = new Sample(count, checkpoint.known);
 const traffic = new Traffic();
-const began_ms = performance.now();
+let steps = 0;
 let peak_bytes = 0;
-const lines = [
-  `${count.toLocaleString('en')} keys and as many rows, ${flags.text('mebibytes')} MiB a node, ${flags.text('rate')} requests a second at each door. Folkmoot ${machine.folkmoot}, ${machine.cores} cores for all.`,
+const heading = [
+  `${count.toLocaleString('en')} keys and as many rows, ${flags.text('mebibytes')} MiB a node, ${flags.text('rate')} requests a second at each door. All share ${machine.cores} cores.`,
   '',
-  '| step | from minute | seconds | 99th percentile, ms | longest wait, ms | errors | most memory of a node, MB | stores afterwards, GB |',
-  '|---|--:|--:|--:|--:|--:|--:|--:|',
+  '| step | from minute | seconds | 99th percentile, ms | longest wait, ms | errors | most memory of a node, MB | stores afterwards, GB | Folkmoot |',
+  '|---|--:|--:|--:|--:|--:|--:|--:|---|',
 ];
+
+function createCluster(): Promise<FolkmootCluster> {
+  remove(setup.folder);
+  return FolkmootCluster.create(setup);
+}
 
 function adminOf(index: number): string {
   const { host, port = 0 } = cluster.nodes[index] ?? {};
@@ -101,18 +115,20 @@ async function readNodes() {
   return states;
 }
 
-let keysLoaded = 0;
+let commandsBefore = 0;
 setInterval(async () => {
   const states = await readNodes();
-  const loaded = Math.max(keysLoaded, Math.min(count, sum(states.map(({ commands }) => commands))));
-  traffic.count('keys loaded', loaded - keysLoaded);
-  keysLoaded = loaded;
+  const commands = Math.max(commandsBefore, sum(states.map((state) => state.commands)));
+  traffic.count('keys loaded', steps <= LOAD_PARTS ? commands - commandsBefore : 0);
+  commandsBefore = commands;
   const ofNodes = states.flatMap(({ memory, store, stalls }, index): Reading[] => [
     ['Memory without the page cache, MB', `node ${index + 1}`, memory / 1e6],
     ['Store, GB', `node ${index + 1}`, store / 1e9],
     ['Blocking reads since its start', `node ${index + 1}`, stalls],
   ]);
-  samples.add([...traffic.readings(STEP_S), ...ofNodes]);
+  const readings = [...traffic.readings(STEP_S), ...ofNodes];
+  checkpoint.readings.push(readings);
+  samples.add(readings);
   writeFileSync(join(flags.text('out'), 'large.json'), samples.json());
   writeFileSync(join(flags.text('out'), 'large.svg'), soakSvg(samples, 'More data than memory'));
 }, STEP_S * 1_000);
@@ -123,6 +139,8 @@ async function step(
   work: () => Promise<unknown>,
   then: 'nothing' | 'checked' | 'changed' = 'changed',
 ): Promise<void> {
+  if (++steps <= checkpoint.rows.length) return;
+  const minute = Math.round((samples.count * STEP_S) / 60);
   const from_ms = performance.now();
   [traffic.errors, traffic.waits, peak_bytes] = [0, new Histogram(), 0];
   await work();
@@ -136,16 +154,23 @@ async function step(
     waits.max_us === 0 ? ['', ''] : [waits.percentile_us(0.99), waits.max_us].map((us) => Math.round(us / 1_000));
   const cells = [
     name,
-    Math.round((from_ms - began_ms) / 60_000),
+    minute,
     seconds.toFixed(1),
     ...felt,
     errors,
     Math.round(peak_bytes / 1e6),
     stores.join(', '),
+    machine.folkmoot,
   ];
-  lines.push(`| ${cells.join(' | ')} |`);
+  checkpoint.rows.push(`| ${cells.join(' | ')} |`);
+  save();
+  const lines = [...heading, ...checkpoint.rows];
   console.log(lines.at(-1));
   writeFileSync(join(flags.text('out'), 'large.md'), `${lines.join('\n')}\n\n![Over time](large.svg)\n`);
+}
+
+function save(): void {
+  saveCheckpoint(folder, { ...checkpoint, addresses: cluster.addresses });
 }
 
 function folkmoot(...words: string[]): Promise<{ stdout: string }> {
@@ -154,13 +179,14 @@ function folkmoot(...words: string[]): Promise<{ stdout: string }> {
   });
 }
 
-async function loadKeys(): Promise<void> {
-  const { errors } = await fillKeys(await planFor(cluster, pointOf(true, 16), count), TIMEOUT_MS);
+async function loadKeys(firstKey: number, end: number): Promise<void> {
+  const { errors } = await fillKeys({ ...(await planFor(cluster, pointOf(true, 16), end)), firstKey }, TIMEOUT_MS);
   if (errors > 0) throw new Error(`${errors} writes were refused`);
 }
 
 async function addNode(): Promise<void> {
-  await cluster.addNode();
+  if (cluster.nodes.length < NODES_MAX) await cluster.addNode();
+  save();
   await waitUntil('an even cluster', TIMEOUT_MS, async () => {
     await pause(2_000);
     const status = (await (await fetch(`http://${adminOf(0)}/api/status`)).json()) as ClusterStatus;
@@ -168,28 +194,44 @@ async function addNode(): Promise<void> {
   });
 }
 
-await step('load the keys', loadKeys, 'nothing');
-await step('load the rows', () => loadRows(cluster, count, (rows) => traffic.count('rows loaded', rows)));
+async function load(what: string, work: (first: number, end: number) => Promise<void>): Promise<void> {
+  const endOf = (part: number): number => Math.floor((count * part) / LOAD_PARTS);
+  for (let part = 1; part <= LOAD_PARTS; part += 1)
+    await step(
+      `load ${what}, to ${endOf(part).toLocaleString('en')}`,
+      () => work(endOf(part - 1), endOf(part)),
+      'nothing',
+    );
+}
+
+async function restore(): Promise<void> {
+  await Promise.all([cluster.kill(), ...Object.values(doors).map((door) => door.close())]);
+  cluster = await createCluster();
+  save();
+  await folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`);
+  doors = openDoors(cluster);
+}
+
+const startAgain = async (index: number): Promise<void> => {
+  if (!cluster.processOf(index).running) await cluster.startNode(index);
+};
+
+await load('keys', loadKeys);
+await load('rows', (first, end) => loadRows(cluster, first, end, (rows) => traffic.count('rows loaded', rows)));
 const stopTraffic = traffic.start(doors, sample, flags.number('rate'));
 await step('read and write at random', () => pause(flags.number('seconds') * 1_000));
 await step('stop a node', () => cluster.processOf(1).stop());
-await step('start it', () => cluster.startNode(1));
-await cluster.untilBalanced();
+await step('start it', () => startAgain(1));
+await step('until it leads again', () => cluster.untilBalanced());
 await step('kill a node', () =>
   cluster
     .processOf(2)
     .kill()
     .then(() => pause(DOWN_MS)),
 );
-await step('start it', () => cluster.startNode(2));
+await step('start it', () => startAgain(2));
 await step('add a fourth, until it has its share', addNode);
 stopTraffic();
 await step('back up', () => folkmoot('backup', join(folder, 'backup')), 'checked');
-await Promise.all([cluster.kill(), ...Object.values(doors).map((door) => door.close())]);
-remove(join(folder, 'nodes'));
-cluster = await create();
-await step('restore into three new nodes', async () => {
-  await folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`);
-  doors = openDoors(cluster);
-});
+await step('restore into three new nodes', restore);
 process.exit();

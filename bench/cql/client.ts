@@ -57,7 +57,8 @@ export class BenchClient {
   /** Unlogged, of one statement with several sets of values. */
   batch(id: Buffer, rows: readonly (readonly Buffer[])[], answered: Answered): void {
     const parts: Buffer[] = [Buffer.from([1]), short(rows.length)];
-    for (const values of rows) parts.push(BY_ID, id, short(values.length), ...values);
+    const head = Buffer.concat([BY_ID, id, short(rows[0]?.length ?? 0)]);
+    for (const values of rows) parts.push(head, ...values);
     parts.push(BATCH_OPTIONS, timestamp());
     this.#send(Opcode.batch, parts, answered);
   }
@@ -146,7 +147,9 @@ function timestamp(): Buffer {
 }
 
 export function textValue(text: string): Buffer {
-  return bytesValue(Buffer.from(text));
+  const value = Buffer.from(`    ${text}`);
+  value.writeInt32BE(value.length - 4);
+  return value;
 }
 
 export function bytesValue(bytes: Buffer): Buffer {
@@ -154,7 +157,9 @@ export function bytesValue(bytes: Buffer): Buffer {
 }
 
 export function intValue(value: number): Buffer {
-  return Buffer.concat([int(4), int(value)]);
+  const bytes = Buffer.allocUnsafe(8);
+  bytes.writeInt32BE(value, bytes.writeInt32BE(4));
+  return bytes;
 }
 
 function short(value: number): Buffer {

@@ -56,13 +56,18 @@ export function openDoors({ nodes, cqlNodes }: FolkmootCluster): Record<string, 
   };
 }
 
-/** `onRows` hears of each batch. */
-export async function loadRows(cluster: FolkmootCluster, count: number, onRows: (rows: number) => void): Promise<void> {
+/** The rows from `first` on, of `count` in all. `onRows` hears of each batch. */
+export async function loadRows(
+  cluster: FolkmootCluster,
+  first: number,
+  count: number,
+  onRows: (rows: number) => void,
+): Promise<void> {
   const session = await CqlSession.open(cluster.cqlNodes);
-  await session.query('CREATE TABLE t (k int, c int, v text, PRIMARY KEY (k, c))');
+  await session.query('CREATE TABLE IF NOT EXISTS t (k int, c int, v text, PRIMARY KEY (k, c))');
   const insert = await session.prepare(INSERT);
   const rowOf = (number: number): Buffer[] => [...placeOf(number).map(intValue), textValue(rowText(number))];
-  let next = 0;
+  let next = first;
   const loader = async (): Promise<void> => {
     while (next < count) {
       const rows = Array.from({ length: Math.min(PARTITION_ROWS, count - next) }, () => rowOf(next++));
@@ -77,9 +82,10 @@ export async function loadRows(cluster: FolkmootCluster, count: number, onRows: 
 export class Sample {
   readonly #count: number;
   readonly #stride: number;
-  readonly #known = new Map<string, string>();
+  readonly #known: Map<string, string>;
 
-  constructor(count: number) {
+  constructor(count: number, known: Map<string, string>) {
+    this.#known = known;
     this.#count = count;
     this.#stride = Math.floor(count / SAMPLE) + 3;
   }

@@ -32,6 +32,14 @@ export interface FolkmootSetup {
   readonly launcher?: (index: number) => readonly string[];
 }
 
+/** What it takes to start the nodes of a folder again in another process. */
+export interface Addresses {
+  /** With the spare ones. */
+  readonly hosts: readonly string[];
+  readonly port: number;
+  readonly nodeCount: number;
+}
+
 export class FolkmootCluster implements Deployment {
   readonly side = 'folkmoot';
   readonly waitReplicas = 0;
@@ -64,6 +72,17 @@ export class FolkmootCluster implements Deployment {
     const cluster = new FolkmootCluster(setup, hosts, port);
     await cluster.start();
     return cluster;
+  }
+
+  static async reopen(setup: FolkmootSetup, { hosts, port, nodeCount }: Addresses): Promise<FolkmootCluster> {
+    const cluster = new FolkmootCluster({ ...setup, nodeCount }, hosts, port);
+    cluster.#formed = true;
+    await cluster.start();
+    return cluster;
+  }
+
+  get addresses(): Addresses {
+    return { hosts: [...this.#hosts, ...this.#spareHosts], port: this.#port, nodeCount: this.#hosts.length };
   }
 
   /** Where Cassandra's clients connect. */
