@@ -68,6 +68,11 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   ),
   inTests('a writer waits', mistake('writers-stop-at-once', 'merger.ts', 'waited >= 2 ** (over - 1)', 'true')),
   inTests('tiny flushes', mistake('newest-run-is-rewritten-for-ever', 'merge-policy.ts', 'at > 1 &&', 'false &&')),
+  mistake('copied-block-overlaps-another-run', 'merged-runs.ts', 'takeBlock(end, wish)', 'takeBlock(this.#hi, wish)'),
+  inTests(
+    'copies the blocks',
+    mistake('copied-block-misses-the-filter', 'file-builder.ts', 'if (count > 0)', 'if (count < 0)'),
+  ),
   inTests('are not quiet', mistake('busy-stripes-seem-quiet', 'merger.ts', ' - this.writeLag_ms', '')),
   inTests('not joined', mistake('join-piles-up-runs', 'layout.ts', 'before + after > runsMax', 'false')),
   inTests(

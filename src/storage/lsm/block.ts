@@ -35,7 +35,16 @@ export function sealBlock(contents: Buffer, salt: number, position: number, mayC
   const isTried = mayCompress && contents.length >= COMPRESSED_BYTES_MIN && contents.length <= COMPRESSED_BYTES_MAX;
   const compressed = isTried ? lz4().compressSync(contents) : contents;
   const body = compressed.length <= contents.length * COMPRESSED_SHARE_MAX ? compressed : contents;
-  const kind = body === contents ? PLAIN : LZ4;
+  return withTrailer(body, body === contents ? PLAIN : LZ4, salt, position);
+}
+
+/** As `sealBlock`, of a block that is stored elsewhere and has been checked. */
+export function resealBlock(stored: Buffer, salt: number, position: number): [Buffer, Buffer] {
+  const end = stored.length - TRAILER_BYTES;
+  return withTrailer(stored.subarray(0, end), stored[end] as number, salt, position);
+}
+
+function withTrailer(body: Buffer, kind: number, salt: number, position: number): [Buffer, Buffer] {
   const trailer = Buffer.allocUnsafe(TRAILER_BYTES);
   trailer[0] = kind;
   trailer.writeUInt32LE(checksumOf(body, kind, salt, position), 1);

@@ -18,6 +18,10 @@ export class FieldWriter {
 
   text(text: string): void {
     this.number(text.length);
+    this.rawText(text);
+  }
+
+  rawText(text: string): void {
     this.#reserve(text.length);
     this.length += this.#buffer.latin1Write(text, this.length);
   }

@@ -1,11 +1,12 @@
 /** Makes the bytes of one file from entries that ascend: blocks, and then their index. */
 import { assert } from '../../base/assert.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from '../ordered-store.ts';
-import { ENTRY_HEADER_BYTES_MAX, putEntry, saltOf, sealBlock } from './block.ts';
+import { ENTRY_HEADER_BYTES_MAX, putEntry, resealBlock, saltOf, sealBlock } from './block.ts';
 import { IndexBuilder } from './index-builder.ts';
 import { KeyBytes, PREFIX_BYTES } from './key-bytes.ts';
 import { setOf } from './key-ranges.ts';
 import { RECORDS_FIRST, type StoredFile, weightOf } from './layout.ts';
+import type { BlockWish, WholeBlock } from './run-cursor.ts';
 
 /** No block has keys of two spaces. Between them lie the keys of other tablets, which its damage would put in doubt. */
 const SPACE_BYTES = 4;
@@ -51,19 +52,10 @@ export class FileBuilder {
   /** Null deletes the key. Nobody may change a value of 256 KiB or more until the file is written; smaller ones are copied. */
   add(text: ByteKey, value: Buffer | null): void {
     const totals = this.#totals;
-    assert(text > this.#last || totals.entries === 0, 'the keys of a file ascend');
-    assert(text.length <= KEY_BYTES_MAX && text < RECORDS_FIRST, 'a key fits into a file');
-    const before = this.#key;
-    const key = this.#keyBefore.of(text).hashed();
-    this.#key = key;
-    this.#keyBefore = before;
-    const shared = key.sharedWith(before);
     const isLarge = value !== null && value.length >= this.#blockBytes;
     const isFull = this.#blockEnd >= this.#blockBytes || this.#blockEntries === BLOCK_ENTRIES_MAX;
-    if (isLarge || isFull || shared < SPACE_BYTES) this.#endBlock();
-    if (shared < SPACE_BYTES) this.#extents.push({ lo: text, hi: text });
-    this.#index.hashes.push(key.hash);
-    if (shared < PREFIX_BYTES && key.length > PREFIX_BYTES) this.#index.hashes.push(key.prefixHash);
+    const shared = this.#nextKey(text, isLarge || isFull);
+    const key = this.#key;
     const isFirst = this.#blockEnd === 0;
     this.#blockEntries = isFirst ? 1 : this.#blockEntries + 1;
     if (isFirst) this.#blockFirst = text;
@@ -74,6 +66,55 @@ export class FileBuilder {
     else totals.rawBytes += text.length + value.length;
     if (isLarge) this.#addBlock(value);
     else this.#blockEnd = putEntry(this.#block, this.#blockEnd, key, isFirst ? 0 : shared, value);
+  }
+
+  /** A copied block ends the open one early, which a single one is not worth. Small blocks are made anew, and so join their neighbours. */
+  get blockWish(): BlockWish {
+    const [bytes, entries] = [this.#blockBytes / 2, BLOCK_ENTRIES_MAX / 2];
+    const isSmall = this.#blockEnd > 0 && this.#blockEnd < bytes && this.#blockEntries < entries;
+    return { bytes, entries, further: isSmall ? 1 : 0 };
+  }
+
+  /** Adds a block of another file without compressing it again. Returns how many entries it has. */
+  copyBlock({ first, last, entries, stored }: WholeBlock): number {
+    const totals = this.#totals;
+    this.#nextKey(first, true);
+    const key = this.#key;
+    let count = 0;
+    for (; entries.at < entries.end; count += 1) {
+      entries.read();
+      entries.copyKey(key.bytes);
+      key.length = entries.keyLength;
+      if (count > 0) this.#addToFilter(key, entries.shared);
+      totals.rawBytes += key.length + entries.at - entries.valueAt;
+    }
+    assert(count > 1 && key.length === last.length, 'a copied block is what its index says');
+    totals.entries += count;
+    this.#blockFirst = first;
+    this.#last = last;
+    for (const piece of resealBlock(stored, this.#salt, totals.bytes)) this.#copy(piece);
+    totals.bytes += stored.length;
+    this.#indexBlock(stored.length);
+    return count;
+  }
+
+  /** Returns what it shares with the key before. */
+  #nextKey(text: ByteKey, beginsBlock: boolean): number {
+    assert(text > this.#last || this.#totals.entries === 0, 'the keys of a file ascend');
+    assert(text.length <= KEY_BYTES_MAX && text < RECORDS_FIRST, 'a key fits into a file');
+    const before = this.#key;
+    this.#key = this.#keyBefore.of(text);
+    this.#keyBefore = before;
+    const shared = this.#key.sharedWith(before);
+    if (beginsBlock || shared < SPACE_BYTES) this.#endBlock();
+    if (shared < SPACE_BYTES) this.#extents.push({ lo: text, hi: text });
+    this.#addToFilter(this.#key, shared);
+    return shared;
+  }
+
+  #addToFilter(key: KeyBytes, shared: number): void {
+    this.#index.hashes.push(key.hashed().hash);
+    if (shared < PREFIX_BYTES && key.length > PREFIX_BYTES) this.#index.hashes.push(key.prefixHash);
   }
 
   /** `deleted` ascend. They hide the keys of older files, not those of this one. */
@@ -100,7 +141,11 @@ export class FileBuilder {
 
   #addBlock(contents: Buffer): void {
     const position = this.#append(contents, true);
-    this.#largestBytes = Math.max(this.#largestBytes, this.#totals.bytes - position);
+    this.#indexBlock(this.#totals.bytes - position);
+  }
+
+  #indexBlock(storedBytes: number): void {
+    this.#largestBytes = Math.max(this.#largestBytes, storedBytes);
     this.#index.addBlock(this.#blockFirst, this.#last, this.#totals);
     (this.#extents.at(-1) as { hi: ByteKey }).hi = `${this.#last}\0`;
   }

@@ -25,7 +25,8 @@ export class IndexBuilder {
   /** `totals` include this block. */
   addBlock(first: ByteKey, last: ByteKey, totals: Totals): void {
     const keys = this.#keys;
-    keys.raw(Buffer.from(first + last, 'latin1'));
+    keys.rawText(first);
+    keys.rawText(last);
     const { bytes, rawBytes, entries, tombstones } = totals;
     this.#cells.push(bytes, Math.min(rawBytes, CELL_MAX), entries, tombstones, keys.length - last.length, keys.length);
   }

@@ -113,7 +113,8 @@ async function mergeInput(files: OpenFiles, input: MergeInput, output: Output, f
     // A small rest would become a stripe of its own.
     if (mayCut && output.isFull) mayCut = weightLeft(files, input, key) >= fileBytes / 3;
     if (isLarge || (mayCut && output.isFull)) await output.endFile(key);
-    if (output.add(key, value)) await output.pause();
+    const isPauseDue = entry.beginsBlock ? output.addBlock(merged, key, value) : output.add(key, value);
+    if (isPauseDue) await output.pause();
     if (isLarge) await output.endFile(`${key}\0`);
   }
   if (output.isFull) await output.endFile(input.hi);
@@ -167,9 +168,16 @@ class Output {
     return this.pass(value?.length ?? 0);
   }
 
-  pass(bytes: number): boolean {
-    this.#entries += 1;
-    this.#cost += ENTRY_COST_BYTES + bytes;
+  /** As `add`, for the first entry of a block. Where it can, it copies the whole block. */
+  addBlock(merged: MergedRuns, key: ByteKey, value: Buffer | null): boolean {
+    this.#builder ??= this.#newFile();
+    const block = merged.takeBlock(this.#builder.blockWish);
+    return block === null ? this.add(key, value) : this.pass(0, this.#builder.copyBlock(block));
+  }
+
+  pass(bytes: number, entries = 1): boolean {
+    this.#entries += entries;
+    this.#cost += entries * ENTRY_COST_BYTES + bytes;
     return this.#cost >= STEP_BYTES;
   }
 

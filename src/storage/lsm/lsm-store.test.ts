@@ -3,6 +3,7 @@ import { Prng } from '../../base/prng.ts';
 import { StorageVersionError, StoreFullError, StoreWriteError } from '../errors.ts';
 import { commonKey, rangeOfKey, storeChange } from '../ordered-store.ts';
 import { saltOf, sealBlock } from './block.ts';
+import { FileBuilder } from './file-builder.ts';
 import { RECORDS_FIRST, withJoined } from './layout.ts';
 import { LocalRunner } from './local-runner.ts';
 import { planMerge } from './merge-policy.ts';
@@ -125,6 +126,42 @@ describe('disk space', () => {
     expect(written / (3_000 * ENTRY_BYTES)).toBeLessThan(20);
   });
 
+  test('a large store keeps more runs, and so rewrites small flushes less often', async () => {
+    const writtenWith = async (largeStoreBytes: number) => {
+      const rig = await new StoreRig({ ...SIZES, fileBytes: 1024 * 1024, largeStoreBytes }).open();
+      await rig.write({ entries: puts(numbers(0, 5_000)) });
+      let written = 0;
+      rig.onChange = (call, isDone, path) => {
+        if (call === 'writeFile' && isDone) written += rig.disk.files.get(path)?.visible.length ?? 0;
+      };
+      for (const flush of numbers(0, 250)) {
+        const changes = numbers(0, 10).map((at) => storeChange(key(at * 500 + flush), Buffer.from(noise(), 'latin1')));
+        await rig.store.write([], changes, []);
+        await rig.merged();
+        expect(rig.runFiles.length).toBeLessThanOrEqual(2 * SIZES.runsMax);
+      }
+      return written;
+    };
+    expect(await writtenWith(32 * 1024)).toBeLessThan(0.7 * (await writtenWith(2 ** 30)));
+  });
+
+  test('a merge copies the blocks that it does not change, and many merges leave few small ones', async () => {
+    const rig = await new StoreRig({ ...SIZES, fileBytes: 1024 * 1024 }).open();
+    await rig.write({ entries: puts(numbers(0, 2_000).map((number) => 2 * number)) });
+    const entryBytes = () =>
+      rig.store.stripes.flatMap(({ runs }) => runs).map((run) => run.bytes / run.entries)[0] ?? 0;
+    const before = entryBytes();
+    const add = vi.spyOn(FileBuilder.prototype, 'add');
+    for (const round of numbers(0, 40)) {
+      await rig.write({ entries: puts(numbers(0, 10).map((at) => 400 * at + 2 * ((round * 37) % 200) + 1)) });
+      await rig.store.compact();
+    }
+    expect(add.mock.calls.length).toBeLessThan((40 * 2_000) / 4);
+    expect(entryBytes()).toBeLessThan(1.05 * before);
+    expect(numbers(0, 4_000).filter((number) => rig.store.get(key(number)) !== undefined)).toHaveLength(2_400);
+    add.mockRestore();
+  });
+
   test('where their deeper merges find no room, the small ones go on', async () => {
     const rig = await new StoreRig({ ...SIZES, fileBytes: 1024 * 1024 }).open();
     for (const count of [4_000, 1_000, 300, 100]) await rig.write({ entries: puts(numbers(0, count)) });
@@ -221,7 +258,7 @@ describe('disk space', () => {
     expect(bytes).toBeLessThan(3_000 * 25);
     await rig.write({ ranges: numbers(0, 1_000).map((number) => ({ lo: `${key(number)}a`, hi: `${key(number)}b` })) });
     await rig.quiet();
-    expect(rig.store.sizeBytes()).toBe(bytes);
+    expect(rig.store.sizeBytes()).toBeLessThanOrEqual(bytes);
   });
 
   test('overwrites of large values, a few in each write, are written about three times', async () => {

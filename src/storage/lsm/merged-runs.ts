@@ -5,7 +5,7 @@ import { filterHashOf } from './key-bytes.ts';
 import { firstAfter } from './key-ranges.ts';
 import type { Run } from './layout.ts';
 import type { OpenFiles } from './open-files.ts';
-import { RunCursor } from './run-cursor.ts';
+import { type BlockWish, RunCursor, type WholeBlock } from './run-cursor.ts';
 
 /** Runs whose keys alternate are cheaper to step through. One that had so many entries in a row probably has more. */
 const STREAK_MIN = 3;
@@ -88,6 +88,17 @@ export class MergedRuns {
   /** As `RunCursor.value`. */
   value(isOwned: boolean): Buffer {
     return (this.#current as RunCursor).value(isOwned);
+  }
+
+  /** As `RunCursor.takeBlock`, where no other run has a key within the block. */
+  takeBlock(wish: BlockWish): WholeBlock | null {
+    const current = this.#current as RunCursor;
+    let end = this.#hi;
+    for (const cursor of this.#cursors)
+      if (cursor !== current && cursor.key !== null && cursor.key < end) end = cursor.key;
+    const block = current.takeBlock(end, wish);
+    this.#key = current.key;
+    return block;
   }
 
   /** Ascending, passes up to `most` further values before `bound` where that is cheaper than `next`, and returns how many. */

@@ -12,6 +12,22 @@ const scratch = new KeyBytes();
 let scratchUser = 0;
 let cursors = 0;
 
+/** A block of several values and no deletion. It is valid until any file is read again. */
+export interface WholeBlock {
+  readonly first: ByteKey;
+  readonly last: ByteKey;
+  /** At its start. */
+  readonly entries: EntryReader;
+  readonly stored: Buffer;
+}
+
+/** Which blocks are worth taking whole: those with so many bytes or entries, before so many further ones without a foreign key. */
+export interface BlockWish {
+  readonly bytes: number;
+  readonly entries: number;
+  readonly further: number;
+}
+
 export class RunCursor {
   /** Null at the end. */
   key: ByteKey | null = null;
@@ -20,6 +36,8 @@ export class RunCursor {
   isUnsettled = false;
   /** The hidden ranges that had entries of this run, and that it has passed. */
   gaps = 0;
+  /** It has advanced to the first entry of a block. */
+  beginsBlock = false;
   readonly #id = ++cursors;
   readonly #file: SortedFile;
   readonly #range: KeyRange;
@@ -59,7 +77,8 @@ export class RunCursor {
   advance(): void {
     assert(!this.isUnsettled, 'a cursor advances from an entry');
     if (!this.#reverse) {
-      if (!this.#step()) this.#enterFromStart(this.#block + 1);
+      this.beginsBlock = !this.#step();
+      if (this.beginsBlock) this.#enterFromStart(this.#block + 1);
     } else if (!this.#stepBack()) this.#enterFromEnd(this.#block - 1);
     this.#checkGap();
   }
@@ -70,6 +89,7 @@ export class RunCursor {
    */
   skip(end: ByteKey, most: number): number {
     assert(!this.#reverse && most > 0, 'only an ascending cursor skips');
+    this.beginsBlock = false;
     const { index } = this.#file;
     bound.of(end < this.#gap.hi ? end : this.#gap.hi);
     let passed = this.#isOneValue ? 0 : this.#skipInBlock(most);
@@ -79,6 +99,29 @@ export class RunCursor {
     passed += index.valuesOf(next, last);
     this.#valueEnd = 0;
     return passed + (this.#enter(last) ? 1 : this.#skipInBlock(most - passed));
+  }
+
+  /** The block that it begins, if all of that is before `end`. It then stands at the block's last entry, and may only advance. */
+  takeBlock(end: ByteKey, wish: BlockWish): WholeBlock | null {
+    assert(this.beginsBlock && !this.isUnsettled, 'a block is taken from its first entry');
+    const { index } = this.#file;
+    const block = this.#block;
+    if (this.#isOneValue || block + wish.further >= index.blocks) return null;
+    bound.of(end < this.#gap.hi ? end : this.#gap.hi);
+    // One by one: a page of the index beyond the bound may be damaged, and is not needed.
+    for (let each = block; each <= block + wish.further; each += 1)
+      if (index.compareWithLast(bound, each) <= 0) return null;
+    const totals = index.totalsOf(block, block + 1);
+    const [first, last] = [this.key as ByteKey, index.lastKey(block)];
+    const entries = this.#open();
+    const bytes = entries.end - entries.start;
+    if (totals.tombstones > 0 || (bytes < wish.bytes && totals.entries < wish.entries)) return null;
+    const stored = this.#file.storedBlock(block);
+    if (stored === null) return null;
+    this.key = last;
+    this.beginsBlock = false;
+    this.#valueEnd = bytes;
+    return { first, last, entries, stored };
   }
 
   #skipInBlock(most: number): number {
@@ -124,6 +167,7 @@ export class RunCursor {
   #enterGap(gap: KeyRange | null): void {
     const { index } = this.#file;
     this.key = null;
+    this.beginsBlock = false;
     if (gap === null) return;
     this.#gap = gap;
     if (this.#reverse) this.#enterFromEnd(index.blocksBefore(bound.of(gap.hi)) - 1);

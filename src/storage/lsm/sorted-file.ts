@@ -3,7 +3,7 @@ import { unpooled } from '../../base/slab.ts';
 import { StoreDamagedError } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, rangeOfKey } from '../ordered-store.ts';
 import type { RangeSet } from '../overlay/range-set.ts';
-import { openBlock, saltOf } from './block.ts';
+import { checkedBody, openBlock, saltOf } from './block.ts';
 import { type BlockCache, NOT_CACHED, stage } from './block-cache.ts';
 import type { BlockTable } from './block-table.ts';
 import { EntryReader } from './entry-reader.ts';
@@ -137,6 +137,15 @@ export class SortedFile {
       scannedAt.set(this.#firstBlock + block, position);
     }
     return reader.open(cache, position);
+  }
+
+  /** The block as it is stored, until any file is read again; null when it is damaged. */
+  storedBlock(block: number): Buffer | null {
+    const from = this.index.positionOf(block);
+    const stored = stage(this.index.endOf(block) - from);
+    return this.#source.read(this.#file, from, stored, 0) && checkedBody(stored, this.#salt, from) !== null
+      ? stored
+      : null;
   }
 
   /** In blocks. */

@@ -89,13 +89,22 @@ export class CellOrder {
     const groups = this.#seekGroups('');
     for (let group = groups.next(); group !== null; group = groups.next()) {
       const cells = group.cells.slice();
+      const isSorted = this.#ascend(cells);
       // Places whose cell is where it belongs, nearest last.
       const settled = [cells.length];
       for (let at = 0; at < cells.length; at += 1) {
-        for (let end = settled.pop() as number; end !== at; end = this.#partition(cells, at, end)) settled.push(end);
+        if (!isSorted)
+          for (let end = settled.pop() as number; end !== at; end = this.#partition(cells, at, end)) settled.push(end);
         yield cells[at] as number;
       }
     }
+  }
+
+  /** As those of a snapshot, a restore or a time series do. */
+  #ascend(cells: readonly number[]): boolean {
+    for (let at = 1; at < cells.length; at += 1)
+      if (!this.#table.isBefore(cells[at - 1] as number, cells[at] as number)) return false;
+    return true;
   }
 
   /** Moves a cell of cells[from, to) to its place, with the smaller ones before it, and returns that place. */

@@ -59,3 +59,20 @@ it('begins no long flush between the two flushes of a split', () => {
   };
   expect(dueAt(changesAt)).toBe(11.5);
 });
+
+it('flushes only the largest tablets when memory is short, and does not count on what is in flight', () => {
+  const takenOf = (applied: number[], inFlight = 0) => {
+    const options = { clock: { monotonic_ms: () => 0 }, flushInterval_ms: 10_000, flushChangesMax: 5_000 };
+    const schedule = new FlushSchedule({ ...options, limits: { overlayBytesMax: 1_600 } });
+    const tablets = applied.map((appliedBytes, id) => {
+      const overlay = { appliedBytes, heldBytes: appliedBytes + inFlight, cellCount: 1, scanWork: 0 } as Overlay;
+      return { id, overlay, installing: false };
+    });
+    for (const tablet of tablets) schedule.add(tablet);
+    const heldBytes = tablets.reduce((sum, { overlay }) => sum + overlay.heldBytes, 0);
+    return schedule.takeDue(tablets, { heldBytes, isShortOfDisk: false, holders: [] }).map(({ id }) => id);
+  };
+  expect(takenOf([150, 150, 190, 150, 150, 150, 150])).toEqual([]);
+  expect(takenOf([150, 150, 190, 150, 150, 150, 150, 150])).toEqual([2]);
+  expect(takenOf(Array(8).fill(10), 150)).toHaveLength(8);
+});
