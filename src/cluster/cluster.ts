@@ -406,6 +406,10 @@ export class Cluster implements Router, Tunnels {
     return this.#routing.slots.readNow(slot, read);
   }
 
+  cancelCalls(node: NodeId): void {
+    this.#peers.calls.cancelCalls(node);
+  }
+
   linkWith(node: NodeId): { readonly isOpen: boolean } | undefined {
     return this.#peers.calls.linkWith(node);
   }

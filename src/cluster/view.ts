@@ -189,8 +189,10 @@ export interface Router {
   replyBacklog?(node: NodeId): ReplyBacklog | undefined;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
-  /** The present connection with a node. When it closes, all calls over it have ended for their callers. */
+  /** Open until the connection with the node breaks, or the node cancels its calls. Their callers may have gone on by then. */
   linkWith?(node: NodeId): { readonly isOpen: boolean } | undefined;
+  /** Closes what `linkWith` has given on that node, before any later call arrives there. The calls are still answered. */
+  cancelCalls?(node: NodeId): void;
   /** A node that is being removed stays a member as long as `isNeeded` says so on the leader of the metadata. */
   holdRemovals?(isNeeded: (node: NodeId) => boolean): void;
   /** Registers a door that keeps state by section. */

@@ -102,6 +102,21 @@ describe('calls between members', () => {
     expect(a.outcomes).toEqual(['none true', 're: after']);
   });
 
+  it('that were cancelled are known as such before any later one arrives', async () => {
+    const [a, b] = await pair();
+    const links: ({ isOpen: boolean } | undefined)[] = [];
+    const seen: unknown[] = [];
+    b.calls.serve(ECHO, (from) => {
+      links.push(b.calls.linkWith(from));
+      seen.push(links.map((link) => link?.isOpen));
+    });
+    a.ask(2, 'before');
+    a.calls.cancelCalls(2);
+    a.ask(2, 'after');
+    clock.advance(10);
+    expect(seen).toEqual([[true], [false, true]]);
+  });
+
   it('that are longer than a frame fail alone', async () => {
     const [a, b] = await pair({ frame_bytes_max: 10_000 });
     b.calls.serve(ECHO, (_from, _request, respond) => respond(Buffer.alloc(20_000)));

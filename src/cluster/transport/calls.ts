@@ -22,6 +22,12 @@ const REPLY_HEADER_BYTES = 5;
 export const CALL_BYTES_MAX = defaultTransportOptions.frame_bytes_max - REQUEST_HEADER_BYTES;
 /** A reply of this size leaves even when the peer's queue is full. */
 const SMALL_REPLY_BYTES = 4 * 1024;
+/**
+ * A request to this service closes the `link` of its sender's earlier calls. It has the id 0, which no call has, so the refusal by a
+ * node of release 0.4 is ignored.
+ */
+const CANCEL_SERVICE = 0xffff;
+const CANCEL = Buffer.from([CallKind.request, 0, 0, 0, 0, CANCEL_SERVICE & 0xff, CANCEL_SERVICE >> 8]);
 
 export type OnReply = (reply: Buffer | null, sent: boolean) => void;
 export type ServiceHandler = (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void;
@@ -39,6 +45,8 @@ class CallSession {
   isOpen = true;
   /** Requests of the peer that have no reply yet. */
   serving = 0;
+  /** For the requests since the peer last cancelled its calls. */
+  link = { isOpen: true };
   readonly backlog: ReplyBacklog;
 
   constructor(lastId: number, backlog: ReplyBacklog) {
@@ -145,6 +153,7 @@ export class PeerCalls {
     if (session === undefined) return;
     this.#sessions.delete(node);
     session.isOpen = false;
+    session.link.isOpen = false;
     session.backlog.close();
     this.#endPending(session);
   }
@@ -158,6 +167,11 @@ export class PeerCalls {
     if (session !== undefined) this.#endPending(session);
   }
 
+  /** As `Router.cancelCalls`. */
+  cancelCalls(node: NodeId): void {
+    this.#transport.sendUrgent(node, Channel.calls, CANCEL);
+  }
+
   #endPending(session: CallSession): void {
     // Whoever is told may ask the same peer again at once.
     const pending = session.pending.removeAll();
@@ -166,7 +180,7 @@ export class PeerCalls {
 
   /** As `Router.linkWith`. */
   linkWith(node: NodeId): { readonly isOpen: boolean } | undefined {
-    return this.#sessions.get(node);
+    return this.#sessions.get(node)?.link;
   }
 
   stats(): PeerCallsStats {
@@ -181,6 +195,11 @@ export class PeerCalls {
 
   #request(from: NodeId, session: CallSession, id: number, payload: Buffer): void {
     const service = payload.readUInt16LE(5);
+    if (service === CANCEL_SERVICE) {
+      session.link.isOpen = false;
+      session.link = { isOpen: true };
+      return;
+    }
     const handler = this.#services.get(service);
     if (handler === undefined || session.serving >= this.#options.outstanding_max) {
       this.#refuse(from, id, CallKind.noService);

@@ -55,6 +55,8 @@ export class Forwarder implements RunSender {
   #takeReplies(node: NodeId, steps: readonly Forwarded[], place: RunPlace, bytes: Buffer | null): void {
     const replies = bytes === null ? undefined : new RepliesReader(bytes);
     if (replies?.hasNext !== true) {
+      // A write may still wait there for the disk, and must not run after what its client sends next.
+      if (!steps.every((step) => step.isRepeatable)) this.#context.router.cancelCalls?.(node);
       // The leader may have stopped until the next piece is asked for, with the flight's later runs behind this one.
       if (steps.length > 1) this.#callUntilSent(node, encodeAbandon(place), () => undefined);
       for (const step of steps) this.#end(step, Ending.unknown);

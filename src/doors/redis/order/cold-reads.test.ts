@@ -1,6 +1,8 @@
 /** Commands that wait for the disk. Node 1 leads the slot of `b`, and node 2 that of `a`. */
+import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
+import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
@@ -108,6 +110,28 @@ test('a forwarded write is not evaluated once its link has broken, since its cli
   link.isOpen = false;
   release();
   expect(await replies).toEqual([expect.stringMatching(/^-TIMEOUT/)]);
+  expect(await (await doors.single(2)).line('GET {a}cold')).toBe(null);
+});
+
+test('a forwarded write that got TIMEOUT over an open link is cancelled', async () => {
+  const link = { isOpen: true };
+  Object.assign(doors.cluster.router(2), { linkWith: () => link });
+  const router = doors.cluster.router(1);
+  const client = await doors.single();
+  const call = router.call.bind(router);
+  let giveUp = (): void => undefined;
+  router.call = (node, service, request, onReply) => {
+    if (service !== Service.redisCommand) return call(node, service, request, onReply);
+    giveUp = () => onReply(null, true);
+    call(node, service, request, () => undefined);
+  };
+  router.cancelCalls = () => Object.assign(link, { isOpen: false });
+  const replies = send(client, 'SET {a}cold 1');
+  await expect.poll(() => disk.waits).toBe(1);
+  giveUp();
+  expect(await replies).toEqual([expect.stringMatching(/^-TIMEOUT/)]);
+  release();
+  await turn();
   expect(await (await doors.single(2)).line('GET {a}cold')).toBe(null);
 });
 
