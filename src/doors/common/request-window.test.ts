@@ -57,6 +57,15 @@ test('a sender that stalls loses its turn, and one that goes on keeps it', () =>
   expect(window.mayRead(stalled, 0, MB, 3 * MB)).toBe(false);
 });
 
+test('a stalled sender for whom nobody waits loses its turn when memory is short, and can then be closed', () => {
+  const stalled = announce('a', 4 * MB);
+  clock.advance(4 * PROGRESS_CHECK_MS);
+  expect(stalled.hasTurn).toBe(true);
+  isShort = true;
+  clock.advance(2 * PROGRESS_CHECK_MS);
+  expect(stalled.hasTurn).toBe(false);
+});
+
 test('fewer are read while the node is short of memory', () => {
   isShort = true;
   expect([announce('a', 3 * MB).state, announce('b', 3 * MB).state]).toEqual(['reading', 'waiting']);
@@ -97,4 +106,15 @@ test('after a second, small requests pass those without an answer, and large one
   window.mayRead(pipeline, 200_000, 100, 100);
   clock.advance(8 * PROGRESS_CHECK_MS);
   expect(woken).toBe('ac');
+});
+
+test('a pipeline that is answered again is stuck no more, although it is never empty', () => {
+  const pipeline = announce('a', 200);
+  window.mayRead(pipeline, 5 * MB, 0, 0);
+  announce('b', 4 * MB);
+  clock.advance(4 * PROGRESS_CHECK_MS);
+  expect(pipeline.stuck_bytes).toBe(5 * MB);
+  for (let answered = 0; answered < 5; answered += 1)
+    for (const bytes of [6, 5]) window.mayRead(pipeline, bytes * MB, 0, 0);
+  expect(pipeline.stuck_bytes).toBe(0);
 });

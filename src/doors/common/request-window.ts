@@ -17,7 +17,7 @@ import { Repeater } from '../../base/repeater.ts';
 /** One read from a socket. */
 const FREE_BYTES = 64 * 1_024;
 export const PROGRESS_CHECK_MS = 250;
-/** While others wait, this part of what a connection was granted has to arrive between two checks. */
+/** While others wait or memory is short, this part of what a connection was granted has to arrive between two checks. */
 const PROGRESS_PART = 1 / 8;
 /** Requests are stuck when their connection has had no answer for so many checks. */
 const STUCK_CHECKS = 4;
@@ -100,7 +100,8 @@ export class RequestWindow {
     const granted_bytes = share.wanted_bytes;
     this.#shares.add(share);
     if (!isSameRequest) share.isSlow = false;
-    if (unanswered_bytes < share.unanswered_bytes) this.#setStuck(share, Math.min(share.stuck_bytes, unanswered_bytes));
+    const answered_bytes = share.unanswered_bytes - unanswered_bytes;
+    if (answered_bytes > 0) this.#setStuck(share, Math.max(0, share.stuck_bytes - answered_bytes));
     share.unanswered_bytes = unanswered_bytes;
     share.arrived_bytes = arrived_bytes;
     // An announcement alone does not take the whole window.
@@ -132,6 +133,7 @@ export class RequestWindow {
   #grant(share: WindowShare): void {
     this.#move(share, 'reading');
     share.due_bytes = 0;
+    this.#progressCheck.wake();
   }
 
   #wait(share: WindowShare, queue: Set<WindowShare>): void {
@@ -177,7 +179,7 @@ export class RequestWindow {
   }
 
   #checkProgress(): boolean {
-    if (!this.#hasQueue()) return false;
+    if (!this.#hasQueue() && !this.#isShort()) return this.#shares.size > 0;
     for (const share of this.#shares) {
       if (share.unanswered_bytes > share.stuck_bytes) share.checksWithoutAnswer += 1;
       if (share.checksWithoutAnswer >= STUCK_CHECKS) this.#setStuck(share, share.unanswered_bytes);
@@ -188,6 +190,6 @@ export class RequestWindow {
       } else share.due_bytes = share.arrived_bytes + share.wanted_bytes * PROGRESS_PART;
     }
     this.#admit();
-    return true;
+    return this.#shares.size > 0;
   }
 }
