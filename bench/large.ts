@@ -8,11 +8,11 @@ import type { ClusterStatus } from 'folkmoot/testing';
 import { RESULTS } from './comparison.ts';
 import { readCheckpoint, saveCheckpoint } from './large/checkpoint.ts';
 import { loadRows, openDoors, Sample } from './large/data-set.ts';
+import { loadKeys } from './large/load-keys.ts';
 import { Traffic } from './large/traffic.ts';
 import { Histogram } from './load/histogram.ts';
-import { fillKeys, pause } from './load/run.ts';
+import { pause } from './load/run.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
-import { planFor } from './measure/points.ts';
 import { memoryOf } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { isEven } from './scale/growth.ts';
@@ -22,8 +22,6 @@ import { waitUntil } from './servers/deployment.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
 import { type Reading, Samples } from './soak/samples.ts';
 import { soakSvg } from './soak/svg.ts';
-import { sum } from './statistics.ts';
-import { pointOf } from './store/many-keys.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const NODES_MAX = 4;
@@ -102,10 +100,9 @@ async function stateOf(index: number) {
       memory: memoryOf(pid).anonymous_bytes,
       store: metric('store_size_bytes'),
       stalls: metric('store_blocking_reads_total'),
-      commands: metric('redis_commands_total'),
     };
   } catch {
-    return { memory: 0, store: 0, stalls: 0, commands: 0 };
+    return { memory: 0, store: 0, stalls: 0 };
   }
 }
 
@@ -115,12 +112,8 @@ async function readNodes() {
   return states;
 }
 
-let commandsBefore = 0;
 setInterval(async () => {
   const states = await readNodes();
-  const commands = Math.max(commandsBefore, sum(states.map((state) => state.commands)));
-  traffic.count('keys loaded', steps <= LOAD_PARTS ? commands - commandsBefore : 0);
-  commandsBefore = commands;
   const ofNodes = states.flatMap(({ memory, store, stalls }, index): Reading[] => [
     ['Memory without the page cache, MB', `node ${index + 1}`, memory / 1e6],
     ['Store, GB', `node ${index + 1}`, store / 1e9],
@@ -160,7 +153,7 @@ async function step(
     errors,
     Math.round(peak_bytes / 1e6),
     stores.join(', '),
-    machine.folkmoot,
+    machine.commit,
   ];
   checkpoint.rows.push(`| ${cells.join(' | ')} |`);
   save();
@@ -179,11 +172,6 @@ function folkmoot(...words: string[]): Promise<{ stdout: string }> {
   });
 }
 
-async function loadKeys(firstKey: number, end: number): Promise<void> {
-  const { errors } = await fillKeys({ ...(await planFor(cluster, pointOf(true, 16), end)), firstKey }, TIMEOUT_MS);
-  if (errors > 0) throw new Error(`${errors} writes were refused`);
-}
-
 async function addNode(): Promise<void> {
   if (cluster.nodes.length < NODES_MAX) await cluster.addNode();
   save();
@@ -194,12 +182,22 @@ async function addNode(): Promise<void> {
   });
 }
 
-async function load(what: string, work: (first: number, end: number) => Promise<void>): Promise<void> {
+async function load(what: string, work: typeof loadKeys): Promise<void> {
+  const progress = {
+    loaded: (loaded: number) => traffic.count(`${what} loaded`, loaded),
+    failed(error: unknown): void {
+      if (traffic.errors++ === 0)
+        console.warn(
+          String(error),
+          cluster.nodes.map((_, index) => cluster.processOf(index).log),
+        );
+    },
+  };
   const endOf = (part: number): number => Math.floor((count * part) / LOAD_PARTS);
   for (let part = 1; part <= LOAD_PARTS; part += 1)
     await step(
       `load ${what}, to ${endOf(part).toLocaleString('en')}`,
-      () => work(endOf(part - 1), endOf(part)),
+      () => work(cluster, endOf(part - 1), endOf(part), progress),
       'nothing',
     );
 }
@@ -217,7 +215,7 @@ const startAgain = async (index: number): Promise<void> => {
 };
 
 await load('keys', loadKeys);
-await load('rows', (first, end) => loadRows(cluster, first, end, (rows) => traffic.count('rows loaded', rows)));
+await load('rows', loadRows);
 const stopTraffic = traffic.start(doors, sample, flags.number('rate'));
 await step('read and write at random', () => pause(flags.number('seconds') * 1_000));
 await step('stop a node', () => cluster.processOf(1).stop());

@@ -7,9 +7,10 @@ import { CqlSession } from '../cql/session.ts';
 import { keyText } from '../load/keys.ts';
 import { DOCUMENT, randomDocument } from '../load/requests.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
+import { type LoadProgress, withRetries } from './load-keys.ts';
 
 const PARTITION_ROWS = 100;
-const LOADERS = 12;
+const LOADERS = 48;
 const SAMPLE = 1_000;
 /** Of the sample, after each check. */
 const CHANGED_PART = 0.1;
@@ -56,12 +57,12 @@ export function openDoors({ nodes, cqlNodes }: FolkmootCluster): Record<string, 
   };
 }
 
-/** The rows from `first` on, of `count` in all. `onRows` hears of each batch. */
+/** The rows from `first` on, of `count` in all. */
 export async function loadRows(
   cluster: FolkmootCluster,
   first: number,
   count: number,
-  onRows: (rows: number) => void,
+  progress: LoadProgress,
 ): Promise<void> {
   const session = await CqlSession.open(cluster.cqlNodes);
   await session.query('CREATE TABLE IF NOT EXISTS t (k int, c int, v text, PRIMARY KEY (k, c))');
@@ -71,8 +72,8 @@ export async function loadRows(
   const loader = async (): Promise<void> => {
     while (next < count) {
       const rows = Array.from({ length: Math.min(PARTITION_ROWS, count - next) }, () => rowOf(next++));
-      await session.batch(insert, rows);
-      onRows(rows.length);
+      await withRetries(progress, () => session.batch(insert, rows));
+      progress.loaded(rows.length);
     }
   };
   await Promise.all(Array.from({ length: LOADERS }, loader));

@@ -5,7 +5,7 @@ import { Histogram } from './histogram.ts';
 import type { FromWorker, LoadCounts, LoadPlan, ToWorker } from './plan.ts';
 
 const WORKER = fileURLToPath(new URL('./worker.js', import.meta.url));
-const OPEN_TIMEOUT_MS = 120_000;
+const OPEN_TIMEOUT_MS = 30_000;
 const COUNT_TIMEOUT_MS = 30_000;
 
 export interface LoadResult {
