@@ -19,7 +19,11 @@ export class Progress {
 
   constructor(report: Report, step: string, total: number, show: (amount: number) => string = megabytes) {
     this.#total = total;
-    this.#tell = (done, left_s) => report(`${step}: ${show(done)} of ${show(total)}${estimate(left_s)}`, 'progress');
+    this.#tell = (done, left_s) => report(`${step}: ${show(done)} of ${show(Math.max(done, total))}${estimate(left_s)}`, 'progress');
+  }
+
+  get done(): number {
+    return this.#done;
   }
 
   /** An earlier run has done this much, so it says nothing about the speed. */
@@ -42,6 +46,7 @@ export class Progress {
 }
 
 function estimate(left_s: number): string {
-  if (!Number.isFinite(left_s)) return '';
+  // A total that is an estimate may be passed.
+  if (!Number.isFinite(left_s) || left_s < 0) return '';
   return `, about ${left_s < 120 ? `${Math.ceil(left_s)} s` : `${Math.round(left_s / 60)} min`} left`;
 }

@@ -125,7 +125,8 @@ async function carryOut(
   if (selection.kind === 'keys') checkNamed(selection, moves ?? []);
   const selected = new Selected(stage, selection, moves);
   const { sections } = selected;
-  const bytes = bytesOf(selected, stage);
+  // Counting would be one more pass over all data.
+  const total = plan.isWhole ? stage.estimatedBytes : bytesOf(selected, stage);
   if (needsEmpty) await options.sql?.prepare(lineage);
   // Again, since the doors were open while the backup was read.
   if (needsEmpty) await checkEmpty(options, lineage);
@@ -140,10 +141,11 @@ async function carryOut(
   await link.refresh();
   const { before, after } = selected.sources(record);
   const upload = new Upload(link, number);
-  const progress = new Progress(report, 'loading', bytes);
+  const progress = new Progress(report, 'loading', total);
   await upload.load(before, progress);
   await step(link, 'restore-publish', { number, sections });
   await upload.load(after, progress);
+  const bytes = progress.done;
   if (upload.kept > 0) report(`keys that exist were left as they are: ${upload.kept}; --replace overwrites them`);
   if (selection.kind === 'keys') await reportMissingIndexes(options, stage, moves ?? []);
   if (plan.isWhole && options.compares) {

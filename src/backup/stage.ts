@@ -46,7 +46,9 @@ export async function withStage<T>(
   let store: OrderedStore | undefined;
   try {
     store = await openLsmStore(scratch.path).catch(refuseScratch);
-    const result = await use(new Stage(await replay(options, store, pieces), lineage.at(-1) as Seal));
+    const overlay = await replay(options, store, pieces);
+    const bytes = await store.estimateBytes([{ lo: '', hi: PIECES_KEY }]);
+    const result = await use(new Stage(overlay, lineage.at(-1) as Seal, bytes));
     isDone = true;
     return result;
   } finally {
@@ -58,9 +60,12 @@ export async function withStage<T>(
 /** What is written to it stays in memory. */
 export class Stage implements SealedState {
   readonly tablets: readonly TabletSpan[];
+  /** Of all keys and values. */
+  readonly estimatedBytes: number;
   readonly #transaction: LeaderTransaction;
 
-  constructor(overlay: Overlay, seal: Seal) {
+  constructor(overlay: Overlay, seal: Seal, estimatedBytes: number) {
+    this.estimatedBytes = estimatedBytes;
     this.tablets = tabletsPartOf(seal).detail.tablets;
     this.#transaction = new LeaderTransaction(overlay, { wall_ms: () => seal.time_ms });
     this.#transaction.beginTerm(Number.MAX_SAFE_INTEGER);
