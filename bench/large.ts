@@ -1,9 +1,7 @@
 /** The life of a cluster with far more data than memory: `npm run bench -- large`. Needs root, for control groups. */
-import { execFile } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import type { ClusterStatus } from 'folkmoot/testing';
 import { RESULTS } from './comparison.ts';
 import { readCheckpoint, saveCheckpoint } from './large/checkpoint.ts';
@@ -16,7 +14,7 @@ import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { memoryOf } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { isEven } from './scale/growth.ts';
-import { endServersWithThisProcess } from './servers/child.ts';
+import { endServersWithThisProcess, ServerProcess } from './servers/child.ts';
 import { MemoryCap } from './servers/control-group.ts';
 import { waitUntil } from './servers/deployment.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
@@ -138,7 +136,7 @@ async function step(
   [traffic.errors, traffic.waits, peak_bytes] = [0, new Histogram(), 0];
   await work();
   const seconds = (performance.now() - from_ms) / 1_000;
-  if (then !== 'nothing') await sample.check(doors, then === 'changed');
+  if (then !== 'nothing') await sample.check(doors, then === 'changed', { failed }).finally(save);
   if (traffic.lost > 0) throw new Error(`${traffic.lost} reads found nothing`);
   if (caps.some(({ kills }) => kills > 0)) throw new Error('the kernel has killed a node for lack of memory');
   const stores = (await readNodes()).flatMap(({ store }) => (store > 0 ? (store / 1e9).toFixed(2) : []));
@@ -166,10 +164,17 @@ function save(): void {
   saveCheckpoint(folder, { ...checkpoint, addresses: cluster.addresses });
 }
 
-function folkmoot(...words: string[]): Promise<{ stdout: string }> {
-  return promisify(execFile)(process.execPath, [join(ROOT, 'bin/folkmoot.js'), ...words, `--host=${adminOf(0)}`], {
-    maxBuffer: 2 ** 26,
-  });
+/** A request that is sent again. */
+function failed(error: unknown): void {
+  if (traffic.errors++ === 0) console.warn(String(error), ...cluster.nodes.map((_, index) => cluster.processOf(index).log));
+}
+
+async function folkmoot(...words: string[]): Promise<void> {
+  const command = new ServerProcess(process.execPath, [join(ROOT, 'bin/folkmoot.js'), ...words, `--host=${adminOf(0)}`]);
+  const telling = setInterval(() => console.log(command.log.trimEnd().split('\n').at(-1)), 60_000);
+  await command.exited;
+  clearInterval(telling);
+  if (command.child.exitCode !== 0) throw new Error(command.log);
 }
 
 async function addNode(): Promise<void> {
@@ -185,13 +190,7 @@ async function addNode(): Promise<void> {
 async function load(what: string, work: typeof loadKeys): Promise<void> {
   const progress = {
     loaded: (loaded: number) => traffic.count(`${what} loaded`, loaded),
-    failed(error: unknown): void {
-      if (traffic.errors++ === 0)
-        console.warn(
-          String(error),
-          cluster.nodes.map((_, index) => cluster.processOf(index).log),
-        );
-    },
+    failed,
   };
   const endOf = (part: number): number => Math.floor((count * part) / LOAD_PARTS);
   for (let part = 1; part <= LOAD_PARTS; part += 1)
@@ -204,8 +203,9 @@ async function load(what: string, work: typeof loadKeys): Promise<void> {
 
 async function restore(): Promise<void> {
   await Promise.all([cluster.kill(), ...Object.values(doors).map((door) => door.close())]);
+  // A resumed run begins this step anew, with empty nodes.
+  saveCheckpoint(folder, { ...checkpoint, addresses: undefined });
   cluster = await createCluster();
-  save();
   await folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`);
   doors = openDoors(cluster);
 }
@@ -220,7 +220,7 @@ const stopTraffic = traffic.start(doors, sample, flags.number('rate'));
 await step('read and write at random', () => pause(flags.number('seconds') * 1_000));
 await step('stop a node', () => cluster.processOf(1).stop());
 await step('start it', () => startAgain(1));
-await step('until it leads again', () => cluster.untilBalanced());
+await step('until it leads again', () => cluster.untilBalanced(TIMEOUT_MS));
 await step('kill a node', () =>
   cluster
     .processOf(2)

@@ -6,7 +6,7 @@ import type { Addresses } from '../servers/folkmoot.ts';
 import type { Reading } from '../soak/samples.ts';
 
 export interface Checkpoint {
-  addresses?: Addresses;
+  readonly addresses?: Addresses | undefined;
   /** A row of the report for each step that is done. */
   readonly rows: string[];
   readonly readings: Reading[][];

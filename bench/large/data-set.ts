@@ -7,7 +7,7 @@ import { CqlSession } from '../cql/session.ts';
 import { keyText } from '../load/keys.ts';
 import { DOCUMENT, randomDocument } from '../load/requests.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
-import { type LoadProgress, withRetries } from './load-keys.ts';
+import { type Failures, type LoadProgress, withRetries } from './retries.ts';
 
 const PARTITION_ROWS = 100;
 const LOADERS = 48;
@@ -98,16 +98,16 @@ export class Sample {
   }
 
   /** Throws unless all of it is as it was written. With `changes`, a part is then written anew for the next check. */
-  async check(doors: Record<string, Door>, changes: boolean): Promise<void> {
+  async check(doors: Record<string, Door>, changes: boolean, failures: Failures): Promise<void> {
     for (const [kind, door] of Object.entries(doors)) {
       for (let number = 0; number < this.#count; number += this.#stride) {
         const name = `${kind} ${number}`;
         const expected = this.#known.get(name) ?? door.loaded(number);
-        const found = (await door.read(number)) ?? 'missing';
+        const found = (await withRetries(failures, () => door.read(number))) ?? 'missing';
         if (expected === undefined ? found.length !== DOCUMENT.length : found !== expected)
           throw new Error(`${name} is ${found}, and should be ${expected ?? 'a document'}`);
         const value = changes && Math.random() < CHANGED_PART ? door.newValue() : found;
-        if (value !== found) await door.write(number, value);
+        if (value !== found) await withRetries(failures, () => door.write(number, value));
         this.#known.set(name, value);
       }
     }

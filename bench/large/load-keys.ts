@@ -2,39 +2,15 @@
 import { LoadConnection } from '../load/connection.ts';
 import { keyText } from '../load/keys.ts';
 import { DOCUMENT, randomDocument } from '../load/requests.ts';
-import { pause } from '../load/run.ts';
+import { type LoadProgress, withRetries } from './retries.ts';
 import { SLOT_COUNT, slotOfKey } from '../load/slots.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
 
 const LOADERS = 4;
 /** A loader sends so many at once, each to its node. */
 const BATCH_KEYS = 1_500;
-const ATTEMPTS = 20;
-const RETRY_MS = 500;
 const PLUS = 0x2b;
 const documents = Array.from({ length: 65_521 }, () => randomDocument().toString());
-
-/** What a load tells of each batch. */
-export interface LoadProgress {
-  loaded(count: number): void;
-  failed(error: unknown): void;
-}
-
-export async function withRetries(
-  progress: LoadProgress,
-  attempt: (isRetry: boolean) => Promise<unknown>,
-): Promise<void> {
-  for (let attempts = 1; ; attempts += 1) {
-    try {
-      await attempt(attempts > 1);
-      return;
-    } catch (error) {
-      if (attempts === ATTEMPTS) throw error;
-      progress.failed(error);
-      await pause(RETRY_MS);
-    }
-  }
-}
 
 export async function loadKeys(
   cluster: FolkmootCluster,

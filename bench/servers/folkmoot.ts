@@ -77,7 +77,8 @@ export class FolkmootCluster implements Deployment {
   static async reopen(setup: FolkmootSetup, { hosts, port, nodeCount }: Addresses): Promise<FolkmootCluster> {
     const cluster = new FolkmootCluster({ ...setup, nodeCount }, hosts, port);
     cluster.#formed = true;
-    await cluster.start();
+    await Promise.all(cluster.nodes.map((_, index) => cluster.startNode(index)));
+    await cluster.slots();
     return cluster;
   }
 
@@ -191,10 +192,10 @@ export class FolkmootCluster implements Deployment {
   }
 
   /** Leadership goes back to the preferred nodes some time after a start; load before that would measure the way there. */
-  async untilBalanced(): Promise<void> {
+  async untilBalanced(timeout_ms = READY_TIMEOUT_MS): Promise<void> {
     let last = '';
     let since_ms = performance.now();
-    await waitUntil('leaders on every node', READY_TIMEOUT_MS, async () => {
+    await waitUntil('leaders on every node', timeout_ms, async () => {
       const ranges = await this.#agreed();
       const text = JSON.stringify(ranges);
       if (text !== last) since_ms = performance.now();
