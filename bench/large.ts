@@ -166,11 +166,16 @@ function save(): void {
 
 /** A request that is sent again. */
 function failed(error: unknown): void {
-  if (traffic.errors++ === 0) console.warn(String(error), ...cluster.nodes.map((_, index) => cluster.processOf(index).log));
+  if (traffic.errors++ === 0)
+    console.warn(String(error), ...cluster.nodes.map((_, index) => cluster.processOf(index).log));
 }
 
 async function folkmoot(...words: string[]): Promise<void> {
-  const command = new ServerProcess(process.execPath, [join(ROOT, 'bin/folkmoot.js'), ...words, `--host=${adminOf(0)}`]);
+  const command = new ServerProcess(process.execPath, [
+    join(ROOT, 'bin/folkmoot.js'),
+    ...words,
+    `--host=${adminOf(0)}`,
+  ]);
   const telling = setInterval(() => console.log(command.log.trimEnd().split('\n').at(-1)), 60_000);
   await command.exited;
   clearInterval(telling);

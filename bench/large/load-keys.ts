@@ -2,9 +2,9 @@
 import { LoadConnection } from '../load/connection.ts';
 import { keyText } from '../load/keys.ts';
 import { DOCUMENT, randomDocument } from '../load/requests.ts';
-import { type LoadProgress, withRetries } from './retries.ts';
 import { SLOT_COUNT, slotOfKey } from '../load/slots.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
+import { type LoadProgress, withRetries } from './retries.ts';
 
 const LOADERS = 4;
 /** A loader sends so many at once, each to its node. */

@@ -19,7 +19,8 @@ export class Progress {
 
   constructor(report: Report, step: string, total: number, show: (amount: number) => string = megabytes) {
     this.#total = total;
-    this.#tell = (done, left_s) => report(`${step}: ${show(done)} of ${show(Math.max(done, total))}${estimate(left_s)}`, 'progress');
+    this.#tell = (done, left_s) =>
+      report(`${step}: ${show(done)} of ${show(Math.max(done, total))}${estimate(left_s)}`, 'progress');
   }
 
   get done(): number {

@@ -125,7 +125,7 @@ test('a forwarded write that got TIMEOUT over an open link is cancelled', async 
     giveUp = () => onReply(null, true);
     call(node, service, request, () => undefined);
   };
-  router.cancelCalls = () => Object.assign(link, { isOpen: false });
+  Object.assign(router, { cancelCalls: () => Object.assign(link, { isOpen: false }) });
   const replies = send(client, 'SET {a}cold 1');
   await expect.poll(() => disk.waits).toBe(1);
   giveUp();
