@@ -5,7 +5,7 @@
  *
  * Invariants:
  * 1. At most IN_FLIGHT_MAX requests and IN_FLIGHT_BYTES_MAX bytes of them are unanswered; past that none is taken.
- * 2. When the door has done enough in this turn of the event loop, only a lone read is taken until the next one.
+ * 2. When the door has done enough in this turn of the event loop, no request is taken until the next one.
  * 3. No request is taken behind one that is held back, or behind an exclusive command.
  * 4. Behind a blocking command the socket is still read, to notice a client that leaves.
  * 5. While the node's lease on its users is being renewed, no request is taken and no message is delivered.
@@ -284,10 +284,9 @@ export class Connection implements DispatchContext, Waiter, Listener {
   readonly #takeArrived = (): void => {
     this.#taking = true;
     this.#lease = this.isLoading ? 'held' : this.door.lease.state;
+    if (this.order.waitsForTurn) this.#waitForTurn();
     try {
-      const mayRead = !this.order.waitsForTurn || this.#host.turn.letsOverdraw(this.#parser.heldBytes);
-      if (mayRead && this.#readsAtOnce() && this.#mayTake()) this.#answerReads();
-      if (this.order.waitsForTurn && (this.#held !== undefined || this.#parser.heldBytes > 0)) this.#waitForTurn();
+      if (this.#readsAtOnce() && this.#mayTake()) this.#answerReads();
       while (this.#mayTake()) {
         const request = this.#held ?? this.#parser.next();
         if (request === undefined) break;
@@ -333,6 +332,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
       const bytes = output.end();
       if (bytes > 0) this.#sent(bytes);
     }
+    if (turn.isSpent) this.#waitForTurn();
   }
 
   #isSpread(): boolean {

@@ -1,8 +1,7 @@
 /**
  * How much a door does in one turn of the event loop. A node whose loop stands still for a second counts as dead, so a
  * long pipeline must be cut into slices. Large replies count too: a value of 10 MB takes about 12 ms to send. When the
- * budget is spent, connections and forwarded commands wait for the next turn, in the order in which they came. A lone
- * read may overdraw it, so that it does not wait behind the pipelines of all other clients.
+ * budget is spent, connections and forwarded commands wait for the next turn, in the order in which they came.
  */
 import type { Clock } from '../../../base/clock.ts';
 import { threshold } from '../../../base/thresholds.ts';
@@ -11,9 +10,7 @@ import { threshold } from '../../../base/thresholds.ts';
 const LARGE_BYTES = threshold('redis.largeReplyBytes', 64 * 1024);
 const TURN_BYTES = threshold('redis.turnBytes', 4 * 1024 * 1024, 16);
 /** Summed over turns until it is spent: one needless pause in so long costs less than a callback in every turn. */
-const TURN_MS = 4;
-/** With no more input than this, a connection is taken to have one request. */
-const LONE_BYTES_MAX = 256;
+const TURN_MS = 20;
 
 export interface Waiter {
   nextTurn(): void;
@@ -38,11 +35,6 @@ export class TurnBudget {
     this.#left -= bytes;
     this.isSpent = this.#left <= 0 || this.#left_ms <= 0;
     this.#planRenewal();
-  }
-
-  /** Whether a connection with so much input may have a read answered although the budget is spent. */
-  letsOverdraw(inputBytes: number): boolean {
-    return inputBytes <= LONE_BYTES_MAX && this.#left > 0 && this.#left_ms > -TURN_MS;
   }
 
   #planRenewal(): void {
