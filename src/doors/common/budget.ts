@@ -22,14 +22,16 @@ export class Budget {
   readonly #end_ms: number;
   readonly #owedKeys: number;
   readonly #puts: number;
+  readonly #keysMax: number;
   #keys = 0;
 
   /** `puts`: the keys that others have put into the tablet since the sweep's last piece. */
-  constructor(clock: Pick<Clock, 'monotonic_ms'>, backlog_ms = 0, puts = 0) {
+  constructor(clock: Pick<Clock, 'monotonic_ms'>, backlog_ms = 0, puts = 0, keysMax = KEYS_MAX.value) {
     const now_ms = clock.monotonic_ms();
     const length_ms = PIECE_MS + backlog_ms * GROWTH;
     this.#clock = clock;
     this.#puts = puts;
+    this.#keysMax = Math.min(keysMax, KEYS_MAX.value);
     this.#quietEnd_ms = now_ms + Math.min(length_ms, QUIET_MS_MAX);
     this.#end_ms = now_ms + Math.min(length_ms, KEEPING_UP_MS_MAX);
     this.#owedKeys = backlog_ms > 0 ? puts * KEYS_PER_PUT : 0;
@@ -40,7 +42,7 @@ export class Budget {
     this.#keys += keys;
     const now_ms = this.#clock.monotonic_ms();
     if (this.#keys < this.#owedKeys) this.isSpent = now_ms >= this.#end_ms;
-    else this.isSpent = now_ms >= this.#quietEnd_ms || this.#keys >= KEYS_MAX.value;
+    else this.isSpent = now_ms >= this.#quietEnd_ms || this.#keys >= this.#keysMax;
     return !this.isSpent;
   }
 

@@ -14,7 +14,7 @@ async function start(tablets = 1) {
   };
   await query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
   await query('CREATE TABLE ks.t (k int, c text, v int, PRIMARY KEY (k, c))');
-  return { query, rig: door.rig, disk: new ColdRig(door.rig) };
+  return { query, clock: door.clock, rig: door.rig, disk: new ColdRig(door.rig) };
 }
 
 const set = (k: number, c: string, v: number) => `UPDATE ks.t SET v = ${v} WHERE k = ${k} AND c = '${c}'`;
@@ -65,4 +65,17 @@ it('a part of a logged batch is not noted as done when it has to wait', async ()
       .replace('BATCH', 'BATCH USING TIMESTAMP 1'),
   );
   expect(await query('SELECT v FROM ks.t WHERE k IN (1, 2, 3, 4)')).toEqual(['1', '2', '3', '4']);
+});
+
+it('expiry waits for its rows without the thread', async () => {
+  const { query, clock, disk, rig } = await start();
+  await query(batch(...Array.from({ length: 300 }, (_, k) => set(k, 'cold', 1).replace('SET', 'USING TTL 1000 SET'))));
+  const stored = () => rig.storeOf(0).entries(slotKey(TABLE_SPACE_FIRST, 0), slotKey(TABLE_SPACE_FIRST + 1, 0));
+  const cold = new Set(stored().keys());
+  expect(cold.size).toBe(300);
+  disk.isCold = (key) => cold.delete(key);
+  clock.offset_ms += 1_001_000;
+  await expect.poll(() => cold.size, { timeout: 20_000 }).toBe(0);
+  await expect.poll(() => stored().size, { timeout: 20_000 }).toBe(0);
+  expect(disk.stalls).toBe(0);
 });

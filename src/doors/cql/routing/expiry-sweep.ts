@@ -5,8 +5,8 @@ import type { Sweep, TabletRange } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
 import { expireRow, type Remains } from '../rows/expire-row.ts';
 import { firstKey, firstKeys } from '../rows/first-key.ts';
-import { slotOfKey, spaceOfKey } from '../rows/layout.ts';
-import { expiryBound, momentOfExpiryKey, rowOfExpiryKey } from '../rows/tablet-keys.ts';
+import { partitionEnd, ROW_VALUE, slotOfKey, spaceOfKey } from '../rows/layout.ts';
+import { expiryBound, momentOfExpiryKey, rowOfExpiryKey, tombstoneHead } from '../rows/tablet-keys.ts';
 import { KEYS_AT_A_TIME } from './row-walk.ts';
 import type { TablesBySpace } from './tables.ts';
 
@@ -28,13 +28,25 @@ export class ExpirySweep implements Sweep {
     this.#tables = tables;
   }
 
+  nextKeys(transaction: Transaction, budgetKeys: number): ByteKey[] {
+    const keys = new Set<ByteKey>();
+    const leavesTombstones = this.#remains() !== 'nothing';
+    for (const row of this.#dueEntries(transaction, budgetKeys).map(rowOfExpiryKey)) {
+      const table = this.#tables.tableOfSpace(spaceOfKey(row));
+      if (table === undefined) continue;
+      keys.add(row + ROW_VALUE);
+      if (leavesTombstones) keys.add(tombstoneHead(this.#tablet.slotFirst) + row.slice(0, partitionEnd(table, row)));
+    }
+    return [...keys];
+  }
+
   run(transaction: Transaction, budget: Budget): void {
     const { slotFirst } = this.#tablet;
     const { now_ms } = transaction;
     const end = expiryBound(slotFirst, now_ms + 1);
     const remains = this.#remains();
     for (;;) {
-      const due = firstKeys(transaction, this.#from ?? expiryBound(slotFirst, 0), end, KEYS_AT_A_TIME.value);
+      const due = this.#dueEntries(transaction, KEYS_AT_A_TIME.value);
       if (due.length === 0) break;
       for (const entry of due) {
         this.#from = entry;
@@ -50,6 +62,12 @@ export class ExpirySweep implements Sweep {
   settle(done: boolean): boolean {
     if (!done) this.#from = undefined;
     return this.#from !== undefined;
+  }
+
+  #dueEntries(transaction: Transaction, limit: number): ByteKey[] {
+    const { slotFirst } = this.#tablet;
+    const end = expiryBound(slotFirst, transaction.now_ms + 1);
+    return firstKeys(transaction, this.#from ?? expiryBound(slotFirst, 0), end, limit);
   }
 
   #expire(transaction: Transaction, entry: ByteKey, remains: Remains): number {

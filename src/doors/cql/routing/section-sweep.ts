@@ -1,4 +1,5 @@
 /** A sweep on the keys of one section, which may be long, and are mirrored while the section is divided. */
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Sweep } from '../../common/background.ts';
 import type { Budget } from '../../common/budget.ts';
@@ -32,6 +33,11 @@ export class SectionSweep implements Sweep {
 
   get isHeldUp(): boolean {
     return this.#hasRun && this.#sweep.isHeldUp === true;
+  }
+
+  nextKeys(transaction: Transaction, budgetKeys: number): ByteKey[] {
+    if (!this.#context.tables.hasRows) return [];
+    return this.#sweep.nextKeys?.(longKeys.over(transaction, this.#slotFirst), budgetKeys) ?? [];
   }
 
   /** It waits for the schema that the rows are kept by, and for the end of a division that holds changes of views. Both wake it. */

@@ -16,7 +16,14 @@ import type { CollectionLimits } from '../collections/limits.ts';
 import { RedisList } from '../collections/list.ts';
 import { RedisSortedSet } from '../collections/sorted-set.ts';
 import { DueSlots } from '../keys/due-slots.ts';
-import { KEY_MOMENTS, type MomentIndex, slotOfKey, storedKeyOfMomentKey } from '../keys/key-layout.ts';
+import {
+  countKey,
+  KEY_MOMENTS,
+  type MomentIndex,
+  metaKey,
+  slotOfKey,
+  storedKeyOfMomentKey,
+} from '../keys/key-layout.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { type Audience, Effects } from '../notifications/effects.ts';
@@ -69,18 +76,26 @@ export class ExpirySweep implements Sweep {
     return this.#door.configuration.activeExpire ? this.#slots?.soonest_ms : undefined;
   }
 
+  nextKeys(transaction: Transaction, budgetKeys: number): ByteKey[] {
+    if (!this.#door.configuration.activeExpire) return [];
+    keyspace.bind(transaction);
+    const due = this.#slotsOf(transaction).peek(transaction, budgetKeys / STORED_KEYS);
+    return due.flatMap((entry) => {
+      const slot = slotOfKey(entry);
+      return [countKey(slot), metaKey(slot, keyspace.userKey(slot, storedKeyOfMomentKey(entry)))];
+    });
+  }
+
   run(transaction: Transaction, budget: Budget): void {
     const { clock, configuration, executor, statistics } = this.#door;
     this.#removed = 0;
     this.#hasMore = false;
     if (!configuration.activeExpire) return;
     const start_ms = clock.monotonic_ms();
-    if (this.#slots === undefined || this.#slots.lineage !== transaction.lineage)
-      this.#slots = new DueSlots(transaction, this.#index, this.#tablet);
     this.#effects.begin(transaction.now_ms);
     keyspace.bind(transaction);
     keyspace.observer = this.#effects;
-    this.#hasMore = this.#removeDue(this.#slots, budget);
+    this.#hasMore = this.#removeDue(this.#slotsOf(transaction), budget);
     const { messages } = this.#effects;
     this.#publication =
       messages && executor.pubsub.reserve(messages, { tablet: spanCode(this.#tablet), term: transaction.term });
@@ -89,12 +104,18 @@ export class ExpirySweep implements Sweep {
     executor.timings.addEvent('expire-cycle', transaction.now_ms, took_ms);
   }
 
+  #slotsOf(transaction: Transaction): DueSlots {
+    if (this.#slots === undefined || this.#slots.lineage !== transaction.lineage)
+      this.#slots = new DueSlots(transaction, this.#index, this.#tablet);
+    return this.#slots;
+  }
+
   /** True when the budget has ended it. */
   #removeDue(slots: DueSlots, budget: Budget): boolean {
     while (!budget.isSpent) {
       const due = slots.take(keyspace.transaction, BATCH_KEYS.value);
       if (due === undefined) return false;
-      if (due.length === 0) budget.spend();
+      if (due.length === 0) budget.spend(STORED_KEYS);
       for (const entry of due) if (budget.isSpent || this.#work(entry, budget)) slots.lowerFloor(entry);
     }
     return true;

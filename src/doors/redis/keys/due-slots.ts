@@ -5,7 +5,7 @@
  * Invariant: no entry of a slot lies below its floor. A floor that is too low costs one look.
  */
 import type { ByteKey } from '../../../storage/ordered-store.ts';
-import type { Transaction } from '../../../tablet/operation.ts';
+import { COLD_READ, type Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { type MomentIndex, momentOfKey, momentRangeEnd, momentRangeStart, slotOfKey } from './key-layout.ts';
 
@@ -19,6 +19,13 @@ const spaceOf = (entry: ByteKey): number => entry.charCodeAt(3);
 /** After an entry was put into an index of moments. */
 export function momentAdded({ lineage }: Transaction, entry: ByteKey): void {
   if (lineage !== undefined) byLineage.get(lineage)?.[spaceOf(entry)]?.lowerFloor(entry);
+}
+
+interface Look {
+  readonly due: ByteKey[];
+  /** The entry that has ended it, and the last slot that it has reached. */
+  readonly floor: ByteKey | undefined;
+  readonly last: number;
 }
 
 export class DueSlots {
@@ -54,6 +61,39 @@ export class DueSlots {
   take(transaction: Transaction, limit: number): ByteKey[] | undefined {
     const at = this.#nextDue(transaction.now_ms);
     if (at === undefined) return undefined;
+    const { slotFirst } = this.#range;
+    const { due, floor, last } = this.#look(transaction, at, limit);
+    this.#floors.delete(slotFirst + at);
+    this.#moments_ms.fill(NONE, at, last - slotFirst + 1);
+    if (floor !== undefined) this.lowerFloor(floor);
+    return due;
+  }
+
+  /** The first entries that `take` would give in at most as many calls. It asks the disk for all their slots before it throws `COLD_READ`. */
+  peek(transaction: Transaction, limit: number): ByteKey[] {
+    const { now_ms } = transaction;
+    const { length } = this.#moments_ms;
+    const entries: ByteKey[] = [];
+    let isCold = false;
+    for (let step = 1, looks = 0; step <= length && looks < limit && entries.length < limit; step += 1) {
+      const at = (this.#last + step) % length;
+      if ((this.#moments_ms[at] as number) > now_ms) continue;
+      looks += 1;
+      try {
+        const { due, floor, last } = this.#look(transaction, at, limit - entries.length);
+        entries.push(...due);
+        const lastPassed = floor !== undefined && momentOfKey(floor) <= now_ms ? last - 1 : last;
+        step += Math.max(0, lastPassed - this.#range.slotFirst - at);
+      } catch (error) {
+        if (error !== COLD_READ) throw error;
+        isCold = true;
+      }
+    }
+    if (isCold) throw COLD_READ;
+    return entries;
+  }
+
+  #look(transaction: Transaction, at: number, limit: number): Look {
     const { slotFirst, slotLast } = this.#range;
     const slot = slotFirst + at;
     const from = this.#floors.get(slot) ?? momentRangeStart(this.#index, slot);
@@ -68,10 +108,7 @@ export class DueSlots {
       last = slotOfKey(entry);
       return false;
     });
-    this.#floors.delete(slot);
-    this.#moments_ms.fill(NONE, at, last - slotFirst + 1);
-    if (floor !== undefined) this.lowerFloor(floor);
-    return due;
+    return { due, floor, last };
   }
 
   lowerFloor(entry: ByteKey): void {

@@ -4,6 +4,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { metaKey } from '../keys/key-layout.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 
@@ -142,4 +143,24 @@ test('a random member is not drawn again because it is cold', async () => {
   disk.isCold = (key) => key.includes('cold');
   expect(await send(client, Array(40).fill('SPOP b').join('|'))).toContainEqual(expect.stringMatching(/cold/));
   expect(disk.waits).toBe(0);
+});
+
+test.each([
+  ['scattered keys', '', false],
+  ['keys of one slot', '{b}', false],
+  ['keys whose leader changes meanwhile', '', true],
+])('expiry asks for many %s at once, and waits without the thread', async (_, tag, changesLeader) => {
+  release();
+  const client = await doors.single();
+  const names = Array.from({ length: 300 }, (_, at) => `${tag}cold${at}`);
+  await send(client, names.map((name) => `SET ${name} v EX 1000`).join('|'));
+  const cold = new Set(names.map((name) => metaKey(slotOfString(name), name)));
+  release = disk.hold((key) => cold.has(key));
+  doors.clock.offset_ms += 1_000_000;
+  await expect.poll(() => disk.asked.size, { timeout: 20_000 }).toBeGreaterThan(15);
+  if (changesLeader) doors.cluster.setLeader(1, 2);
+  release();
+  disk.isCold = (key) => cold.delete(key);
+  await expect.poll(() => client.line('DBSIZE'), { timeout: 20_000 }).toBe(0);
+  expect([cold.size, disk.stalls]).toEqual([0, 0]);
 });

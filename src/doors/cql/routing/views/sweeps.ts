@@ -104,6 +104,10 @@ export class WithViews extends TabletSweep implements Sweep {
     return this.#sweep.due_ms;
   }
 
+  nextKeys(transaction: Transaction, budgetKeys: number): ByteKey[] {
+    return this.#sweep.nextKeys?.(transaction, budgetKeys) ?? [];
+  }
+
   run(transaction: Transaction, budget: Budget): void {
     const queuing = this.services.tables.hasViews
       ? new QueuingTransaction(transaction, this.services, this.tablet.slotFirst)
