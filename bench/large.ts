@@ -7,6 +7,7 @@ import { RESULTS } from './comparison.ts';
 import { readCheckpoint, saveCheckpoint } from './large/checkpoint.ts';
 import { loadRows, openDoors, Sample } from './large/data-set.ts';
 import { loadKeys } from './large/load-keys.ts';
+import { withRetries } from './large/retries.ts';
 import { Traffic } from './large/traffic.ts';
 import { Histogram } from './load/histogram.ts';
 import { pause } from './load/run.ts';
@@ -187,8 +188,8 @@ async function addNode(): Promise<void> {
   save();
   await waitUntil('an even cluster', TIMEOUT_MS, async () => {
     await pause(2_000);
-    const status = (await (await fetch(`http://${adminOf(0)}/api/status`)).json()) as ClusterStatus;
-    return isEven(status, NODES_MAX);
+    const status = await withRetries({ failed }, async () => (await fetch(`http://${adminOf(0)}/api/status`)).json());
+    return isEven(status as ClusterStatus, NODES_MAX);
   });
 }
 
@@ -211,7 +212,10 @@ async function restore(): Promise<void> {
   // A resumed run begins this step anew, with empty nodes.
   saveCheckpoint(folder, { ...checkpoint, addresses: undefined });
   cluster = await createCluster();
-  await folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`);
+  // The command itself goes on where it has failed.
+  await withRetries({ failed }, () =>
+    folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`),
+  );
   doors = openDoors(cluster);
 }
 

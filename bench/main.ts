@@ -10,6 +10,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   cutover: 'how long clients wait for import --follow, into the cluster and back',
   search: 'FT.SEARCH as an index grows, and vector search',
   'large-values': 'CPU and writes of small changes to large strings and documents',
+  logins: 'CPU of a short connection with and without AUTH, beside Redis',
   sustained: 'writes that last long enough to reach the store',
   store: 'rates, device bytes and disk space with ten million keys, beside Redis Cluster and Kvrocks',
   cold: 'reads and overwrites with little memory and slow volumes, beside Kvrocks',
