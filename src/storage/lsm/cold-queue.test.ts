@@ -79,3 +79,25 @@ test('a write of many deleted ranges does not wait for the pages of the indexes 
   expect(rig.store.coldReads.stalls).toBeLessThan(10);
   expect(Math.abs(Number(above?.hiddenBytes) / Number(below?.bytes) - 0.5)).toBeLessThan(0.15);
 });
+
+test('one prefetch brings the pages of all runs and then the block', async () => {
+  const rig = new StoreRig({ ...SMALL, fileBytes: 2 ** 20 });
+  const open = rig.disk.openToRead.bind(rig.disk);
+  const asked = new Set<string>();
+  rig.disk.openToRead = (path) => {
+    const file = open(path);
+    const readCached = (position: number, into: Buffer) =>
+      asked.size === asked.add(`${path} ${position}`).size && file.readNow(position, into) > 0;
+    return Object.assign(file, { readCached });
+  };
+  await rig.open();
+  rig.mayMerge = false;
+  const key = (number: number) => keyOf(0, 0, `${number}`.padStart(5, '0'));
+  for (const run of [0, 1, 2])
+    await rig.write({ entries: Array.from({ length: 3_000 }, (_, at): Change => [key(3 * at + run), 'value']) });
+  const { coldReads } = rig.store;
+  const { stalls, misses } = coldReads;
+  expect(coldReads.prefetch(key(4_500))).toBe(false);
+  await expect.poll(() => coldReads.misses - misses).toBe(5);
+  expect([rig.store.get(key(4_500))?.toString(), coldReads.stalls]).toEqual(['value', stalls]);
+});

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { threshold } from '../../base/thresholds.ts';
-import type { ColdReads } from '../cold-reads.ts';
+import { COLD_WAITS_MAX, type ColdReads } from '../cold-reads.ts';
 import type { Miss, OpenFiles } from './open-files.ts';
 import type { StoreReader } from './store-reader.ts';
 
@@ -13,6 +13,8 @@ import type { StoreReader } from './store-reader.ts';
 const PIECE_BYTES = threshold('storage.cold-piece-bytes', 512 * 1024, 1_024);
 /** While a read hangs, those behind it try again at this interval: their tablets may have other leaders by then. */
 const RETRY_MS = 1_000;
+/** Further prefetches end at their first page, since clients wait in the same queue. */
+const PREFETCHING_MAX = 256;
 /** After so many prefetches without a miss, the data counts as being in memory again. */
 const WARM_PREFETCHES = 10_000;
 
@@ -33,6 +35,8 @@ export class ColdQueue implements ColdReads {
   #timer: Timer | undefined;
   #missesSeen = 0;
   #prefetchesLeft = 0;
+  /** The keys whose prefetch waits for a page. */
+  readonly #prefetching = new Set<string>();
 
   constructor(files: OpenFiles, reader: StoreReader, clock: Pick<Clock, 'after'>) {
     this.#files = files;
@@ -60,12 +64,30 @@ export class ColdQueue implements ColdReads {
 
   prefetch(key: string | null): boolean {
     if (this.#prefetchesLeft > 0) this.#prefetchesLeft -= 1;
-    return key === null || this.#reader.prefetch(key);
+    return key === null || this.#prefetch(key, 0);
+  }
+
+  /** In a large store, pages of filters and indexes are cold too. It goes on behind each, so that the block is read ahead all the same. */
+  #prefetch(key: string, waits: number): boolean {
+    const missing = this.#isClosed ? 'nothing' : this.#reader.prefetch(key);
+    const mayWait = waits < COLD_WAITS_MAX.value && this.#prefetching.size < PREFETCHING_MAX;
+    if (missing === 'index' && mayWait && !this.#prefetching.has(key)) {
+      this.#prefetching.add(key);
+      this.#enqueue(() => {
+        this.#prefetching.delete(key);
+        this.#prefetch(key, waits + 1);
+      });
+    }
+    return missing === 'nothing';
   }
 
   whenRead(resume: () => void): Timer {
-    const { file, from, to } = this.#files.lastMiss as Miss;
     this.waits += 1;
+    return this.#enqueue(resume);
+  }
+
+  #enqueue(resume: () => void): Timer {
+    const { file, from, to } = this.#files.lastMiss as Miss;
     const waiting: Waiting = { file, from, to, resume };
     this.#queue.push(waiting);
     this.#timer ??= this.#clock.after(RETRY_MS, this.#retryAll);

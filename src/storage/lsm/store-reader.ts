@@ -66,8 +66,8 @@ export class StoreReader implements KeyWalker {
     return undefined;
   }
 
-  /** As `ColdReads.prefetch`. */
-  prefetch(key: ByteKey): boolean {
+  /** Has the kernel read the first thing that a `get` would miss, and says what that is. */
+  prefetch(key: ByteKey): 'nothing' | 'index' | 'block' {
     const { stripes } = this.#state;
     const wanted = rangeOfKey(key);
     const outer = this.#files.interruptWith(PREFETCHING);
@@ -76,14 +76,15 @@ export class StoreReader implements KeyWalker {
         if (key < run.lo || key >= run.hi || !touches(run.file.extents, wanted)) continue;
         const { index } = this.#files.open(run.file, wanted);
         const block = index.mayHave(sought.of(key).hashed().hash) ? index.blockFrom(sought) : index.blocks;
-        if (block < index.blocks)
-          return this.#files.prefetch({ file: run.file, from: index.positionOf(block), to: index.endOf(block) });
+        if (block === index.blocks) continue;
+        const part = { file: run.file, from: index.positionOf(block), to: index.endOf(block) };
+        return this.#files.prefetch(part) ? 'nothing' : 'block';
       }
-      return true;
+      return 'nothing';
     } catch (error) {
       if (error instanceof AssertionError) throw error;
       // Any other error is for the read itself to meet.
-      return error !== PREFETCHING;
+      return error === PREFETCHING ? 'index' : 'nothing';
     } finally {
       this.#files.interruptWith(outer);
     }
