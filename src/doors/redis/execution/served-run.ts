@@ -172,8 +172,14 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     operation.weight = operation.replyBytes;
   }
 
+  /** Of its whole flight: commands that came in different packets are in different runs. */
   upcoming(count: number): readonly CommandOperation[] {
-    return this.#operations.slice(this.#started, this.#started + count);
+    const operations: CommandOperation[] = [];
+    for (const run of this.#flight.slice(0, count)) {
+      if (!(run instanceof ServedRun)) continue;
+      operations.push(...run.#operations.slice(run.#started, run.#started + count - operations.length));
+    }
+    return operations;
   }
 
   admits({ position, term: knownTerm }: CommandOperation, term: number): boolean {

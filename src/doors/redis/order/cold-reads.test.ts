@@ -164,3 +164,15 @@ test.each([
   await expect.poll(() => client.line('DBSIZE'), { timeout: 20_000 }).toBe(0);
   expect([cold.size, disk.stalls]).toEqual([0, 0]);
 });
+
+test('forwarded commands that came one by one ask for their keys at once', async () => {
+  const client = await doors.single();
+  for (const count of [1, 2, 3, 4]) {
+    client.write(encode(['GET', `{a}cold${count}`]));
+    await expect.poll(() => doors.doors[0]?.clients.all()[0]?.inFlightCount).toBe(count);
+  }
+  // The first key stays cold, so only reading ahead reaches the others.
+  let turns = 0;
+  disk.isSlow = () => turns++ > 0;
+  await expect.poll(() => disk.asked.size).toBe(4);
+});
