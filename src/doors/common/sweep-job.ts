@@ -4,30 +4,22 @@ import type { Logger } from '../../base/log.ts';
 import type { Job } from '../../base/scheduler.ts';
 import type { Router, TabletId } from '../../cluster/view.ts';
 import { DamagedError } from '../../storage/errors.ts';
-import type { ByteKey } from '../../storage/ordered-store.ts';
-import {
-  Outcome,
-  RefusedError,
-  type Suspendable,
-  type TabletOperation,
-  type Transaction,
-} from '../../tablet/operation.ts';
+import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
 import { Budget } from './budget.ts';
+import { type PrefetchingSweep, SweepPrefetch } from './sweep-prefetch.ts';
 
 /** A sweep that has caught up waits at least so long for its `due_ms`, so that one log entry does the work of many moments. */
 export const REST_MS = 100;
 const RETRY_MS_MAX = 1_000;
 /** A piece that has not been answered for so long never will be, and another one takes its place. */
 const PATIENCE_MS = 60_000;
-/** What a piece that needs the disk may spend. With more, the reads of clients would queue behind those of sweeps. */
-const COLD_KEYS = 64;
 export const NEVER = Number.POSITIVE_INFINITY;
 
 /**
  * One kind of work on one tablet. It runs when this node begins to lead, when the cluster version changes or the time jumps, after
  * a piece that failed, at `Background.wake`, and as the fields below ask. Otherwise it sleeps.
  */
-export interface Sweep {
+export interface Sweep extends PrefetchingSweep {
   /** It only removes, and goes on while the disks are full. */
   readonly freesSpace?: boolean | undefined;
   /** It runs so long after any write to the tablet. Left out: writes bring it no work. */
@@ -36,11 +28,6 @@ export interface Sweep {
   readonly due_ms?: number | undefined;
   /** It has work that waits for something else, and so is behind although `settle` has returned false. */
   readonly isHeldUp?: boolean | undefined;
-  /**
-   * The scattered keys that `run` would read now, if it may spend `budgetKeys`. They are fetched from the disk before it runs. Any
-   * read may end this call, so it must be repeatable.
-   */
-  nextKeys?(transaction: Transaction, budgetKeys: number): ByteKey[];
   /** Works until the budget is spent. */
   run(transaction: Transaction, budget: Budget): void;
   /**
@@ -80,19 +67,11 @@ export class SweepJob implements Job {
   /** Before the next piece, when the last one has left work. */
   #pause_ms = 0;
   #hasMetDefect = false;
-  #waitsForDisk = false;
   /** A piece that waits for the disk has not begun, and a new one takes its place. */
-  readonly #diskWait: Suspendable = {
-    suspensions: 0,
-    suspended: () => {
-      this.#piece = null;
-      this.#waitsForDisk = true;
-    },
-    resume: () => {
-      this.#waitsForDisk = false;
-      if (this.#tablet.term !== 0) this.wake(0);
-    },
-  };
+  readonly #prefetch = new SweepPrefetch(() => {
+    this.#piece = null;
+    if (this.#tablet.term !== 0) this.wake(0);
+  });
 
   constructor(parts: BackgroundParts, tablet: SweptTablet, name: string, sweep: Sweep) {
     this.name = name;
@@ -102,7 +81,6 @@ export class SweepJob implements Job {
   }
 
   wake(delay_ms: number): void {
-    if (this.#waitsForDisk) return;
     const { router, clock } = this.#parts;
     this.#asked_ms = Math.min(this.#asked_ms, delay_ms);
     router.scheduler.plan(this, this.#piece === null ? delay_ms : this.#giveUp_ms - clock.monotonic_ms());
@@ -143,9 +121,10 @@ export class SweepJob implements Job {
   #execute(transaction: Transaction, backlog_ms: number): void {
     const { clock, logger } = this.#parts;
     try {
-      const keysMax = this.#fetchKeys(transaction) ? COLD_KEYS : undefined;
+      const puts = (transaction.puts ?? 0) - this.#puts;
+      const keysMax = this.#prefetch.fetch(transaction, this.#sweep, backlog_ms > 0 ? puts : 0);
       const now_ms = clock.monotonic_ms();
-      const budget = new Budget(clock, backlog_ms, (transaction.puts ?? 0) - this.#puts, keysMax);
+      const budget = new Budget(clock, backlog_ms, puts, keysMax);
       this.#sweep.run(transaction, budget);
       // Clients would wait for what the sweep heaps up. But on a full disk it is the store that waits, for removals.
       const yields = transaction.isStoreBehind === true && transaction.isOnReserve !== true;
@@ -160,19 +139,6 @@ export class SweepJob implements Job {
       this.#hasMetDefect = true;
       throw new RefusedError('the background met a defect');
     }
-  }
-
-  /** Throws `COLD_READ` until they are in memory. True when it has had to wait for them. */
-  #fetchKeys(transaction: Transaction): boolean {
-    const { disk } = transaction;
-    if (this.#sweep.nextKeys !== undefined && disk?.isLikely) {
-      disk.suspends(this.#diskWait);
-      disk.fetch(this.#sweep.nextKeys(transaction, COLD_KEYS));
-      disk.blocks();
-    }
-    const hasWaited = this.#diskWait.suspensions > 0;
-    this.#diskWait.suspensions = 0;
-    return hasWaited;
   }
 
   #complete(outcome: Outcome): void {

@@ -30,12 +30,13 @@ export class ExpirySweep implements Sweep {
 
   nextKeys(transaction: Transaction, budgetKeys: number): ByteKey[] {
     const keys = new Set<ByteKey>();
+    const head = tombstoneHead(this.#tablet.slotFirst);
     const leavesTombstones = this.#remains() !== 'nothing';
     for (const row of this.#dueEntries(transaction, budgetKeys).map(rowOfExpiryKey)) {
       const table = this.#tables.tableOfSpace(spaceOfKey(row));
       if (table === undefined) continue;
       keys.add(row + ROW_VALUE);
-      if (leavesTombstones) keys.add(tombstoneHead(this.#tablet.slotFirst) + row.slice(0, partitionEnd(table, row)));
+      if (leavesTombstones) keys.add(head + row.slice(0, partitionEnd(table, row))).add(head + row + ROW_VALUE);
     }
     return [...keys];
   }

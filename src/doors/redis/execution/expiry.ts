@@ -140,7 +140,7 @@ export class ExpirySweep implements Sweep {
 
   /** False when none had expired. */
   #removeFields(slot: number, key: string, raw: Buffer, budget: Budget): boolean {
-    budget.spend();
+    budget.spend(STORED_KEYS);
     if (allFieldsExpired(keyspace.transaction, slot, raw, keyspace.now_ms)) keyspace.remove(slot, key);
     else {
       const hash = new RedisHash({ keyspace, limits: this.#door.configuration }, slot, key, raw);
