@@ -20,8 +20,8 @@ const GET = ['GET', KEY];
 const VISITS = { GET: [GET], 'PING, GET': [['PING'], GET], 'AUTH, GET': [['AUTH', 'app', 'a password'], GET] };
 
 const flags = Flags.parse('One client connects, sends commands one after the other, and closes, again and again.', {
-  visits: { default: '3000', help: 'of each kind in a round' },
-  rounds: { default: '5', help: 'after one that warms up' },
+  visits: { default: '5000', help: 'of each kind in a round' },
+  rounds: { default: '9', help: 'after one that warms up' },
   out: { default: RESULTS, help: 'where to write logins.json and logins.md' },
 });
 const settings = { visits: flags.number('visits'), rounds: flags.number('rounds') };
