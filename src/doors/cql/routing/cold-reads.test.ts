@@ -75,7 +75,7 @@ it('expiry waits for its rows without the thread', async () => {
   expect(cold.size).toBe(300);
   disk.isCold = (key) => cold.delete(key);
   clock.offset_ms += 1_001_000;
-  await expect.poll(() => cold.size, { timeout: 20_000 }).toBe(0);
-  await expect.poll(() => stored().size, { timeout: 20_000 }).toBe(0);
+  await expect.poll(() => cold.size).toBe(0);
+  await expect.poll(() => stored().size).toBe(0);
   expect(disk.stalls).toBe(0);
 });

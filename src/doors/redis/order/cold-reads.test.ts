@@ -1,9 +1,10 @@
 /** Commands that wait for the disk. Node 1 leads the slot of `b`, and node 2 that of `a`. */
 import { setImmediate as turn } from 'node:timers/promises';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { ServedRun } from '../execution/served-run.ts';
 import { metaKey } from '../keys/key-layout.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
@@ -157,19 +158,21 @@ test.each([
   const cold = new Set(names.map((name) => metaKey(slotOfString(name), name)));
   release = disk.hold((key) => cold.has(key));
   doors.clock.offset_ms += 1_000_000;
-  await expect.poll(() => disk.asked.size, { timeout: 20_000 }).toBeGreaterThan(15);
+  await expect.poll(() => disk.asked.size).toBeGreaterThan(15);
   if (changesLeader) doors.cluster.setLeader(1, 2);
   release();
   disk.isCold = (key) => cold.delete(key);
-  await expect.poll(() => client.line('DBSIZE'), { timeout: 20_000 }).toBe(0);
+  await expect.poll(() => client.line('DBSIZE')).toBe(0);
   expect([cold.size, disk.stalls]).toEqual([0, 0]);
 });
 
 test('forwarded commands that came one by one ask for their keys at once', async () => {
   const client = await doors.single();
+  const arrived = vi.spyOn(ServedRun.prototype, 'ask');
+  onTestFinished(() => arrived.mockRestore());
   for (const count of [1, 2, 3, 4]) {
     client.write(encode(['GET', `{a}cold${count}`]));
-    await expect.poll(() => doors.doors[0]?.clients.all()[0]?.inFlightCount).toBe(count);
+    await expect.poll(() => arrived.mock.calls.length).toBe(count);
   }
   // The first key stays cold, so only reading ahead reaches the others.
   let turns = 0;
