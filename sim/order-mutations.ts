@@ -50,7 +50,7 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   },
   {
     ...mistake('run-passes-a-cold-read', 'execution/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
-    testFile: 'src/doors/redis/order/cold-reads.test.ts',
+    firstSeed: LSM_SEED_FIRST,
   },
   {
     ...mistake(

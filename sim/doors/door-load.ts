@@ -16,6 +16,7 @@ import { Violation } from '../oracles/violation.ts';
 import { ClientMachine } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
 import { checkMixedPipeline } from './mixed-pipeline.ts';
+import { checkRepeatedKeys } from './repeated-keys.ts';
 import { listKeys, readKeys, type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.ts';
 import { deleteMany, writeMany } from './wide-writes.ts';
 
@@ -27,6 +28,7 @@ const PROTOCOLS = {
     always: ['pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters, listKeys, readKeys],
     checks: [deleteMany, checkMixedPipeline],
+    coldChecks: [checkRepeatedKeys],
   },
   cql: {
     fresh: 'cqlonce',
@@ -34,6 +36,7 @@ const PROTOCOLS = {
     always: [],
     scans: [scanTable],
     checks: [writeMany],
+    coldChecks: [],
   },
 } as const;
 
@@ -95,19 +98,20 @@ export class DoorLoad {
 
   async #run(): Promise<void> {
     const machine = this.#machine;
-    const { fresh, hot, always, scans, checks } = PROTOCOLS[this.#protocol];
+    const { fresh, hot, always, scans, checks, coldChecks } = PROTOCOLS[this.#protocol];
     if (this.#protocol === 'cql') {
       const session = machine.cqlSession();
       do await machine.pause(RETRY_MS);
       while (!(await succeeds(makeTables(session))));
     }
     const names = [fresh, ...always, ...Array<string>(HOT_CLIENTS).fill(machine.prng.pick<string>(hot))];
+    const allChecks = this.#world.swarm.coldShare > 0 ? [...checks, ...coldChecks] : checks;
     await Promise.all([
       ...names.map((name, index) => this.#work(this.#client(name), index + 1)),
       // Writers are all held up when a tablet is, which is when their order is at stake.
       ...always.map((name, index) => this.#work(this.#client(name), names.length + index + 1, true)),
       ...scans.map((scan) => this.#repeat(() => this.#checkScan(scan))),
-      ...checks.map((check) => this.#repeat(() => check(machine))),
+      ...allChecks.map((check) => this.#repeat(() => check(machine))),
     ]);
   }
 

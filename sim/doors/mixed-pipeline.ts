@@ -205,7 +205,7 @@ class MixedPipeline {
 }
 
 /** Undefined unless it has succeeded. */
-async function ask(line: RespLine, ...command: readonly string[]): Promise<RespValue | undefined> {
+export async function ask(line: RespLine, ...command: readonly string[]): Promise<RespValue | undefined> {
   try {
     const reply = await line.send(...command);
     return reply instanceof RespError ? undefined : reply;
