@@ -2,7 +2,10 @@
 import type { ByteKey } from '../../storage/ordered-store.ts';
 import type { Suspendable, Transaction } from '../../tablet/operation.ts';
 
-/** What a piece that needs the disk may spend. The reads of clients queue behind its own, so it takes more only to keep up with writers. */
+/**
+ * What a piece that may need the disk may spend. The reads of clients queue behind its own, so it takes more only to keep up with
+ * writers, or after it has found all keys in memory.
+ */
 const BUDGET_KEYS = { min: 64, max: 512 };
 /** Twice what a budget owes for a put, since the next piece may meet more of them. */
 const KEYS_PER_PUT = 4;
@@ -32,21 +35,23 @@ export class SweepPrefetch implements Suspendable {
   }
 
   /**
-   * Throws `COLD_READ` until the keys are in memory. If it has had to wait, it returns what the piece may spend within them.
+   * Throws `COLD_READ` until the keys are in memory. Returns what the piece may spend within them, since the next ones may be cold.
    * `puts`: those that the piece has to keep up with.
    */
   fetch(transaction: Transaction, sweep: PrefetchingSweep, puts: number): number | undefined {
     const { disk } = transaction;
+    let keysMax: number | undefined;
     if (sweep.nextKeys !== undefined && disk?.isLikely) {
       disk.suspends(this);
       this.#keys ??= sweep.nextKeys(transaction, this.#budgetKeys);
       disk.fetch(this.#keys);
       disk.blocks();
+      keysMax = this.#budgetKeys;
     }
-    const keysMax = this.suspensions > 0 ? this.#budgetKeys : undefined;
+    const wanted = Math.max(KEYS_PER_PUT * puts, this.suspensions > 0 ? 0 : 2 * (keysMax ?? 0));
     this.suspensions = 0;
     this.#keys = undefined;
-    this.#budgetKeys = Math.max(BUDGET_KEYS.min, Math.min(KEYS_PER_PUT * puts, BUDGET_KEYS.max));
+    this.#budgetKeys = Math.max(BUDGET_KEYS.min, Math.min(wanted, BUDGET_KEYS.max));
     return keysMax;
   }
 }

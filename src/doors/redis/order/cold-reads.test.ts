@@ -161,6 +161,7 @@ test.each([
   await expect.poll(() => disk.asked.size).toBeGreaterThan(15);
   if (changesLeader) doors.cluster.setLeader(1, 2);
   release();
+  for (const key of disk.asked) cold.delete(key);
   disk.isCold = (key) => cold.delete(key);
   await expect.poll(() => client.line('DBSIZE')).toBe(0);
   expect([cold.size, disk.stalls]).toEqual([0, 0]);
