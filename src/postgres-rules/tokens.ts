@@ -11,7 +11,7 @@ export interface Token {
 }
 
 const TOKEN =
-  /--[^\n]*|\/\*|[eE]'[^'\\]*(?:(?:\\[\s\S]|'')[^'\\]*)*(?:'|\\?$)|'[^']*(?:''[^']*)*(?:'|$)|"[^"]*(?:""[^"]*)*(?:"|$)|\$([A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|[\d.]+|\s+|[\s\S]/y;
+  /--[^\n\r]*|\/\*|[eE]'[^'\\]*(?:(?:\\[\s\S]|'')[^'\\]*)*(?:'|\\?$)|'[^']*(?:''[^']*)*(?:'|$)|"[^"]*(?:""[^"]*)*(?:"|$)|\$([A-Za-z_\u0080-\uffff][\w\u0080-\uffff]*)?\$|[A-Za-z_\u0080-\uffff][\w$\u0080-\uffff]*|[\d.]+|\s+|[\s\S]/y;
 
 export function statementsOf(sql: string): Token[][] {
   const statements: Token[][] = [[]];
@@ -64,4 +64,9 @@ function endOfComment(sql: string, start: number): number {
 export function wordAt(tokens: readonly Token[], index: number): string {
   const token = tokens[index];
   return token?.kind === 'word' ? token.value : '';
+}
+
+/** A text that is read with `standard_conforming_strings` off, as one whose strings end at the same places with it on. */
+export function withDoubledQuotes(sql: string): string {
+  return sql.replaceAll(/\\[\\']/g, (escaped) => (escaped === "\\'" ? "''" : escaped));
 }

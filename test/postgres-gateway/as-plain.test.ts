@@ -11,7 +11,15 @@ import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import { Client } from '../../src/doors/postgres/protocol/codes.ts';
 import { message, query } from '../../src/doors/postgres/protocol/messages.ts';
-import { RawClient } from '../../src/doors/postgres/raw-client.test-support.ts';
+import {
+  bind,
+  describeStatement,
+  execute,
+  flush,
+  parse,
+  RawClient,
+  sync,
+} from '../../src/doors/postgres/raw-client.test-support.ts';
 import {
   hasPostgres,
   needsPostgres,
@@ -26,7 +34,10 @@ const POOL_SIZE = 8;
 const SCHEMA = `CREATE TABLE t (id serial, who text); GRANT ALL ON t, t_id_seq TO PUBLIC;
   CREATE FUNCTION become(name text) RETURNS text LANGUAGE sql AS $$SELECT set_config('app.tenant', name, false)$$;
   CREATE FUNCTION try_lock() RETURNS bool LANGUAGE sql AS 'SELECT pg_try_advisory_lock(2)';
-  CREATE FUNCTION step_down() RETURNS void LANGUAGE plpgsql AS 'BEGIN SET ROLE low; END'`;
+  CREATE FUNCTION step_down() RETURNS void LANGUAGE plpgsql AS 'BEGIN SET ROLE low; END';
+  CREATE EXTENSION IF NOT EXISTS pg_trgm; SELECT pg_replication_origin_create(current_database());
+  CREATE FUNCTION replicate() RETURNS void LANGUAGE sql AS 'SELECT pg_replication_origin_session_setup(current_database())';
+  GRANT EXECUTE ON FUNCTION pg_replication_origin_session_is_setup TO PUBLIC`;
 /** Each is one request that leaves no transaction open. */
 const STEPS =
   `SET work_mem = '#MB'|RESET work_mem|SET app.tenant = '#'|SELECT become('#')|RESET ALL|SET synchronous_commit = remote_apply
@@ -34,11 +45,16 @@ const STEPS =
   CREATE TEMP TABLE mine AS SELECT # AS n|SELECT n FROM mine|DROP TABLE mine|DISCARD ALL
   SELECT pg_try_advisory_lock(1)|SELECT try_lock()|SELECT pg_advisory_unlock_all()
   DECLARE c CURSOR WITH HOLD FOR SELECT generate_series(1, 3)|FETCH c|CLOSE c|PREPARE p AS SELECT #|EXECUTE p|DEALLOCATE p
-  LISTEN a|LISTEN b|UNLISTEN a|UNLISTEN *|NOTIFY a, '#'|NOTIFY b, '#'|NOTIFY a, '#'|LISTEN a; NOTIFY a, 'own #'|DO 'BEGIN LISTEN b; END'`
+  LISTEN a|LISTEN b|UNLISTEN a|UNLISTEN *|NOTIFY a, '#'|NOTIFY b, '#'|NOTIFY a, '#'|LISTEN a; NOTIFY a, 'own #'|DO 'BEGIN LISTEN b; END'
+  EXPLAIN (ANALYZE, COSTS off, TIMING off, SUMMARY off) CREATE TEMP TABLE mine AS SELECT # AS n|SELECT public.set_limit(0.#)
+  SET search_path = 'pg_temp', public|RESET search_path|CREATE TABLE mine AS SELECT # AS n|SET SESSION AUTHORIZATION DEFAULT
+  -- a comment\rSET work_mem = '#MB'|SET standard_conforming_strings = off|SELECT 'it\\'s'; SET work_mem = '#MB'
+  SELECT pg_replication_origin_session_setup(current_database())|SELECT replicate()|SELECT pg_replication_origin_session_reset()`
     .split(/\||\n/)
     .map((step) => step.trim());
 const STATE = `SELECT current_user, session_user, current_setting('work_mem') AS a, current_setting('log_statement') AS b,
-  current_setting('synchronous_commit') AS c, nullif(current_setting('app.tenant', true), '') AS d`;
+  current_setting('synchronous_commit') AS c, nullif(current_setting('app.tenant', true), '') AS d,
+  public.show_limit(), pg_replication_origin_session_is_setup(), to_regclass('pg_temp.mine') IS NULL AS e`;
 
 describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgres}`, () => {
   let primary: RealServer;
@@ -82,6 +98,12 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
   const several = (count: number, config?: pg.ClientConfig) =>
     Promise.all(Array.from({ length: count }, () => open(config)));
 
+  async function handOver(): Promise<void> {
+    await door.quiesce(20_000);
+    for (const pool of door.first.pools.values())
+      for (const { usedBy, served } of [...pool.connections]) if (usedBy && !served) pool.clientGone(usedBy);
+  }
+
   test('random sessions get the same results, errors and notifications', async () => {
     const prng = new Prng(SEED);
     const [ours, theirs] = [await several(3), await several(3, { host: primary.folder, database: 'plain' })];
@@ -89,6 +111,8 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
     for (let count = 1; count <= 500; count += 1) {
       const at = prng.below(ours.length);
       const step = (STEPS[prng.below(STEPS.length)] as string).replace('#', String(count));
+      // Each session gets a cleaned backend next, so what the gateway has missed is lost at once.
+      if (prng.chance(0.5)) await handOver();
       const forms = [
         [step],
         [step],
@@ -222,6 +246,97 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
     expect(await ask('SHOW synchronous_commit')).toEqual([['SHOW', [{ synchronous_commit: 'on' }]]]);
     await client.query("CREATE FUNCTION quick() RETURNS void LANGUAGE sql AS 'SET LOCAL synchronous_commit = off'");
     expect(heard).toEqual([]);
+  });
+
+  test('a notification has the process id that its sender knows, also when the backend changes hands', async () => {
+    primary.sql('CREATE ROLE narrow LOGIN; ALTER ROLE narrow SET folkmoot.pool_size = 1');
+    const sessions = await several(3, { host: '127.0.0.1', port: door.port, user: 'narrow', database: 'postgres' });
+    const [listener, , asker] = sessions.map(({ client }) => client) as [pg.Client, pg.Client, pg.Client];
+    const matches: boolean[] = [];
+    listener.on('notification', ({ processId, payload }) => matches.push(payload === String(processId)));
+    await listener.query('LISTEN ids');
+    const notify = async ({ client }: { client: pg.Client }) => {
+      const sql =
+        client === asker
+          ? "SELECT pg_backend_pid(), pg_notify('ids', pg_backend_pid()::text)"
+          : `NOTIFY ids, '${Reflect.get(client, 'processID')}'`;
+      for (let count = 0; count < 30; count += 1) await client.query(sql);
+    };
+    await Promise.all(sessions.map(notify));
+    await expect.poll(() => matches.length).toBe(90);
+    expect(matches).not.toContain(false);
+  });
+
+  test('the shared listener forgets a channel that nobody listens to', async () => {
+    const { ask } = await open();
+    for (const sql of ['LISTEN stays; LISTEN job', 'UNLISTEN job']) await ask(sql);
+    const queries = () => primary.sql("SELECT query FROM pg_stat_activity WHERE application_name = 'folkmoot'");
+    await expect.poll(queries).toContain('UNLISTEN "job"');
+  });
+
+  test("Npgsql's reset pins nobody", async () => {
+    const { client } = await open();
+    const before = { ...door.statistics.pinned };
+    await client.query('SET SESSION AUTHORIZATION DEFAULT; RESET ALL; CLOSE ALL; UNLISTEN *; DISCARD TEMP');
+    await client.query('SELECT');
+    expect(door.statistics.pinned).toEqual(before);
+  });
+
+  test('a new client is told a changed setting of the server', async () => {
+    const greeting = async () => {
+      const client = await RawClient.open(door.port);
+      client.close();
+      return client.greeting.map(({ bytes }) => bytes).join();
+    };
+    expect(await greeting()).not.toContain('Asia/Tokyo');
+    primary.sql("ALTER SYSTEM SET timezone = 'Asia/Tokyo'; SELECT pg_reload_conf()");
+    await expect.poll(() => primary.sql('SHOW timezone')).toBe('Asia/Tokyo');
+    expect(await greeting()).toContain('Asia/Tokyo');
+  });
+
+  test.each(['', 'named'])('a lone read does not fail for the lock of its own Parse: "%s"', async (name) => {
+    // The gateway keeps the sessions of pg_dump on a standby, however slow that is.
+    const reader = await RawClient.open(door.readPort, { application_name: 'pg_dump' });
+    onTestFinished(() => reader.close());
+    reader.send(parse(name, 'SELECT count(*) FROM t'), describeStatement(name), flush);
+    await reader.until('T');
+    primary.sql('TRUNCATE t');
+    expect(await reader.ask(bind(name), execute, sync)).toBe('2DCZ');
+  });
+
+  test('the read port serves a role whose default isolation is serializable', async () => {
+    primary.sql(`CREATE ROLE strict LOGIN; ALTER ROLE strict SET default_transaction_isolation = serializable;
+      ALTER ROLE strict SET folkmoot.pool_size = 1`);
+    const place = { host: '127.0.0.1', port: door.readPort, database: 'postgres', application_name: 'pg_dump' };
+    await (await open(place)).client.query('SELECT');
+    const sessions = await several(2, { ...place, user: 'strict' });
+    for (const { ask } of [...sessions, ...sessions]) {
+      const sql =
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; SET search_path = 'a'; SELECT pg_is_in_recovery() AS is; COMMIT";
+      expect(await ask(sql)).toContainEqual(['SELECT', [{ is: true }]]);
+    }
+  });
+
+  test('the read port refuses writes where it leads to the primary', async () => {
+    const alone = await startGateway(new TestServers([primary]), { authentication: false });
+    onTestFinished(() => alone.stop());
+    const { ask } = await open({ host: '127.0.0.1', port: alone.readPort, database: 'postgres' });
+    for (const wish of [
+      'BEGIN READ WRITE',
+      'BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ, READ /* and */ WRITE',
+      'BEGIN; SET LOCAL transaction_read_only = 0',
+      'BEGIN; RESET transaction_read_only',
+      'SET SESSION CHARACTERISTICS AS TRANSACTION READ WRITE; COMMIT',
+      "SET default_transaction_read_only TO 'off'; COMMIT",
+      "SELECT set_config('default_transaction_read_only', 'f', false); COMMIT",
+      'RESET ALL; COMMIT',
+    ]) {
+      expect(await ask(`${wish}; INSERT INTO t DEFAULT VALUES`), wish).toBe('25006');
+      await ask('ROLLBACK');
+    }
+    await ask("SELECT set_config('default_transaction_read_only', lower('OFF'), false)");
+    expect(await ask('INSERT INTO t DEFAULT VALUES')).toBe('25006');
+    expect(await ask("SELECT 'BEGIN READ WRITE' AS text")).toEqual([['SELECT', [{ text: 'BEGIN READ WRITE' }]]]);
   });
 
   test('the workers of pg_dump read one standby', async () => {

@@ -1,4 +1,5 @@
 /** What a function leaves in its session stays with its client, and reaches no other: as in PostgreSQL alone. */
+import { execFileSync } from 'node:child_process';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
@@ -7,6 +8,7 @@ import { ask, bind, execute, parse, RawClient, sync } from '../../src/doors/post
 import {
   hasPostgres,
   needsPostgres,
+  postgresProgram,
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
@@ -275,6 +277,63 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     await door.quiesce(WAIT.timeout);
     failOver();
     expect(await one.value("SELECT current_setting('app.a') || '.' || current_setting('app.b')")).toBe('.');
+  });
+
+  test.each([
+    ['a comment that ends with CR', ["-- note\rSET work_mem = '7MB'"], 'SHOW work_mem', '7MB'],
+    [
+      'an escaped quote',
+      ['SET standard_conforming_strings = off', "SELECT 'it\\'s'; SET work_mem = '7MB'"],
+      'SHOW work_mem',
+      '7MB',
+    ],
+    ['set_limit()', ['SELECT set_limit(0.7)'], 'SELECT show_limit()', '0.7'],
+    ['EXPLAIN', ['EXPLAIN ANALYZE CREATE TEMP TABLE mine AS SELECT 7'], 'TABLE mine', '7'],
+    ['the search path', ["SET search_path = 'pg_temp'", 'SELECT 7 INTO mine'], 'TABLE mine', '7'],
+  ])('what a statement leaves by %s outlasts its backend, or keeps it', async (_what, steps, question, answer) => {
+    const [one] = await begin('CREATE EXTENSION IF NOT EXISTS pg_trgm');
+    for (const sql of steps) {
+      await surveyed(one);
+      await one.ask(ask(sql));
+    }
+    await door.quiesce(WAIT.timeout);
+    door.renewConnections();
+    expect(await one.value(question)).toBe(answer);
+  });
+
+  test.each([
+    ['an origin', 'SELECT pg_replication_origin_session_setup(current_database())'],
+    ["a function's origin", 'SELECT f()'],
+    ['a seed', 'SELECT setseed(0.5)'],
+  ])('a backend with %s serves no other client', async (_what, sql) => {
+    const setUp = body('PERFORM pg_replication_origin_session_setup(current_database())');
+    const [one, other] = await begin(`${setUp}; SELECT pg_replication_origin_create(current_database())`, 1);
+    await one.ask(ask(sql));
+    const backend = await one.value('SELECT pg_backend_pid()');
+    await one.ask(ask('DISCARD ALL'));
+    one.close();
+    expect(await other.value('SELECT pg_backend_pid()')).not.toBe(backend);
+  });
+
+  const version = hasPostgres ? execFileSync(postgresProgram('postgres'), ['-V'], { encoding: 'utf8' }) : '';
+  const poolSizes = Number(/\d+/.exec(version)) >= 17 ? [1, 20] : [];
+  test.each(poolSizes)('a log-in trigger runs for each client of a pool of %i, and pins none', async (size) => {
+    const [earlier] = await begin(
+      `CREATE SEQUENCE logins; CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS $$BEGIN
+        IF session_user <> 'postgres' OR current_setting('application_name') <> '' THEN RETURN; END IF;
+        PERFORM set_config('app.tenant', nextval('logins')::text, false); SET TimeZone = 'Asia/Tokyo'; SET ROLE pg_monitor;
+      END$$; CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()`,
+      size,
+    );
+    const clients: RawClient[] = [];
+    while (clients.length < 6)
+      clients.push(await RawClient.open(door.port, { database: `d${databases}`, timezone: 'UTC' }));
+    const state = "SELECT concat_ws(' ', current_setting('app.tenant'), current_setting('TimeZone'), current_user)";
+    await door.quiesce(WAIT.timeout);
+    failOver();
+    for (const [at, client] of clients.entries())
+      expect(await client.value(state)).toBe(`${at + 1} Asia/Tokyo pg_monitor`);
+    expect([await earlier.value(TENANT), pinned()]).toEqual(['', 0]);
   });
 
   test('functions that leave nothing keep no connection', async () => {

@@ -386,7 +386,7 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
     door = await startGateway(servers, {
       authentication: false,
       clients_max: 3,
-      limits: { idleInTransaction_ms: 300, serverIdle_ms: 200, statements_max: 2 },
+      limits: { serverIdle_ms: 200, statements_max: 2 },
     });
   });
 
@@ -396,7 +396,7 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
   });
 
   test('end a session that does nothing within its transaction', async () => {
-    const client = await RawClient.open(door.port);
+    const client = await RawClient.open(door.port, { idle_in_transaction_session_timeout: '300' });
     await client.ask(ask('BEGIN'));
     expect((await client.ended()).map(letters)).toEqual(['E25P03 ']);
     const idle = await RawClient.open(door.port);

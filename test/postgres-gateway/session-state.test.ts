@@ -93,7 +93,7 @@ describe.skipIf(!hasPostgres)(`what a session has set and holds${needsPostgres}`
     // Well above the limit of 1 MiB: one that ends in the chunk which crosses the limit arrives whole, and is looked at.
     expect(await one.ask(parse('long', `SELECT 1 /*${'x'.repeat(2_000_000)}*/`), sync)).toBe('1Z');
     const looked = `SELECT count(*) FROM pg_stat_activity
-      WHERE application_name = 'long' AND query LIKE 'SELECT session_user%' AND state = 'idle'`;
+      WHERE application_name = 'long' AND query LIKE '%SELECT session_user%' AND state = 'idle'`;
     await expect.poll(() => servers.servers[0]?.sql(looked), { timeout: 60_000 }).toBe('1');
     // It would get the connection that was given back last.
     await (await open()).ask(ask('BEGIN'));

@@ -278,9 +278,10 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
   });
 
   test('may set its own limit for an idle transaction', async () => {
-    await begin({ idleInTransaction_ms: 1 });
-    const one = await open({ idle_in_transaction_session_timeout: '0' });
-    await one.ask(ask('BEGIN'));
+    const [one] = await begin();
+    await one.ask(ask("BEGIN; SET LOCAL idle_in_transaction_session_timeout = '1h'"));
+    const now = door.clock.monotonic_ms.bind(door.clock);
+    door.clock.monotonic_ms = () => now() + 600_000;
     await swept();
     expect(await one.ask(ask('COMMIT'))).toBe('CZ');
   });
@@ -288,28 +289,30 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
   test('is not idle while its statement runs', async () => {
     const [one, other] = await begin({ pool_max: 2 });
     await other.ask(ask('SELECT pg_advisory_lock(3)'));
-    one.send(ask('BEGIN; SELECT pg_advisory_xact_lock(3)'));
+    await one.ask(ask("SET idle_session_timeout = '5min'"));
+    one.send(ask('SELECT pg_advisory_xact_lock(3)'));
     await expect.poll(() => other.value('SELECT count(*) FROM pg_locks WHERE NOT granted'), PATIENCE).toBe('1');
     const now = door.clock.monotonic_ms.bind(door.clock);
-    door.clock.monotonic_ms = () => now() + 2 * door.limits.idleInTransaction_ms;
+    door.clock.monotonic_ms = () => now() + 600_000;
     await swept();
     await other.ask(ask('SELECT pg_advisory_unlock(3)'));
     await one.until('Z');
     await swept();
-    expect(await one.ask(ask('COMMIT'))).toBe('CZ');
+    expect(await one.value('SELECT 1')).toBe('1');
   });
 
   test('is cancelled and ended by SQL with the process id that it was given, by those who may', async () => {
     const [admin] = await begin();
     const [anna, berta] = [await open({ user: 'anna' }), await open({ user: 'berta' })];
-    await berta.ask(ask(`SELECT pg_terminate_backend(${anna.processId})`));
+    expect(await berta.value(`SELECT pg_terminate_backend(${anna.processId})`)).toBe('f');
     anna.send(ask('SELECT pg_sleep(30)'));
     const sleepers = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'";
     await expect.poll(() => admin.value(sleepers), PATIENCE).toBe('1');
     await admin.ask(parse('', 'SELECT pg_cancel_backend($1)'), bind('', String(anna.processId)), execute, sync);
     expect(await anna.ask()).toBe('TE57014 Z');
-    await admin.ask(ask(`SELECT pg_terminate_backend(${anna.processId})`));
+    expect(await admin.value(`SELECT pg_terminate_backend(${anna.processId})`)).toBe('t');
     expect((await anna.ended()).map(letterOf)).toEqual(['E57P01 ']);
+    expect(await admin.value(`SELECT pg_terminate_backend(${anna.processId})`)).toBe('f');
   });
 
   test('gets a connection though a busy pool of another role has all that the server may have', async () => {

@@ -20,7 +20,7 @@ import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts
 import { SlowStatements } from '../common/slow-statements.ts';
 import { ClientPause } from './client-pause.ts';
 import { restoring, roleRemoved, tooManyClients } from './errors.ts';
-import { Ask, askOthers } from './gateway-peers.ts';
+import { Ask, askOthers, type PeerReply } from './gateway-peers.ts';
 import type { DatabaseGateway } from './groups/database-gateway.ts';
 import type { SharedGateway } from './groups/gateway-context.ts';
 import type { GroupGateway } from './groups/group-gateway.ts';
@@ -284,7 +284,9 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
       );
     // Transactions, and the questions that follow them: a session is lost with either.
     const countRunning = (): number =>
-      concerned().filter(({ connection, claimed }) => connection?.isQuiet === false || claimed !== null).length;
+      concerned().filter(
+        ({ machine, claimed }) => machine.isInTransaction || machine.phase === 'settling' || claimed !== null,
+      ).length;
     await new Promise<void>((resolve) => {
       const done = (): void => {
         patience.cancel();
@@ -383,18 +385,23 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     return this.#options.router.view().nodes.some(({ id }) => isOfNode(processId, id));
   }
 
-  signal(processId: number, signal: Signal, by: string): void {
+  signal(processId: number, signal: Signal, by: string, done?: (isSignalled: boolean) => void): void {
     // Not now: the session may be the one whose answer is being passed on.
-    this.clock.after(0, () => this.#signalHere(processId, signal, by));
-    askOthers(this.#options.router, Ask.signal, JSON.stringify([processId, signal, by]));
+    this.clock.after(0, () => {
+      if (this.#signalHere(processId, signal, by)) return done?.(true);
+      const answered = (replies: PeerReply[]): void => done?.(replies.some(({ text }) => text === 'true'));
+      const text = JSON.stringify([processId, signal, by]);
+      askOthers(this.#options.router, Ask.signal, text, answered, (node) => isOfNode(processId, node));
+    });
   }
 
-  #signalHere(processId: number, signal: Signal, by: string): void {
+  #signalHere(processId: number, signal: Signal, by: string): boolean {
     const session = this.#sessions.get(processId);
-    if (session === undefined) return;
-    if (by !== session.pool.user && !superusersOf(this.access.roles).has(by)) return;
+    if (session === undefined) return false;
+    if (by !== session.pool.user && !superusersOf(this.access.roles).has(by)) return false;
     if (signal === 'cancel') session.cancel();
     else session.terminate();
+    return true;
   }
 
   revealClients(group: GroupId, database: string, asker: number, done: () => void): void {
@@ -515,8 +522,8 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
         if (request.length > 5) this.#cancelHere(request.readInt32BE(1), request.subarray(5));
         break;
       case Ask.signal:
-        this.#signalHere(...(JSON.parse(text) as [number, Signal, string]));
-        break;
+        reply(this.#signalHere(...(JSON.parse(text) as [number, Signal, string])));
+        return;
       case Ask.spare:
         this.#spareHere(text);
         break;

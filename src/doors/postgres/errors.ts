@@ -159,10 +159,6 @@ export function tooManyNotifications(): Failure {
   return failure('FATAL', '53400', 'too many notifications wait for the end of a transaction');
 }
 
-export function idleInTransaction(): Failure {
-  return failure('FATAL', '25P03', 'terminating connection due to idle-in-transaction timeout');
-}
-
 export function shuttingDown(): Failure {
   return failure('FATAL', '57P01', 'terminating connection due to administrator command');
 }
@@ -202,8 +198,7 @@ export function notificationsMissed(): Failure {
 }
 
 export function signalPassedOn(processId: number): Failure {
-  const detail =
-    'It takes effect if the session exists and is of your role, or you are a superuser. The result is false either way.';
+  const detail = 'It takes effect if the session exists and is of your role, or you are a superuser.';
   return failure('NOTICE', '00000', `the signal for PID ${processId} was passed on to its gateway`, detail);
 }
 

@@ -1,5 +1,5 @@
 /** What the gateways of a cluster ask each other. One of an earlier version answers what it does not know with nothing. */
-import { type NodeView, type Router, Service } from '../../cluster/view.ts';
+import { type NodeId, type NodeView, type Router, Service } from '../../cluster/view.ts';
 
 /** The first byte of a request; a text follows, except after `cancel`. */
 export const Ask = {
@@ -25,9 +25,15 @@ export interface PeerReply {
 }
 
 /** Asks the other nodes that are alive. */
-export function askOthers(router: Router, ask: Ask, text: string, done?: (replies: PeerReply[]) => void): void {
+export function askOthers(
+  router: Router,
+  ask: Ask,
+  text: string,
+  done?: (replies: PeerReply[]) => void,
+  isMeant = (_node: NodeId): boolean => true,
+): void {
   const { nodes, self } = router.view();
-  const others = nodes.filter(({ id, alive }) => alive && id !== self);
+  const others = nodes.filter(({ id, alive }) => alive && id !== self && isMeant(id));
   const request = Buffer.concat([Buffer.from([ask]), Buffer.from(text)]);
   const replies: PeerReply[] = [];
   if (others.length === 0) done?.(replies);

@@ -6,8 +6,6 @@ export interface GatewayLimits {
   readonly wait_ms: number;
   /** A connection that nobody has used for so long is closed. */
   readonly serverIdle_ms: number;
-  /** A session that has a transaction open and says nothing for so long is ended; 0 for never. */
-  readonly idleInTransaction_ms: number;
   /** From the first byte to the end of the log-in. */
   readonly startup_ms: number;
   /** Named statements of one session. */
@@ -20,7 +18,6 @@ export const DEFAULT_LIMITS: GatewayLimits = {
   pool_max: 20,
   wait_ms: 10_000,
   serverIdle_ms: 60_000,
-  idleInTransaction_ms: 300_000,
   startup_ms: 10_000,
   statements_max: 5_000,
   replay_ms: 100,

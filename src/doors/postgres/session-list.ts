@@ -82,7 +82,7 @@ function consumerRowOf({ processId, user, database, address, backendPid }: Consu
   return { pid: processId, node, user, database, port: 'primary', address, state: 'replication', backendPid };
 }
 
-function rowOf({ processId, pool, address, connection, isInTransaction }: ClientSession, node: string): SessionRow {
+function rowOf({ processId, pool, address, connection, machine }: ClientSession, node: string): SessionRow {
   return {
     pid: processId,
     node,
@@ -90,7 +90,7 @@ function rowOf({ processId, pool, address, connection, isInTransaction }: Client
     database: pool.database,
     port: pool.kind,
     address,
-    state: connection?.isBusy ? 'active' : isInTransaction ? 'idle in transaction' : 'idle',
+    state: connection?.pipeline.isBusy ? 'active' : machine.isInTransaction ? 'idle in transaction' : 'idle',
     backendPid: connection?.processId ?? null,
   };
 }

@@ -156,8 +156,8 @@ export abstract class GatewayContext implements SessionContext {
     this.door.revealClients(this.groupId, database, asker, done);
   }
 
-  signal(processId: number, signal: Signal, by: string): void {
-    this.door.signal(processId, signal, by);
+  signal(processId: number, signal: Signal, by: string, done?: (isSignalled: boolean) => void): void {
+    this.door.signal(processId, signal, by, done);
   }
 
   isClientId(processId: number): boolean {

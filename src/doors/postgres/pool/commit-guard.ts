@@ -4,6 +4,7 @@
  * it has such a function: at first use, after a client of any gateway has defined one, and every ten seconds.
  */
 import { FIND_LOWERING } from '../sql/weak-commits.ts';
+import { MAY_COMMIT_ALONE, Mark } from './backend-marks.ts';
 import type { PoolContext } from './pool-context.ts';
 import { Probe } from './probe.ts';
 import { type Aftermath, type QuorumDone, QuorumWait } from './quorum-wait.ts';
@@ -61,9 +62,11 @@ export class CommitGuard {
     const isDue = isChanging ? now_ms >= finding.changingUntil_ms : now_ms - finding.askedAt_ms >= REFRESH_MS;
     if (finding.waiting === null && (isDue || finding.survey !== finding.nextSurvey)) this.#ask(connection, finding);
     // What a function has set outlives the function.
-    if (finding.lowers === true) connection.mayCommitAlone = true;
+    if (finding.lowers === true) connection.marks |= Mark.weakCommits;
     // Without a current catalog, the servers may have been set to hide warnings.
-    return connection.mayCommitAlone || finding.lowers !== false || isChanging || !this.#host.knowsUsers;
+    return (
+      (connection.marks & MAY_COMMIT_ALONE) !== 0 || finding.lowers !== false || isChanging || !this.#host.knowsUsers
+    );
   }
 
   /** Calls `done` later, never now. */

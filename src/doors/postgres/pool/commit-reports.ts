@@ -1,6 +1,7 @@
 /** What PostgreSQL's answers say about commits. */
 import { Server, Status } from '../protocol/codes.ts';
 import type { FrameReader } from '../protocol/frame-reader.ts';
+import { fieldOf } from '../protocol/messages.ts';
 
 /** Tags by their first three letters. */
 const TAG_MASK = 0xff_ffff;
@@ -19,4 +20,12 @@ export function mayReportCommit({ type, chunk, start }: FrameReader, status: num
 export function reportsWrite({ type, chunk, start, end }: FrameReader): boolean {
   if (type === Server.commandComplete && WRITES.test(chunk.latin1Slice(start + 5, end))) return true;
   return chunk.includes('PREPARE TRANSACTION', start);
+}
+
+/**
+ * Whether a notice is the warning that a commit waited for standbys in vain, by cancel or by the end of the process: it is told as
+ * done, but no standby need have it. The name of the function tells it in every language.
+ */
+export function isCommittedAlone(chunk: Buffer, start: number, end: number): boolean {
+  return fieldOf(chunk, start, end, 'R') === 'SyncRepWaitForLSN';
 }

@@ -5,14 +5,17 @@ import { SERVER_USE } from './server-room.ts';
 
 const oidOf = (role: string): string => `pg_catalog.quote_ident(${role})::pg_catalog.regrole::pg_catalog.oid`;
 
-/** The role may have no right to read `pg_roles`. Only superusers have rights on a setting that cannot be set. */
-export const OWN_SETTINGS = `SELECT pg_catalog.current_setting('folkmoot.pool_mode', true),
+/**
+ * The role may have no right to read `pg_roles`. Only superusers have rights on a setting that cannot be set.
+ * A log-in trigger may have switched the role.
+ */
+export const OWN_SETTINGS = `SET LOCAL role TO DEFAULT; SELECT pg_catalog.current_setting('folkmoot.pool_mode', true),
   pg_catalog.current_setting('folkmoot.causal_reads', true), pg_catalog.current_setting('folkmoot.pool_size', true),
   pg_catalog.current_setting('folkmoot.server_connections', true), pg_catalog.current_setting('idle_session_timeout'),
   pg_catalog.pg_is_in_recovery(), ${oidOf('session_user')}, ${oidOf('current_user')},
   pg_catalog.has_parameter_privilege(session_user, 'block_size', 'alter system'),
   pg_catalog.current_setting('synchronous_commit'), pg_catalog.current_setting('client_min_messages'),
-  ${LACKS_TRIGGER}, ${SERVER_USE}`;
+  ${LACKS_TRIGGER}, ${SERVER_USE}, pg_catalog.current_setting('search_path')`;
 
 /** 0 for a setting that is missing or no positive number. */
 export function countOf(setting: string | null | undefined): number {
@@ -29,6 +32,11 @@ export const OF_OLD_COPY = new Set(['55000', '3D000', '57014']);
 
 export function isPassing(error: Buffer): boolean {
   return PASSING.has(codeOf(error) ?? '');
+}
+
+/** Whether `OWN_SETTINGS` would fail in the same way again, unlike after a conflict, a timeout or a lack of resources. */
+export function isLasting(error: Buffer): boolean {
+  return fieldOf(error, 0, error.length, 'V') === 'ERROR' && !/^(?:40|5)/.test(codeOf(error) ?? '');
 }
 
 /** By `max_connections`, and not by the limit of a role or a database. */

@@ -27,7 +27,7 @@ export function poolRow(pool: Pool, sessions: Iterable<ClientSession>, now_ms: n
   for (const session of sessions) {
     if (session.pool !== pool) continue;
     if (session.isActive) clientsActive += 1;
-    if (session.keepsConnection) clientsPinned += 1;
+    if (session.machine.keepsBackend) clientsPinned += 1;
   }
   return {
     database: pool.database,

@@ -10,18 +10,24 @@
  * 3. A connection is given out only while its server is the one that this pool is for (`Routes.isRight`).
  * 4. A claimed connection goes only to its session, past the queue, and is asked before it is closed (hand-over.ts).
  */
+
+import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import { fieldOf } from '../protocol/messages.ts';
-import { SessionSettings } from '../session/settings.ts';
+import type { Admission } from '../session/admission.ts';
+import { readCommitted, SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
+import { createsTemporary } from '../sql/session-state.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
+import { Mark } from './backend-marks.ts';
 import { FunctionSurvey } from './function-survey.ts';
 import { HandOver } from './hand-over.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
 import {
   codeOf,
   countOf,
+  isLasting,
   isPassing,
   isServerFull,
   OF_OLD_COPY,
@@ -37,6 +43,8 @@ export interface Waiter {
   readonly identity: ClientIdentity | null;
   /** It can have no other until this one has been asked. */
   readonly claimed?: ServerConnection | null;
+  /** It takes only a backend that has started, and so has run the log-in trigger, while it waited. */
+  readonly needsNew?: boolean;
   /** It has it from now on. */
   given(connection: ServerConnection): void;
   /** It waits no more. `error`: an ErrorResponse of PostgreSQL, or null for the end of time or the lack of a server. */
@@ -65,6 +73,9 @@ const ASKING_MS = 10_000;
 /** Opened to a primary that does not serve yet. Each costs it a process, while its standbys' first answer is waited for. */
 const AHEAD_MAX = 2;
 
+/** In `usedBy`: what a log-in trigger has left is for one new client, and is cleaned for any other. */
+const LOGIN_TRIGGER: ClientIdentity = { processId: 0, knowsBackendId: true };
+
 export class Pool implements ConnectionOwner {
   readonly kind: PoolKind;
   readonly database: string;
@@ -75,6 +86,8 @@ export class Pool implements ConnectionOwner {
   causalReads: boolean | null = null;
   /** idle_session_timeout of a session that has not set it. */
   idleTimeout = '0';
+  /** What `createsTemporary` says of the search path of a session that has not set one. */
+  createsTemporary = false;
   /** `folkmoot.server_connections`; 0 when it is not set. */
   serverConnections_max = 0;
   /** What PostgreSQL reports to a new session with these settings. */
@@ -98,7 +111,7 @@ export class Pool implements ConnectionOwner {
   /** Their clients have passed a queue that waits for too long: they are not kept again. */
   readonly #outstayed = new WeakSet<ServerConnection>();
   /** Of the last log-in (session/admission.ts). */
-  #stamp: string | null = null;
+  #admission: Admission | null = null;
 
   constructor(host: PoolContext, kind: PoolKind, database: string, user: string, atStart: SessionSettings) {
     this.#host = host;
@@ -118,6 +131,11 @@ export class Pool implements ConnectionOwner {
     return this.sessions === 0 && this.#all.size === 0 && this.#waiting.length === 0;
   }
 
+  get hasLoginTrigger(): boolean {
+    return this.#admission?.hasLoginTrigger === true;
+  }
+
+  /** Writes fail for lack of disk space, although PostgreSQL only knows that transactions are read-only. */
   get lacksRoom(): boolean {
     return this.kind === 'primary' && this.#host.routes.view.isFull === true;
   }
@@ -151,6 +169,7 @@ export class Pool implements ConnectionOwner {
   /** Calls `given` now, or later, or `refused`. True when it was given now. */
   take(waiter: Waiter): boolean {
     const { claimed } = waiter;
+    waiter.waitingSince_ms = this.#host.now_ms;
     if ((claimed || this.#waiting.length === 0 || this.#keepsOneFor(waiter)) && !this.#host.routes.isHeld(this.kind)) {
       const connection = this.#pick(waiter);
       if (connection !== null) {
@@ -161,7 +180,6 @@ export class Pool implements ConnectionOwner {
     }
     if (claimed) this.handOver.ask(claimed);
     this.#host.statistics.waits += 1;
-    waiter.waitingSince_ms = this.#host.now_ms;
     this.#waiting.push(waiter);
     this.serve();
     return false;
@@ -181,7 +199,8 @@ export class Pool implements ConnectionOwner {
   /** A session has done with it; nothing is owed, no transaction is open. */
   giveBack(connection: ServerConnection, idleSince_ms = this.#host.now_ms): void {
     if (connection.isClosed) return;
-    const isUsable = !connection.isSpoiled && this.#host.routes.isRight(this.kind, connection);
+    assert(connection.served === null && connection.isQuiet, 'a pool takes back only a quiet connection');
+    const isUsable = !connection.has(Mark.spoiled) && this.#host.routes.isRight(this.kind, connection);
     connection.idleSince_ms = idleSince_ms;
     if (connection.claim !== null) {
       this.#idle.push(connection);
@@ -194,7 +213,8 @@ export class Pool implements ConnectionOwner {
       return;
     }
     // One that has served nobody yet stays, or pools could pass the room around without doing any work.
-    const needier = connection.usedBy === null ? null : this.#host.room.takeNeedier(connection.node, this);
+    const isNew = connection.usedBy === null || connection.usedBy === LOGIN_TRIGGER;
+    const needier = isNew ? null : this.#host.room.takeNeedier(connection.node, this);
     if (needier !== null) {
       this.#remove(connection);
       needier.serve();
@@ -210,6 +230,19 @@ export class Pool implements ConnectionOwner {
     for (const connection of this.#idle.filter(({ usedBy }) => usedBy === client)) {
       this.#idle.splice(this.#idle.indexOf(connection), 1);
       this.makeClean(connection);
+    }
+  }
+
+  /** The client that had it has gone, between two transactions. One that kept it may have prepared statements by any name. */
+  release(connection: ServerConnection, wasKept: boolean): void {
+    if (this.functions.mayHaveLinks || connection.has(Mark.origin | Mark.spoiled)) connection.close();
+    else if (!wasKept) this.makeClean(connection);
+    else {
+      connection.work('DISCARD ALL', (error) => {
+        if (error !== null) return connection.destroy();
+        connection.discarded();
+        this.giveBack(connection);
+      });
     }
   }
 
@@ -234,7 +267,8 @@ export class Pool implements ConnectionOwner {
         waiter.given(connection);
         // Whoever was given one may have given it back already, and others have been served with it.
         i = 0;
-      } else if (waiter.node === 0 && !waiter.claimed && !this.#keepsAny) break;
+      } else if (waiter.needsNew && this.#closeForNew(waiter.node || routes.primary)) return;
+      else if (waiter.node === 0 && !waiter.claimed && !this.#keepsAny) break;
       else i += 1;
     }
     this.#grow();
@@ -322,15 +356,17 @@ export class Pool implements ConnectionOwner {
   }
 
   /** A client logs in. Backends that began under another state of the role or the database are not for it. */
-  admit(stamp: string): void {
-    if (stamp !== this.#stamp) this.renew();
-    this.#stamp = stamp;
+  admit(admission: Admission): void {
+    const before = this.#admission;
+    this.#admission = admission;
+    if (admission.stamp !== before?.stamp || admission.hasLoginTrigger !== before.hasLoginTrigger) this.renew();
+    else if (admission.configuredAt !== before.configuredAt) this.welcomes = new WeakMap();
   }
 
   /** Connections begin with other settings from now on. */
   renew(): void {
     this.welcomes = new WeakMap();
-    for (const connection of this.#all) connection.isSpoiled = true;
+    for (const connection of this.#all) connection.marks |= Mark.spoiled;
     for (const connection of [...this.#idle]) this.#retire(connection);
   }
 
@@ -349,16 +385,17 @@ export class Pool implements ConnectionOwner {
 
   opened(connection: ServerConnection): void {
     this.#host.statistics.serversOpened += 1;
-    connection.work(OWN_SETTINGS, (error, rows) => {
+    connection.work(readCommitted(OWN_SETTINGS), (error, rows) => {
       this.#opening.delete(connection);
       if (error !== null) {
         this.#rest();
         connection.destroy();
+        if (isLasting(error)) this.#refuseWaiters(error);
         return;
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, lacksTrigger, serverLimit, serverUse] = settings;
+      const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath] = settings;
       this.#host.room.noteUse(connection.node, countOf(serverLimit), countOf(serverUse));
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
@@ -381,8 +418,9 @@ export class Pool implements ConnectionOwner {
       this.serverConnections_max = countOf(serverSize);
       this.idleTimeout = idleTimeout ?? '0';
       connection.roleOid = roleOid ?? '0';
-      connection.beganWeak = !keepsCommitsSafe(commits ?? '') || hidesWarnings(level ?? '');
-      connection.mayCommitAlone = connection.beganWeak;
+      this.createsTemporary = createsTemporary(searchPath ?? '');
+      if (!keepsCommitsSafe(commits ?? '') || hidesWarnings(level ?? '')) connection.marks |= Mark.weakDefaults;
+      if (this.hasLoginTrigger) connection.usedBy = LOGIN_TRIGGER;
       this.#noteMessageLevel(connection);
       this.causalReads = causal !== 'off' && causal !== 'false';
       if (lacksTrigger === 't' && this.kind === 'primary') void this.#guardFirst(connection);
@@ -416,7 +454,13 @@ export class Pool implements ConnectionOwner {
     if (codeOf(error) === '55000' && this.#host.wasArriving?.(connection.openedAt_ms) === true) return;
     // The database may have moved without this node's hearing of it.
     if (!this.#host.knowsUsers && OF_OLD_COPY.has(codeOf(error) ?? '')) return;
-    for (const waiter of this.#waiting.splice(0)) waiter.refused(error);
+    this.#refuseWaiters(error);
+  }
+
+  /** A log-in trigger that refuses a new client ends no session. */
+  #refuseWaiters(error: Buffer): void {
+    const login = this.#waiting.findIndex(({ needsNew }) => needsNew);
+    for (const waiter of login < 0 ? this.#waiting.splice(0) : this.#waiting.splice(login, 1)) waiter.refused(error);
   }
 
   /** A role or a database that has just been made, or opened after a move, is not everywhere at once. */
@@ -446,9 +490,16 @@ export class Pool implements ConnectionOwner {
     return this.#idle.findIndex((connection) => connection.node === node && connection.claim === null);
   }
 
+  /** In a full pool an idle backend makes room for a new one. True when one was closed, which has served the queue again. */
+  #closeForNew(node: NodeId): boolean {
+    if (this.isOpeningOn(node) || (this.#hasRoom(node) && !this.#isCramped) || this.#oldestIdle(node) < 0) return false;
+    this.#isCramped = false;
+    return this.closeOneIdle(node);
+  }
+
   /** Closes an idle one, which is asked first if it is claimed. */
   #retire(connection: ServerConnection): void {
-    connection.isSpoiled = true;
+    connection.marks |= Mark.spoiled;
     if (connection.claim === null) connection.close();
     else this.handOver.ask(connection);
   }
@@ -466,9 +517,7 @@ export class Pool implements ConnectionOwner {
 
   /** Running backends take a changed setting of the servers, each at a time of its own. */
   #noteMessageLevel(connection: ServerConnection): void {
-    if (this.#host.routes.view.hidesWarnings !== true) return;
-    connection.beganWeak = true;
-    connection.mayCommitAlone = true;
+    if (this.#host.routes.view.hidesWarnings === true) connection.marks |= Mark.weakDefaults;
   }
 
   /** Reads that wait for a server that is gone choose again, once there is another. */
@@ -501,9 +550,11 @@ export class Pool implements ConnectionOwner {
     let oldestKept = -1;
     for (let i = idle.length - 1; i >= 0; i -= 1) {
       const connection = idle[i] as ServerConnection;
-      if (waiter.claimed ? connection !== waiter.claimed : connection.claim !== null || connection.isSpoiled) continue;
+      if (waiter.claimed ? connection !== waiter.claimed : connection.claim !== null || connection.has(Mark.spoiled))
+        continue;
       if (waiter.node !== 0 && connection.node !== waiter.node) continue;
       if (!routes.isRight(this.kind, connection)) continue;
+      if (this.hasLoginTrigger && waiter.needsNew && !isNewFor(waiter, connection)) continue;
       if (!this.#isKept(connection)) {
         if (found < 0) found = i;
       } else if (!this.#isKeptWhenFull(connection)) oldestKept = i;
@@ -522,7 +573,7 @@ export class Pool implements ConnectionOwner {
 
   #isKept(connection: ServerConnection): boolean {
     return (
-      connection.mayHaveDrawn &&
+      connection.has(Mark.hasDrawn) &&
       this.#host.now_ms - connection.idleSince_ms < KEPT_MS &&
       !this.#outstayed.has(connection)
     );
@@ -608,4 +659,8 @@ export class Pool implements ConnectionOwner {
     this.#opening.add(connection);
     this.#all.add(connection);
   }
+}
+
+function isNewFor({ waitingSince_ms }: Waiter, { usedBy, openedAt_ms }: ServerConnection): boolean {
+  return usedBy === LOGIN_TRIGGER && openedAt_ms >= waitingSince_ms;
 }

@@ -26,11 +26,11 @@ export class WriteWatch {
   begin(connection: ServerConnection, ready: () => void): boolean {
     const { node, epoch, snapshot, at_ms } = this.#latest;
     if (node === connection.node && epoch === connection.epoch && this.#host.clock.monotonic_ms() - at_ms < FRESH_MS) {
-      connection.snapshotBefore = snapshot;
+      connection.pipeline.snapshotBefore = snapshot;
       return true;
     }
     this.#ask(connection, (taken) => {
-      connection.snapshotBefore = taken;
+      connection.pipeline.snapshotBefore = taken;
       ready();
     });
     return false;
@@ -38,7 +38,7 @@ export class WriteWatch {
 
   /** About all that the connection has answered since `begin`. May call `done` at once, but only with true. */
   mayHaveWritten(connection: ServerConnection, done: (mayHave: boolean) => void): void {
-    const before = connection.snapshotBefore;
+    const before = connection.pipeline.snapshotBefore;
     if (before === null || before !== this.#latest.snapshot) done(true);
     else this.#ask(connection, (after) => done(after !== before));
   }

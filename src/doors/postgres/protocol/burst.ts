@@ -89,7 +89,8 @@ export class Burst {
   }
 }
 
-function write(stream: Writable, bytes: Buffer): boolean {
+/** As `stream.write`, and past the stream's queue where that can be done. */
+export function write(stream: Writable, bytes: Buffer): boolean {
   const written = stream instanceof Socket ? writeDirectly(stream, bytes, bytes.length) : 0;
   return written === bytes.length || stream.write(written === 0 ? bytes : bytes.subarray(written));
 }

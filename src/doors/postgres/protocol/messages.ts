@@ -152,3 +152,25 @@ const CHANNEL_AT = 9;
 export function channelOf(notification: Buffer): string {
   return textAt(notification, CHANNEL_AT, notification.length) ?? '';
 }
+
+export function senderOf(notification: Buffer): number {
+  return notification.readInt32BE(HEADER_BYTES);
+}
+
+export function setSender(notification: Buffer, processId: number): void {
+  notification.writeInt32BE(processId, HEADER_BYTES);
+}
+
+/** Channel and payload, a character for each byte. */
+export function contentOf(notification: Buffer): string {
+  return notification.latin1Slice(CHANNEL_AT);
+}
+
+/** The size of a DataRow with one boolean. */
+export const BOOLEAN_ROW_BYTES = 12;
+
+/** Overwrites such a row, which may be text or binary, with true. */
+export function makeTrue(row: Buffer): void {
+  const last = BOOLEAN_ROW_BYTES - 1;
+  if (row.readInt32BE(1) === last) row[last] = (row[last] as number) > 1 ? 0x74 : 1;
+}

@@ -129,7 +129,9 @@ export class ConsumerSession {
     server.on('data', (chunk: Buffer) => this.#answered(chunk));
     server.on('drain', () => this.#takeMessages());
     const settings = Object.fromEntries(this.#start.options.settings);
-    server.write(startup({ wal_sender_timeout: SENDER_TIMEOUT, ...settings, user, database, replication: 'database' }));
+    // A consumer keeps a slot's snapshot in an idle transaction for as long as its first copy takes.
+    const defaults = { wal_sender_timeout: SENDER_TIMEOUT, idle_in_transaction_session_timeout: '0' };
+    server.write(startup({ ...defaults, ...settings, user, database, replication: 'database' }));
     this.#received(first);
   }
 

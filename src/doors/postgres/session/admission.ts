@@ -19,6 +19,10 @@ export interface Admission {
   readonly sessions_max: number | null;
   /** Changes with whatever a backend remembers from its start. */
   readonly stamp: string;
+  /** When the server last read its settings. */
+  readonly configuredAt: string;
+  /** From PostgreSQL 17 on, an event trigger can run at the start of each backend. */
+  readonly hasLoginTrigger: boolean;
 }
 
 export interface Applicant {
@@ -129,18 +133,24 @@ function admissionQuery(pairs: readonly string[]): string {
         WHERE s.setrole IN (0, r.oid) AND s.setdatabase IN (0, d.oid) ORDER BY 1),
       ARRAY(WITH RECURSIVE groups(id, version) AS (SELECT r.oid, '' UNION
           SELECT m.roleid, m.xmin::text FROM pg_auth_members m JOIN groups ON m.member = groups.id)
-        SELECT version FROM groups ORDER BY 1)), 'UTF8')), NOT d.datallowconn
+        SELECT version FROM groups ORDER BY 1)), 'UTF8')), NOT d.datallowconn,
+    pg_conf_load_time(), to_json(d) ->> 'dathasloginevt'
     FROM (VALUES ${pairs.map((pair, index) => `(${index}, ${pair})`).join(', ')}) asked(number, role, database)
       LEFT JOIN pg_authid r ON r.rolname = asked.role LEFT JOIN pg_database d ON d.datname = asked.database
     ORDER BY asked.number`;
 }
 
-function admissionOf([mayConnect, limit, stamp, isClosed]: readonly (string | null)[]): Admission {
+function admissionOf([mayConnect, limit, stamp, isClosed, configuredAt, hasLoginTrigger]: readonly (
+  | string
+  | null
+)[]): Admission {
   const sessions_max = Number(limit ?? -1);
   return {
     mayConnect: mayConnect !== 'f',
     isClosed: isClosed === 't',
     sessions_max: sessions_max < 0 ? null : sessions_max,
     stamp: stamp ?? '',
+    configuredAt: configuredAt ?? '',
+    hasLoginTrigger: hasLoginTrigger === 'true',
   };
 }

@@ -4,15 +4,16 @@
  *
  * Invariants:
  * 1. A claimed backend serves no other session, and its session uses no other backend.
- * 2. What a statement or the survey of functions suggests was asked for before (settling.ts), so a session outlives its claimed backend.
+ * 2. What a statement or the survey of functions suggests was asked for before (after-transaction.ts), so a session outlives its claimed backend.
  */
+import { Mark } from '../pool/backend-marks.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { Claim, ServerConnection } from '../pool/server-connection.ts';
 import { channelOf } from '../protocol/messages.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { PinReason } from '../sql/statement-effects.ts';
 import type { SessionContext } from './session-context.ts';
-import { restQuery } from './settings.ts';
+import { readCommitted, restQuery } from './settings.ts';
 import type { SettingsReader } from './settings-reader.ts';
 
 /** The backends that hold advisory locks, each between spaces. PostgreSQL walks through all locks anyway, so one answer serves many. */
@@ -70,14 +71,17 @@ export class BackendClaim implements Claim {
   ask(connection: ServerConnection, isThorough: boolean): void {
     this.#host.lockHolders.ask(connection.node, (holders) => {
       if (connection.isClosed) return;
-      if (holders?.includes(` ${connection.processId} `)) this.#answered(connection, 'advisory');
+      const holdsLocks = holders?.includes(` ${connection.processId} `);
+      if (holdsLocks === false) connection.marks |= Mark.noLocks;
+      if (holdsLocks) this.#answered(connection, 'advisory');
       else if (holders === null || isThorough) this.#askBackend(connection, isThorough);
       else this.#answered(connection, null);
     });
   }
 
   #askBackend(connection: ServerConnection, withSettings: boolean): void {
-    connection.work(restQuery(connection.user, connection.roleOid, withSettings, null), (error, rows) => {
+    const sql = restQuery(connection.user, connection.roleOid, withSettings, null);
+    connection.work(readCommitted(sql), (error, rows) => {
       if (connection.isClosed) return;
       // A role that may not read the catalogs is not pinned for that alone.
       if (error === null && rows[0]?.[0] !== 'f') this.#answered(connection, 'function');

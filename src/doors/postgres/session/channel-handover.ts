@@ -2,7 +2,7 @@
  * While channels go from a session's own connection to the shared listener, both listen, so that nothing falls between them. What the
  * session's connection hears is told at once; what the listener hears is kept, and told afterwards if it has not been.
  */
-import { channelOf } from '../protocol/messages.ts';
+import { channelOf, contentOf } from '../protocol/messages.ts';
 
 export class ChannelHandover {
   readonly channels: readonly string[];
@@ -24,7 +24,7 @@ export class ChannelHandover {
   /** From the session's own connection. False for another channel. */
   tells(bytes: Buffer): boolean {
     if (!this.channels.includes(channelOf(bytes))) return false;
-    const text = bytes.latin1Slice();
+    const text = contentOf(bytes);
     this.#told.set(text, (this.#told.get(text) ?? 0) + 1);
     this.count += 1;
     return true;
@@ -41,7 +41,7 @@ export class ChannelHandover {
   /** What only the listener has heard. */
   untold(): Buffer[] {
     return this.#kept.filter((bytes) => {
-      const text = bytes.latin1Slice();
+      const text = contentOf(bytes);
       const times = this.#told.get(text) ?? 0;
       if (times > 0) this.#told.set(text, times - 1);
       return times === 0;

@@ -66,6 +66,8 @@ export class ClientInput {
   /** When the client has sent something last. */
   lastActive_ms: number;
   chunksArrived = 0;
+  /** What the client is told for the message that was last made to fail in PostgreSQL. */
+  refusal: Failure | null = null;
   readonly #session: SendingSession;
   readonly #host: SessionContext;
   readonly #socket: Socket;
@@ -200,7 +202,8 @@ export class ClientInput {
     if (connection !== null && this.#reader.next()) {
       this.#host.statistics.refused += 1;
       this.#dropRest = true;
-      this.#translator.fail(connection, this.#reader.type, failure);
+      this.refusal = failure;
+      this.#translator.fail(connection, this.#reader.type);
     }
     this.resume();
   }
@@ -275,7 +278,7 @@ export class ClientInput {
         return;
       default:
     }
-    this.#dropRest = this.#isSkipping || (session.connection?.isSkipping === true && isPassedOver(type));
+    this.#dropRest = this.#isSkipping || (session.connection?.pipeline.isSkipping === true && isPassedOver(type));
     if (this.#dropRest) return;
     const { rest } = this.#reader;
     const connection = session.connectionToSend(this.#reader);
@@ -291,14 +294,10 @@ export class ClientInput {
       this.#toServer.clear();
       return;
     }
-    if (
-      !connection.hasSent &&
-      connection.mayHaveCommitted &&
-      connection.isBusy &&
-      this.#session.doubtsCommits(connection)
-    )
+    const { pipeline } = connection;
+    if (!pipeline.hasSent && pipeline.mayHaveCommitted && pipeline.isBusy && this.#session.doubtsCommits(connection))
       this.#awaitsSnapshot = !this.#host.commits.writes.begin(connection, this.#snapshotTaken);
-    connection.hasSent = true;
+    pipeline.hasSent = true;
     if (this.#awaitsSnapshot) return;
     if (!this.#toServer.flush(connection.stream)) this.#isServerFull = true;
   }

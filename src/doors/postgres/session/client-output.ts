@@ -21,7 +21,6 @@ export class ClientOutput {
   /** It is a session of the port for reading. */
   readonly #reads: boolean;
   readonly #burst = new Burst();
-  #isHeld = false;
   /** Notifications that came within a transaction. */
   readonly #notifications: Buffer[] = [];
 
@@ -49,16 +48,7 @@ export class ClientOutput {
 
   /** Writes what was added. False when the client does not take more for now. */
   flush(): boolean {
-    return this.#isHeld || this.#burst.flush(this.#socket);
-  }
-
-  /** What was added and what comes is kept back until `release`. */
-  hold(): void {
-    this.#isHeld = true;
-  }
-
-  release(): void {
-    this.#isHeld = false;
+    return this.#burst.flush(this.#socket);
   }
 
   /** What was added and has not been flushed is not told. */

@@ -2,11 +2,8 @@
  * One session of a client, from the end of its log-in. It has a connection to PostgreSQL while a transaction is open, or for good
  * where it has to.
  *
- *   resting -> waiting (for a connection) -> attached -> settling (its settings are read) -> resting
- *                                                    \-> attached, for good: session pooling, or pinned
- *
- * Here are its states and its ends. `ConnectionWait` gets it a connection, `ClientInput` takes what the client sends, `ClientOutput` tells
- * it, and `Settling` does what the end of a transaction takes.
+ * `SessionMachine` has its state and decides; this class tells it what happens and acts. `ConnectionWait` gets it a connection,
+ * `ClientInput` and `ServerAnswers` carry the messages, and `Settling` takes the steps that follow a transaction.
  *
  * Invariants:
  * 1. A message is sent to PostgreSQL at most once. Whether one that was sent has had an effect is never guessed: what is lost with its
@@ -28,6 +25,7 @@ import {
   shuttingDown,
   tooManyNotifications,
 } from '../errors.ts';
+import { Mark, marksAfter } from '../pool/backend-marks.ts';
 import { BLOCKS_REPLAY, NO_ANSWER } from '../pool/causal-reads.ts';
 import type { PoolMode } from '../pool/kinds.ts';
 import type { Pool } from '../pool/pool.ts';
@@ -35,20 +33,25 @@ import type { ClientIdentity, Served, ServerConnection } from '../pool/server-co
 import { Status } from '../protocol/codes.ts';
 import type { FrameReader } from '../protocol/frame-reader.ts';
 import { channelOf, errorResponse, READY_IDLE } from '../protocol/messages.ts';
+import { Leaves } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
-import { Cancellation } from './cancellation.ts';
+import { Due } from './after-transaction.ts';
+import { BackendClaim } from './backend-claim.ts';
 import { ClientInput, type SendingSession } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
 import { errorClassOf } from './error-class.ts';
-import { idleFailure, idleInTransactionFailure } from './idle-limits.ts';
+import { idleFailure } from './idle-limits.ts';
 import { LastStatement } from './last-statement.ts';
 import { Notices } from './notices.ts';
-import type { Prepared } from './prepared-statements.ts';
 import { ReplayWait } from './replay-wait.ts';
+import { type AnsweredSession, ServerAnswers } from './server-answers.ts';
+import { SessionChannels } from './session-channels.ts';
 import type { SessionContext } from './session-context.ts';
+import { Pin, pinFor, SessionMachine } from './session-machine.ts';
 import type { SessionSettings } from './settings.ts';
+import { SettingsReader } from './settings-reader.ts';
 import { Settling, type SettlingSession } from './settling.ts';
 import type { Welcomed } from './welcome.ts';
 
@@ -56,6 +59,7 @@ import type { Welcomed } from './welcome.ts';
 const SEQUENCE_MS = 1_000;
 /** Notifications that wait for the end of a transaction. */
 const NOTIFICATIONS_MAX = 10_000;
+const AFTER_LOGIN_TRIGGER = Due.survey | Due.settings | Leaves.settings | Leaves.unmovable;
 
 export interface SessionStart extends Welcomed {
   readonly socket: Socket;
@@ -67,63 +71,53 @@ export interface SessionStart extends Welcomed {
   readonly causalReads: boolean | null;
 }
 
-export class ClientSession implements Served, SendingSession, WaitingSession, SettlingSession {
+export class ClientSession implements Served, SendingSession, AnsweredSession, WaitingSession, SettlingSession {
   readonly pool: Pool;
   readonly processId: number;
+  readonly identity: ClientIdentity;
   readonly key: Buffer;
   readonly mode: PoolMode;
-  /** What it waits to hear of (LISTEN). */
+  readonly machine = new SessionMachine();
+  /** What the shared listener hears for it. */
   readonly channels = new Set<string>();
   readonly lastStatement = new LastStatement();
+  readonly input: ClientInput;
+  readonly output: ClientOutput;
+  readonly notices: Notices;
+  readonly listening: SessionChannels;
+  readonly reader: SettingsReader;
   readonly #host: SessionContext;
   readonly #socket: Socket;
   readonly #wait: ConnectionWait;
-  readonly #input: ClientInput;
-  readonly #output: ClientOutput;
-  readonly #cancellation: Cancellation;
+  readonly #answers: ServerAnswers;
   readonly #settling: Settling;
-  readonly #notices: Notices;
-  /** When it was last seen to wait for an answer. */
-  #busyAt_ms = 0;
+  readonly #claim: BackendClaim;
+  readonly #replay = new ReplayWait();
+  #connection: ServerConnection | null = null;
   /** When the request that runs was first taken; 0 while there is none. */
   #requestAt_ms = 0;
-  readonly #identity: ClientIdentity;
-  #connection: ServerConnection | null = null;
-  #state: 'resting' | 'waiting' | 'attached' | 'settling' | 'closed' = 'resting';
-  readonly #replay = new ReplayWait();
-  #pinned: PinReason | null = null;
-  /** It needs its connection for something that PostgreSQL does not tell. */
-  #isPinnedForGood = false;
-  /** It has asked for the last value of a sequence, and may again. */
-  #wantsSequences = false;
-  /** What it needs its connection for was there after the last transaction. */
-  #hasRest = false;
-  /** What has come behind a DISCARD ALL that has failed is taken when the client has been told of that. */
-  #resumesAfterBurst = false;
   /** The client has said goodbye and gone. As in PostgreSQL, what it has sent before is still run. */
   #isLeaving = false;
 
-  constructor(host: SessionContext, start: SessionStart) {
+  constructor(host: SessionContext, { socket, pool, ...start }: SessionStart) {
     this.#host = host;
-    this.#socket = start.socket;
-    this.pool = start.pool;
+    this.#socket = socket;
+    this.pool = pool;
     this.processId = start.processId;
-    this.#identity = { processId: start.processId };
+    this.identity = { processId: start.processId, knowsBackendId: false };
     this.key = start.key;
     this.mode = start.mode;
+    this.input = new ClientInput(this, host, socket);
+    this.output = new ClientOutput(socket, host.statistics, pool.kind === 'read');
+    this.output.reported = start.reported;
+    this.notices = new Notices(host, this.output, pool, () => this.endOfBurst());
+    this.listening = new SessionChannels(this, host);
+    this.reader = new SettingsReader(start.settings, pool);
     this.#wait = new ConnectionWait(this, host, start.causalReads);
-    this.#input = new ClientInput(this, host, start.socket);
-    this.#output = new ClientOutput(start.socket, host.statistics, start.pool.kind === 'read');
-    this.#notices = new Notices(host, this.#output, start.pool);
-    this.#cancellation = new Cancellation(host);
-    this.#settling = new Settling(this, host, this.#output, this.#cancellation, start.settings);
-    this.#output.reported = start.reported;
-    if (start.connection !== null) this.#attach(start.connection);
-    this.pool.sessions += 1;
-  }
-
-  get identity(): ClientIdentity {
-    return this.#identity;
+    this.#answers = new ServerAnswers(this, host);
+    this.#settling = new Settling(this, host);
+    this.#claim = new BackendClaim(this, host, this.reader);
+    pool.sessions += 1;
   }
 
   get database(): string {
@@ -134,26 +128,26 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     return this.#socket.remoteAddress ?? '';
   }
 
-  get lastConnection(): ServerConnection | null {
-    return this.#wait.last;
-  }
-
   /** What it has set. */
   get settings(): SessionSettings {
-    return this.#settling.settings;
+    return this.reader.settings;
   }
 
   get knownSettings(): SessionSettings | null {
-    return this.#settling.settingsChanged ? null : this.settings;
-  }
-
-  /** The idle backend that may have something of it. */
-  get claimed(): ServerConnection | null {
-    return this.#settling.claim.connection;
+    return this.machine.due & Due.settings ? null : this.settings;
   }
 
   get connection(): ServerConnection | null {
     return this.#connection;
+  }
+
+  get lastConnection(): ServerConnection | null {
+    return this.#wait.last;
+  }
+
+  /** The idle backend that may have something of it. */
+  get claimed(): ServerConnection | null {
+    return this.#claim.connection;
   }
 
   /** It has a connection, or will have it in a moment. */
@@ -162,123 +156,106 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
   }
 
   get isClosed(): boolean {
-    return this.#state === 'closed';
+    return this.machine.phase === 'closed';
   }
 
-  /** It keeps its connection between transactions. */
-  get keepsConnection(): boolean {
-    return this.#pinned !== null || this.mode === 'session';
+  get bufferedBytes(): number {
+    return this.input.bufferedBytes + this.#socket.writableLength;
   }
 
-  /** A transaction of it is open or running. */
-  get isInTransaction(): boolean {
-    const connection = this.#connection;
-    return connection !== null && (connection.isBusy || connection.status !== Status.idle);
-  }
-
-  /** From now on what the client sends is the session's. `first`: what has come already. */
-  run(first: Buffer): void {
+  /** From now on what the client sends is the session's. `first`: what has come already. `connection`: that of its log-in. */
+  run(first: Buffer, connection: ServerConnection | null): void {
     const socket = this.#socket;
-    const input = this.#input;
+    const { input } = this;
+    const ended = (): void => (input.endsWithTerminate ? this.leave() : this.destroy());
     readDirectly(socket);
     socket.on('data', (chunk: Buffer) => input.received(chunk));
-    socket.on('error', () => this.#socketEnded());
-    socket.on('end', () => this.#socketEnded());
-    socket.on('close', () => this.#socketEnded());
+    for (const event of ['error', 'end', 'close']) socket.on(event, ended);
     socket.on('drain', () => this.#connection?.resume());
+    if (connection !== null) {
+      this.#wait.last = connection;
+      this.machine.adopt(connection.pipeline, this.pool.hasLoginTrigger ? AFTER_LOGIN_TRIGGER : 0);
+      if (this.mode === 'session') this.machine.pin(Pin.always);
+      this.#hold(connection, this.#wait.asOf);
+      this.#settling.run(connection);
+    }
     if (first.length > 0) input.received(first);
     socket.resume();
   }
 
-  #socketEnded(): void {
-    if (this.#input.endsWithTerminate) this.leave();
-    else this.destroy();
-  }
+  // --- from the client
 
-  // --- as `SendingSession`
-
-  /** Ends the session when its whole requests have been answered; the answers go nowhere. */
-  leave(): void {
-    const connection = this.#connection;
-    this.#isLeaving = true;
-    connection?.resume();
-    const isRunning = connection?.isBusy === true && !connection.isUnsynced && !connection.isCopyingIn;
-    if (!isRunning && !this.#input.isWaiting) this.destroy();
-  }
-
-  /** Behind a DISCARD ALL messages are taken only when it has ended, since it ends what came before it, not after it. */
   get takesMessages(): boolean {
-    if (this.#state !== 'resting' && this.#state !== 'attached') return false;
-    if (this.#replay.isWaiting || this.#host.isPaused || this.#host.revocations.holds(this.pool.user)) return false;
-    // The cancel of a statement that has ended meanwhile must not hit the next one.
-    if (this.#cancellation.isUnderWay && this.#connection?.isBusy === false) return false;
-    return !this.#settling.discards || this.#connection?.isUnsynced === true;
+    return this.machine.takesMessages && !this.#host.isPaused && !this.#host.revocations.holds(this.pool.user);
   }
 
-  /** Its role's messages are taken again. */
+  /** Messages that have waited may be taken now. */
   resume(): void {
-    if (this.#input.isWaiting) this.#input.resume();
+    if (this.input.isWaiting) this.input.resume();
   }
 
   connectionToSend(message: FrameReader): ServerConnection | null {
-    if (this.#host.isDraining && this.#requestAt_ms === 0 && this.#connection?.isQuiet !== false) {
-      // The stop could cut a new transaction off, so it waits for `endWhenIdle`.
-      this.#state = 'waiting';
+    const { machine, input } = this;
+    const action = machine.message(machine.isInTransaction || this.#mayBegin);
+    if (action === 'hold') {
+      if (!this.#host.isDraining) this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
       return null;
     }
     this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
-    if (this.#connection === null) {
-      this.#state = 'waiting';
-      this.#replay.freshChunks = this.#input.chunksArrived;
+    if (action === 'enqueue') {
+      this.#replay.freshChunks = input.chunksArrived;
       this.#wait.begin();
-    } else if (this.keepsConnection && this.#connection.isQuiet && this.#host.routes.isHeld(this.pool.kind)) {
-      // It has a connection of its own, but no new transaction may begin now.
-      this.#state = 'waiting';
-      this.#host.transactionEnded();
-      return null;
     }
-    const connection = this.#connection;
+    const connection = machine.phase === 'attached' ? this.#connection : null;
     if (connection === null || this.pool.kind === 'primary') return connection;
-    const isFresh = this.#input.chunksTaken <= this.#replay.freshChunks || this.#wait.mayReadAtOnce(connection.node);
+    const isFresh = input.chunksTaken <= this.#replay.freshChunks || this.#wait.mayReadAtOnce(connection.node);
     if (!this.#replay.holds(message, isFresh, this.knownSettings)) return connection;
-    this.#awaitReplay(connection);
+    this.#awaitReplay(connection, message);
     return null;
   }
 
-  #awaitReplay(connection: ServerConnection): void {
-    this.#replay.begin(this.#host.causalReads, connection, this.#input.chunksArrived, (node) => {
-      if (this.isClosed) return;
-      if (node === connection.node) this.#input.resume();
-      else if (node === NO_ANSWER) this.#input.failNext(noServer(this.#host.routes.view.reason));
-      else if (!connection.isQuiet) this.#input.failNext(notReplayed(node === BLOCKS_REPLAY));
+  /** A stop could cut a new transaction off. A session without a backend waits for a primary in its pool's queue. */
+  get #mayBegin(): boolean {
+    if (this.#host.isDraining && this.#requestAt_ms === 0) return false;
+    return !this.machine.keepsBackend || !this.#host.routes.isHeld(this.pool.kind);
+  }
+
+  #awaitReplay(connection: ServerConnection, message: FrameReader): void {
+    const { machine, input } = this;
+    machine.awaitReplay();
+    const { turn } = machine;
+    const isWanted = (): boolean => machine.turn === turn;
+    this.#replay.begin(this.#host.causalReads, connection, message, input.chunksArrived, isWanted, (node) => {
+      machine.waitEnded();
+      if (node === connection.node) input.resume();
+      else if (node === NO_ANSWER) input.failNext(noServer(this.#host.routes.view.reason));
+      else if (machine.isInTransaction) input.failNext(notReplayed(node === BLOCKS_REPLAY));
       else this.fail(connectionEnded('The standby of this session does not follow the primary.'));
     });
   }
 
   /** What a statement does beside its transaction. */
   note(effects: Effects, connection: ServerConnection): void {
-    for (const text of effects.definitions) {
-      this.#host.access.audit?.record({
+    const { pool, database } = this;
+    const { access, ownsRoles } = this.#host;
+    for (const text of effects.definitions)
+      access.audit?.record({
         event: 'statement',
         door: 'postgres',
-        user: this.pool.user,
+        user: pool.user,
         from: this.address,
-        database: this.database,
+        database,
         text,
       });
-    }
-    if (effects.mayCommit) connection.mayHaveCommitted = true;
-    // A function may be called and dropped before any survey sees it.
-    if (effects.mayLowerCommits || effects.functions || effects.readsSlot) connection.mayCommitAlone = true;
-    if (effects.runsDynamicSql && !this.#host.ownsRoles) connection.mayCommitAlone = true;
-    if (effects.readsSlot) connection.rowsReportCommits = true;
-    if (effects.drawsNumber) connection.mayHaveDrawn = true;
+    connection.marks |= marksAfter(effects, pool.kind, ownsRoles);
+    if (effects.mayCommit) connection.pipeline.mayHaveCommitted = true;
+    if (effects.showsBackendId) this.identity.knowsBackendId = true;
     // Within a transaction it has its connection anyway.
-    const isKept = effects.pin === 'sequence' && connection.status !== Status.idle;
-    if (effects.pin === 'sequence' && !isKept) this.pool.sequenceAskedFor();
+    const isKept = effects.pin === 'sequence' && connection.pipeline.status !== Status.idle;
+    if (effects.pin === 'sequence' && !isKept) pool.sequenceAskedFor();
     if (effects.pin !== null && !isKept) this.pin(effects.pin);
     this.#settling.note(effects);
-    this.#notices.note(effects, this.mode === 'transaction');
+    this.notices.note(effects, this.mode === 'transaction');
   }
 
   noteCalls(leaves: number, effects: Effects | null): void {
@@ -287,85 +264,112 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
 
   /** It keeps the connection that it has. */
   pin(reason: PinReason): void {
-    if (reason === 'load' || reason === 'setting') this.#isPinnedForGood = true;
-    if (reason === 'sequence') this.#wantsSequences = true;
-    if (this.keepsConnection) return;
-    this.#pinned = reason;
-    this.#host.statistics.pinned[reason] += 1;
+    if (this.machine.pin(pinFor(reason))) this.#host.statistics.pinned[reason] += 1;
   }
 
-  say(bytes: Buffer): void {
-    this.#output.add(bytes);
-    this.#flush();
+  /** A cancel request with its key has come. */
+  cancel(): void {
+    const connection = this.#connection;
+    if (connection?.awaitsStandby) {
+      this.output.drop();
+      this.committedAlone();
+      return;
+    }
+    const action = this.machine.cancel();
+    if (action === 'refuse' || (action === 'dequeue' && this.#wait.end())) this.#refuse(cancelled());
+    if (action === 'failMessage' || action === 'failMessageAndSend') {
+      this.#replay.end();
+      this.input.failNext(cancelled());
+    }
+    if (connection !== null && (action === 'send' || action === 'failMessageAndSend')) this.#sendCancel(connection);
   }
 
-  // --- as `WaitingSession`
+  #sendCancel(connection: ServerConnection): void {
+    this.#host.statistics.cancels += 1;
+    this.#host.cancelOn(connection, (isCommitting) => {
+      if (this.machine.cancelArrived()) this.#settling.run(connection);
+      // PostgreSQL goes on waiting without this client.
+      else if (isCommitting && connection.pipeline.isBusy) this.committedAlone();
+      else this.resume();
+    });
+  }
+
+  /** Ends the session when its whole requests have been answered; the answers go nowhere. */
+  leave(): void {
+    const pipeline = this.#connection?.pipeline;
+    this.#isLeaving = true;
+    this.#connection?.resume();
+    const isRunning = pipeline?.isBusy === true && !pipeline.isUnsynced && !pipeline.isCopying;
+    if (!isRunning && !this.input.isWaiting && this.machine.phase !== 'settling') this.destroy();
+  }
+
+  // --- from the pool
 
   attached(connection: ServerConnection): void {
-    this.#attach(connection);
-    if (connection.reported !== this.#output.reported) this.#output.addReported(connection.reported);
-    this.#input.resume();
-  }
-
-  #attach(connection: ServerConnection, asOf = this.#wait.asOf): void {
-    this.#settling.claim.suspend();
-    connection.serve(this);
-    connection.usedBy = this.#identity;
-    connection.asOf = asOf;
-    this.#connection = connection;
-    this.#state = 'attached';
-    if (this.pool.kind === 'read') this.#host.routes.readBegins(connection.node);
+    this.machine.attach(connection.pipeline);
+    this.#hold(connection, this.#wait.asOf);
+    if (connection.reported !== this.output.reported) this.output.addReported(connection.reported);
+    this.input.resume();
   }
 
   refused(why: Failure | Buffer): void {
-    this.#state = 'resting';
     if (!Buffer.isBuffer(why)) this.#refuse(why);
-    else if (why.length > 0) {
-      // PostgreSQL does not take this role or database any more.
-      this.#end(why);
-    } else {
-      // Nothing of it has been sent, so it tries another connection.
-      this.#state = 'waiting';
-      this.#wait.begin();
-    }
+    // PostgreSQL does not take this role or database any more.
+    else if (why.length > 0) this.#end(why);
+    // Nothing of it has been sent, so it tries another connection.
+    else this.#wait.begin();
   }
 
-  // --- as `Served`
-
-  passNotification(bytes: Buffer): void {
-    const { handover } = this.#settling;
-    const isOwn = !this.channels.has(channelOf(bytes));
-    if (handover?.tells(bytes) || isOwn) this.#output.pass(bytes, 0, bytes.length);
-    if (handover !== null && handover.count > NOTIFICATIONS_MAX) this.fail(tooManyNotifications());
+  pinTo(connection: ServerConnection, reason: PinReason): void {
+    this.#wait.end();
+    // The wait was for another server, or has not ended.
+    this.#replay.freshChunks = 0;
+    this.machine.adopt(connection.pipeline, Due.settings);
+    this.pin(reason);
+    this.#hold(connection, connection.asOf);
+    this.#settling.run(connection);
   }
 
-  get followsTags(): boolean {
-    return this.#settling.followsTags;
+  #hold(connection: ServerConnection, asOf: number): void {
+    this.#claim.suspend();
+    connection.serve(this, this.identity);
+    connection.asOf = asOf;
+    this.#connection = connection;
+    if (this.pool.kind === 'read') this.#host.routes.readBegins(connection.node);
   }
 
-  noteTag(tag: string): void {
-    this.#settling.noteTag(tag);
+  #letGo(connection: ServerConnection): void {
+    this.#connection = null;
+    connection.leave();
+    if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
   }
 
-  pass(chunk: Buffer, from: number, to: number): void {
-    this.#output.pass(chunk, from, to);
+  // --- from the backend
+
+  take(connection: ServerConnection, message: FrameReader): void {
+    this.#answers.take(connection, message);
   }
 
-  passNotice(chunk: Buffer, from: number, to: number): void {
-    this.#notices.pass(chunk, from, to);
+  endOfBurst(): void {
+    if (!(this.machine.due & Due.reply)) this.flush();
+    this.resume();
+  }
+
+  writable(): void {
+    this.input.writable();
   }
 
   requestsEnd(): void {
-    this.#cancellation.isUnseen = false;
+    this.machine.requestsAnswered();
     this.#endRequest();
-    this.#notices.requestsEnd(this.settings);
+    this.notices.requestsEnd(this.settings);
   }
 
   #endRequest(): void {
     if (this.#requestAt_ms === 0) return;
     const { clock, statistics, slow } = this.#host;
     const took_ms = clock.monotonic_ms() - this.#requestAt_ms;
-    const { claim } = this.#settling;
+    const claim = this.#claim;
     claim.pause_ms = this.#requestAt_ms - claim.answeredAt_ms;
     claim.answeredAt_ms = this.#requestAt_ms + took_ms;
     statistics.monitor.took(took_ms);
@@ -374,104 +378,77 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#requestAt_ms = 0;
   }
 
-  get needsCurrentUser(): boolean {
-    return this.#notices.holdsSignals && !this.#input.isCut;
-  }
-
-  currentUserIs(name: string): void {
-    this.#notices.sendSignals(name);
-  }
-
-  endOfBurst(): void {
-    this.#flush();
-    if (!this.#resumesAfterBurst) return;
-    this.#resumesAfterBurst = false;
-    this.#input.resume();
-  }
-
-  reported(chunk: Buffer, from: number, to: number, name: string): void {
-    this.#output.passReported(chunk, from, to, name);
-    this.#settling.noteReported();
-  }
-
-  writable(): void {
-    this.#input.writable();
-  }
-
-  errorPassed(sqlState: string): void {
-    this.#host.statistics.monitor.failed(errorClassOf(sqlState));
-    this.#cancellation.isUnseen = false;
-    this.#notices.noteError();
-    if (this.#settling.discards) this.#resumesAfterBurst = true;
-    this.#settling.noteError(this.#connection);
-  }
-
-  parseFailed(name: string, prepared: Prepared): void {
-    this.#input.forget(name, prepared);
-  }
-
-  described(isOther: boolean): void {
-    this.#input.described(isOther);
-  }
-
   transactionEnded(connection: ServerConnection): void {
     const { statistics } = this.#host;
-    this.#hasRest = false;
-    this.#replay.end();
     statistics.transactions += 1;
     if (this.pool.kind === 'read') statistics.standbyTransactions += 1;
-    this.#settling.transactionEnded(connection);
+    this.#replay.end();
+    this.machine.transactionEnded();
+    this.#settling.run(connection);
+  }
+
+  settled(connection: ServerConnection): void {
+    this.output.reported = connection.reported;
+    // DISCARD ALL may have made it nobody's.
+    if (this.machine.keepsBackend) connection.usedBy = this.identity;
+    else {
+      this.input.detached();
+      this.#letGo(connection);
+      this.#claim.begin(connection);
+      this.pool.giveBack(connection);
+    }
+    this.resume();
+    if (this.#isLeaving) this.leave();
     this.#host.transactionEnded();
   }
 
   doubtsCommits(connection: ServerConnection): boolean {
     if (this.pool.kind !== 'primary') return false;
-    if (this.#cancellation.isUnseen && connection.mayHaveCommitted) return true;
+    if (this.#mayHaveCancelledCommit) return true;
     const level = this.settings.get('client_min_messages');
-    if (level !== undefined && hidesWarnings(level)) connection.mayCommitAlone = true;
-    return this.#host.commits.doubts(connection) || this.#settling.definesFunctions;
+    if (level !== undefined && hidesWarnings(level)) connection.marks |= Mark.weakCommits;
+    return this.#host.commits.doubts(connection) || (this.machine.due & Due.functions) !== 0;
+  }
+
+  get #mayHaveCancelledCommit(): boolean {
+    return (this.machine.due & Due.hiddenCancel) !== 0 && this.machine.isCommitInDoubt;
   }
 
   confirmCommits(connection: ServerConnection, done: (isSafe: boolean) => void): void {
-    if (this.#settling.definesFunctions) this.#host.functionsChanged(this.database);
-    if (this.#cancellation.isUnseen && connection.mayHaveCommitted) {
-      this.#output.drop();
-      this.committedAlone(connection);
+    if (this.machine.due & Due.functions) this.#host.functionsChanged(this.database);
+    if (this.#mayHaveCancelledCommit) {
+      this.output.drop();
+      this.committedAlone();
       return;
     }
     this.#host.commits.confirm(connection, (isSafe, remarks) => {
       const failure = remarks?.find(
         ({ until_ms }) => this.#requestAt_ms > 0 && this.#requestAt_ms <= until_ms,
       )?.failure;
-      if (isSafe && failure !== undefined && this.#connection === connection) {
-        if (failure.severity === 'FATAL') this.#leaveWith(connection, failure);
-        else this.#output.add(errorResponse(failure));
-      }
+      if (isSafe && failure?.severity === 'FATAL') this.#abandon(failure);
+      else if (isSafe && failure !== undefined) this.output.add(errorResponse(failure));
       done(isSafe);
     });
   }
 
-  committedAlone(connection: ServerConnection): void {
+  committedAlone(): void {
     const why =
       'The commit was cancelled while it waited for standbys: it is in the primary, but perhaps nowhere else.';
-    this.#leaveWith(connection, outcomeUnknown(why));
+    this.#abandon(outcomeUnknown(why));
   }
 
-  #leaveWith(connection: ServerConnection, failure: Failure): void {
-    this.#connection = null;
-    if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
-    connection.leave();
-    connection.destroy();
+  /** Ends it without cancelling what its backend does. */
+  #abandon(failure: Failure): void {
+    this.#connection?.leave();
+    this.#connection?.destroy();
     this.fail(failure);
   }
 
-  connectionLost(connection: ServerConnection, lastWords: boolean): void {
-    if (this.#state === 'closed') return;
-    this.#connection = null;
-    if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
-    // PostgreSQL has said itself what has become of it.
-    if (lastWords) this.#end(null);
-    else if (connection.mayHaveCommitted && connection.isBusy && this.pool.kind === 'primary') {
+  connectionLost(connection: ServerConnection): void {
+    if (this.isClosed) return;
+    if (this.#answers.hasLastWords) this.#end(null);
+    else if (this.machine.backendLost()) this.settled(connection);
+    else if (this.#isOutcomeUnknown) {
       this.#host.statistics.unknownOutcomes += 1;
       this.fail(outcomeUnknown('The connection to the primary was lost.'));
     } else {
@@ -480,125 +457,92 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     }
   }
 
-  // --- as `SettlingSession`
-
-  pinTo(connection: ServerConnection, reason: PinReason): void {
-    this.#wait.end();
-    // The wait was for another server, or has not ended.
-    this.#replay.freshChunks = 0;
-    this.pin(reason);
-    this.#attach(connection, connection.asOf);
-    this.#settling.readSettings(connection);
+  get #isOutcomeUnknown(): boolean {
+    return this.pool.kind === 'primary' && this.machine.isCommitInDoubt;
   }
 
-  beginSettling(): void {
-    this.#state = 'settling';
+  notified(bytes: Buffer): void {
+    const { handover } = this.listening;
+    const isOwn = !this.channels.has(channelOf(bytes));
+    if (handover?.tells(bytes) || isOwn) this.output.pass(bytes, 0, bytes.length);
+    if (handover !== null && handover.count > NOTIFICATIONS_MAX) this.fail(tooManyNotifications());
   }
 
-  tellEnd(): void {
-    this.#output.addNotifications();
-    this.#flush();
-  }
-
-  discarded(): void {
-    this.#input.forgetAll();
-    this.#unpin();
-  }
-
-  #unpin(): void {
-    this.#pinned = null;
-    this.#isPinnedForGood = false;
-    this.#wantsSequences = false;
-  }
-
-  /** A connection that was kept for something goes back when that is there no more. */
-  #lookForRest(connection: ServerConnection): void {
-    if (this.#pinned === null || this.mode === 'session' || this.#state !== 'attached') return;
-    if (this.#isPinnedForGood || this.#hasRest || !connection.isQuiet || this.#input.isCut) return;
-    if (this.#input.needsConnection || (this.#wantsSequences && !this.#isWanted)) return;
-    this.#settling.lookForRest(connection, (isFree) => {
-      if (isFree) this.#unpin();
-      else this.#hasRest = true;
-    });
-  }
-
-  /** Others wait for a connection, and this session has done nothing with its own for a while. */
-  get #isWanted(): boolean {
-    return this.pool.waitingCount > 0 && this.#host.now_ms - this.#input.lastActive_ms > SEQUENCE_MS;
-  }
-
-  settled(connection: ServerConnection): void {
-    if (this.#state === 'closed') {
-      this.#connection = null;
-      this.#settling.release(connection, this.#input.isCut);
-    } else if (this.keepsConnection) {
-      this.#output.reported = connection.reported;
-      this.#state = 'attached';
-      this.#input.resume();
-    } else this.#detach(connection);
-    if (this.#isLeaving) this.leave();
-    this.#host.transactionEnded();
-  }
-
-  #detach(connection: ServerConnection): void {
-    this.#input.detached();
-    this.#output.reported = connection.reported;
-    this.#connection = null;
-    this.#state = 'resting';
-    connection.leave();
-    if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
-    this.#settling.claim.begin(connection);
-    this.pool.giveBack(connection);
-    if (this.#input.isWaiting) this.#input.resume();
-  }
+  // --- to the client
 
   /** A NotificationResponse for a channel that it listens to; it gets it between its transactions, as from PostgreSQL. */
   notify(bytes: Buffer): void {
-    if (this.#state === 'closed' || this.#settling.handover?.keeps(bytes)) return;
+    if (this.isClosed || this.listening.handover?.keeps(bytes)) return;
     // Results wait in PostgreSQL for a client that does not read; notifications pile up here.
     this.#host.memory.noteTraffic(bytes.length);
-    const count = this.#output.keepNotification(bytes);
-    if (!this.isInTransaction) {
-      this.#output.addNotifications();
-      this.#flush();
+    const count = this.output.keepNotification(bytes);
+    if (!this.machine.isInTransaction && !(this.machine.due & Due.reply)) {
+      this.output.addNotifications();
+      this.flush();
     } else if (count > NOTIFICATIONS_MAX) this.fail(tooManyNotifications());
   }
 
-  #flush(): void {
-    if (this.#isLeaving) this.#output.drop();
-    else if (!this.#output.flush()) this.#connection?.pause();
+  say(bytes: Buffer): void {
+    this.output.add(bytes);
+    this.flush();
   }
 
-  // --- errors and ends
+  flush(): void {
+    if (this.#isLeaving || this.isClosed) this.output.drop();
+    else if (this.notices.awaitedSignals === 0 && !this.output.flush()) this.#connection?.stream.pause();
+  }
 
-  /** The statement that has begun is answered with an error; nothing of it was sent. The session goes on. */
+  /** The message that waits is answered with an error; nothing of its statement was sent. The session goes on. */
   #refuse(failure: Failure): void {
+    this.machine.waitEnded();
     this.#host.statistics.refused += 1;
     this.#host.statistics.monitor.failed(errorClassOf(failure.code));
     this.#endRequest();
-    this.#output.add(errorResponse(failure));
-    if (this.#input.passOver()) this.#output.add(READY_IDLE);
-    this.#flush();
-    this.#input.resume();
+    this.output.add(errorResponse(failure));
+    if (this.input.passOver()) this.output.add(READY_IDLE);
+    this.flush();
+    this.input.resume();
   }
 
-  /** Says why and ends. */
-  fail(failure: Failure): void {
-    // The end of an idle session, as when the node stops, fails no request.
-    if (this.#requestAt_ms !== 0) this.#host.statistics.monitor.failed(errorClassOf(failure.code));
-    this.#end(errorResponse(failure));
+  // --- time, and ends
+
+  /** Ten times a second. */
+  sweep(): void {
+    const { machine, input, pool } = this;
+    const { now_ms, revocations } = this.#host;
+    if (revocations.isOverdue(pool.user) && input.isWaiting)
+      this.terminate(connectionEnded('Rights of the role were revoked, and PostgreSQL has not confirmed that yet.'));
+    if (this.#isLeaving) this.leave();
+    if (machine.phase === 'held') this.#sweepHeld();
+    if (!machine.takesMessages || machine.isInTransaction) return;
+    const idle_ms = now_ms - Math.max(this.#claim.answeredAt_ms, input.lastActive_ms);
+    const failure = idleFailure(this.settings, pool.idleTimeout, idle_ms);
+    if (failure !== null) this.fail(failure);
+    const isWanted = pool.waitingCount > 0 && idle_ms > SEQUENCE_MS;
+    if (this.#connection === null || !machine.needsPinCheck(isWanted) || input.isCut || input.needsConnection) return;
+    machine.beginPinCheck();
+    this.#settling.run(this.#connection);
+  }
+
+  #sweepHeld(): void {
+    const { limits, now_ms, routes } = this.#host;
+    if (this.#mayBegin) {
+      this.machine.waitEnded();
+      this.input.resume();
+    } else if (now_ms - this.input.lastActive_ms > limits.wait_ms) this.#refuse(noServer(routes.view.reason));
+  }
+
+  /** The node stops: it ends if nothing is open. One that was in a queue before is still served. */
+  endWhenIdle(): void {
+    const { phase, isInTransaction } = this.machine;
+    if (isInTransaction || phase === 'catchingUp' || phase === 'settling') return;
+    if (phase !== 'queued' || this.#host.routes.isHeld(this.pool.kind)) this.fail(shuttingDown());
   }
 
   /** Ends it from outside, at any moment: a statement that is running may still commit. */
   terminate(failure: Failure = shuttingDown()): void {
-    const connection = this.#connection;
-    const isOpen = connection?.mayHaveCommitted && connection.isBusy && this.pool.kind === 'primary';
-    if (connection?.isMidMessage) this.destroy();
-    else this.fail(isOpen ? outcomeUnknown('The session was ended by an administrator.') : failure);
-  }
-
-  get bufferedBytes(): number {
-    return this.#input.bufferedBytes + this.#socket.writableLength;
+    if (this.#connection?.isMidMessage) this.destroy();
+    else this.fail(this.#isOutcomeUnknown ? outcomeUnknown('The session was ended by an administrator.') : failure);
   }
 
   evict(reason: string): void {
@@ -606,116 +550,44 @@ export class ClientSession implements Served, SendingSession, WaitingSession, Se
     this.#socket.destroy();
   }
 
-  /** A cancel request with its key has come. */
-  cancel(): void {
-    const connection = this.#connection;
-    if (this.#wait.end()) {
-      this.#state = 'resting';
-      this.#refuse(cancelled());
-      return;
-    }
-    if (connection === null) return;
-    const { isBusy, isUnsynced } = connection;
-    // Behind a whole request, the cancel is for that. Within one, an earlier part may still run, so both are ended.
-    if (this.#replay.isWaiting && (!isBusy || isUnsynced)) {
-      this.#replay.end();
-      this.#input.failNext(cancelled());
-    }
-    if (!isBusy) return;
-    if (connection.awaitsStandby) {
-      this.#output.drop();
-      this.committedAlone(connection);
-      return;
-    }
-    if (this.#settling.settingsChanged) this.#cancellation.isUnseen = true;
-    this.#cancellation.send(connection, (isCommitting) => {
-      // PostgreSQL goes on waiting without this client.
-      if (isCommitting && this.#connection === connection && connection.isBusy) this.committedAlone(connection);
-      else this.#input.resume();
-    });
-  }
-
-  /** Ten times a second. */
-  sweep(): void {
-    const { limits, now_ms } = this.#host;
-    const connection = this.#connection;
-    if (this.#state === 'closed') return;
-    if (this.#host.revocations.isOverdue(this.pool.user) && this.#input.isWaiting) {
-      this.terminate(connectionEnded('Rights of the role were revoked, and PostgreSQL has not confirmed that yet.'));
-      return;
-    }
-    if (this.#isLeaving) this.leave();
+  /** Says why and ends. */
+  fail(failure: Failure): void {
     if (this.isClosed) return;
-    if (connection !== null && this.#state === 'waiting') this.#sweepHeld();
-    if (connection !== null && !this.#replay.isWaiting) this.#lookForRest(connection);
-    if (this.#state === 'waiting' || this.#replay.isWaiting || connection?.isBusy) this.#busyAt_ms = now_ms;
-    const idle_ms = now_ms - Math.max(this.#busyAt_ms, this.#input.lastActive_ms);
-    const failure = this.isInTransaction
-      ? idleInTransactionFailure(this.settings, limits.idleInTransaction_ms, idle_ms)
-      : idleFailure(this.settings, this.pool.idleTimeout, idle_ms);
-    if (failure !== null) this.fail(failure);
+    // The end of an idle session, as when the node stops, fails no request.
+    if (this.#requestAt_ms !== 0) this.#host.statistics.monitor.failed(errorClassOf(failure.code));
+    this.#end(errorResponse(failure));
   }
 
-  /** A session with a connection of its own that may not begin a transaction now. */
-  #sweepHeld(): void {
-    const { limits, now_ms, routes } = this.#host;
-    if (!routes.isHeld(this.pool.kind)) {
-      this.#state = 'attached';
-      this.#input.resume();
-    } else if (now_ms - this.#input.lastActive_ms > limits.wait_ms) {
-      this.#state = 'attached';
-      this.#refuse(noServer(routes.view.reason));
-    }
-  }
-
-  /** The node stops: ends when nothing is open. True when it has ended. */
-  endWhenIdle(): boolean {
-    if (this.#state === 'closed') return true;
-    // One that was in a queue before the drain is still served.
-    const isHeld = this.#state === 'waiting' && (this.#requestAt_ms === 0 || this.#host.routes.isHeld(this.pool.kind));
-    if (this.isInTransaction || this.#replay.isWaiting || !(isHeld || /^(resting|attached)$/.test(this.#state)))
-      return false;
-    this.fail(shuttingDown());
-    return true;
+  destroy(): void {
+    if (this.isClosed) return;
+    this.#close();
+    this.#socket.destroy();
   }
 
   #end(lastWords: Buffer | null): void {
-    if (this.#state === 'closed') return;
-    this.#output.release();
-    if (lastWords !== null) this.#output.add(lastWords);
-    this.#flush();
     const socket = this.#socket;
+    if (lastWords !== null) this.output.add(lastWords);
+    if (!this.#isLeaving) this.output.flush();
     this.#close();
     // What was said has to arrive, but nobody is waited for who does not read.
     socket.end(() => socket.destroy());
     socket.resume();
   }
 
-  destroy(): void {
-    if (this.#state === 'closed') return;
-    this.#close();
-    this.#socket.destroy();
-  }
-
   #close(): void {
-    const before = this.#state;
-    this.#state = 'closed';
+    const connection = this.#connection;
+    const disposal = this.machine.close(this.input.isCut);
+    if (connection !== null) this.#letGo(connection);
     this.pool.sessions -= 1;
     this.#wait.end();
-    this.#input.end();
-    this.#host.listeners.unlisten(this, '*');
-    this.#settling.claim.suspend();
+    this.input.end();
+    this.listening.unlistenAll();
+    this.#claim.suspend();
     this.#host.closed(this);
-    this.pool.clientGone(this.#identity);
-    const connection = this.#connection;
-    if (connection === null) return;
-    if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
-    if (before === 'settling') {
-      // The end of that releases the connection.
-      connection.leave();
-      return;
-    }
-    this.#connection = null;
-    this.#settling.release(connection, this.#input.isCut);
+    this.pool.clientGone(this.identity);
+    if (connection === null || connection.isClosed) return;
+    if (disposal === 'cancelAndDestroy') this.#host.cancelOn(connection, () => undefined);
+    if (disposal === 'clean' || disposal === 'discard') this.pool.release(connection, disposal === 'discard');
+    else connection.destroy();
   }
 }

@@ -9,9 +9,11 @@ import type { Pool, Waiter } from '../pool/pool.ts';
 import type { Routes } from '../pool/routes.ts';
 import type { ClientIdentity, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
+import { Leaves } from '../sql/session-state.ts';
 import { statementsMade } from './prepared-statements.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
+import { SettingsReader } from './settings-reader.ts';
 
 /** Another server means another backend, which costs as much as many small reads. */
 const SAME_SERVER_MS = 500;
@@ -23,6 +25,8 @@ export interface WaitingSession {
   /** Null for one that runs nothing. */
   readonly identity: ClientIdentity | null;
   readonly claimed?: ServerConnection | null;
+  /** As for a `Waiter`. */
+  readonly needsNew?: boolean;
   /** It has it from now on, with its settings. */
   attached(connection: ServerConnection): void;
   /** It waits no more. An ErrorResponse is PostgreSQL's own; it is empty when a connection was lost, of which nothing had been used. */
@@ -35,19 +39,19 @@ export class ConnectionWait implements Waiter {
   node: NodeId = 0;
   /** How many named statements had been made when it began to look for a server; more than any where that is the primary. */
   asOf: number;
+  /** The one it had last. What its functions have left on an earlier one is out of date. */
+  last: ServerConnection | null = null;
   readonly #session: WaitingSession;
   readonly #host: SessionContext;
   /** What the client has asked for; null for what the role or database says. */
   readonly #causalReads: boolean | null;
-  #isWaiting = false;
+  /** `preparing`: a connection is being made ready for the session. */
+  #state: 'none' | 'waiting' | 'preparing' = 'none';
   /** Goes up each time: a server that was looked for before is none that has seen enough now. */
   #turn = 0;
   #staysUntil_ms = 0;
-  #isPreparing = false;
   /** Where it counts as load of `node`, from the choice until the session has a connection. */
   #countedIn: Routes | null = null;
-  /** The one it had last. What its functions have left on an earlier one is out of date. */
-  #last: ServerConnection | null = null;
 
   constructor(session: WaitingSession, host: SessionContext, causalReads: boolean | null) {
     this.#session = session;
@@ -77,20 +81,19 @@ export class ConnectionWait implements Waiter {
     return floor !== null && this.#host.routes.hasReplayed(node, floor);
   }
 
-  /** The connection that it had last; null before its first. */
-  get last(): ServerConnection | null {
-    return this.#last;
+  get needsNew(): boolean {
+    return this.#session.needsNew === true;
   }
 
-  /** A connection is being given the session's settings. */
   get isPreparing(): boolean {
-    return this.#isPreparing;
+    return this.#state === 'preparing';
   }
 
   /** Calls `attached` now or later, or `refused` later. */
   begin(): void {
     const { pool } = this.#session;
-    this.#isWaiting = true;
+    assert(this.#state !== 'preparing', 'a session is given one connection at a time');
+    this.#state = 'waiting';
     this.#turn += 1;
     this.asOf = pool.kind === 'primary' ? Number.POSITIVE_INFINITY : statementsMade();
     if (pool.kind === 'primary') {
@@ -107,7 +110,7 @@ export class ConnectionWait implements Waiter {
     }
     const turn = this.#turn;
     const chosen = (node: NodeId): void => {
-      if (!this.#isWaiting || this.#turn !== turn) return;
+      if (this.#state !== 'waiting' || this.#turn !== turn) return;
       // The database has been held or moved meanwhile.
       if (routes !== this.#host.routes) this.begin();
       else if (node < 0) this.refused(null);
@@ -129,24 +132,24 @@ export class ConnectionWait implements Waiter {
 
   /** The session wants none any more. False when it does not wait. */
   end(): boolean {
-    const wasWaiting = this.#isWaiting;
-    this.#isWaiting = false;
-    this.#uncount();
+    if (this.#state !== 'waiting') return false;
+    this.#finish();
     this.#session.pool.forget(this);
-    return wasWaiting;
+    return true;
   }
 
   given(connection: ServerConnection): void {
-    assert(this.#isWaiting, 'only who waits is given a connection');
-    this.#isWaiting = false;
-    if (this.#session.pool.functions.isOutdated) this.#surveyFirst(connection);
-    else this.#use(connection);
+    assert(this.#state === 'waiting', 'only who waits is given a connection');
+    this.#state = 'preparing';
+    const { functions } = this.#session.pool;
+    if (functions.isOutdated) functions.refresh(connection, this.#then(connection, this.#flushSender));
+    else this.#flushSender(connection);
   }
 
   refused(error: Buffer | null): void {
     const { routes, limits, isDraining } = this.#host;
-    this.#isWaiting = false;
-    this.#uncount();
+    if (this.#state === 'none') return;
+    this.#finish();
     if (error !== null) this.#session.refused(error);
     else if (isDraining || routes.isHeld(this.#session.pool.kind)) this.#session.refused(noServer(routes.view.reason));
     else this.#session.refused(queueTimeout(limits.wait_ms));
@@ -164,48 +167,61 @@ export class ConnectionWait implements Waiter {
     this.#countedIn = null;
   }
 
-  #surveyFirst(connection: ServerConnection): void {
-    const session = this.#session;
-    this.#isPreparing = true;
-    session.pool.functions.refresh(connection, () => {
-      this.#isPreparing = false;
-      if (session.isClosed) {
-        this.#uncount();
-        if (!connection.isClosed) session.pool.makeClean(connection);
+  #finish(): void {
+    this.#state = 'none';
+    this.#uncount();
+  }
+
+  /** Goes on with `next` after a wait, unless the session or the connection has ended meanwhile. */
+  #then(connection: ServerConnection, next: (this: this, connection: ServerConnection) => void): () => void {
+    return () => {
+      if (this.#session.isClosed) {
+        this.#finish();
+        this.#session.pool.makeClean(connection);
       } else if (connection.isClosed) this.refused(Buffer.alloc(0));
-      else this.#use(connection);
-    });
+      else next.call(this, connection);
+    };
+  }
+
+  /** The notifications of the backend's last client must not be taken for this one's. */
+  #flushSender(connection: ServerConnection): void {
+    const { sender, database } = connection;
+    const isAnothers = sender !== null && sender !== this.identity && this.#session.pool.kind === 'primary';
+    if (isAnothers) this.#host.listeners.flush(database, this.#then(connection, this.#use));
+    else this.#use(connection);
   }
 
   #use(connection: ServerConnection): void {
-    const isClean = connection.usedBy === null || (connection.usedBy === this.identity && connection === this.#last);
-    this.#last = connection;
-    if (isClean && connection.settings === this.settings) {
-      this.#uncount();
-      this.#session.attached(connection);
-    } else this.#prepare(connection, isClean);
+    const { identity, settings } = this;
+    const isClean = connection.usedBy === null || (connection.usedBy === identity && connection === this.last);
+    this.last = connection;
+    // A log-in always runs a query, since an idle backend reports a changed setting of the server only then.
+    if (isClean && connection.settings === settings && identity !== null) this.#attach(connection);
+    else if (this.needsNew && connection.sender === null) this.#prepareAfterTrigger(connection);
+    else this.#prepare(connection, isClean, settings);
   }
 
-  #prepare(connection: ServerConnection, isClean: boolean): void {
-    const session = this.#session;
-    const wanted = this.settings;
-    this.#isPreparing = true;
+  /** What a log-in trigger has set wins over the client's start-up parameters. */
+  #prepareAfterTrigger(connection: ServerConnection): void {
+    const reader = new SettingsReader(this.settings, this.#session.pool);
+    const prepare = (): void => this.#prepare(connection, true, reader.settings);
+    reader.read(connection, Leaves.settings, this.#then(connection, prepare));
+  }
+
+  #prepare(connection: ServerConnection, isClean: boolean, wanted: SessionSettings): void {
     this.#host.statistics.settingsApplied += 1;
     const done = (error: Buffer | null): void => {
-      this.#isPreparing = false;
-      this.#uncount();
-      if (error === null) connection.settings = wanted;
-      else connection.isSpoiled = true;
-      if (session.isClosed && error === null && connection.usedBy !== null) session.pool.makeClean(connection);
-      else if (session.isClosed) session.pool.giveBack(connection);
-      else if (error === null) session.attached(connection);
-      else {
-        connection.destroy();
-        if (!session.isClosed) session.refused(isLeftByAnother(error) ? Buffer.alloc(0) : error);
-      }
+      if (error !== null) connection.destroy();
+      if (error === null || isLeftByAnother(error) || this.#session.isClosed) this.#then(connection, this.#attach)();
+      else this.refused(error);
     };
-    if (isClean) connection.work(wanted.changeFrom(connection.settings), done);
+    if (isClean) connection.changeSettings(wanted, done);
     else connection.makeClean(wanted, done);
+  }
+
+  #attach(connection: ServerConnection): void {
+    this.#finish();
+    this.#session.attached(connection);
   }
 }
 

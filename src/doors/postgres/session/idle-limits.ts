@@ -1,5 +1,5 @@
 /** When a silent session is ended. PostgreSQL cannot tell for one that has no connection, so the gateway does. */
-import { type Failure, idleInTransaction, idleSession } from '../errors.ts';
+import { type Failure, idleSession } from '../errors.ts';
 import type { SessionSettings } from './settings.ts';
 
 const UNITS_MS: Readonly<Record<string, number>> = { us: 0.001, s: 1e3, min: 6e4, h: 36e5, d: 864e5 };
@@ -10,10 +10,4 @@ export function idleFailure(settings: SessionSettings, ofRole: string, idle_ms: 
   if (limit === '0') return null;
   const limit_ms = Number.parseFloat(limit) * (UNITS_MS[limit.replace(/^[\d.\s]+/, '').trim()] ?? 1);
   return limit_ms > 0 && idle_ms > limit_ms ? idleSession() : null;
-}
-
-/** A session that has set a limit of its own, as pg_dump does, is left to PostgreSQL. */
-export function idleInTransactionFailure(settings: SessionSettings, limit_ms: number, idle_ms: number): Failure | null {
-  if (limit_ms === 0 || idle_ms <= limit_ms) return null;
-  return settings.get('idle_in_transaction_session_timeout') === undefined ? idleInTransaction() : null;
 }

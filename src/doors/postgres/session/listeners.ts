@@ -10,10 +10,12 @@ import type { NodeId } from '../../../cluster/view.ts';
 import { type Failure, noRoomToListen, notificationsMissed } from '../errors.ts';
 import { countOf, isServerFull } from '../pool/opening.ts';
 import { ownSession } from '../pool/own-session.ts';
+import type { Pool } from '../pool/pool.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import { ServerConnection } from '../pool/server-connection.ts';
 import { SERVER_USE } from '../pool/server-room.ts';
-import { channelOf } from '../protocol/messages.ts';
+import { channelOf, senderOf } from '../protocol/messages.ts';
+import { quoted } from './settings.ts';
 
 /** The superuser that every PostgreSQL of the cluster has. */
 const USER = 'postgres';
@@ -30,11 +32,15 @@ export interface ListeningSession {
   terminate(failure: Failure): void;
 }
 
+interface ListenerContext extends PoolContext {
+  readonly pools: ReadonlyMap<string, Pool>;
+}
+
 export class Listeners {
-  readonly #host: PoolContext;
+  readonly #host: ListenerContext;
   readonly #databases = new Map<string, DatabaseListener>();
 
-  constructor(host: PoolContext) {
+  constructor(host: ListenerContext) {
     this.#host = host;
   }
 
@@ -46,6 +52,13 @@ export class Listeners {
       this.#databases.set(session.database, listener);
     }
     listener.add({ session, channels, done });
+  }
+
+  /** `done`: all notifications that were committed until now have been delivered, or their listener is lost. */
+  flush(database: string, done: () => void): void {
+    const listener = this.#databases.get(database);
+    if (listener?.isReady) listener.flush(done);
+    else done();
   }
 
   /** '*': nothing any more. */
@@ -85,12 +98,15 @@ interface Wish {
 }
 
 class DatabaseListener {
-  readonly #host: PoolContext;
+  readonly #host: ListenerContext;
   readonly #database: string;
   /** The node's listeners that have a connection. */
   readonly #countReady: () => number;
   readonly #sessions = new Map<string, Set<ListeningSession>>();
   readonly #waiting: Wish[] = [];
+  readonly #flushes: (() => void)[] = [];
+  /** Channels that nobody may want any more. PostgreSQL compares each notification with all that the connection listens to. */
+  readonly #left = new Set<string>();
   #connection: ServerConnection | null = null;
   #isReady = false;
   #isEnded = false;
@@ -98,7 +114,7 @@ class DatabaseListener {
   /** When it first found the server full; null while it has not. */
   #fullSince_ms: number | null = null;
 
-  constructor(host: PoolContext, database: string, countReady: () => number) {
+  constructor(host: ListenerContext, database: string, countReady: () => number) {
     this.#host = host;
     this.#database = database;
     this.#countReady = countReady;
@@ -117,6 +133,11 @@ class DatabaseListener {
     this.#advance();
   }
 
+  flush(done: () => void): void {
+    this.#flushes.push(done);
+    this.#advance();
+  }
+
   #join(session: ListeningSession, channel: string): void {
     let sessions = this.#sessions.get(channel);
     if (sessions === undefined) {
@@ -132,8 +153,9 @@ class DatabaseListener {
     const sessions = this.#sessions.get(channel);
     if (sessions === undefined) return;
     sessions.delete(session);
-    // The connection goes on hearing of it: that does no harm, and it ends with the last session that listens to anything.
-    if (sessions.size === 0) this.#sessions.delete(channel);
+    if (sessions.size > 0) return;
+    this.#sessions.delete(channel);
+    this.#left.add(channel);
   }
 
   sweep(): void {
@@ -154,20 +176,32 @@ class DatabaseListener {
       this.#open();
       return;
     }
-    if (!this.#isReady || !connection.isQuiet || this.#waiting.length === 0) return;
     const count = this.#waiting.length;
-    // Also for a channel that is heard already: before the answer comes all that the session has heard on its own connection.
-    const channels = new Set(this.#waiting.flatMap((wish) => wish.channels));
-    const sql = [...channels].map((channel) => `LISTEN "${channel.replaceAll('"', '""')}"`).join('; ');
+    const flushCount = this.#flushes.length;
+    if (!this.#isReady || !connection.isQuiet || count + flushCount + this.#left.size === 0) return;
+    const wanted = new Set(this.#waiting.flatMap((wish) => wish.channels));
+    const unwanted = [...this.#left].filter((channel) => !this.#sessions.has(channel) && !wanted.has(channel));
+    const sql = [
+      ...unwanted.map((channel) => `UNLISTEN ${quoted(channel)}`),
+      ...[...wanted].map((channel) => `LISTEN ${quoted(channel)}`),
+    ].join('; ');
+    this.#left.clear();
+    // Also an empty query is answered only after all notifications that were committed before it.
     connection.work(sql, (error) => {
       if (error !== null) {
         connection.destroy();
         return;
       }
       const granted = this.#waiting.splice(0, count);
-      for (const wish of granted)
-        if (!wish.session.isClosed) for (const channel of wish.channels) this.#join(wish.session, channel);
+      const flushed = this.#flushes.splice(0, flushCount);
+      for (const { session, channels } of granted) {
+        for (const channel of channels) {
+          if (session.isClosed) this.#left.add(channel);
+          else this.#join(session, channel);
+        }
+      }
       for (const wish of granted) wish.done();
+      for (const done of flushed) done();
       this.#advance();
     });
   }
@@ -183,6 +217,7 @@ class DatabaseListener {
       this.#retryAt_ms = this.#host.now_ms + RETRY_MS;
       const sessions = new Set([...this.#sessions.values()].flatMap((each) => [...each]));
       for (const session of this.#isEnded ? [] : sessions) session.terminate(notificationsMissed());
+      for (const done of this.#flushes.splice(0)) done();
     };
     const owner = {
       opened: (connection: ServerConnection) => this.#opened(connection),
@@ -227,7 +262,17 @@ class DatabaseListener {
     }
   }
 
+  /** Null for one that is not in a pool of this node. */
+  #backendWith(processId: number): ServerConnection | null {
+    for (const pool of this.#host.pools.values()) {
+      if (pool.kind !== 'primary' || pool.database !== this.#database) continue;
+      for (const connection of pool.connections) if (connection.processId === processId) return connection;
+    }
+    return null;
+  }
+
   #deliver(bytes: Buffer): void {
+    this.#backendWith(senderOf(bytes))?.nameSender(bytes);
     for (const session of this.#sessions.get(channelOf(bytes)) ?? []) session.notify(bytes);
   }
 }

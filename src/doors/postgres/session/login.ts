@@ -52,6 +52,7 @@ import {
   saslContinue,
   saslFinal,
 } from '../protocol/messages.ts';
+import { READ_ONLY_DEFAULT } from '../sql/read-only.ts';
 import type { Admission, Applicant } from './admission.ts';
 import { ClientSession, type SessionStart } from './client-session.ts';
 import type { LoginContext } from './login-context.ts';
@@ -409,11 +410,11 @@ export class Login {
     }
   }
 
-  #welcomeIt(words: Buffer[], options: StartupOptions, { stamp, isClosed }: Admission): void {
+  #welcomeIt(words: Buffer[], options: StartupOptions, admission: Admission): void {
     if (this.#state !== 'starting') return;
     const database = this.#database;
     if (options.replication === 'logical') {
-      if (database.routes.isHeld('primary') || (isClosed && database.wasArriving(database.now_ms))) {
+      if (database.routes.isHeld('primary') || (admission.isClosed && database.wasArriving(database.now_ms))) {
         this.#host.clock.after(HELD_RETRY_MS, () => this.#checkCatalogs(words, options));
         return;
       }
@@ -431,12 +432,16 @@ export class Login {
     const { user, own } = options;
     const settings = new Map(options.settings);
     // A server of this port may become the primary, or the primary may be read for lack of standbys.
-    if (this.#kind === 'read') settings.set('default_transaction_read_only', 'on');
-    const atStart = [...settings].filter(([name]) => AT_START.has(name));
+    if (this.#kind === 'read') settings.set(READ_ONLY_DEFAULT, 'on');
+    // From the start, so that RESET ALL does not lift it. But a log-in trigger may write where it finds itself on the primary.
+    const startsReadOnly = this.#kind === 'read' && !admission.hasLoginTrigger;
+    const atStart = [...settings].filter(
+      ([name]) => AT_START.has(name) || (startsReadOnly && name === READ_ONLY_DEFAULT),
+    );
     for (const [name] of atStart) settings.delete(name);
     const known = SessionSettings.of(settings);
     const pool = this.#host.poolOf(this.#kind, database, user, SessionSettings.of(atStart));
-    pool.admit(stamp);
+    pool.admit(admission);
     this.#welcome = new Welcome(database, pool, known, modeOf(own.get('folkmoot.pool_mode')), (welcomed) => {
       if (Buffer.isBuffer(welcomed)) {
         this.#refuseWith(Buffer.concat([...words, welcomed]));
@@ -463,7 +468,7 @@ export class Login {
     this.#unlisten();
     this.#done();
     this.#host.begun(session, database);
-    session.run(this.#received);
+    session.run(this.#received, start.connection);
   }
 
   #refuse(failure: Failure): void {

@@ -1,7 +1,7 @@
 /** Notices that the gateway adds to a request's answer, or puts in the place of PostgreSQL's. */
 import { signalPassedOn, unloggedIsLocal } from '../errors.ts';
 import type { Pool } from '../pool/pool.ts';
-import { errorResponse, fieldOf } from '../protocol/messages.ts';
+import { errorResponse, fieldOf, makeTrue } from '../protocol/messages.ts';
 import type { Effects, Signal } from '../sql/statement-effects.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { SessionContext } from './session-context.ts';
@@ -11,16 +11,24 @@ const ABOVE_NOTICE = /^(?:warning|error|fatal|panic)$/i;
 const HELD_MAX = 10_000;
 
 export class Notices {
+  /** Wants the next DataRow, before that is passed on. */
+  onRow: ((row: Buffer) => void) | null = null;
+  /** Signals whose result is not known yet. The client is told nothing meanwhile. */
+  awaitedSignals = 0;
+  readonly #signalled: () => void;
   readonly #host: SessionContext;
   readonly #output: ClientOutput;
   readonly #user: string;
   #makesUnlogged = false;
   #signal: Signal | null = null;
+  /** Each call that signals is all of its statement, so the row behind PostgreSQL's warning is its result. */
+  #areCallsAlone = true;
   /** The session may act as another role than it logged in as. Its signals then wait until PostgreSQL has said which. */
   #maySwitchRole: boolean;
   readonly #held = new Map<number, Signal>();
 
-  constructor(host: SessionContext, output: ClientOutput, { user, atStart }: Pool) {
+  constructor(host: SessionContext, output: ClientOutput, { user, atStart }: Pool, signalled: () => void) {
+    this.#signalled = signalled;
     this.#host = host;
     this.#output = output;
     this.#user = user;
@@ -37,7 +45,8 @@ export class Notices {
   }
 
   /** `isPooled`: with session pooling a client hears of its tables exactly what PostgreSQL says. */
-  note({ unlogged, signal, switchesRole }: Effects, isPooled: boolean): void {
+  note({ unlogged, signal, usesSignalResult, switchesRole }: Effects, isPooled: boolean): void {
+    if (usesSignalResult) this.#areCallsAlone = false;
     if (switchesRole) this.#maySwitchRole = true;
     if (unlogged && isPooled && this.#host.routes.view.servers.length > 1) this.#makesUnlogged = true;
     // Which of two in a pipeline a warning is about cannot be told, so the milder one counts.
@@ -45,6 +54,7 @@ export class Notices {
   }
 
   noteError(): void {
+    this.onRow = null;
     this.#makesUnlogged = false;
   }
 
@@ -61,13 +71,34 @@ export class Notices {
       return;
     }
     this.#output.add(errorResponse(signalPassedOn(processId)));
-    this.#held.set(processId, signal);
-    if (!this.#maySwitchRole) this.sendSignals(this.#user);
+    if (this.#maySwitchRole) this.#held.set(processId, signal);
+    else if (this.#areCallsAlone) this.#signalForResult(processId, signal);
+    else this.#host.signal(processId, signal, this.#user);
+  }
+
+  /** PostgreSQL's result is false, and is overwritten if the session's gateway says otherwise. Either may come first. */
+  #signalForResult(processId: number, signal: Signal): void {
+    let result: Buffer | null = null;
+    let isTrue = false;
+    this.onRow = (row) => {
+      this.onRow = null;
+      result = row;
+      if (isTrue) makeTrue(row);
+    };
+    this.awaitedSignals += 1;
+    this.#host.signal(processId, signal, this.#user, (isSignalled) => {
+      isTrue = isSignalled;
+      if (isTrue && result !== null) makeTrue(result);
+      this.awaitedSignals -= 1;
+      this.#signalled();
+    });
   }
 
   /** Before the last ReadyForQuery that is owed. */
   requestsEnd(settings: SessionSettings): void {
     this.#signal = null;
+    this.#areCallsAlone = true;
+    this.onRow = null;
     // In a failed transaction the role cannot be asked for.
     if (this.holdsSignals) this.#held.clear();
     if (!this.#makesUnlogged) return;

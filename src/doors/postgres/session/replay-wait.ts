@@ -2,10 +2,11 @@
  * On the read port, for a session that has its connection already: a statement waits until that standby has replayed all that was
  * acknowledged before the statement arrived. What arrived together waits once.
  *
- * A transaction's own locks can stop the replay, and its statement then fails. So nothing waits that takes no new snapshot.
+ * A transaction's own locks can stop the replay, and its statement then fails. So nothing waits that takes no new snapshot,
+ * and a statement that has waited at its Parse, which takes its locks, does not fail at its Bind.
  */
 import type { NodeId } from '../../../cluster/view.ts';
-import type { CausalReads } from '../pool/causal-reads.ts';
+import { BLOCKS_REPLAY, type CausalReads } from '../pool/causal-reads.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import type { FrameReader } from '../protocol/frame-reader.ts';
@@ -25,53 +26,61 @@ type Snapshot = 'each' | 'first' | 'taken';
 export class ReplayWait {
   /** The server has replayed enough for so many of the client's chunks. */
   freshChunks = 0;
-  /** Null while it does not wait. */
-  #pending: object | null = null;
+  /** The name of the statement that was parsed since the last Execute or Sync; null for none. */
+  #parsed: string | null = null;
+  /** That statement has waited as long as it can. */
+  #isParsedFresh = false;
   #snapshot: Snapshot = 'each';
   /** Prepared statements other than queries, and what all others are taken for. */
   readonly #uses = new Map<string, readonly SnapshotUse[]>();
   #otherUses = READS;
 
-  get isWaiting(): boolean {
-    return this.#pending !== null;
-  }
-
   /** Whether the reader's message has to wait. If not, it is taken for sent. `isFresh`: its server has replayed enough. */
   holds(message: FrameReader, isFresh: boolean, settings: SessionSettings | null): boolean {
+    const { type } = message;
+    const mayRead = isFresh || (this.#isParsedFresh && this.#bindsParsed(message));
+    if (type === Client.execute || type === Client.sync || type === Client.query) this.#parsed = null;
     let snapshot = this.#snapshot;
     for (const use of this.#usesOf(message)) {
       if (use === 'resets') snapshot = 'each';
       else if (snapshot === 'taken') continue;
       else if (use === 'repeatable' || (use === 'begins' && isRepeatable(settings))) snapshot = 'first';
-      else if (!isFresh && (use === 'reads' || use === 'other')) return true;
+      else if (!mayRead && (use === 'reads' || use === 'other')) return true;
       else if (use === 'reads' && snapshot === 'first') snapshot = 'taken';
     }
-    if (message.type !== Client.parse) this.#snapshot = snapshot;
+    if (type !== Client.parse) this.#snapshot = snapshot;
     return false;
   }
 
-  /** `chunks`: how many have arrived. `done` is as for `CausalReads.choose`, and is not called after `end`. */
+  /** For a message that is held. `done` is as for `CausalReads.choose`, and is called only while `isWanted` says so. */
   begin(
     reads: CausalReads,
-    { node, processId, status, isUnsynced }: ServerConnection,
-    chunks: number,
+    { node, processId, pipeline }: ServerConnection,
+    message: FrameReader,
+    chunksArrived: number,
+    isWanted: () => boolean,
     done: (node: NodeId) => void,
   ): void {
-    const pending = (chosen: NodeId): void => {
-      if (this.#pending !== pending) return;
-      this.#pending = null;
-      if (chosen === node) this.freshChunks = chunks;
-      done(chosen);
+    const bindsParsed = this.#bindsParsed(message);
+    const answered = (chosen: NodeId): void => {
+      if (!isWanted()) return;
+      if (chosen === node) this.freshChunks = chunksArrived;
+      this.#isParsedFresh = bindsParsed && chosen === BLOCKS_REPLAY;
+      done(this.#isParsedFresh ? node : chosen);
     };
-    this.#pending = pending;
     // Outside a transaction block, locks end with the request that has taken them, unless its Sync is behind the wait.
-    reads.choose(pending, node, true, status === Status.idle && !isUnsynced ? 0 : processId);
+    reads.choose(answered, node, true, pipeline.status === Status.idle && !pipeline.isUnsynced ? 0 : processId);
   }
 
   /** The transaction has ended, so the next statement may go to another server; or it is about to fail. */
   end(): void {
-    this.#pending = null;
     this.#snapshot = 'each';
+  }
+
+  #bindsParsed({ type, chunk, start }: FrameReader): boolean {
+    if (type !== Client.bind || this.#parsed === null) return false;
+    const name = chunk.indexOf(0, start + HEADER_BYTES) + 1;
+    return chunk.toString('latin1', name, chunk.indexOf(0, name)) === this.#parsed;
   }
 
   #usesOf({ type, chunk, start, end, rest }: FrameReader): readonly SnapshotUse[] {
@@ -88,7 +97,10 @@ export class ReplayWait {
     const second = chunk.toString('latin1', firstEnd + 1, secondEnd < 0 ? end : secondEnd);
     if (type === Client.bind) return this.#uses.get(second) ?? this.#otherUses;
     const uses = snapshotUsesOf(second);
-    this.#remember(chunk.toString('latin1', body, firstEnd), uses);
+    this.#parsed = chunk.toString('latin1', body, firstEnd);
+    // A named one may be kept for later, as by asyncpg's `prepare`, so it waits again as far as its own locks allow.
+    this.#isParsedFresh = this.#parsed === '';
+    this.#remember(this.#parsed, uses);
     return uses;
   }
 

@@ -36,8 +36,8 @@ export interface SessionContext extends PoolContext {
    * it was not asked, since a commit that waits for its standbys must not end before they have it.
    */
   cancelOn(connection: ServerConnection, done: (isCommitting: boolean) => void): void;
-  /** Signals a client's session on any node, if the role `by` may. */
-  signal(processId: number, signal: Signal, by: string): void;
+  /** Signals a client's session on any node, if the role `by` may. `done` is called later, with whether it was. */
+  signal(processId: number, signal: Signal, by: string, done?: (isSignalled: boolean) => void): void;
   /** Whether some gateway gives out that process id. */
   isClientId(processId: number): boolean;
   /** `done`: PostgreSQL sees whether any node has a client in the database, other than the session `asker`. */

@@ -2,13 +2,14 @@
  * What a session has set. To read that from its backend, instead of following the statements, makes rollbacks, SET LOCAL and
  * functions right by themselves.
  */
-import type { FunctionSurvey } from '../pool/function-survey.ts';
+import type { Pool } from '../pool/pool.ts';
 import type { Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
+import { READ_ONLY_DEFAULT } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects } from '../sql/statement-effects.ts';
-import { BLANK, customSettingsQuery, SessionSettings, settingOf, settingsQuery } from './settings.ts';
+import { BLANK, customSettingsQuery, readCommitted, SessionSettings, settingOf, settingsQuery } from './settings.ts';
 
 /** For a question that takes no time, on a machine that is busy. */
 const TRIES = 50;
@@ -19,16 +20,16 @@ export class SettingsReader {
   /** As they were last read. */
   settings: SessionSettings;
   readonly #atStart: SessionSettings;
-  readonly #functions: FunctionSurvey;
+  readonly #pool: Pool;
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
   /** There was a RESET. */
   #hasReset = false;
 
-  constructor(atStart: SessionSettings, functions: FunctionSurvey) {
+  constructor(atStart: SessionSettings, pool: Pool) {
     this.settings = atStart;
     this.#atStart = atStart;
-    this.#functions = functions;
+    this.#pool = pool;
     this.#custom = new Set(atStart.customNames);
   }
 
@@ -50,9 +51,10 @@ export class SettingsReader {
 
   /** `timeout`: the session's statement_timeout, where it had to be taken away for this to end. */
   #read(connection: ServerConnection, withListed: boolean, timeout: string | null, done: Done): void {
-    const names = [...new Set([...this.#custom, ...this.#functions.customSettings])];
+    const names = [...new Set([...this.#custom, ...this.#pool.functions.customSettings])];
     const custom = names.length === 0 ? '' : customSettingsQuery(names);
-    connection.work(withListed ? `${settingsQuery(connection.roleOid)}; ${custom}` : custom, (error, rows) => {
+    const sql = withListed ? `${settingsQuery(connection.roleOid)}; ${custom}` : custom;
+    connection.work(readCommitted(sql), (error, rows) => {
       if (error === null) this.#adopt(connection, new Map(withListed ? [] : connection.settings.values), rows, timeout);
       if (isCancelled(error, connection) && timeout === null) this.#liftTimeout(connection, TRIES, done);
       else done(error === null);
@@ -69,6 +71,7 @@ export class SettingsReader {
     connection.settings = SessionSettings.of(values);
     // Lowered where the gateway could not see it: that is not to be carried on.
     if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
+    if (this.#pool.kind === 'read') values.delete(READ_ONLY_DEFAULT);
     if (timeout !== null) values.set('statement_timeout', timeout);
     // What was reset is again as the client has wanted it when it connected. Placeholders are blank then, instead of gone.
     for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === BLANK) values.delete(name);
@@ -79,7 +82,7 @@ export class SettingsReader {
   /** The gateway's questions take longer than the client wants its statements to. */
   #liftTimeout(connection: ServerConnection, tries: number, done: Done): void {
     const sql = "SELECT pg_catalog.current_setting('statement_timeout'); SET statement_timeout = 0";
-    connection.work(sql, (error, rows) => {
+    connection.work(readCommitted(sql), (error, rows) => {
       if (error === null) this.#read(connection, true, rows[0]?.[0] ?? '0', done);
       else if (isCancelled(error, connection) && tries > 0) this.#liftTimeout(connection, tries - 1, done);
       else done(false);

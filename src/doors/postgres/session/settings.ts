@@ -1,3 +1,5 @@
+import { createsTemporary } from '../sql/session-state.ts';
+
 /** They say who asks, how long it may take, and what is told of it. */
 const WITHOUT_MEANING = new Set([
   'application_name',
@@ -15,10 +17,14 @@ const WITHOUT_MEANING = new Set([
 export class SessionSettings {
   /** Names as PostgreSQL spells them, in order of name. */
   readonly values: ReadonlyMap<string, string>;
+  /** What `createsTemporary` says of their search path; null without one. */
+  readonly createsTemporary: boolean | null;
   #ofStatements: SessionSettings | null = null;
 
   private constructor(values: ReadonlyMap<string, string>) {
+    const searchPath = values.get('search_path');
     this.values = values;
+    this.createsTemporary = searchPath === undefined ? null : createsTemporary(searchPath);
   }
 
   static readonly none = new SessionSettings(new Map());
@@ -121,7 +127,7 @@ function setTo(name: string, value: string): string {
   return `SET ${quoted(name)} TO ${literal(value)}`;
 }
 
-function quoted(name: string): string {
+export function quoted(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
@@ -131,6 +137,14 @@ function quoted(name: string): string {
  */
 export const MAKE_CLEAN =
   'RESET ALL; SET SESSION AUTHORIZATION DEFAULT; CLOSE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES';
+export const UNLOCK_ALL = 'SELECT pg_catalog.pg_advisory_unlock_all()';
+/** It needs a right that few roles have, so it is asked only where an origin may have been set up. */
+export const HAS_ORIGIN = 'SELECT pg_catalog.pg_replication_origin_session_is_setup()';
+
+/** For the gateway's queries on a client's backend. Its default may be SERIALIZABLE, which a standby refuses. */
+export function readCommitted(sql: string): string {
+  return sql === '' ? '' : `SET TRANSACTION ISOLATION LEVEL READ COMMITTED; ${sql}`;
+}
 
 /**
  * Whether a connection has something that a session needs it for: 't' or an error. `roleOid`: of the role it began with.

@@ -8,14 +8,17 @@
  */
 import type { Failure } from '../errors.ts';
 import { tooManyStatements } from '../errors.ts';
-import { Expect } from '../pool/expected.ts';
+import { Mark } from '../pool/backend-marks.ts';
 import type { PoolMode } from '../pool/kinds.ts';
+import { Expect } from '../pool/pipeline.ts';
 import type { Pool } from '../pool/pool.ts';
-import { CHANGED_NAME, REFUSED_NAME, type ServerConnection } from '../pool/server-connection.ts';
+import type { ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
 import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
 import { effectsOnceRaised } from '../sql/effects.ts';
+import { keepReadOnly } from '../sql/read-only.ts';
+import { Leaves } from '../sql/session-state.ts';
 import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
@@ -24,6 +27,10 @@ import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
 
+/** A statement that nobody has. To name it makes an error where it stands, which is told as that of a changed shape. */
+export const CHANGED_NAME = 'S_folkmoot_changed';
+/** Another one, whose error is told as `ClientInput.refusal`. */
+export const REFUSED_NAME = 'S_folkmoot_refused';
 const HEADER_BYTES = 5;
 const STATEMENT = 0x53; // S
 /** In a Parse: the end of the text, and no types of parameters. */
@@ -135,48 +142,43 @@ export class Translator {
 
   /** `rest`: bytes of the message that come later. */
   take(to: ServerConnection, type: number, chunk: Buffer, start: number, end: number, rest: number): Taken {
-    if (to.status === Status.idle) to.mayHaveCommitted = true;
+    if (to.pipeline.status === Status.idle) to.pipeline.mayHaveCommitted = true;
     // Portals end with their transaction.
     if (this.#bound.size > 0 && to.isQuiet) this.#bound.clear();
     switch (type) {
       case Client.query:
         return this.#query(to, chunk, start, end, rest);
       case Client.parse:
-        to.isUnsynced = true;
+        to.pipeline.sendExtended();
         return this.#parse(to, chunk, start, end, rest);
       case Client.bind:
-        to.isUnsynced = true;
+        to.pipeline.sendExtended();
         return this.#bind(to, chunk, start, end, rest);
       case Client.describe:
-        to.isUnsynced = true;
+        to.pipeline.sendExtended();
         return this.#describe(to, chunk, start, end);
       case Client.close:
-        to.isUnsynced = true;
+        to.pipeline.sendExtended();
         this.#close(to, chunk, start, end);
         return Taken.whole;
       case Client.execute:
-        to.isUnsynced = true;
-        to.hasRun = true;
+        to.pipeline.sendExtended();
+        to.marks |= Mark.hasRun;
         if (this.#bound.size > 0) this.#executes(to, portalAt(chunk, start + HEADER_BYTES));
         break;
       case Client.sync:
-        if (to.isCopyingIn) break;
-        to.isUnsynced = false;
-        to.isSkipping = false;
-        to.expect(Expect.sync);
+        to.pipeline.sendSync(Expect.sync);
         break;
       case Client.copyDone:
       case Client.copyFail:
-        if (!to.isCopyingIn && to.isBusy) to.expect(Expect.copyEnd);
-        to.isCopyingIn = false;
+        to.pipeline.sendCopyEnd();
         break;
       case Client.functionCall:
-        to.hasRun = true;
         // Only the server knows what its number stands for.
-        to.mayCommitAlone = true;
+        to.marks |= Mark.hasRun | Mark.weakCommits;
         this.#session.noteCalls(this.#session.pool.functions.calls.byAnyFunction, null);
         this.#syncUnseen(to);
-        to.expect(Expect.query);
+        to.pipeline.expect(Expect.query);
         break;
       default:
     }
@@ -185,17 +187,15 @@ export class Translator {
   }
 
   /** In place of a message of that type. */
-  fail(to: ServerConnection, type: number, failure: Failure): void {
-    to.refusal = failure;
+  fail(to: ServerConnection, type: number): void {
     if (type === Client.query || type === Client.functionCall) {
       to.unnamed = null;
       this.#syncUnseen(to);
-      to.expect(Expect.query);
+      to.pipeline.expect(Expect.query);
       this.#out.addWhole(QUERY_REFUSED);
     } else {
-      to.isUnsynced = true;
       // Before the error is back, or the next message of the request would wait again.
-      to.isSkipping = true;
+      to.pipeline.sendFailing();
       this.#out.addWhole(BIND_REFUSED);
     }
   }
@@ -233,28 +233,38 @@ export class Translator {
 
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
-    const effects = effectsOnceRaised(chunk, start + HEADER_BYTES, end - 1);
+    const effects = this.#effectsOf(to, chunk, start + HEADER_BYTES, end - 1);
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
-    this.#noteCalls(effects, chunk, start + HEADER_BYTES, end);
+    this.#noteCalls(to, effects, chunk, start + HEADER_BYTES, end);
     // PostgreSQL drops the statement without a name at a simple query.
     this.#unnamed = null;
     to.unnamed = null;
     this.#syncUnseen(to);
-    to.hasRun = true;
+    to.marks |= Mark.hasRun;
     const other = effects === null || rest > 0 ? null : this.#replacement(effects, to);
     if (rest > 0) this.#runs(withUnseen(effects), to);
     else if (effects !== null && other === null) this.#runs(effects, to);
     this.#syncUnseen(to);
-    to.expect(Expect.query);
+    to.pipeline.expect(Expect.query);
     if (other !== null) this.#out.addWhole(query(other));
     else this.#out.add(chunk, start, end);
     return Taken.whole;
   }
 
-  #noteCalls(effects: Effects | null, bytes: Buffer, start: number, end = bytes.length): void {
-    this.#session.noteCalls(this.#session.pool.functions.calls.namedIn(bytes, start, end), effects);
+  /** What a text asks for and must not have is overwritten first. */
+  #effectsOf(to: ServerConnection, bytes: Buffer, start: number, end: number): Effects | null {
+    const hasEscapes = to.reportedValues.get('standard_conforming_strings') === 'off';
+    if (this.#session.pool.kind === 'read') keepReadOnly(bytes, start, end, hasEscapes);
+    return effectsOnceRaised(bytes, start, end, hasEscapes);
+  }
+
+  #noteCalls(to: ServerConnection, effects: Effects | null, bytes: Buffer, start: number, end = bytes.length): void {
+    const { pool } = this.#session;
+    const leaves = pool.functions.calls.namedIn(bytes, start, end);
+    if (leaves & Leaves.origin && pool.kind === 'primary') to.marks |= Mark.origin;
+    this.#session.noteCalls(leaves, effects);
   }
 
   /** A setting whose name only the function knows cannot be asked for, and so cannot move to another connection. */
@@ -294,10 +304,8 @@ export class Translator {
    * PostgreSQL would pass over the query, too, and whose end came then could not be told.
    */
   #syncUnseen(to: ServerConnection): void {
-    if (!to.isUnsynced || to.isCopyingIn) return;
-    to.isUnsynced = false;
-    to.isSkipping = false;
-    to.expect(Expect.syncUnseen);
+    if (!to.pipeline.isUnsynced || to.pipeline.isCopying) return;
+    to.pipeline.sendSync(Expect.syncUnseen);
     this.#out.addWhole(SYNC);
   }
 
@@ -343,7 +351,6 @@ export class Translator {
   #deallocate(to: ServerConnection, name: string): void {
     if (name === '') {
       to.statements.allGone();
-      to.isForgetting = true;
       this.#forgetNamed();
       return;
     }
@@ -352,9 +359,8 @@ export class Translator {
     this.#effectsByName.delete(key);
     if (prepared === undefined) return;
     this.forget(key, prepared);
-    to.isForgetting = true;
-    to.isUnsynced = true;
-    to.expect(Expect.parseUnseen);
+    to.pipeline.sendExtended();
+    to.pipeline.expect(Expect.parseUnseen);
     this.#out.addWhole(parseMessage(name, NO_TEXT));
   }
 
@@ -368,13 +374,13 @@ export class Translator {
         this.#awaitsBind = true;
         to.unnamed = UNSEEN;
       }
-      to.expect(Expect.parse);
+      to.pipeline.expect(Expect.parse);
       this.#out.add(chunk, start, end);
       return Taken.whole;
     }
     this.#session.lastStatement.set(chunk, nameEnd + 1);
     const textEnd = chunk.indexOf(0, nameEnd + 1);
-    const effects = textEnd < 0 ? null : effectsOnceRaised(chunk, nameEnd + 1, Math.min(textEnd, end));
+    const effects = textEnd < 0 ? null : this.#effectsOf(to, chunk, nameEnd + 1, Math.min(textEnd, end));
     if (this.#mustCheck(effects)) return Taken.not;
     const other = effects === null ? null : this.#replacement(effects, to);
     if (effects !== null && effects.boundSettings.length > 0) this.#bindsSettings = true;
@@ -404,7 +410,7 @@ export class Translator {
     } else if (effects === null) this.#effectsByName.delete(name);
     else if (this.#effectsByName.size < this.#host.limits.statements_max) this.#effectsByName.set(name, effects);
     else this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
-    to.expect(Expect.parse);
+    to.pipeline.expect(Expect.parse);
     this.#out.add(chunk, start, end);
   }
 
@@ -414,7 +420,7 @@ export class Translator {
       // PostgreSQL refuses the second one of a name; it has to be there for that.
       this.#host.prepared.drop(prepared);
       const { name: taken } = to.statements.find(before) ?? this.#prepareNothing(to, before);
-      to.expect(Expect.parse);
+      to.pipeline.expect(Expect.parse);
       this.#out.addWhole(parseMessage(taken, prepared.text.body));
       return;
     }
@@ -432,11 +438,11 @@ export class Translator {
   #prepare(to: ServerConnection, prepared: Prepared, name: string | null): ServerStatement | null {
     for (const statement of to.statements.takeSurplus()) this.#closeUnseen(to, statement);
     const { text, types, shape } = prepared;
-    const isSure = !(text.readsSettings && to.hasRun);
+    const isSure = !(text.readsSettings && to.has(Mark.hasRun));
     const settings = isSure ? (this.#session.knownSettings?.ofStatements ?? null) : null;
     const statement = newServerStatement(prepared, settings, to.asOf);
     to.statements.add(statement);
-    to.expect({ kind: 'parse', statement, name });
+    to.pipeline.expect({ kind: 'parse', statement, name });
     const body = types === null ? text.body : Buffer.concat([text.body.subarray(0, text.textBytes), types]);
     this.#out.addWhole(parseMessage(statement.name, body));
     if (shape?.length === 0) {
@@ -444,7 +450,7 @@ export class Translator {
       return statement;
     }
     const isAwaited = shape !== null;
-    to.expect({ kind: 'description', of: prepared, statement, use: isAwaited ? 'awaited' : 'kept' });
+    to.pipeline.expect({ kind: 'description', of: prepared, statement, use: isAwaited ? 'awaited' : 'kept' });
     this.#out.addWhole(message(Client.describe, Buffer.from(`S${statement.name}\0`)));
     if (!isAwaited) return statement;
     this.#await(prepared);
@@ -457,7 +463,7 @@ export class Translator {
   }
 
   #closeUnseen(to: ServerConnection, statement: ServerStatement): void {
-    to.expect({ kind: 'close', statement });
+    to.pipeline.expect({ kind: 'close', statement });
     this.#out.addWhole(message(Client.close, Buffer.from(`S${statement.name}\0`)));
   }
 
@@ -465,7 +471,7 @@ export class Translator {
   #prepareNothing(to: ServerConnection, prepared: Prepared): ServerStatement {
     const statement = newServerStatement(prepared, null, 0);
     to.statements.setAside(statement);
-    to.expect(Expect.parseUnseen);
+    to.pipeline.expect(Expect.parseUnseen);
     this.#out.addWhole(parseMessage(statement.name, NO_TEXT));
     return statement;
   }
@@ -485,7 +491,7 @@ export class Translator {
       if (taken !== Taken.whole) return taken;
       this.#awaitsBind = false;
       if (this.#unnamed !== UNSEEN) this.#session.lastStatement.set(this.#unnamed?.message ?? null, HEADER_BYTES + 1);
-      if (this.#unnamed !== null) this.#noteCalls(this.#unnamed.effects, this.#unnamed.message, HEADER_BYTES);
+      if (this.#unnamed !== null) this.#noteCalls(to, this.#unnamed.effects, this.#unnamed.message, HEADER_BYTES);
       if (this.#unnamed?.effects) this.#binds(this.#unnamed.effects, to, chunk, start);
     } else if (!isCut && this.#effectsByName.size > 0) {
       const effects = this.#effectsByName.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
@@ -518,7 +524,7 @@ export class Translator {
     const parse = parseMessage('', Buffer.concat([Buffer.from(other), NO_TEXT]));
     // No session has it, so the next use makes the session's own again.
     to.unnamed = { ...UNSEEN };
-    to.expect(Expect.parseUnseen);
+    to.pipeline.expect(Expect.parseUnseen);
     this.#out.addWhole(parse);
     const portal = chunk.subarray(start + HEADER_BYTES, chunk.indexOf(0, start + HEADER_BYTES) + 1);
     this.#out.addWhole(message(Client.bind, portal, UNNAMED_WITHOUT_VALUES));
@@ -538,7 +544,7 @@ export class Translator {
     this.#session.lastStatement.set(prepared.text.body);
     const used = this.#admit(prepared.text.effects, to, chunk, start) ?? this.#use(to, prepared);
     if (typeof used === 'number') return used;
-    this.#noteCalls(prepared.text.effects, prepared.text.body, 0);
+    this.#noteCalls(to, prepared.text.effects, prepared.text.body, 0);
     if (prepared.text.effects !== null) this.#binds(prepared.text.effects, to, chunk, start);
     const { name } = used;
     const headLength = portalEnd + 1 - start + name.length;
@@ -559,12 +565,14 @@ export class Translator {
       if (taken !== Taken.whole) return taken;
       const unnamed = this.#unnamed;
       const isKept = unnamed !== null && unnamed !== UNSEEN;
-      to.expect(isKept ? { kind: 'description', of: unnamed, statement: null, use: 'told' } : Expect.description);
+      to.pipeline.expect(
+        isKept ? { kind: 'description', of: unnamed, statement: null, use: 'told' } : Expect.description,
+      );
     } else if (isStatement) {
       const prepared = this.#renames ? this.#prepared.get(chunk.latin1Slice(nameStart, end - 1)) : undefined;
       const used = prepared === undefined ? null : this.#use(to, prepared);
       if (typeof used === 'number') return used;
-      to.expect(Expect.description);
+      to.pipeline.expect(Expect.description);
       if (used !== null) {
         this.#out.addWhole(message(Client.describe, Buffer.from(`S${used.name}\0`)));
         return Taken.whole;
@@ -577,7 +585,7 @@ export class Translator {
   #close(to: ServerConnection, chunk: Buffer, start: number, end: number): void {
     const nameStart = start + HEADER_BYTES + 1;
     const isStatement = chunk[nameStart - 1] === STATEMENT;
-    to.expect(Expect.close);
+    to.pipeline.expect(Expect.close);
     if (!isStatement && this.#bound.size > 0) this.#bound.delete(portalAt(chunk, nameStart));
     if (isStatement && nameStart >= end - 1) {
       this.#unnamed = null;
@@ -612,16 +620,16 @@ export class Translator {
     if (to.unnamed === unnamed) return Taken.whole;
     to.unnamed = unnamed;
     if (unnamed === null || unnamed === UNSEEN) {
-      to.expect(Expect.closeUnseen);
+      to.pipeline.expect(Expect.closeUnseen);
       this.#out.addWhole(CLOSE_UNNAMED);
       return Taken.whole;
     }
-    to.expect(Expect.parseUnseen);
+    to.pipeline.expect(Expect.parseUnseen);
     const { message: parsed, types, shape } = unnamed;
     const textEnd = parsed.indexOf(0, HEADER_BYTES + 1) + 1;
     this.#out.addWhole(types === null ? parsed : message(Client.parse, parsed.subarray(HEADER_BYTES, textEnd), types));
     if (shape === null || shape.length === 0) return Taken.whole;
-    to.expect({ kind: 'description', of: unnamed, statement: null, use: 'awaited' });
+    to.pipeline.expect({ kind: 'description', of: unnamed, statement: null, use: 'awaited' });
     this.#out.addWhole(DESCRIBE_UNNAMED);
     this.#await(unnamed);
     return Taken.not;

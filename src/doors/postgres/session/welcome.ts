@@ -1,7 +1,7 @@
 /**
  * Before a session begins: its client has to hear what PostgreSQL reports to such a session (ParameterStatus), and whether PostgreSQL takes
  * it at all. PostgreSQL is asked only when nobody with the same settings has been welcomed before, or when the session is to have a
- * connection for good.
+ * connection for good. Where the database has a log-in trigger, each client begins on a new backend, so that the trigger runs for it.
  */
 import type { Failure } from '../errors.ts';
 import type { PoolMode } from '../pool/kinds.ts';
@@ -16,7 +16,7 @@ export interface Welcomed {
   readonly mode: PoolMode;
   /** What PostgreSQL reports. */
   readonly reported: SessionSettings;
-  /** The session's own, when it is not to share any. */
+  /** The session's first: it is not to share any, or a log-in trigger has run there. */
   readonly connection: ServerConnection | null;
 }
 
@@ -27,6 +27,7 @@ export class Welcome implements WaitingSession {
   readonly pool: Pool;
   readonly settings: SessionSettings;
   readonly identity = null;
+  readonly needsNew: boolean;
   isClosed = false;
   readonly #wait: ConnectionWait;
   /** What the client has asked for; null for what the role or database says. */
@@ -35,6 +36,7 @@ export class Welcome implements WaitingSession {
 
   constructor(host: SessionContext, pool: Pool, settings: SessionSettings, mode: PoolMode | null, done: WelcomeDone) {
     this.pool = pool;
+    this.needsNew = pool.hasLoginTrigger;
     this.settings = settings;
     this.#mode = mode;
     this.#done = done;
@@ -45,7 +47,7 @@ export class Welcome implements WaitingSession {
   /** Calls `done` now or later. */
   begin(): void {
     const reported = this.pool.welcomes.get(this.settings);
-    if (reported === undefined || this.#modeNow === 'session') this.#wait.begin();
+    if (reported === undefined || this.#modeNow === 'session' || this.needsNew) this.#wait.begin();
     else this.#done({ mode: 'transaction', reported, connection: null });
   }
 
@@ -61,10 +63,11 @@ export class Welcome implements WaitingSession {
     // A full disk passes, and clients that ask for a writable server would go on turning away.
     const mayPass =
       this.pool.kind === 'primary' && connection.reportedValues.get('default_transaction_read_only') === 'on';
-    if (!mayPass) this.pool.welcomes.set(this.settings, reported);
+    if (!mayPass && !this.needsNew) this.pool.welcomes.set(this.settings, reported);
+    const isKept = mode === 'session' || this.needsNew;
     // Before the client may send anything.
-    if (mode === 'transaction') this.pool.giveBack(connection);
-    this.#done({ mode, reported, connection: mode === 'session' ? connection : null });
+    if (!isKept) this.pool.giveBack(connection);
+    this.#done({ mode, reported, connection: isKept ? connection : null });
   }
 
   refused(why: Failure | Buffer): void {

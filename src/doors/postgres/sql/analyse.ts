@@ -5,7 +5,7 @@ import { auditTextOf, isDefinition } from './audit-text.ts';
 import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
-import { possibleStateOf } from './session-state.ts';
+import { createsTemporary, possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
 import { isOfSubscription } from './subscriptions.ts';
 import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts';
@@ -14,6 +14,7 @@ import { hidesWarnings, mayLowerCommits, QUERY_RUNNERS } from './weak-commits.ts
 const SEQUENCE = /^(lastval|currval)$/;
 const ADVISORY = /^pg_(try_)?advisory_lock(_shared)?$/;
 const NAMES_DATABASES = /^(?:grant|revoke|alter|comment|security|do)$/;
+const LONE_CALL = /^select (?:pg_catalog \. )?pg_\w+ \([^()]*\)(?: as \w+)?$/;
 const MESSAGE_LEVEL = 'client_min_messages';
 
 /** In a statement, because these are no settings of a session but names for several things. */
@@ -99,7 +100,7 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
       else pin(effects, 'prepare');
       return;
     case 'load':
-      pin(effects, 'load');
+      spoil(effects, 'load');
       return;
     case 'deallocate': {
       const name = wordAt(tokens, 1) === 'prepare' ? tokens[2] : second;
@@ -127,9 +128,10 @@ function lookAtBlock(body: string, effects: MutableEffects): void {
     if (/\b(?:create|alter)\b/i.test(body)) effects.functions = true;
   }
   if (/\b(?:prepare|deallocate)\b/i.test(body)) pin(effects, 'prepare');
-  if (/\bsetseed\b|\bset\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'+seed'/i.test(body)) pin(effects, 'setting');
+  if (/\bsetseed\b|\bset\s+(?:\w+\s+)?"?seed\b|\bset_config"?\s*\(\s*'+seed'/i.test(body)) spoil(effects, 'setting');
   if (DEFINES_FUNCTIONS.test(body)) effects.functions = true;
-  const { customSettings, listedSettings, computedSetting, unmovable } = possibleStateOf(body);
+  const { customSettings, listedSettings, computedSetting, unmovable, origin } = possibleStateOf(body);
+  if (origin) effects.setsOrigin = true;
   effects.custom.push(...customSettings);
   if (listedSettings || customSettings.length > 0) effects.settings = true;
   if (unmovable) pin(effects, computedSetting ? 'setting' : 'function');
@@ -141,12 +143,19 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const first = isLocal || (wordAt(tokens, 1) === 'session' && wordAt(tokens, 2) !== 'authorization') ? 2 : 1;
   const { name, end } = settingAt(tokens, first);
   if (name === MESSAGE_LEVEL && hidesWarnings(nameAt(tokens, end + 1))) effects.mayLowerCommits = true;
-  if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
-  if (wordAt(tokens, end + 1) === 'default') effects.resets = true;
+  const isReset = wordAt(tokens, end + 1) === 'default';
+  if (isReset) effects.resets = true;
+  else if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
+  if (tokens.some(namesTemporarySchema)) pin(effects, 'temporary');
   // It outlasts the transaction, and the server does not show it, so it cannot be taken to another connection.
-  if (name === 'seed') pin(effects, 'setting');
+  if (name === 'seed') spoil(effects, 'setting');
   if (isLocal || NOT_SETTINGS.has(name)) return;
-  noteSetting(name, effects);
+  if (isReset && ROLE_SETTINGS.has(name)) effects.settings = true;
+  else noteSetting(name, effects);
+}
+
+function namesTemporarySchema(token: Token | undefined): boolean {
+  return token?.kind === 'text' && createsTemporary(token.value);
 }
 
 function noteSetting(name: string, effects: MutableEffects): void {
@@ -162,22 +171,39 @@ function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
     const { value } = token;
     if (value === 'set_config') lookAtSetConfig(tokens, index, effects);
     else if (value === 'set') effects.mayLowerCommits ||= !keepsCommitsSafe(levelSetAt(tokens, index)?.value ?? 'on');
-    else if (value === 'pg_cancel_backend') effects.signal = 'cancel';
-    else if (value === 'pg_terminate_backend') effects.signal ??= 'terminate';
-    else if (value === 'unlogged') effects.unlogged ||= isMadeUnlogged(tokens, index);
+    else if (value === 'pg_cancel_backend' || value === 'pg_terminate_backend') lookAtSignal(tokens, index, effects);
+    else if (value === 'pg_backend_pid') effects.showsBackendId ||= /^(?:select|,)$/.test(valueBefore(tokens, index));
+    else if (value === 'set_limit') effects.settings = true;
+    else if (value === 'pg_replication_origin_session_setup') {
+      effects.setsOrigin = true;
+      pin(effects, 'function');
+    } else if (value === 'unlogged') effects.unlogged ||= isMadeUnlogged(tokens, index);
     else if (value === 'pg_settings' && isUpdated(tokens, index)) {
       effects.settings = true;
       effects.mayLowerCommits = true;
     } else if (QUERY_RUNNERS.includes(value)) effects.mayLowerCommits = true;
     else if (ADVISORY.test(value)) pin(effects, 'advisory');
     else if (value === 'dblink_connect' || value === 'dblink_connect_u') pin(effects, 'function');
-    else if (value === 'setseed') pin(effects, 'setting');
+    else if (value === 'setseed') spoil(effects, 'setting');
     else if (value === 'pg_temp') pin(effects, 'temporary');
     else if (value.startsWith('pg_logical_slot_')) effects.readsSlot = true;
     else if (value === 'nextval') effects.drawsNumber = true;
     else if (SEQUENCE.test(value)) pin(effects, 'sequence');
     else if (value === 'temp' || value === 'temporary') lookAtTemporary(tokens, index, effects);
   }
+}
+
+/** The token before a function's name, and before its schema if that is given. */
+function valueBefore(tokens: readonly Token[], name: number): string {
+  return tokens[name - (tokens[name - 1]?.value === '.' ? 3 : 1)]?.value ?? '';
+}
+
+function lookAtSignal(tokens: readonly Token[], index: number, effects: MutableEffects): void {
+  if (effects.signal !== 'cancel')
+    effects.signal = tokens[index]?.value === 'pg_cancel_backend' ? 'cancel' : 'terminate';
+  const words =
+    tokens.length > ARGUMENT_TOKENS_MAX ? [] : tokens.map(({ kind, value }) => (kind === 'text' ? '?' : value));
+  if (!LONE_CALL.test(words.join(' '))) effects.usesSignalResult = true;
 }
 
 /** Also behind EXPLAIN, PREPARE or WITH. */
@@ -202,7 +228,8 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   if (setting === null || tokens[index + 3]?.value !== ',') effects.mayLowerCommits = true;
   const mayHide = !isLiteral || hidesWarnings(nameAt(tokens, index + 4));
   if (setting === MESSAGE_LEVEL && mayHide) effects.mayLowerCommits = true;
-  if (setting === 'seed') pin(effects, 'setting');
+  if (setting === 'seed') spoil(effects, 'setting');
+  if (namesTemporarySchema(tokens[index + 4])) pin(effects, 'temporary');
   if (endsWithTrue(tokens, index + 1)) return;
   // Also with a computed name, which may be that of `synchronous_commit`.
   effects.settings = true;
@@ -221,10 +248,9 @@ function endsWithTrue(tokens: readonly Token[], open: number): boolean {
   return false;
 }
 
-/** CREATE TEMP, and SELECT INTO TEMP. What is gone at the end of its transaction needs no connection of its own. */
+/** CREATE TEMP, also behind EXPLAIN, and SELECT INTO TEMP. What is gone at the end of its transaction needs no connection of its own. */
 function lookAtTemporary(tokens: readonly Token[], index: number, effects: MutableEffects): void {
-  const first = wordAt(tokens, 0);
-  const before = first === 'create' ? /^(create|replace|local|global)$/ : /^(into|local|global)$/;
+  const before = wordAt(tokens, 0) === 'create' ? /^(create|replace|local|global)$/ : /^(create|into|local|global)$/;
   const isMade = tokens[index]?.kind === 'word' && before.test(wordAt(tokens, index - 1));
   const isDropped = tokens.some(
     (token, at) => isWord(token, 'on') && isWord(tokens[at + 1], 'commit') && isWord(tokens[at + 2], 'drop'),
@@ -263,6 +289,11 @@ function lookAtDatabase(tokens: readonly Token[], effects: MutableEffects): void
 function pin(effects: MutableEffects, reason: PinReason): void {
   if (effects.pin === null || effects.pin === 'sequence' || reason === 'load' || reason === 'setting')
     effects.pin = reason;
+}
+
+function spoil(effects: MutableEffects, reason: 'load' | 'setting'): void {
+  effects.spoils = true;
+  pin(effects, reason);
 }
 
 function isWord(token: Token | undefined, word: string): boolean {

@@ -12,8 +12,8 @@ const LOWER_VALUE = new RegExp(`^(?:${LOWER})$`, 'i');
 const LOWER_TOKEN = new RegExp(`^(e?'|"|\\$\\$|)(${LOWER})('|"|\\$\\$|)$`, 'i');
 const SAFE_VALUE = /^(?:default|on|true|yes|1|remote_apply)$/i;
 const NAMES_IT = new RegExp(SYNCHRONOUS_COMMIT, 'i');
-/** Here PostgreSQL may see a text or a comment end elsewhere than the tokens do, as with `standard_conforming_strings` off. */
-const UNCERTAIN = /\\'|\r(?!\n)/;
+/** Here PostgreSQL may see a text end elsewhere than the tokens do, as with `standard_conforming_strings` off. */
+const UNCERTAIN = /\\'/;
 /** In PL/pgSQL, a statement begins behind these. */
 const OPENERS = /^(?:begin|then|else|loop)$/;
 

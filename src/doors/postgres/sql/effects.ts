@@ -5,6 +5,7 @@
  * Two steps: `effectsOf` walks over the bytes once and finds in nearly every statement that there is nothing to look at; only else the
  * text is cut into tokens (`analyse`). What functions do is left to pool/function-survey.ts.
  */
+import { withDoubledQuotes } from '../../../postgres-rules/tokens.ts';
 import { analyse } from './analyse.ts';
 import { raiseCommitLevel } from './commit-level.ts';
 import { hashStep, kindOfWord, Word } from './keywords.ts';
@@ -31,10 +32,19 @@ export function effectsOf(bytes: Buffer, start: number, end: number): Effects | 
   return analyse(bytes.toString('utf8', start, end));
 }
 
-/** As `effectsOf`, for a text on its way to PostgreSQL: a lower `synchronous_commit` in it is overwritten first. */
-export function effectsOnceRaised(bytes: Buffer, start: number, end: number): Effects | null {
-  const effects = effectsOf(bytes, start, end);
-  return effects?.mayLowerCommits && raiseCommitLevel(bytes, start, end) ? effectsOf(bytes, start, end) : effects;
+/**
+ * As `effectsOf`, for a text on its way to PostgreSQL: a lower `synchronous_commit` in it is overwritten first.
+ * `hasEscapes`: `standard_conforming_strings` is off.
+ */
+export function effectsOnceRaised(bytes: Buffer, start: number, end: number, hasEscapes = false): Effects | null {
+  const read = hasEscapes ? effectsWithEscapes : effectsOf;
+  const effects = read(bytes, start, end);
+  return effects?.mayLowerCommits && raiseCommitLevel(bytes, start, end) ? read(bytes, start, end) : effects;
+}
+
+function effectsWithEscapes(bytes: Buffer, start: number, end: number): Effects | null {
+  const text = Buffer.from(withDoubledQuotes(bytes.toString('latin1', start, end)), 'latin1');
+  return effectsOf(text, 0, text.length);
 }
 
 /** The kinds of all words that have to be looked at. */
@@ -106,8 +116,9 @@ function endOfQuoted(bytes: Buffer, start: number, end: number): number {
 }
 
 function endOfLine(bytes: Buffer, start: number, end: number): number {
-  const close = bytes.indexOf(0x0a, start);
-  return close < 0 || close >= end ? end : close + 1;
+  let position = start;
+  while (position < end && bytes[position] !== 0x0a && bytes[position] !== 0x0d) position += 1;
+  return position;
 }
 
 /** Comments lie in each other in PostgreSQL. */

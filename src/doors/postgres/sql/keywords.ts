@@ -13,6 +13,9 @@ export const Word = {
 const ANYWHERE = [
   'set_config',
   'setseed',
+  'set_limit',
+  'pg_backend_pid',
+  'pg_replication_origin_session_setup',
   'pg_settings',
   ...QUERY_RUNNERS,
   'pg_advisory_lock',

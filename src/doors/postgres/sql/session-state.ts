@@ -12,16 +12,25 @@ export interface PossibleState {
   readonly computedSetting: boolean;
   /** What cannot move to another connection: a lock, a temporary table, a role, a cursor, a link to another server. */
   readonly unmovable: boolean;
+  /** A replication origin, which cannot move either. */
+  readonly origin: boolean;
 }
 
 /** `PossibleState` as bits, which say what a backend is to be asked for. */
-export const Leaves = { customSettings: 1, listedSettings: 2, settings: 3, unmovable: 4 } as const;
+export const Leaves = { customSettings: 1, listedSettings: 2, settings: 3, unmovable: 4, origin: 8 } as const;
 
-export function leavesOf({ customSettings, computedSetting, listedSettings, unmovable }: PossibleState): number {
+export function leavesOf({
+  customSettings,
+  computedSetting,
+  listedSettings,
+  unmovable,
+  origin,
+}: PossibleState): number {
   return (
     (customSettings.length > 0 || computedSetting ? Leaves.customSettings : 0) |
     (listedSettings ? Leaves.listedSettings : 0) |
-    (unmovable ? Leaves.unmovable : 0)
+    (unmovable ? Leaves.unmovable : 0) |
+    (origin ? Leaves.origin : 0)
   );
 }
 
@@ -35,7 +44,8 @@ const VERB = /\s*(?:re)?set\s+(?!\s|local\b|constraints\b|transaction\b)(?:sessi
 const NAME = /("?\w+(?:"?\."?\w+)*(?![\w.%]))/.source;
 const SET = new RegExp(`(?:${START})${VERB}${NAME}?|(?:${POSSIBLE_START})${VERB}${NAME}`, 'gi');
 const SET_CONFIG = /\bset_config"?\s*\(\s*(?:'+([\w.]+)'+(?:::text)?\s*,)?/gi;
-const UPDATE_SETTINGS = /\bupdate\s+(?:pg_catalog\.)?pg_settings\b/i;
+const UPDATE_SETTINGS = /\bupdate\s+(?:pg_catalog\.)?pg_settings\b|\bset_limit\s*\(/i;
+const ORIGIN = /\bpg_replication_origin_session_setup\b/i;
 /** A line that is all comment. With a quote in it, it may be the end of a string, and code may follow. */
 const COMMENT_LINE = /^[ \t]*--[^\n\r'"$*]*$/gm;
 /** Bounds the search for the end of a call. */
@@ -48,13 +58,20 @@ export function possibleStateOf(text: string): PossibleState {
     ([, one, other]) => (one ?? other)?.replaceAll('"', '').toLowerCase() ?? '',
   );
   const listedSettings = names.some((name) => !name.includes('.')) || UPDATE_SETTINGS.test(body);
+  const origin = ORIGIN.test(body);
   return {
+    origin,
     customSettings: names.filter((name) => name.includes('.')),
     listedSettings,
     computedSetting: names.includes(''),
     // The role is one of those settings, and others may be beyond the rights of the session.
-    unmovable: listedSettings || UNMOVABLE.test(body),
+    unmovable: listedSettings || origin || UNMOVABLE.test(body),
   };
+}
+
+/** Whether a plain CREATE TABLE may make a temporary table under this search path. Few roles have a schema of their name. */
+export function createsTemporary(searchPath: string): boolean {
+  return /^\s*(?:"?\$user"?\s*,\s*)?"?pg_temp\b/i.test(searchPath);
 }
 
 /** Strings that could be passed to a function as the name of a setting. */

@@ -56,6 +56,14 @@ export interface Effects {
   /** It may take a right away. */
   readonly revokes: boolean;
   readonly signal: Signal | null;
+  /** The call that signals is not all of its statement. */
+  readonly usesSignalResult: boolean;
+  /** It tells the client `pg_backend_pid()`. */
+  readonly showsBackendId: boolean;
+  /** It may set up a replication origin. */
+  readonly setsOrigin: boolean;
+  /** It leaves what nothing takes out of a backend: a library, or the seed of `random()`. */
+  readonly spoils: boolean;
   readonly discardAll: boolean;
   /** New sessions of a role or in a database begin with other settings. */
   readonly renews: boolean;
@@ -105,6 +113,10 @@ export function noEffects(): MutableEffects {
     readsSlot: false,
     revokes: false,
     signal: null,
+    usesSignalResult: false,
+    showsBackendId: false,
+    setsOrigin: false,
+    spoils: false,
     discardAll: false,
     renews: false,
     roles: false,
