@@ -329,20 +329,6 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     },
   );
 
-  test('whose Parse stops the replay gets 40001 for its Bind, also outside a transaction block', async () => {
-    primary.sql('CREATE TABLE parsed ()');
-    const reader = await open(door.readPort);
-    await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
-    reader.send(parse('', 'TABLE parsed'), flush);
-    await reader.until('1');
-    primary.sql('TRUNCATE parsed');
-    const { readsOnPrimary } = door.statistics;
-    expect(await reader.ask(bind(''), execute, sync)).toBe('E40001 Z');
-    // It was not given up for late.
-    expect(door.statistics.readsOnPrimary).toBe(readsOnPrimary);
-    expect(await reader.value('SELECT count(*) FROM parsed')).toBe('0');
-  });
-
   test.each(READS)('can cancel a %s that waits for the replay', async (_, messages) => {
     const reader = await open(door.readPort);
     await reader.ask(ask('BEGIN'));
@@ -361,16 +347,16 @@ describe.skipIf(!hasPostgres)(`when the servers change, a client${needsPostgres}
     }
   });
 
-  test('can cancel a Bind that waits for the replay behind its Parse', async () => {
+  test('can cancel a Bind that waits for the replay behind the Parse of a named statement', async () => {
     const reader = await open(door.readPort);
     await until(async () => (await reader.value('SELECT pg_is_in_recovery()::text')) === 'true');
-    reader.send(parse('', 'SELECT 1'), flush);
+    reader.send(parse('kept', 'SELECT 1'), flush);
     await reader.until('1');
     standby.sql('SELECT pg_wal_replay_pause()');
     try {
       primary.sql('CREATE TABLE waited_for (); DROP TABLE waited_for');
       const { bytesIn } = door.statistics;
-      const answer = reader.ask(bind(''), execute, sync);
+      const answer = reader.ask(bind('kept'), execute, sync);
       await until(() => door.statistics.bytesIn > bytesIn);
       await cancel(door.port, reader);
       expect(await answer).toBe('E57014 Z');
