@@ -81,6 +81,11 @@ function writeToStderr(line: string): void {
   process.stderr.write(line);
 }
 
+/** Whether lines pile up in memory, because whoever reads stderr is behind. */
+export function isStderrCongested(): boolean {
+  return process.stderr.writableNeedDrain;
+}
+
 function levelName(label: string): { level: string } {
   return { level: label };
 }

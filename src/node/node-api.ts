@@ -38,6 +38,8 @@ export interface NodeOptions {
   readonly slowCql_ms?: number | undefined;
   /** The same for SQL. */
   readonly slowSql_ms?: number | undefined;
+  /** Whether PostgreSQL's own log is copied to `logger`, without passwords. */
+  readonly logPostgres?: boolean | undefined;
   /** A file for logins and changes of users, schemas and the cluster. */
   readonly auditLog?: string | undefined;
   /** Form the cluster without waiting for `folkmoot init`, as soon as all of `join` can be reached. */

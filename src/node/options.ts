@@ -70,6 +70,7 @@ export function nodeOptionsFrom(
     logger,
     slowCql_ms: values['slow-cql-ms'],
     slowSql_ms: values['slow-sql-ms'],
+    logPostgres: values['log-postgres'],
     auditLog: values['audit-log'],
     autoInit: values['auto-init'],
     access,

@@ -12,7 +12,7 @@ import type { LocalOptions } from '../pg/group/local-member.ts';
 import { type Binaries, findBinaries, versionOfData } from '../pg/server/binaries.ts';
 import { isThere } from '../pg/server/folders.ts';
 import type { Row } from '../pg/server/local-server.ts';
-import { PostgresServer } from '../pg/server/postgres-server.ts';
+import { PostgresServer, type PostgresServerOptions } from '../pg/server/postgres-server.ts';
 import {
   defaultAccount,
   findSystemUser,
@@ -20,6 +20,7 @@ import {
   SHARED_ACCOUNT,
   type SystemUser,
 } from '../pg/server/system-user.ts';
+import { isStderrCongested } from './logger.ts';
 import type { NodeOptions } from './node-api.ts';
 
 /** Below the data folder, with the id of any group but the first; it belongs to the user of PostgreSQL. */
@@ -52,8 +53,17 @@ async function openPostgres(options: NodeOptions, logger: Logger): Promise<Local
       `PostgreSQL runs as ${SHARED_ACCOUNT}, so other programs that do can read its data. Stop the node, run "useradd --system ${OWN_ACCOUNT}" and "chown -R --from=${SHARED_ACCOUNT} ${OWN_ACCOUNT}: ${folder}", and start it again`,
     );
   }
-  const server = await PostgresServer.open({ folder, binaries, binaryFolders: postgresBin, user, logger });
+  const server = await PostgresServer.open({ folder, binaries, user, ...serverOptions(options, logger) });
   return { server, folder, socketFolder: socketFolderIn(folder), user };
+}
+
+/** What the node's options mean for the server of any group. */
+function serverOptions(
+  options: NodeOptions,
+  logger: Logger,
+): Omit<PostgresServerOptions, 'folder' | 'binaries' | 'user'> {
+  const logSink = options.logPostgres ? { logger, isCongested: isStderrCongested } : undefined;
+  return { binaryFolders: options.postgresBin, logger, logSink };
 }
 
 /** The servers of this node, one for each group. */
@@ -99,7 +109,7 @@ export class LocalServers {
     if ('problem' in search) throw new FolkmootError('OPTION_INVALID', search.problem, search.cure);
     const { binaries } = search;
     const logger = this.#logger.child({ group });
-    const server = await PostgresServer.open({ folder, binaries, binaryFolders: postgresBin, user, logger });
+    const server = await PostgresServer.open({ folder, binaries, user, ...serverOptions(this.#options, logger) });
     const local = { server, folder, socketFolder: socketFolderIn(folder), user };
     this.#opened.set(group, local);
     return local;

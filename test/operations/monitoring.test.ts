@@ -31,7 +31,13 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
   let third: ClusterNode;
 
   beforeAll(async () => {
-    const options = { postgres: 'on', 'audit-log': auditLog, 'slow-cql-ms': 1, 'request-timeout-ms': 2_000 };
+    const options = {
+      postgres: 'on',
+      'audit-log': auditLog,
+      'log-postgres': true,
+      'slow-cql-ms': 1,
+      'request-timeout-ms': 2_000,
+    };
     cluster = await createCluster({ nodes: 3, tablets: 3, options, startTimeout_ms: WAIT_MS });
     [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     if (hasPrometheus) prometheus = await startPrometheus(cluster, join(MONITORING, 'alerts.yml'));
@@ -106,9 +112,9 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
     const slowSql = async (): Promise<string> => {
       await runSql(first, 'SELECT pg_sleep(0.1)');
-      return readFileSync(join(primary.dataFolder, 'postgres/postgres.log'), 'utf8');
+      return primary.logTail(200);
     };
-    await expect.poll(slowSql, POLL).toMatch(/duration: .*pg_sleep/);
+    await expect.poll(slowSql, POLL).toMatch(/PostgreSQL .*user=postgres .*duration: .*pg_sleep/);
 
     const entries = (): unknown[] =>
       readFileSync(auditLog, 'utf8')

@@ -22,6 +22,15 @@ export const LOGGING_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'log-postgres': {
+    group: 'Logging',
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: "Copy PostgreSQL's own log to the node's log, without passwords. Most entries have the level `info`.",
+    commands: LOCAL,
+    reloadable: false,
+  },
   'slow-cql-ms': {
     group: 'Logging',
     type: 'integer',

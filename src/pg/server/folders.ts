@@ -14,6 +14,7 @@
  *   conf/         configuration files (configuration.ts)
  *   socket/       the unix socket, when its path is neither too long nor has a comma
  *   postgres.log, postgres.log.1
+ *   postgres.log.position  how far these have been forwarded to the node's log (server-log/forwarder.ts)
  */
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';

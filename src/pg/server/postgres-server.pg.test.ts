@@ -3,7 +3,48 @@ import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import { binaries, needsPostgres, oneValue, PATIENCE, useServers } from './postgres.test-support.ts';
+import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
+import { RecordingSink } from './server-log/sink.test-support.ts';
+
+/** Many of them fail, and PostgreSQL then quotes them in further ways. */
+const WITH_PASSWORDS = [
+  ...[
+    "'hush'",
+    "'a''hush'",
+    "E'a\\'hush'",
+    "U&'hush'",
+    '$$hush$$',
+    '$x$ $$ hush$x$',
+    "'a'\n'hush'",
+    "E'a'\n'\\' hush'",
+    "/* ' hush */\n'a\nhush'",
+    "-- \r'a\nhush'",
+    "'SCRAM-SHA-256$4096:hush$hush:hush'",
+    `'${'hush\n'.repeat(20_000)}'`,
+    'hush',
+    '"hush"',
+    "'hush",
+    "'it's hush'",
+    "'a' 'hush'",
+    "E'\\u hush'",
+  ].map((password) => `ALTER ROLE ada PASSWORD ${password}`),
+  'ALTER ROLE ada PASWORD hush',
+  "DO $$BEGIN EXECUTE format('ALTER ROLE nobody PASSWORD %L', 'hush'); END$$",
+  "DO $$BEGIN EXECUTE 'ALTER ROLE ada PASSWORD ' || 'hush'; END$$",
+  "CREATE SUBSCRIPTION s CONNECTION 'password=a hush' PUBLICATION p WITH (connect = false)",
+  "CREATE SUBSCRIPTION s CONNECTION 'postgres://a:hush%zz@/b' PUBLICATION p WITH (connect = false)",
+  "CREATE USER MAPPING FOR ada SERVER none OPTIONS (password 'hush')",
+  "CREATE EXTENSION dblink; SELECT dblink_connect('password=a hush')",
+  'SET primary_conninfo = "password=hush"',
+  'SET app.password TO hush',
+  "PREPARE p AS SELECT 'hush', $1::int",
+  "EXECUTE p('hush')",
+  "CREATE TABLE t (a text, b int NOT NULL); INSERT INTO t VALUES ('hush')",
+  "LOAD 'auto_explain'; SET auto_explain.log_min_duration = 0; SELECT FROM pg_class WHERE relname = 'hush'",
+  "SET auto_explain.log_format = json; SELECT FROM pg_class WHERE relname = 'a\"hush'",
+  'SET standard_conforming_strings = off',
+  "ALTER ROLE ada PASSWORD 'a\\' hush'",
+];
 
 describe.skipIf(binaries === null)(`a real PostgreSQL server${needsPostgres}`, PATIENCE, () => {
   const rig = useServers();
@@ -157,6 +198,32 @@ describe.skipIf(binaries === null)(`a real PostgreSQL server${needsPostgres}`, P
     expect(await oneValue(server, 'SELECT 1')).toBe('1');
     await server.remove();
     await expect(access(dirname(server.socketPath))).rejects.toMatchObject({ code: 'ENOENT' });
+  });
+
+  test('its log is forwarded across restarts, without passwords or forged entries', async () => {
+    const sink = new RecordingSink();
+    const server = await rig.primary('a', sink);
+    await server.setSettings({ log_statement: 'all', log_line_prefix: 'mine ' });
+    await server.stop('fast');
+    expect(sink.messages.at(-1)).toBe('database system is shut down');
+    await server.startPrimary();
+    await server.query("CREATE ROLE ada PASSWORD 'hush' LOGIN");
+    for (const sql of WITH_PASSWORDS) await server.query(sql).catch(() => undefined);
+    const database = 'é\n2027-01-01 00:00:00.000 UTC [1] 00000 PANIC:  forged';
+    await expect(server.query('SELECT', database)).rejects.toThrow();
+    await until(() => sink.records.some((record) => record['sqlstate'] === '3D000'));
+    expect(sink.records).toContainEqual(expect.objectContaining({ severity: 'FATAL', user: 'postgres', database }));
+    expect(sink.records).not.toContainEqual(expect.objectContaining({ severity: 'PANIC' }));
+    expect(sink.messages).toContain('statement: CREATE ROLE ada PASSWORD ? LOGIN');
+    expect(sink.records.filter((record) => JSON.stringify(record).includes('hush'))).toEqual([]);
+  });
+
+  test('its last words have no password', async () => {
+    const server = await rig.primary('a');
+    await expect(server.query("ALTER ROLE nobody PASSWORD 'hush\nFATAL: hush'")).rejects.toThrow();
+    process.kill(server.pid, 'SIGKILL');
+    await until(() => server.state === 'failed');
+    expect(server.failure).not.toContain('hush');
   });
 
   test('the log is cut when it has become long', async () => {

@@ -28,6 +28,7 @@ import { primaryPosition, promotionIsComplete, replicasOf, retriesRecord, standb
 import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
+import { LogForwarder, type LogSink } from './server-log/forwarder.ts';
 import { ServerSettings } from './server-settings.ts';
 import { DROP_SLOTS, keepMemberSlots, logicalSlots } from './slots.ts';
 import { isCutSoon, REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
@@ -45,6 +46,8 @@ export interface PostgresServerOptions {
   /** As whom it runs; null when this process is not root. */
   readonly user: SystemUser | null;
   readonly logger: Logger;
+  /** Where the entries of the server's own log go, besides its file. */
+  readonly logSink?: LogSink | undefined;
 }
 
 /** What it takes to recover a backup beside a server. */
@@ -68,7 +71,8 @@ export class PostgresServer implements LocalServer {
     const configuration = await Configuration.open(folders, options.user, mark.clusterName, options.binaries);
     const state = (await isComplete(folders)) ? 'stopped' : 'absent';
     const versions = new InstalledVersions(options.binaries, { folder: options.binaryFolders, user: options.user });
-    return new PostgresServer(new ServerLife({ ...options, folders, versions, mark, configuration }, state));
+    const forwarder = await LogForwarder.open(folders.log, options.logSink);
+    return new PostgresServer(new ServerLife({ ...options, folders, versions, mark, configuration, forwarder }, state));
   }
 
   private constructor(life: ServerLife) {

@@ -10,6 +10,7 @@ import { needsPostgres, systemPostgres, systemUser } from '../../../test/support
 import { silentLogger } from '../../base/log.ts';
 import type { Binaries } from './binaries.ts';
 import { PostgresServer } from './postgres-server.ts';
+import type { LogSink } from './server-log/forwarder.ts';
 
 export { needsPostgres, systemUser };
 
@@ -22,9 +23,9 @@ export const PATIENCE = { timeout: 180_000 } as const;
 export interface ServerRig {
   readonly folder: string;
   /** One in a folder of its own, with nothing in it; ended and removed after the test. */
-  server(name: string): Promise<PostgresServer>;
+  server(name: string, logSink?: LogSink): Promise<PostgresServer>;
   /** One that has an empty database and runs as primary. */
-  primary(name: string): Promise<PostgresServer>;
+  primary(name: string, logSink?: LogSink): Promise<PostgresServer>;
   /** A clone of `source` that follows it under its name. */
   standby(name: string, source: PostgresServer): Promise<PostgresServer>;
 }
@@ -35,13 +36,14 @@ export function useServers(programs: Binaries | null = binaries): ServerRig {
   let folder = '';
   let servers: PostgresServer[] = [];
 
-  async function open(path: string): Promise<PostgresServer> {
+  async function open(path: string, logSink?: LogSink): Promise<PostgresServer> {
     if (programs === null) throw new Error('a test that needs PostgreSQL ran without it');
     const server = await PostgresServer.open({
       folder: path,
       binaries: programs,
       user: systemUser,
       logger: silentLogger,
+      logSink,
     });
     // Tests make tables as users do, who have another search_path than the node itself.
     const query = server.query.bind(server);
@@ -74,15 +76,15 @@ export function useServers(programs: Binaries | null = binaries): ServerRig {
     get folder() {
       return folder;
     },
-    async server(name) {
-      const server = await open(join(folder, name));
+    async server(name, logSink) {
+      const server = await open(join(folder, name), logSink);
       servers.push(server);
       return server;
     },
-    async primary(name) {
+    async primary(name, logSink) {
       const copy = spawnSync('cp', ['-a', join(common, 'template'), join(folder, name)]);
       if (copy.status !== 0) throw new Error(`cp: ${copy.stderr}`);
-      const server = await rig.server(name);
+      const server = await rig.server(name, logSink);
       await server.startPrimary();
       return server;
     },

@@ -1,14 +1,14 @@
 /** PostgreSQL's main process, a child of this one, in a session of its own so that a terminal's Ctrl-C reaches only the node. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fchownSync, openSync } from 'node:fs';
-import { copyFile, open, readFile, stat, truncate } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errnoOf } from '../../base/errors.ts';
 import type { Binaries } from './binaries.ts';
 import type { ServerFolders } from './folders.ts';
+import { rotateIfLong, sizeOf, textOf } from './server-log/log-file.ts';
+import { redactLine } from './server-log/redaction.ts';
 import { asUser, type SystemUser } from './system-user.ts';
 
-const LOG_BYTES_MAX = 16 * 1024 * 1024;
 const LOG_LOOK_INTERVAL_MS = 60_000;
 const LOG_TAIL_BYTES = 16 * 1024;
 const LOG_HEAD_BYTES = 64 * 1024;
@@ -53,8 +53,10 @@ export class Postmaster {
     user: SystemUser | null,
     list: readonly string[],
     signal: AbortSignal,
+    rotate: () => Promise<unknown> = () => rotateIfLong(folders.log),
   ): Promise<Postmaster> {
-    const logFrom = await cutLog(folders.log);
+    await rotate();
+    const logFrom = await sizeOf(folders.log);
     // Nothing may be started any more once somebody has said stop.
     signal.throwIfAborted();
     const log = openSync(folders.log, 'a', 0o640);
@@ -67,13 +69,13 @@ export class Postmaster {
         env: environment(),
         ...asUser(user),
       });
-      return new Postmaster(child, folders, logFrom);
+      return new Postmaster(child, folders, logFrom, rotate);
     } finally {
       closeSync(log);
     }
   }
 
-  private constructor(child: ChildProcess, folders: ServerFolders, logFrom: number) {
+  private constructor(child: ChildProcess, folders: ServerFolders, logFrom: number, rotate: () => Promise<unknown>) {
     this.#child = child;
     this.#folders = folders;
     this.#logFrom = logFrom;
@@ -81,7 +83,7 @@ export class Postmaster {
     this.#waitSeen = logFrom;
     this.pid = child.pid ?? 0;
     this.ended = new Promise((resolve) => {
-      const looking = setInterval(() => void cutLog(folders.log).catch(() => undefined), LOG_LOOK_INTERVAL_MS);
+      const looking = setInterval(() => void rotate().catch(() => undefined), LOG_LOOK_INTERVAL_MS);
       const end = (): void => {
         clearInterval(looking);
         this.#hasEnded = true;
@@ -178,11 +180,12 @@ export class Postmaster {
   /** What it said since it was started that explains its end. */
   async lastWords(): Promise<string> {
     const text = await tailOf(this.#folders.log, this.#logFrom).catch(() => '');
-    const lines = text.split('\n').filter((line) => line.trim() !== '');
+    // A line that begins with a tab continues a client's text.
+    const lines = text.split('\n').filter((line) => line.trim() !== '' && !line.startsWith('\t'));
     const grave = lines.filter((line) => /\b(FATAL|PANIC):/.test(line));
     const { exitCode, signalCode } = this.#child;
     const how = signalCode === null ? `exit code ${exitCode}` : signalCode;
-    const last = (grave.length > 0 ? grave : lines).at(-1) ?? '';
+    const last = grave.at(-1) ?? redactLine(lines.at(-1) ?? '');
     return last === '' ? `PostgreSQL ended with ${how}` : `PostgreSQL ended with ${how}: ${last}`;
   }
 }
@@ -196,37 +199,8 @@ export function environment(): NodeJS.ProcessEnv {
   return { PATH: process.env['PATH'], LC_ALL: 'C', TZ: 'UTC' };
 }
 
-/** Gives where the next line will be. A log that has become long is put aside; it is open for appending, so it is copied and cut. */
-async function cutLog(path: string): Promise<number> {
-  const size = await sizeOf(path);
-  if (size <= LOG_BYTES_MAX) return size;
-  await copyFile(path, `${path}.1`);
-  await truncate(path);
-  return 0;
-}
-
-async function sizeOf(path: string): Promise<number> {
-  try {
-    return (await stat(path)).size;
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT') return 0;
-    throw error;
-  }
-}
-
 /** The end of a log, from `from` on at the earliest. */
 async function tailOf(path: string, from: number): Promise<string> {
   const size = await sizeOf(path);
   return textOf(path, Math.max(from <= size ? from : 0, size - LOG_TAIL_BYTES), LOG_TAIL_BYTES);
-}
-
-async function textOf(path: string, at: number, length: number): Promise<string> {
-  const file = await open(path, 'r');
-  try {
-    const bytes = Buffer.alloc(length);
-    const { bytesRead } = await file.read(bytes, 0, bytes.length, at);
-    return bytes.toString('utf8', 0, bytesRead);
-  } finally {
-    await file.close();
-  }
 }

@@ -28,6 +28,8 @@ import { Postmaster, pidFileOf } from './postmaster.ts';
 import { endProcesses, type ServerMark } from './processes.ts';
 import { Pulse } from './pulse.ts';
 import { conflict, notReady, stopped } from './server-errors.ts';
+import { LINE_PREFIX } from './server-log/entries.ts';
+import type { LogForwarder } from './server-log/forwarder.ts';
 import { Sessions } from './sessions.ts';
 import { REPLAYED_MS, untilUsable, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
@@ -45,6 +47,8 @@ export interface ServerParts {
   readonly logger: Logger;
   readonly mark: ServerMark;
   readonly configuration: Configuration;
+  /** Null when the server's log stays in its file. */
+  readonly forwarder: LogForwarder | null;
 }
 
 /** What there is while the server runs. */
@@ -66,6 +70,7 @@ export class ServerLife {
   /** Whatever changes the server runs in here, and is interrupted when the server ends. */
   readonly operations = new Operations();
   readonly #listeners = new Set<() => void>();
+  readonly #forwarder: LogForwarder | null;
   #state: ServerState;
   #failure = '';
   #running: Running | null = null;
@@ -87,6 +92,7 @@ export class ServerLife {
     this.logger = parts.logger;
     this.mark = parts.mark;
     this.configuration = parts.configuration;
+    this.#forwarder = parts.forwarder;
     this.#state = state;
   }
 
@@ -143,6 +149,7 @@ export class ServerLife {
 
   /** One that comes while another one goes on makes it faster when it is stricter, and then shares its end. */
   async #end(mode: StopMode, reason: Error = stopped()): Promise<void> {
+    const forwarded = this.#forwarder?.idle;
     void this.operations.interrupt(reason);
     // After the interrupted ones, of which a clone may still leave a stream.
     const idle = this.operations.run(() => this.setLogStream(null)).catch(() => undefined);
@@ -159,6 +166,8 @@ export class ServerLife {
     });
     await this.#ending;
     await idle;
+    // The node may exit next. A fence does not wait for the log.
+    if (mode !== 'immediate') await forwarded;
   }
 
   async #endAll(): Promise<void> {
@@ -224,7 +233,10 @@ export class ServerLife {
     await this.#guard();
     const list = this.configuration.arguments();
     if (as === 'successor') list.push('-c', 'hot_standby=off');
-    const postmaster = await Postmaster.start(this.#binaries, this.folders, this.user, list, signal);
+    const forwarder = this.#forwarder;
+    if (forwarder !== null) list.push('-c', `log_line_prefix=${LINE_PREFIX}`);
+    const postmaster = await Postmaster.start(this.#binaries, this.folders, this.user, list, signal, forwarder?.rotate);
+    forwarder?.forwardUntil(postmaster.ended);
     this.#failure = '';
     const sessions = new Sessions(this.socketPath, this.#binaries.majorVersion);
     const running = { postmaster, sessions, pulse: new Pulse(this.socketPath, postmaster.pid, sessions) };
