@@ -70,7 +70,7 @@ export function nodeOptionsFrom(
     logger,
     slowCql_ms: values['slow-cql-ms'],
     slowSql_ms: values['slow-sql-ms'],
-    logPostgres: values['log-postgres'],
+    logPostgres: values['log-postgres'] === 'on',
     auditLog: values['audit-log'],
     autoInit: values['auto-init'],
     access,

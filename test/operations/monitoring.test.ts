@@ -34,7 +34,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     const options = {
       postgres: 'on',
       'audit-log': auditLog,
-      'log-postgres': true,
+      'log-postgres': 'on',
       'slow-cql-ms': 1,
       'request-timeout-ms': 2_000,
     };

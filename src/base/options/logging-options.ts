@@ -24,9 +24,10 @@ export const LOGGING_OPTIONS = {
   },
   'log-postgres': {
     group: 'Logging',
-    type: 'boolean',
-    default: false,
-    placeholder: '',
+    type: 'choice',
+    default: 'off',
+    choices: ['on', 'off'],
+    placeholder: 'MODE',
     description: "Copy PostgreSQL's own log to the node's log, without passwords. Most entries have the level `info`.",
     commands: LOCAL,
     reloadable: false,

@@ -218,9 +218,9 @@ describe.skipIf(binaries === null)(`a real PostgreSQL server${needsPostgres}`, P
     expect(sink.records.filter((record) => JSON.stringify(record).includes('hush'))).toEqual([]);
   });
 
-  test('its last words have no password', async () => {
+  test.each([1, 5_000])('its last words have no password of %i words', async (words) => {
     const server = await rig.primary('a');
-    await expect(server.query("ALTER ROLE nobody PASSWORD 'hush\nFATAL: hush'")).rejects.toThrow();
+    await expect(server.query(`ALTER ROLE nobody PASSWORD '${'hush '.repeat(words)}\nFATAL: hush'`)).rejects.toThrow();
     process.kill(server.pid, 'SIGKILL');
     await until(() => server.state === 'failed');
     expect(server.failure).not.toContain('hush');

@@ -199,8 +199,10 @@ export function environment(): NodeJS.ProcessEnv {
   return { PATH: process.env['PATH'], LC_ALL: 'C', TZ: 'UTC' };
 }
 
-/** The end of a log, from `from` on at the earliest. */
+/** The last whole lines of a log, from `from` on at the earliest. */
 async function tailOf(path: string, from: number): Promise<string> {
   const size = await sizeOf(path);
-  return textOf(path, Math.max(from <= size ? from : 0, size - LOG_TAIL_BYTES), LOG_TAIL_BYTES);
+  const start = from <= size ? from : 0;
+  if (size - start <= LOG_TAIL_BYTES) return textOf(path, start, LOG_TAIL_BYTES);
+  return (await textOf(path, size - LOG_TAIL_BYTES, LOG_TAIL_BYTES)).replace(/^[^\n]*/, '');
 }

@@ -76,7 +76,7 @@ test('a congested sink gets no entries, and hears how much was rotated away', as
 test('the rest of a long entry is skipped, even if it looks like an entry where the window ends', async () => {
   const start = line("statement: SELECT '")
     .trimEnd()
-    .padEnd(32 * 1024, 'x');
+    .padEnd(16 * 1024, 'x');
   await forward(await open(), start + line('hush\nhush') + line('hush', 'DETAIL') + line('next'));
   expect(sink.records).toMatchObject([{ message: 'statement: SELECT ?', truncated: true }, { message: 'next' }]);
 });

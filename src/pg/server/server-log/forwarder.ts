@@ -12,8 +12,8 @@ import { type Entry, parseEntries, type Window } from './entries.ts';
 import { rotatedPathOf, rotateIfLong, sizeOf, textOf } from './log-file.ts';
 import { redact } from './redaction.ts';
 
-/** Longer entries are truncated. */
-const WINDOW_BYTES = 32 * 1024;
+/** Longer entries are truncated, which bounds how long one step holds the thread. */
+const WINDOW_BYTES = 16 * 1024;
 const POLL_MS = 200;
 const RETRY_MS = 10_000;
 /** A backlog is worked off with pauses that are this many times as long as the work, since the thread also serves clients. */
