@@ -22,6 +22,16 @@ export const LOGGING_OPTIONS = {
     commands: LOCAL,
     reloadable: false,
   },
+  'log-postgres': {
+    group: 'Logging',
+    type: 'choice',
+    default: 'off',
+    choices: ['on', 'off'],
+    placeholder: 'MODE',
+    description: "Copy PostgreSQL's own log to the node's log, without passwords. Most entries have the level `info`.",
+    commands: LOCAL,
+    reloadable: false,
+  },
   'slow-cql-ms': {
     group: 'Logging',
     type: 'integer',
