@@ -64,12 +64,12 @@ export class NodeLife implements Life {
       failed: (error) => this.#fail(error),
       removed: (error) => this.#noteRemoved(error),
       closeDoors: (timeout_ms) => this.#closeDoors(timeout_ms),
-      knowsUsers: () => this.#hasCurrentUsers,
+      knowsUsers: () => this.#hasCurrentUsers(),
     });
     this.admin = new NodeAdmin(this.#parts, this);
     this.#adminPort = makeAdminPort(this.#parts, this.admin, {
       hasIdentity: () => this.#hasIdentity,
-      knowsUsers: () => this.#hasCurrentUsers,
+      knowsUsers: () => this.#hasCurrentUsers(),
     });
   }
 
@@ -234,7 +234,7 @@ export class NodeLife implements Life {
     }
   }
 
-  get #hasCurrentUsers(): boolean {
+  #hasCurrentUsers(): boolean {
     return this.#knowsUsers && this.#parts.cluster.catalog.lease.state === 'held';
   }
 

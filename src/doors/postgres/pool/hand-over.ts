@@ -10,7 +10,6 @@ const IDLE_MS = 5_000;
 /** While others wait, a session that comes back faster than a hand-over takes keeps its backend for a turn within these bounds. */
 const TURN_TRANSACTIONS_MAX = 8;
 const TURN_MS_MAX = 20;
-const PAUSE_MS_MAX = 3;
 /** Turns make a long queue longer, so there are none once somebody has waited for so long. */
 const QUEUE_MS_MAX = 150;
 /** The question, and the cleaning. */
@@ -61,16 +60,11 @@ export class HandOver {
 
   /** Sessions need a backend there. All share one question, so all are asked. */
   free(node: NodeId, longestWait_ms: number): void {
-    const { clock } = this.#host;
     for (let at = 0; at < this.#idle.length; ) {
       const connection = this.#idle[at] as ServerConnection;
-      const { claim } = connection;
-      if (claim === null || connection.node !== node) at += 1;
-      else if (longestWait_ms < QUEUE_MS_MAX && this.#hasTurn(claim)) {
-        if (!this.#awaitsPause) clock.after(PAUSE_MS_MAX, this.#pauseEnded);
-        this.#awaitsPause = true;
+      if (connection.claim === null || connection.node !== node || this.waitsFor(connection.claim, longestWait_ms))
         at += 1;
-      } else this.ask(connection);
+      else this.ask(connection);
     }
   }
 
@@ -81,11 +75,16 @@ export class HandOver {
     }
   }
 
-  #hasTurn({ transactions, since_ms, answeredAt_ms, pause_ms }: Claim): boolean {
+  /** Whether the session has its turn, and is expected back in a moment. If so, the pool is served again after that moment. */
+  waitsFor({ transactions, since_ms, answeredAt_ms, pause_ms }: Claim, longestWait_ms: number): boolean {
     const { clock, lockHolders } = this.#host;
     const handOver_ms = ROUND_TRIPS * lockHolders.roundTrip_ms;
-    if (transactions >= TURN_TRANSACTIONS_MAX || pause_ms >= Math.min(handOver_ms, PAUSE_MS_MAX)) return false;
-    const now_ms = clock.monotonic_ms();
-    return now_ms - since_ms < TURN_MS_MAX && now_ms - answeredAt_ms < PAUSE_MS_MAX;
+    if (longestWait_ms >= QUEUE_MS_MAX || transactions >= TURN_TRANSACTIONS_MAX || pause_ms >= handOver_ms)
+      return false;
+    const left_ms = Math.min(since_ms + TURN_MS_MAX, answeredAt_ms + handOver_ms) - clock.monotonic_ms();
+    if (left_ms <= 0) return false;
+    if (!this.#awaitsPause) clock.after(left_ms, this.#pauseEnded);
+    this.#awaitsPause = true;
+    return true;
   }
 }

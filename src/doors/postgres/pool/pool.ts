@@ -162,7 +162,7 @@ export class Pool implements ConnectionOwner {
   }
 
   longestWait_ms(now_ms: number): number {
-    const [first] = this.#waiting;
+    const first = this.#waiting[0];
     return first === undefined ? 0 : now_ms - first.waitingSince_ms;
   }
 
@@ -205,7 +205,11 @@ export class Pool implements ConnectionOwner {
     if (connection.claim !== null) {
       this.#idle.push(connection);
       if (!isUsable || this.#host.room.isWanted(connection.node, this)) this.handOver.ask(connection);
-      else if (this.#waiting.length > 0) this.serve();
+      else if (
+        this.#waiting.length > 0 &&
+        !this.handOver.waitsFor(connection.claim, this.longestWait_ms(this.#host.now_ms))
+      )
+        this.serve();
       return;
     }
     if (!isUsable) {
@@ -268,7 +272,7 @@ export class Pool implements ConnectionOwner {
         // Whoever was given one may have given it back already, and others have been served with it.
         i = 0;
       } else if (waiter.needsNew && this.#closeForNew(waiter.node || routes.primary)) return;
-      else if (waiter.node === 0 && !waiter.claimed && !this.#keepsAny) break;
+      else if (waiter.node === 0 && !waiter.claimed && !this.#keepsAny()) break;
       else i += 1;
     }
     this.#grow();
@@ -585,7 +589,7 @@ export class Pool implements ConnectionOwner {
   }
 
   /** Its client may be far back in the queue, which it joined while the backend was being asked. */
-  get #keepsAny(): boolean {
+  #keepsAny(): boolean {
     return this.#idle.some((connection) => connection.claim === null && this.#isKept(connection));
   }
 
@@ -611,7 +615,7 @@ export class Pool implements ConnectionOwner {
    * A pool at most doubles at a time. Backends that start together share the processor, so after a failover the first
    * would be ready as late as the last. On the read port, a server that hangs must not keep those to others from starting.
    */
-  get #opening_max(): number {
+  #opening_max(): number {
     return this.kind === 'primary'
       ? Math.max(AHEAD_MAX, this.#all.size - this.#opening.size)
       : Number.POSITIVE_INFINITY;
@@ -628,11 +632,11 @@ export class Pool implements ConnectionOwner {
   #growOn(node: NodeId): void {
     const { routes, room, now_ms } = this.#host;
     if (node === 0) return;
-    const { nextPrimary } = routes;
+    const nextPrimary = this.kind === 'primary' ? node : routes.nextPrimary;
     const isHeld = this.kind === 'primary' && routes.isHeld(this.kind);
     // While transactions are held, those that are there wait for the primary as their sessions do.
     const ready = isHeld ? this.#idle.length : 0;
-    const opening_max = isHeld ? AHEAD_MAX - ready : this.#opening_max;
+    const opening_max = isHeld ? AHEAD_MAX - ready : this.#opening_max();
     let wanted = -ready;
     for (const connection of this.#opening) if (connection.node === node) wanted -= 1;
     for (const waiter of this.#waiting) {

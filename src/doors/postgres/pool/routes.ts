@@ -39,12 +39,12 @@ export class Routes {
   }
 
   /** For what does not depend on the lease, which `isHeld` checks once for each transaction. */
-  get #lastView(): PostgresView {
+  #lastView(): PostgresView {
     return this.#servers.lastView ?? this.view;
   }
 
   get epoch(): number {
-    return this.#lastView.epoch;
+    return this.#lastView().epoch;
   }
 
   get primary(): NodeId {
@@ -71,7 +71,7 @@ export class Routes {
 
   /** Whether a connection may begin a new transaction. */
   isRight(kind: PoolKind, { node, epoch }: ServerConnection): boolean {
-    const view = this.#lastView;
+    const view = this.#lastView();
     if (kind === 'primary') return epoch === view.epoch && (view.primary === node || view.primary === 0);
     return this.isReadable(node);
   }
@@ -182,7 +182,7 @@ export class Routes {
   }
 
   #serverOf(node: NodeId): ServerView | undefined {
-    for (const server of this.#lastView.servers) if (server.node === node) return server;
+    for (const server of this.#lastView().servers) if (server.node === node) return server;
     return undefined;
   }
 

@@ -345,19 +345,28 @@ export class ServerConnection {
   /** `areConfirmed`: a standby has all commits that the reader's chunk reports. */
   #takeMessages(areConfirmed: boolean): void {
     const reader = this.#reader;
+    let areSafe = areConfirmed;
     while (!this.isClosed && reader.next()) {
       const session = this.#state === READY ? this.#served : null;
-      if (session === null || reader.type === Server.notification) this.#read(reader);
-      else if (!areConfirmed && this.#mayReportCommit && session.doubtsCommits(this)) {
-        this.#confirm(session);
-        return;
-      } else session.take(this, reader);
+      if (session === null || reader.type === Server.notification) {
+        this.#read(reader);
+        continue;
+      }
+      if (!areSafe && this.#mayReportCommit()) {
+        // All of the chunk had happened before it came, so one verdict holds for it.
+        areSafe = !session.doubtsCommits(this);
+        if (!areSafe) {
+          this.#confirm(session);
+          return;
+        }
+      }
+      session.take(this, reader);
     }
     this.#served?.endOfBurst();
     reader.release();
   }
 
-  get #mayReportCommit(): boolean {
+  #mayReportCommit(): boolean {
     const { pipeline } = this;
     return (this.has(Mark.readsSlot) || mayReportCommit(this.#reader, pipeline.status)) && pipeline.isBusy;
   }

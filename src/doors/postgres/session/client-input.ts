@@ -108,7 +108,7 @@ export class ClientInput {
     this.chunksArrived += 1;
     const tail = chunk.length - 5;
     this.#lastChunkTerminates = chunk[tail] === Client.terminate && chunk.readInt32BE(tail + 1) === 4;
-    if (this.#canTake && this.#pending.length === 0) {
+    if (this.#canTake() && this.#pending.length === 0) {
       this.#reader.push(chunk);
       this.resume();
       return;
@@ -126,11 +126,11 @@ export class ClientInput {
     const reader = this.#reader;
     try {
       for (;;) {
-        while (this.#isOpen && reader.next()) {
+        while (this.#isOpen() && reader.next()) {
           this.#take(reader.type, reader.chunk, reader.start, reader.end);
         }
         this.#flush();
-        if (!this.#canTake) break;
+        if (!this.#canTake()) break;
         reader.release();
         const next = this.#pending.shift();
         if (next === undefined) break;
@@ -236,13 +236,13 @@ export class ClientInput {
     this.#translator.forgetAll();
   }
 
-  get #isOpen(): boolean {
+  #isOpen(): boolean {
     if (this.#awaitsSnapshot) return false;
     return !this.#hasTerminated && this.#session.takesMessages && !this.#isServerFull && !this.#translator.isWaiting;
   }
 
-  get #canTake(): boolean {
-    return this.#isOpen && !this.#reader.hasMore;
+  #canTake(): boolean {
+    return this.#isOpen() && !this.#reader.hasMore;
   }
 
   #take(type: number, chunk: Buffer, start: number, end: number): void {

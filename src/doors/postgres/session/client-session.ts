@@ -196,7 +196,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   connectionToSend(message: FrameReader): ServerConnection | null {
     const { machine, input } = this;
-    const action = machine.message(machine.isInTransaction || this.#mayBegin);
+    const action = machine.message(machine.isInTransaction || this.#mayBegin());
     if (action === 'hold') {
       if (!this.#host.isDraining) this.#requestAt_ms ||= this.#host.clock.monotonic_ms();
       return null;
@@ -215,7 +215,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   }
 
   /** A stop could cut a new transaction off. A session without a backend waits for a primary in its pool's queue. */
-  get #mayBegin(): boolean {
+  #mayBegin(): boolean {
     if (this.#host.isDraining && this.#requestAt_ms === 0) return false;
     return !this.machine.keepsBackend || !this.#host.routes.isHeld(this.pool.kind);
   }
@@ -404,19 +404,19 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   doubtsCommits(connection: ServerConnection): boolean {
     if (this.pool.kind !== 'primary') return false;
-    if (this.#mayHaveCancelledCommit) return true;
+    if (this.#mayHaveCancelledCommit()) return true;
     const level = this.settings.get('client_min_messages');
     if (level !== undefined && hidesWarnings(level)) connection.marks |= Mark.weakCommits;
     return this.#host.commits.doubts(connection) || (this.machine.due & Due.functions) !== 0;
   }
 
-  get #mayHaveCancelledCommit(): boolean {
+  #mayHaveCancelledCommit(): boolean {
     return (this.machine.due & Due.hiddenCancel) !== 0 && this.machine.isCommitInDoubt;
   }
 
   confirmCommits(connection: ServerConnection, done: (isSafe: boolean) => void): void {
     if (this.machine.due & Due.functions) this.#host.functionsChanged(this.database);
-    if (this.#mayHaveCancelledCommit) {
+    if (this.#mayHaveCancelledCommit()) {
       this.output.drop();
       this.committedAlone();
       return;
@@ -448,7 +448,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     if (this.isClosed) return;
     if (this.#answers.hasLastWords) this.#end(null);
     else if (this.machine.backendLost()) this.settled(connection);
-    else if (this.#isOutcomeUnknown) {
+    else if (this.#isOutcomeUnknown()) {
       this.#host.statistics.unknownOutcomes += 1;
       this.fail(outcomeUnknown('The connection to the primary was lost.'));
     } else {
@@ -457,7 +457,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     }
   }
 
-  get #isOutcomeUnknown(): boolean {
+  #isOutcomeUnknown(): boolean {
     return this.pool.kind === 'primary' && this.machine.isCommitInDoubt;
   }
 
@@ -526,7 +526,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   #sweepHeld(): void {
     const { limits, now_ms, routes } = this.#host;
-    if (this.#mayBegin) {
+    if (this.#mayBegin()) {
       this.machine.waitEnded();
       this.input.resume();
     } else if (now_ms - this.input.lastActive_ms > limits.wait_ms) this.#refuse(noServer(routes.view.reason));
@@ -542,7 +542,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   /** Ends it from outside, at any moment: a statement that is running may still commit. */
   terminate(failure: Failure = shuttingDown()): void {
     if (this.#connection?.isMidMessage) this.destroy();
-    else this.fail(this.#isOutcomeUnknown ? outcomeUnknown('The session was ended by an administrator.') : failure);
+    else this.fail(this.#isOutcomeUnknown() ? outcomeUnknown('The session was ended by an administrator.') : failure);
   }
 
   evict(reason: string): void {

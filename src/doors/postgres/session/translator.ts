@@ -227,7 +227,7 @@ export class Translator {
     this.#effectsByName.clear();
   }
 
-  get #renames(): boolean {
+  #renames(): boolean {
     return this.#session.mode === 'transaction';
   }
 
@@ -404,7 +404,7 @@ export class Translator {
     if (name === '') {
       this.#unnamed = { message: chunk.subarray(start, end), isCopied: false, effects, types: null, shape: null };
       to.unnamed = this.#unnamed;
-    } else if (this.#renames) {
+    } else if (this.#renames()) {
       this.#parseNamed(to, name, this.#host.prepared.take(chunk, nameEnd + 1, end, effects));
       return;
     } else if (effects === null) this.#effectsByName.delete(name);
@@ -498,7 +498,7 @@ export class Translator {
       const taken = this.#admit(effects, to, chunk, start);
       if (taken !== null) return taken;
       if (effects !== undefined) this.#binds(effects, to, chunk, start);
-    } else if (!isCut && this.#renames) {
+    } else if (!isCut && this.#renames()) {
       const prepared = this.#prepared.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
       if (prepared !== undefined) return this.#bindNamed(to, prepared, chunk, start, portalEnd, nameEnd, end, rest);
     }
@@ -569,7 +569,7 @@ export class Translator {
         isKept ? { kind: 'description', of: unnamed, statement: null, use: 'told' } : Expect.description,
       );
     } else if (isStatement) {
-      const prepared = this.#renames ? this.#prepared.get(chunk.latin1Slice(nameStart, end - 1)) : undefined;
+      const prepared = this.#renames() ? this.#prepared.get(chunk.latin1Slice(nameStart, end - 1)) : undefined;
       const used = prepared === undefined ? null : this.#use(to, prepared);
       if (typeof used === 'number') return used;
       to.pipeline.expect(Expect.description);
