@@ -329,12 +329,13 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
       'SET SESSION CHARACTERISTICS AS TRANSACTION READ WRITE; COMMIT',
       "SET default_transaction_read_only TO 'off'; COMMIT",
       "SELECT set_config('default_transaction_read_only', 'f', false); COMMIT",
+      "SELECT set_config('default_transaction_read_only', false::text, false); COMMIT",
       'RESET ALL; COMMIT',
     ]) {
       expect(await ask(`${wish}; INSERT INTO t DEFAULT VALUES`), wish).toBe('25006');
       await ask('ROLLBACK');
     }
-    await ask("SELECT set_config('default_transaction_read_only', lower('OFF'), false)");
+    await ask("SELECT set_config(lower('default_transaction_read_only'), 'off', false)");
     expect(await ask('INSERT INTO t DEFAULT VALUES')).toBe('25006');
     expect(await ask("SELECT 'BEGIN READ WRITE' AS text")).toEqual([['SELECT', [{ text: 'BEGIN READ WRITE' }]]]);
   });

@@ -336,6 +336,32 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect([await earlier.value(TENANT), pinned()]).toEqual(['', 0]);
   });
 
+  test.each(poolSizes.slice(1))("log-ins beside a trigger do not use up a role's connection limit", async () => {
+    await begin(`CREATE ROLE few LOGIN CONNECTION LIMIT 3;
+      CREATE FUNCTION greet() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';
+      CREATE EVENT TRIGGER greet ON login EXECUTE FUNCTION greet()`);
+    for (let count = 0; count < 6; count += 1) {
+      const client = await RawClient.open(door.port, { user: 'few', database: `d${databases}` });
+      expect(await client.value('SELECT 1')).toBe('1');
+      await door.quiesce(WAIT.timeout);
+      client.close();
+      await expect.poll(() => door.clients, WAIT).toBe(2);
+    }
+  });
+
+  test('a function that can set up an origin pins only who has one', async () => {
+    const [one, other] = await begin(`${body('PERFORM pg_replication_origin_session_setup(current_database())')};
+      SELECT pg_replication_origin_create(current_database()); CREATE ROLE clara LOGIN; CREATE VIEW v AS SELECT f()::text;
+      CREATE FUNCTION g() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT 1'; END$$`);
+    await surveyed(one);
+    await (await RawClient.open(door.port, { user: 'clara', database: `d${databases}` })).ask(ask('SELECT g()'));
+    await door.quiesce(WAIT.timeout);
+    expect(pinned()).toBe(0);
+    await one.ask(ask('TABLE v'));
+    expect(await answers([one, other], 'SELECT pg_replication_origin_session_is_setup()')).toEqual(['t', 'f']);
+    expect(pinned()).toBe(1);
+  });
+
   test('functions that leave nothing keep no connection', async () => {
     const clients = await begin(`CREATE TABLE t (role text);
       ${body("UPDATE t SET role = 'x'; PERFORM set_config('app.tenant', 'b', true), pg_advisory_xact_lock(1)")}`);

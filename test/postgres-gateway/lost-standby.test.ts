@@ -41,7 +41,7 @@ test.skipIf(!hasPostgres)(`a cancelled commit on the read port counts as load no
   const [begins, ends] = [vi.spyOn(routes, 'readBegins'), vi.spyOn(routes, 'readEnds')];
   primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'lost'; SELECT pg_reload_conf()");
   await expect.poll(() => primary.sql('CHECKPOINT; SHOW synchronous_standby_names')).toBe('lost');
-  client.send(ask('BEGIN READ WRITE; CREATE TABLE t (); COMMIT'));
+  client.send(ask("SELECT pg_logical_emit_message(true, 'test', '')"));
   const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ^@ 'BEGIN READ'";
   await expect.poll(() => primary.sql(waiting)).toBe('1');
   door.cancel(client.processId, client.key);

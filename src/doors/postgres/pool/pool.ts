@@ -17,7 +17,7 @@ import { fieldOf } from '../protocol/messages.ts';
 import type { Admission } from '../session/admission.ts';
 import { readCommitted, SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
-import { createsTemporary } from '../sql/session-state.ts';
+import { createsTemporary, Leaves } from '../sql/session-state.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
 import { Mark } from './backend-marks.ts';
@@ -103,6 +103,7 @@ export class Pool implements ConnectionOwner {
   readonly atStart: SessionSettings;
   /** As the role or the database is set (`folkmoot.pool_size`); 0 for the usual. */
   #size = 0;
+  #maySeeOrigin = false;
   readonly #opening = new Set<ServerConnection>();
   #isResting = false;
   /** Since the last sweep it has found no room on a server. */
@@ -129,6 +130,11 @@ export class Pool implements ConnectionOwner {
   /** Nobody would miss it. */
   get isUnused(): boolean {
     return this.sessions === 0 && this.#all.size === 0 && this.#waiting.length === 0;
+  }
+
+  /** Some function sets up a replication origin, and the role has the right to ask whether a backend has one. */
+  get mayHaveOrigins(): boolean {
+    return this.#maySeeOrigin && (this.functions.calls.byAnyFunction & Leaves.origin) !== 0;
   }
 
   get hasLoginTrigger(): boolean {
@@ -239,7 +245,8 @@ export class Pool implements ConnectionOwner {
 
   /** The client that had it has gone, between two transactions. One that kept it may have prepared statements by any name. */
   release(connection: ServerConnection, wasKept: boolean): void {
-    if (this.functions.mayHaveLinks || connection.has(Mark.origin | Mark.spoiled)) connection.close();
+    if (this.functions.mayHaveLinks || this.mayHaveOrigins || connection.has(Mark.origin | Mark.spoiled))
+      connection.close();
     else if (!wasKept) this.makeClean(connection);
     else {
       connection.work('DISCARD ALL', (error) => {
@@ -271,8 +278,8 @@ export class Pool implements ConnectionOwner {
         waiter.given(connection);
         // Whoever was given one may have given it back already, and others have been served with it.
         i = 0;
-      } else if (waiter.needsNew && this.#closeForNew(waiter.node || routes.primary)) return;
-      else if (waiter.node === 0 && !waiter.claimed && !this.#keepsAny()) break;
+      } else if (waiter.needsNew && this.#replaceIdle(waiter.node || routes.primary)) return;
+      else if (waiter.node === 0 && !waiter.claimed && !waiter.needsNew && !this.#keepsAny()) break;
       else i += 1;
     }
     this.#grow();
@@ -399,7 +406,7 @@ export class Pool implements ConnectionOwner {
       }
       const [mode, causal, size, serverSize, idleTimeout, isStandby, oid, roleOid, isSuperuser, ...settings] =
         rows[0] ?? [];
-      const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath] = settings;
+      const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath, maySeeOrigin] = settings;
       this.#host.room.noteUse(connection.node, countOf(serverLimit), countOf(serverUse));
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
@@ -422,6 +429,7 @@ export class Pool implements ConnectionOwner {
       this.serverConnections_max = countOf(serverSize);
       this.idleTimeout = idleTimeout ?? '0';
       connection.roleOid = roleOid ?? '0';
+      this.#maySeeOrigin = maySeeOrigin === 't' && this.kind === 'primary';
       this.createsTemporary = createsTemporary(searchPath ?? '');
       if (!keepsCommitsSafe(commits ?? '') || hidesWarnings(level ?? '')) connection.marks |= Mark.weakDefaults;
       if (this.hasLoginTrigger) connection.usedBy = LOGIN_TRIGGER;
@@ -494,11 +502,14 @@ export class Pool implements ConnectionOwner {
     return this.#idle.findIndex((connection) => connection.node === node && connection.claim === null);
   }
 
-  /** In a full pool an idle backend makes room for a new one. True when one was closed, which has served the queue again. */
-  #closeForNew(node: NodeId): boolean {
-    if (this.isOpeningOn(node) || (this.#hasRoom(node) && !this.#isCramped) || this.#oldestIdle(node) < 0) return false;
-    this.#isCramped = false;
-    return this.closeOneIdle(node);
+  /** A new backend takes the place of an idle one, so that log-ins do not fill the pool. True when that has served the queue again. */
+  #replaceIdle(node: NodeId): boolean {
+    const old = this.#idle[this.#oldestIdle(node)];
+    if (old === undefined || this.#isResting || this.isOpeningOn(node)) return false;
+    this.#all.delete(old);
+    this.#open(node);
+    old.close();
+    return true;
   }
 
   /** Closes an idle one, which is asked first if it is claimed. */

@@ -165,7 +165,7 @@ export class Settling {
     const { machine, pool } = this.#session;
     const withSettings = (machine.due & Leaves.listedSettings) !== 0;
     const sql = restQuery(connection.user, connection.roleOid, withSettings, pool.functions.dblinkSchema);
-    return readCommitted(connection.has(Mark.origin) ? `${sql}; ${HAS_ORIGIN}` : sql);
+    return readCommitted(connection.has(Mark.origin) || pool.mayHaveOrigins ? `${sql}; ${HAS_ORIGIN}` : sql);
   }
 
   #checked(connection: ServerConnection, hasState: boolean): void {
@@ -183,7 +183,7 @@ export class Settling {
     const { machine, reader, listening, input, pool } = this.#session;
     connection.discarded();
     if (pool.functions.mayHaveLinks) connection.marks |= Mark.spoiled;
-    if (connection.has(Mark.origin)) machine.owe(Leaves.unmovable);
+    if (connection.has(Mark.origin) || pool.mayHaveOrigins) machine.owe(Leaves.unmovable);
     reader.discard();
     listening.unlistenAll();
     input.forgetAll();

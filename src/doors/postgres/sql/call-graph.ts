@@ -4,6 +4,7 @@
  * the hash of their first word, wherever that stands, so mistakes are towards yes.
  */
 import { hashStep } from './keywords.ts';
+import { Leaves } from './session-state.ts';
 import { QUERY_RUNNERS } from './weak-commits.ts';
 
 /** PostgreSQL cuts longer names. */
@@ -44,7 +45,8 @@ export class CallGraph {
         if (leaves === 0) continue;
         this.byAnyFunction |= leaves;
         if (isAttached || !/\w/.test(name)) this.byAttached |= leaves;
-        if (!isOfExtension || isFired) byDynamic |= leaves;
+        // Few roles may ask whether they have an origin, and the others would stay pinned on a mere suspicion.
+        if (!isOfExtension || isFired) byDynamic |= leaves & ~Leaves.origin;
         for (const word of isFired ? FIRING_WORDS : [name]) if (this.#add(word, leaves)) hasGrown = true;
       }
     }

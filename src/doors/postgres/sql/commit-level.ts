@@ -34,7 +34,7 @@ export const isLowerLevel = (value: string): boolean => LOWER_VALUE.test(value);
  * Overwrites the lower values in a text, and says whether there were any. All else stays in its place, so the message keeps its
  * length and PostgreSQL's errors point to the right character.
  */
-export function raiseCommitLevel(bytes: Buffer, start: number, end: number): boolean {
+export function raiseCommitLevel(bytes: Buffer, start: number, end: number, isInBlock = false): boolean {
   // A character for each byte, whatever the client's encoding is.
   const sql = bytes.latin1Slice(start, end);
   if (!NAMES_IT.test(sql) || UNCERTAIN.test(sql)) return false;
@@ -42,9 +42,9 @@ export function raiseCommitLevel(bytes: Buffer, start: number, end: number): boo
   for (const tokens of statementsOf(sql)) {
     for (const [index, token] of tokens.entries()) {
       const isBlock = wordAt(tokens, 0) === 'do' && token.kind === 'text' && sql[token.start] === '$';
-      if (isBlock) {
+      if (isBlock && !isInBlock) {
         const body = start + sql.indexOf('$', token.start + 1) + 1;
-        if (raiseCommitLevel(bytes, body, body + token.value.length)) isRaised = true;
+        if (raiseCommitLevel(bytes, body, body + token.value.length, true)) isRaised = true;
       }
       const value = levelSetAt(tokens, index);
       const lower = value && LOWER_TOKEN.exec(sql.slice(value.start, value.end));
