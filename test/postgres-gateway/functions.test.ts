@@ -308,6 +308,7 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
   ])('a backend with %s serves no other client', async (_what, sql) => {
     const setUp = body('PERFORM pg_replication_origin_session_setup(current_database())');
     const [one, other] = await begin(`${setUp}; SELECT pg_replication_origin_create(current_database())`, 1);
+    await surveyed(one);
     await one.ask(ask(sql));
     const backend = await one.value('SELECT pg_backend_pid()');
     await one.ask(ask('DISCARD ALL'));

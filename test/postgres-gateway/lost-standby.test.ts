@@ -42,7 +42,7 @@ test.skipIf(!hasPostgres)(`a cancelled commit on the read port counts as load no
   primary.sql("ALTER SYSTEM SET synchronous_standby_names = 'lost'; SELECT pg_reload_conf()");
   await expect.poll(() => primary.sql('CHECKPOINT; SHOW synchronous_standby_names')).toBe('lost');
   client.send(ask("SELECT pg_logical_emit_message(true, 'test', '')"));
-  const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ^@ 'BEGIN READ'";
+  const waiting = "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep' AND query ~ '''test'''";
   await expect.poll(() => primary.sql(waiting)).toBe('1');
   door.cancel(client.processId, client.key);
   expect((await client.ended()).map(describe)).toContain('E08007 ');

@@ -79,6 +79,13 @@ describe.skipIf(binaries === null)(`a real PostgreSQL server${needsPostgres}`, P
     );
   });
 
+  test("an idle transaction ends after five minutes, unless it is the node's own", async () => {
+    const server = await rig.primary('a');
+    const name = 'idle_in_transaction_session_timeout';
+    expect(await oneValue(server, `SELECT setting FROM pg_file_settings WHERE name = '${name}'`)).toBe('5min');
+    expect(await oneValue(server, `SHOW ${name}`)).toBe('0');
+  });
+
   test('an error of a statement is told with its SQLSTATE, and the next statement works', async () => {
     const server = await rig.primary('a');
     await expect(server.query('SELECT * FROM nothing')).rejects.toMatchObject({ sqlstate: '42P01' });
