@@ -146,10 +146,15 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect(await active).toBe(0);
   });
 
-  test('a role that may not read the catalog of functions still shares connections', async () => {
+  test('a role that may not read the catalog of functions shares connections, and keeps what they set', async () => {
     await begin('CREATE ROLE berta LOGIN; REVOKE SELECT ON pg_proc FROM PUBLIC');
+    primary.sql(body("SET app.tenant = 'b'"), `d${databases}`);
+    door.functionsChanged(`d${databases}`);
     const client = await RawClient.open(door.port, { user: 'berta', database: `d${databases}` });
-    for (let turn = 0; turn < 2; turn++) expect(await client.value('SELECT 1')).toBe('1');
+    await client.ask(ask('SELECT f()'));
+    await door.quiesce(WAIT.timeout);
+    failOver();
+    expect(await client.value(TENANT)).toBe('b');
     expect(pinned()).toBe(0);
   });
 
@@ -186,6 +191,31 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     failOver();
     await expect(one.value('SELECT 1')).rejects.toThrow('57P01');
     expect(await other.value('SELECT 1')).toBe('1');
+  });
+
+  test("a role's own operators hide no function from the survey that all roles share", async () => {
+    await begin(`CREATE FUNCTION never(oid, int) RETURNS bool RETURN false;
+      CREATE OPERATOR >= (FUNCTION = never, LEFTARG = oid, RIGHTARG = int);
+      CREATE ROLE carla LOGIN; ALTER ROLE carla SET search_path = public, pg_catalog`);
+    const database = `d${databases}`;
+    primary.sql(body("SET app.tenant = 'b'"), database);
+    door.functionsChanged(database);
+    await (await RawClient.open(door.port, { user: 'carla', database })).value('SELECT 1');
+    const knows = [...door.first.pools.values()].map(({ functions }) =>
+      functions.customSettings.includes('app.tenant'),
+    );
+    expect(knows).toEqual([true, true]);
+  });
+
+  test('the function of a log-in trigger is attached to no statement, but its settings are known', async () => {
+    // PostgreSQL has the event from 17 on, and earlier ones ignore this row.
+    const [one] =
+      await begin(`CREATE FUNCTION g() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN SET app.tenant = b; END';
+      CREATE EVENT TRIGGER g ON sql_drop EXECUTE FUNCTION g(); UPDATE pg_event_trigger SET evtevent = 'login' WHERE evtname = 'g'`);
+    await surveyed(one);
+    const [pool] = door.first.pools.values();
+    expect(pool?.functions.customSettings).toContain('app.tenant');
+    expect(pool?.functions.calls.byAttached).toBe(0);
   });
 
   const LEAVES = 'SET search_path = b; CREATE TEMP TABLE mine ()';

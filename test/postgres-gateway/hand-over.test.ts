@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test,
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import { Pool } from '../../src/doors/postgres/pool/pool.ts';
-import { Probe } from '../../src/doors/postgres/pool/probe.ts';
+import { Line } from '../../src/doors/postgres/pool/questions.ts';
 import { ask, RawClient } from '../../src/doors/postgres/raw-client.test-support.ts';
 import {
   hasPostgres,
@@ -73,8 +73,8 @@ describe.skipIf(!hasPostgres)(`claimed backends${needsPostgres}`, () => {
     await begin('SELECT');
     for (let count = 0; count < 3; count++) await served('postgres');
     await expect.poll(() => door.poolRows()[0]?.clientsActive, WAIT).toBe(0);
-    const asked = vi.spyOn(Probe.prototype, 'ask');
+    const asked = vi.spyOn(Line.prototype, 'ask');
     await door.quiesce(WAIT.timeout);
-    expect(asked.mock.calls.filter(([sql]) => sql.includes('EXECUTE question'))).toHaveLength(1);
+    expect(asked.mock.calls.filter(([, sql]) => sql.includes('EXECUTE question'))).toHaveLength(1);
   });
 });

@@ -4,10 +4,13 @@ import { join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { newRole } from '../../src/cluster/access/role.ts';
+import { ManualClock } from '../../src/cluster/transport/world.test-support.ts';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway, TestNodes } from '../../src/doors/postgres/gateway.test-support.ts';
+import { FunctionSurvey } from '../../src/doors/postgres/pool/function-survey.ts';
+import type { PoolKind } from '../../src/doors/postgres/pool/kinds.ts';
 import { Pool } from '../../src/doors/postgres/pool/pool.ts';
-import { Probe } from '../../src/doors/postgres/pool/probe.ts';
+import { Line } from '../../src/doors/postgres/pool/questions.ts';
 import type { ServerConnection } from '../../src/doors/postgres/pool/server-connection.ts';
 import {
   hasPostgres,
@@ -16,7 +19,8 @@ import {
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { SessionSettings } from '../../src/doors/postgres/session/settings.ts';
-import { FIND_LOWERING, mayLowerCommits } from '../../src/doors/postgres/sql/weak-commits.ts';
+import { NEUTRAL_SETTINGS } from '../../src/doors/postgres/sql/routines.ts';
+import { mayLowerCommits } from '../../src/doors/postgres/sql/weak-commits.ts';
 
 const WAIT = { timeout: 60_000, interval: 20 };
 let primary: RealServer;
@@ -61,6 +65,8 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
   const HIDE_BY_VARIABLE = `DO $$DECLARE notice text = 'error';
     BEGIN PERFORM set_config('client_min_messages', notice, true); END$$`;
   const SESSION = '-c folkmoot.pool_mode=session';
+
+  const isDoubted = (database: string) => door.first.commits.doubts({ node: 1, database } as ServerConnection);
 
   /** Commits wait from now on. */
   async function stopReceiver(): Promise<number> {
@@ -120,8 +126,7 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     await client.query('SELECT');
     for (const statement of statements.slice(0, -1)) await client.query(statement);
     // After a definition all commits wait, until the functions have been read again.
-    const isDoubted = () => door.first.commits.doubts({ node: 1, database } as ServerConnection);
-    if (name === 'a dropped function') await expect.poll(isDoubted, WAIT).toBe(false);
+    if (name === 'a dropped function') await expect.poll(() => isDoubted(database), WAIT).toBe(false);
     const receiver = await stopReceiver();
     let isTold = false;
     const told = client.query(statements.at(-1) as string).then(() => (isTold = true));
@@ -191,10 +196,11 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     await written;
   });
 
-  test('an extension that puts an UPDATE together, as PostGIS does, costs no wait', () => {
+  test('an extension that puts an UPDATE together, as PostGIS does, costs no wait', async () => {
     const update = define("EXECUTE 'UPDATE ' || sql ||\n ' SET ' || sql");
-    const count = `SELECT count(*) FROM (${FIND_LOWERING}) found`;
-    expect(primary.sql(`BEGIN; ${update}; ALTER EXTENSION plpgsql ADD FUNCTION f; ${count}; ROLLBACK`)).toBe('0');
+    primary.sql('CREATE DATABASE updating');
+    primary.sql(`${update}; ALTER EXTENSION plpgsql ADD FUNCTION f`, 'updating');
+    await expect.poll(() => isDoubted('updating'), WAIT).toBe(false);
   });
 
   test('such a commit goes on waiting when the backend that waits for it is ended', async () => {
@@ -266,6 +272,33 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     await told;
   });
 
+  test('a standby is surveyed under SERIALIZABLE, and one that lags takes no function from the survey', async () => {
+    primary.sql('CREATE DATABASE surveyed');
+    primary.sql(define('SET app.old = 1'), 'surveyed');
+    const end = primary.sql('SELECT pg_current_wal_flush_lsn()');
+    await expect.poll(() => standby.sql(`SELECT pg_last_wal_replay_lsn() >= '${end}'`), WAIT).toBe('t');
+    standby.sql('SELECT pg_wal_replay_pause()');
+    onTestFinished(() => void standby.sql('SELECT pg_wal_replay_resume()'));
+    await expect.poll(() => standby.sql('SELECT pg_get_wal_replay_pause_state()'), WAIT).toBe('paused');
+    primary.sql(`DROP FUNCTION f; ${define('SET app.new = 1')}`, 'surveyed');
+    const clock = new ManualClock();
+    const survey = new FunctionSurvey({ clock, now_ms: 0 });
+    const options = '-c default_transaction_isolation=serializable';
+    const read = async (kind: PoolKind, server: RealServer) => {
+      const client = await open({ host: server.folder, database: 'surveyed', options }, 5432);
+      const ask = async (sql: string) =>
+        [await client.query({ text: `${NEUTRAL_SETTINGS}; ${sql}`, rowMode: 'array' })].flat().at(-1)?.rows ?? null;
+      clock.advance(900);
+      await new Promise((done, fail) => survey.read(kind, (sql, answered) => void ask(sql).then(answered, fail), done));
+      return survey.findingsFor(kind).customSettings;
+    };
+    expect(await read('primary', primary)).toEqual(['app.new']);
+    expect(await read('read', standby)).toEqual(['app.new', 'app.old']);
+    expect(await read('primary', primary)).toEqual(['app.new', 'app.old']);
+    clock.advance(1_000);
+    expect(await read('primary', primary)).toEqual(['app.new']);
+  });
+
   test('the read pool grows on one standby while another is full', async () => {
     const pool = new Pool(door.first, 'read', 'postgres', 'postgres', SessionSettings.none);
     onTestFinished(() => pool.end());
@@ -311,9 +344,9 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     const waits = () => primary.sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'");
     await expect.poll(waits, WAIT).toBe('1');
     // The gateway cannot find out that the commit waits, and so passes the cancel on.
-    const { ask } = Probe.prototype;
-    const broken = vi.spyOn(Probe.prototype, 'ask').mockImplementation(function (this: Probe, sql, done) {
-      ask.call(this, sql.includes('SyncRep') ? 'SELECT 1 / 0' : sql, done);
+    const { ask } = Line.prototype;
+    const broken = vi.spyOn(Line.prototype, 'ask').mockImplementation(function (this: Line, node, sql, done) {
+      ask.call(this, node, sql.includes('SyncRep') ? 'SELECT 1 / 0' : sql, done);
     });
     onTestFinished(() => broken.mockRestore());
     door.signal((client as unknown as { processID: number }).processID, 'cancel', 'postgres');
@@ -369,13 +402,13 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     await admin.query('DROP TABLE wages; DROP ROLE anna, staff');
   });
 
-  test('functions that quote what they execute, and settings of other names, cost no wait', () => {
+  test('functions that quote what they execute, and settings of other names, cost no wait', async () => {
     primary.sql('CREATE DATABASE harmless');
     const body = `EXECUTE format('TABLE %I', lower(sql)); EXECUTE 'TABLE ' || quote_ident(sql);
       EXECUTE 'SELECT ''a'', $1' INTO sql USING sql; EXECUTE $q$SELECT $1$q$ USING sql;
       SET client_min_messages TO warning; PERFORM set_config('client_min_messages', 'notice', true)`;
     primary.sql(`${define(body)}; CREATE VIEW v AS SELECT set_config('app.user', 'a', true)`, 'harmless');
-    expect(primary.sql(`SELECT count(*) FROM (${FIND_LOWERING}) found`, 'harmless')).toBe('0');
+    await expect.poll(() => isDoubted('harmless'), WAIT).toBe(false);
     expect(mayLowerCommits(body)).toBe(false);
   });
 

@@ -3,7 +3,7 @@ import { chmodSync } from 'node:fs';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres, RealServer } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { FIND_LOWERING } from '../../src/doors/postgres/sql/weak-commits.ts';
+import { LIST_VERSIONS } from '../../src/doors/postgres/sql/routines.ts';
 import { connectTo } from '../support/postgres-groups.ts';
 import { connectPostgres, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
@@ -87,7 +87,7 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
 
   test('the guard has no rights of its own, slows no commit, and stays out of syntax errors', async () => {
     expect(await runSql(primary, 'SELECT proname FROM pg_proc WHERE prosecdef')).toEqual([]);
-    expect(await runSql(primary, FIND_LOWERING)).toEqual([]);
+    expect(await runSql(primary, LIST_VERSIONS)).toEqual([]);
     await expect(runSql(primary, "CREATE SUBSCRIPTION half CONNECTION '';")).rejects.toThrow('at or near ";"');
   });
 

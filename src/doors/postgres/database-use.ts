@@ -6,7 +6,6 @@
  */
 import type { Pool } from './pool/pool.ts';
 import type { PoolContext } from './pool/pool-context.ts';
-import { confirmRunning } from './pool/probe.ts';
 import { ServerConnection } from './pool/server-connection.ts';
 import type { ClientSession } from './session/client-session.ts';
 
@@ -95,7 +94,7 @@ export class DatabaseUse {
       const closed = ({ wasTerminated }: ServerConnection): void => {
         if (!wasTerminated) return;
         const clients = this.#sessionsIn(database).filter(({ pool }) => pool.user === user);
-        confirmRunning(this.#host, node, () => {
+        this.#host.questions.confirmRunning(node, () => {
           for (const session of clients) session.terminate();
         });
       };

@@ -284,7 +284,10 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
       );
     // Transactions, and the questions that follow them: a session is lost with either.
     const countRunning = (): number =>
-      concerned().filter(({ connection, claimed }) => connection?.isQuiet === false || claimed !== null).length;
+      concerned().filter(
+        ({ connection, claimed, pool }) =>
+          connection?.isQuiet === false || claimed !== null || pool.functions.waiting.has(connection),
+      ).length;
     await new Promise<void>((resolve) => {
       const done = (): void => {
         patience.cancel();
@@ -405,7 +408,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
 
   async #reveal(id: GroupId, database: string, asker: number): Promise<void> {
     const group = this.#groups.groups.get(id);
-    group?.commits.changed(database);
+    group?.surveys.of(database).changed();
     await group?.databaseUse.reveal(database, asker);
   }
 
@@ -480,8 +483,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   #functionsChangedHere(database: string): void {
-    for (const { commits } of this.#all) commits.changed(database);
-    for (const pool of this.#groups.pools) if (pool.database === database) pool.functions.changed();
+    for (const { surveys } of this.#all) surveys.of(database).changed();
   }
 
   // --- inside

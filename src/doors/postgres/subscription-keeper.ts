@@ -11,7 +11,7 @@ import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { Router } from '../../cluster/view.ts';
 import { SUBSCRIPTION_GUARD as GUARD } from '../../postgres-rules/names.ts';
 import type { PoolContext } from './pool/pool-context.ts';
-import { Probe } from './pool/probe.ts';
+import type { Line } from './pool/questions.ts';
 
 /** A disabled subscription confirms nothing, and stays as it was told. */
 const IS_WEAK = "subenabled AND subsynccommit NOT IN ('on', 'remote_apply')";
@@ -66,15 +66,9 @@ export const LACKS_TRIGGER = `pg_catalog.to_regprocedure('${FUNCTION}') IS NULL 
 /** Gives up where the catalogs stay locked. */
 export async function ensureTrigger(host: PoolContext, database: string): Promise<void> {
   const install = (): Promise<boolean> =>
-    new Promise((resolve) => {
-      const probe = new Probe(host, host.routes.primary, database);
-      const timeout = host.clock.after(INSTALL_MS, () => probe.end());
-      probe.ask(INSTALL, (rows) => {
-        timeout.cancel();
-        probe.end();
-        resolve(rows !== null);
-      });
-    });
+    new Promise((resolve) =>
+      host.questions.ask(host.routes.primary, database, INSTALL, INSTALL_MS, (rows) => resolve(rows !== null)),
+    );
   // The keeper may be at it, too.
   for (let tries = 0; tries < INSTALL_TRIES && host.routes.primary !== 0; tries += 1) if (await install()) return;
 }
@@ -82,34 +76,32 @@ export async function ensureTrigger(host: PoolContext, database: string): Promis
 export class SubscriptionKeeper {
   readonly #host: PoolContext;
   readonly #router: Router;
-  #probe: Probe | null = null;
-  #installing: Probe | null = null;
+  readonly #line: Line;
+  #installing: Line | null = null;
   /** When the trigger is to be installed, by the database's oid; never, where it is known to be. */
   #installAt_ms = new Map<string, number>();
   #dropsObsolete = false;
-  #isAsking = false;
+  #epoch = 0;
   #due_ms = 0;
 
   constructor(host: PoolContext, router: Router) {
     this.#host = host;
     this.#router = router;
+    this.#line = host.questions.line();
   }
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
     const { routes, now_ms } = this.#host;
     const isHere = !routes.isHeld('primary') && routes.primary === this.#router.view().self;
-    if (!isHere || this.#probe?.epoch !== routes.epoch) this.end();
-    if (!isHere || this.#isAsking || now_ms < this.#due_ms) return;
+    if (!isHere || this.#epoch !== routes.epoch) this.#reset();
+    if (!isHere || this.#line.isAsking || now_ms < this.#due_ms) return;
     if (!this.#dropsObsolete && hasVersion(this.#router.view(), ClusterVersion.v0_4)) {
       this.#dropsObsolete = true;
-      this.end();
+      this.#reset();
     }
-    if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, routes.primary);
-    this.#isAsking = true;
     this.#due_ms = now_ms + EVERY_MS;
-    this.#probe.ask(LOOK, (rows) => {
-      this.#isAsking = false;
+    this.#line.ask(routes.primary, LOOK, (rows) => {
       if (rows === null) return;
       const databases = rows.map(([oid, name]) => ({ oid: oid ?? '', name: name ?? '' }));
       this.#installAt_ms = new Map(databases.map(({ oid }) => [oid, this.#installAt_ms.get(oid) ?? 0]));
@@ -117,11 +109,11 @@ export class SubscriptionKeeper {
     });
   }
 
-  end(): void {
+  #reset(): void {
     this.#installAt_ms.clear();
-    this.#installing?.end();
-    this.#probe?.end();
-    this.#probe = null;
+    this.#installing?.close();
+    this.#line.close();
+    this.#epoch = this.#host.routes.epoch;
     this.#due_ms = 0;
   }
 
@@ -129,12 +121,12 @@ export class SubscriptionKeeper {
     const { now_ms } = this.#host;
     const due = databases.find(({ oid }) => (this.#installAt_ms.get(oid) ?? Number.POSITIVE_INFINITY) <= now_ms);
     if (due === undefined || this.#installing !== null) return;
-    const probe = new Probe(this.#host, this.#router.view().self, due.name);
-    this.#installing = probe;
-    probe.ask(this.#dropsObsolete ? `${INSTALL}; ${DROP_OBSOLETE}` : INSTALL, (rows) => {
-      probe.end();
+    const line = this.#host.questions.line({ database: due.name });
+    this.#installing = line;
+    line.ask(this.#router.view().self, this.#dropsObsolete ? `${INSTALL}; ${DROP_OBSOLETE}` : INSTALL, (rows) => {
+      line.close();
       this.#installing = null;
-      if (!this.#installAt_ms.has(due.oid)) return;
+      if (!this.#installAt_ms.has(due.oid) || this.#epoch !== this.#host.routes.epoch) return;
       this.#installAt_ms.set(due.oid, rows === null ? this.#host.now_ms + RETRY_MS : Number.POSITIVE_INFINITY);
       this.#installNext(databases);
     });

@@ -4,7 +4,7 @@ import { hasDebianExtensions } from '../../../../test/support/probes.ts';
 import { newRole, type Role } from '../../../cluster/access/role.ts';
 import { Service } from '../../../cluster/view.ts';
 import { PASSWORD, startGateway, TestNodes } from '../gateway.test-support.ts';
-import { Probe } from '../pool/probe.ts';
+import { Line } from '../pool/questions.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { hasPostgres, needsPostgres, RealServer, TestServers } from '../real-servers.test-support.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
@@ -71,10 +71,10 @@ describe.skipIf(!hasPostgres)(`a database that moves${needsPostgres}`, { timeout
     const { client, arrive } = await beginMove();
     await arrive();
     await client.query('SELECT');
-    const asked = vi.spyOn(Probe.prototype, 'ask');
+    const asked = vi.spyOn(Line.prototype, 'ask');
     onTestFinished(() => asked.mockRestore());
     for (let count = 0; count < 20; count++) await client.query('SELECT ST_Point(1, 2)');
-    expect(asked.mock.calls.filter(([sql]) => /EXECUTE question|emit_message/.test(sql)).length).toBe(0);
+    expect(asked.mock.calls.filter(([, sql]) => /EXECUTE question|emit_message/.test(sql)).length).toBe(0);
   });
 
   test('its clients wait until the new group has opened it', async () => {

@@ -7,15 +7,16 @@ import type { CausalReads } from '../pool/causal-reads.ts';
 import type { CommitGuard } from '../pool/commit-guard.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import { Pool } from '../pool/pool.ts';
+import type { Questions } from '../pool/questions.ts';
 import { HeldRoutes, type Routes } from '../pool/routes.ts';
 import type { ServerRoom } from '../pool/server-room.ts';
 import type { SharedQuestion } from '../pool/shared-question.ts';
+import type { Surveys } from '../pool/surveys.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import type { GroupId, PostgresServers } from '../servers.ts';
 import type { ClientSession } from '../session/client-session.ts';
 import type { Listeners } from '../session/listeners.ts';
 import type { SessionSettings } from '../session/settings.ts';
-import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { GatewayContext, type SharedGateway } from './gateway-context.ts';
 import type { GroupGateway } from './group-gateway.ts';
 
@@ -24,7 +25,6 @@ export class DatabaseGateway extends GatewayContext {
   readonly pools = new Map<string, Pool>();
   group: GroupGateway;
   routes: Routes;
-  #isLeaving = false;
   /** The end of the move that has brought it to its group. */
   #arrivedAt_ms = Number.NEGATIVE_INFINITY;
 
@@ -45,6 +45,14 @@ export class DatabaseGateway extends GatewayContext {
 
   get room(): ServerRoom {
     return this.group.room;
+  }
+
+  get questions(): Questions {
+    return this.group.questions;
+  }
+
+  get surveys(): Surveys {
+    return this.group.surveys;
   }
 
   get lockHolders(): SharedQuestion {
@@ -106,9 +114,6 @@ export class DatabaseGateway extends GatewayContext {
 
   /** After `follow`. `to`: the new group of its move; null when it does not move. */
   noteMove(to: GroupId | null): void {
-    const isLeaving = to !== null && to !== this.groupId;
-    if (isLeaving !== this.#isLeaving) this.commits.expectMove(this.database, isLeaving ? FIND_ROLE_CHANGERS : null);
-    this.#isLeaving = isLeaving;
     this.#arrivedAt_ms = to === this.groupId ? Number.POSITIVE_INFINITY : Math.min(this.#arrivedAt_ms, this.now_ms);
   }
 
@@ -137,7 +142,7 @@ export class DatabaseGateway extends GatewayContext {
       group.sessions.set(session.processId, session);
     }
     group.revocations.adopt(this.revocations);
-    group.commits.adopt(this.database, this.commits);
+    if (this.pools.size > 0) group.surveys.adopt(this.database, this.surveys);
     this.group = group;
   }
 }

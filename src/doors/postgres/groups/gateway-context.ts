@@ -7,11 +7,12 @@ import type { GatewayLimits } from '../limits.ts';
 import { cancelOn } from '../pool/cancel-request.ts';
 import type { CausalReads } from '../pool/causal-reads.ts';
 import type { CommitGuard } from '../pool/commit-guard.ts';
-import { confirmRunning } from '../pool/probe.ts';
+import type { Questions } from '../pool/questions.ts';
 import type { Routes } from '../pool/routes.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { ServerRoom } from '../pool/server-room.ts';
 import type { SharedQuestion } from '../pool/shared-question.ts';
+import type { Surveys } from '../pool/surveys.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import { RoleSync } from '../roles/role-keeper.ts';
 import { superusersOf } from '../roles/role-state.ts';
@@ -60,6 +61,8 @@ export abstract class GatewayContext implements SessionContext {
   abstract readonly servers: PostgresServers;
   abstract readonly routes: Routes;
   abstract readonly room: ServerRoom;
+  abstract readonly questions: Questions;
+  abstract readonly surveys: Surveys;
   abstract readonly lockHolders: SharedQuestion;
   abstract readonly causalReads: CausalReads;
   abstract readonly commits: CommitGuard;
@@ -130,7 +133,7 @@ export abstract class GatewayContext implements SessionContext {
         session.pool === pool && !session.isActive && (pool.size === 0 || session.lastConnection === connection),
     );
     if (clients.length === 0) return;
-    confirmRunning(this, connection.node, () => {
+    this.questions.confirmRunning(connection.node, () => {
       for (const session of clients) session.terminate();
     });
   }

@@ -4,9 +4,11 @@ import { DatabaseUse } from '../database-use.ts';
 import { CausalReads } from '../pool/causal-reads.ts';
 import { CommitGuard } from '../pool/commit-guard.ts';
 import type { Pool } from '../pool/pool.ts';
+import { Questions } from '../pool/questions.ts';
 import { Routes } from '../pool/routes.ts';
 import { ServerRoom } from '../pool/server-room.ts';
 import { SharedQuestion } from '../pool/shared-question.ts';
+import { Surveys } from '../pool/surveys.ts';
 import { Consumers } from '../replication/consumers.ts';
 import { CarryWait } from '../roles/carry-wait.ts';
 import { Revocations } from '../roles/revocations.ts';
@@ -28,6 +30,8 @@ export class GroupGateway extends GatewayContext {
   readonly servers: PostgresServers;
   readonly routes: Routes;
   readonly room: ServerRoom;
+  readonly questions: Questions = new Questions(this);
+  readonly surveys: Surveys = new Surveys(this);
   readonly lockHolders: SharedQuestion = new SharedQuestion(this, LOCK_HOLDERS);
   readonly causalReads: CausalReads;
   readonly commits: CommitGuard;
@@ -88,16 +92,12 @@ export class GroupGateway extends GatewayContext {
   end(): void {
     this.#unwatch();
     this.causalReads.end();
-    this.commits.end();
     this.consumers.end();
     this.listeners.end();
     this.roles.end();
-    this.revocations.end();
-    this.admissions.end();
     this.databaseUse.end();
-    this.#subscriptions.end();
     for (const pool of this.pools.values()) pool.end();
-    this.lockHolders.end();
+    this.questions.end();
   }
 
   /** Ten times a second while the door is in use, after its pools. */
@@ -116,8 +116,8 @@ export class GroupGateway extends GatewayContext {
   #sweepParts(): void {
     for (const session of [...this.sessions.values()]) session.sweep();
     this.causalReads.sweep();
-    this.commits.sweep();
-    this.lockHolders.sweep();
+    this.questions.sweep();
+    this.surveys.sweep();
     this.consumers.sweep();
     this.listeners.sweep();
     const mayLook = this.#mayLookAround();

@@ -1,6 +1,6 @@
 /** Asks PostgreSQL to cancel what runs on a connection: see `SessionContext.cancelOn`. */
 import type { PoolContext } from './pool-context.ts';
-import { Probe } from './probe.ts';
+import { OWN_DATABASE } from './questions.ts';
 import type { ServerConnection } from './server-connection.ts';
 
 const CANCEL_MS = 3_000;
@@ -12,14 +12,10 @@ export function cancelOn(host: PoolContext, connection: ServerConnection, done: 
     return;
   }
   // A cancel would end the wait for everybody: others would read what may be lost with the primary.
-  const probe = new Probe(host, node);
-  const patience = host.clock.after(CANCEL_MS, () => probe.end());
   const sql = `SELECT FROM pg_catalog.pg_stat_activity WHERE pid = ${processId} AND wait_event = 'SyncRep'`;
-  probe.ask(sql, (rows) => {
-    patience.cancel();
+  host.questions.ask(node, OWN_DATABASE, sql, CANCEL_MS, (rows) => {
     if (rows?.length === 1) done(true);
     else sendCancel(host, connection, done);
-    probe.end();
   });
 }
 

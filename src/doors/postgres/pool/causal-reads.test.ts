@@ -1,30 +1,22 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import type { Clock } from '../../../base/clock.ts';
 import { CausalReads } from './causal-reads.ts';
 import type { PoolContext } from './pool-context.ts';
 import { routesTo } from './routes.test-support.ts';
 import type { Rows } from './server-connection.ts';
 
-const questions = vi.hoisted(() => new Map<number, (rows: Rows) => void>());
+const questions = new Map<number, (rows: Rows) => void>();
 
-vi.mock('./probe.ts', () => ({
-  Probe: class {
-    readonly epoch = 1;
-    readonly node: number;
-
-    constructor(_: PoolContext, node: number) {
-      this.node = node;
-    }
-
-    ask(_: string, done: (rows: Rows) => void): void {
-      questions.set(this.node, done);
-    }
-
-    end(): void {
-      questions.delete(this.node);
-    }
-  },
-}));
+function line() {
+  let asked = 0;
+  return {
+    ask(node: number, _: string, done: (rows: Rows) => void): void {
+      asked = node;
+      questions.set(node, done);
+    },
+    close: () => questions.delete(asked),
+  };
+}
 
 function answer(node: number, lsn: string): void {
   const done = questions.get(node);
@@ -40,6 +32,7 @@ function gateway(servers = {}) {
   const host = {
     routes,
     servers,
+    questions: { line },
     now_ms: 0,
     limits: { replay_ms: 100, wait_ms: 10_000 },
     statistics: { readsOnPrimary: 0 },

@@ -11,7 +11,7 @@
 import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolContext } from './pool-context.ts';
-import { Probe } from './probe.ts';
+import type { Line } from './questions.ts';
 
 const ASK_PRIMARY = 'SELECT pg_catalog.pg_current_wal_flush_lsn()';
 /** A commit that waits for no standby: it flushes all log before it. */
@@ -73,8 +73,8 @@ export class CausalReads {
   /** The last position for which the primary was asked to flush the rest of a record, and whether that is still to be done. */
   #completed = 0n;
   #mustFlush = false;
-  #primary: Probe | null = null;
-  readonly #standbys = new Map<NodeId, Probe>();
+  readonly #primary: Line;
+  readonly #standbys = new Map<NodeId, Line>();
   readonly #catching = new Map<NodeId, Catching[]>();
   /** Those that are asked now, or will be in a moment: each one question at a time. */
   readonly #askedStandbys = new Set<NodeId>();
@@ -82,6 +82,7 @@ export class CausalReads {
   constructor(host: PoolContext, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
+    this.#primary = host.questions.line();
   }
 
   /**
@@ -103,8 +104,10 @@ export class CausalReads {
   sweep(): void {
     const { now_ms, limits } = this.#host;
     // A server that says nothing any more must not keep who asks; once it is known to be none to ask, its question is over.
-    if (this.#primary !== null && this.#isOutdated(this.#primary)) this.#primary.end();
-    if (this.#question !== null && this.#isOutdated(this.#question)) this.#answered(this.#question, null);
+    if (this.#question !== null && this.#isOutdated(this.#question)) {
+      this.#answered(this.#question, null);
+      this.#primary.close();
+    }
     for (const [node, catching] of [...this.#catching]) this.#giveUp(node, catching);
     this.#wishes = [...this.#deferred.splice(0), ...this.#wishes];
     const late = this.#wishes.filter(({ since_ms }) => now_ms - since_ms > limits.wait_ms);
@@ -117,8 +120,6 @@ export class CausalReads {
     this.#isEnded = true;
     if (this.#question !== null) this.#answered(this.#question, null);
     for (const { chosen } of [...this.#deferred.splice(0), ...this.#wishes.splice(0)]) chosen(NO_ANSWER);
-    this.#primary?.end();
-    for (const probe of this.#standbys.values()) probe.end();
   }
 
   /** At the end of the turn, so that all reads that came in it share the question. */
@@ -143,13 +144,9 @@ export class CausalReads {
 
   #askServer(question: Question): void {
     if (question !== this.#question) return;
-    if (this.#primary === null || this.#primary.isClosed || this.#isOutdated(this.#primary)) {
-      this.#primary?.end();
-      this.#primary = new Probe(this.#host, question.node);
-    }
     const sql = this.#mustFlush ? FLUSH_AND_ASK : ASK_PRIMARY;
     this.#mustFlush = false;
-    this.#primary.ask(sql, (rows) => this.#answered(question, parseLsn(rows?.at(-1)?.[0])));
+    this.#primary.ask(question.node, sql, (rows) => this.#answered(question, parseLsn(rows?.at(-1)?.[0])));
   }
 
   /** Those who have come meanwhile need a new answer: what they must see may be newer than this one. */
@@ -164,7 +161,7 @@ export class CausalReads {
     this.#planQuestion();
   }
 
-  #isOutdated({ node, epoch }: Pick<Question, 'node' | 'epoch'>): boolean {
+  #isOutdated({ node, epoch }: Question): boolean {
     return node !== this.#host.routes.primary || epoch !== this.#host.routes.epoch;
   }
 
@@ -178,8 +175,7 @@ export class CausalReads {
     for (const wish of late) this.#passOver(node, wish);
     if (this.#catching.get(node)?.length !== 0) return;
     this.#catching.delete(node);
-    this.#standbys.get(node)?.end();
-    this.#standbys.delete(node);
+    this.#standbys.get(node)?.close();
   }
 
   #chooseBy(lsn: bigint, wish: Wish): void {
@@ -223,16 +219,13 @@ export class CausalReads {
       this.#askedStandbys.delete(node);
       return;
     }
-    let probe = this.#standbys.get(node);
-    if (probe === undefined || probe.isClosed) {
-      probe = new Probe(this.#host, node);
-      this.#standbys.set(node, probe);
-    }
-    const { routes } = this.#host;
+    const { routes, questions } = this.#host;
+    const line = this.#standbys.get(node) ?? questions.line();
+    this.#standbys.set(node, line);
     const { epoch } = routes;
-    probe.ask(this.#isStuck(node) ? ASK_WITH_BLOCKERS : ASK_STANDBY, (rows) => {
+    line.ask(node, this.#isStuck(node) ? ASK_WITH_BLOCKERS : ASK_STANDBY, (rows) => {
       // After a failover it may be far ahead on a history that is given up.
-      if (rows !== null && routes.epoch !== epoch) this.#askStandby(node);
+      if (routes.epoch !== epoch) this.#askStandby(node);
       else this.#standbyIsAt(node, parseLsn(rows?.[0]?.[0]), rows?.slice(1).map(([pid]) => Number(pid)) ?? []);
     });
   }

@@ -1,181 +1,141 @@
 /**
- * What the functions of a pool's database may leave in a session. To ask a backend for all that it has costs more than most
- * transactions do, so a session asks only for what its statements can reach (sql/call-graph.ts).
+ * What a gateway knows of the functions of one database, for all its pools and for the guard of commits.
  *
- * The catalog is read when a client of any gateway defines a function, and once a second for those that functions define.
+ * Sessions keep it current on their own backends (pool-functions.ts). An audit is the same reading on a connection of the gateway's
+ * own, and also searches views, defaults and other stored expressions. That is too slow for a session to wait for, so it runs in
+ * the background (surveys.ts). Commits rely on audits only.
  */
-import { fieldOf } from '../protocol/messages.ts';
-import { CallGraph, wordsIn } from '../sql/call-graph.ts';
-import { dottedNamesIn, leavesOf, type PossibleState, possibleStateOf } from '../sql/session-state.ts';
-import { IS_USERS_FUNCTION } from '../sql/subscriptions.ts';
-import { QUERY_RUNNERS } from '../sql/weak-commits.ts';
+import {
+  type Findings,
+  findingsOf,
+  LIST_VERSIONS,
+  Risk,
+  type Routine,
+  routineOf,
+  routinesQuery,
+} from '../sql/routines.ts';
 import type { PoolKind } from './kinds.ts';
 import type { PoolContext } from './pool-context.ts';
-import type { Rows, ServerConnection } from './server-connection.ts';
+import type { Answered } from './questions.ts';
 
-const EVERY_MS = 1_000;
-const INSUFFICIENT_PRIVILEGE = '42501';
-/** A function is known by the transaction that wrote it, so each is read once, also during a migration that makes thousands. */
-const VERSIONS = `SELECT DISTINCT p.xmin::pg_catalog.text FROM pg_catalog.pg_proc p WHERE ${IS_USERS_FUNCTION}`;
-const dependencies = (
-  side: string,
-  condition: string,
-): string => `(SELECT pg_catalog.string_agg(DISTINCT ${side}objid::pg_catalog.text, ',')
-  FROM pg_catalog.pg_depend WHERE ${side}classid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND ${side}objid >= 16384 AND ${condition})`;
-/** Two lists of oids: the functions that something depends on, and those of extensions. */
-const USES = `SET LOCAL statement_timeout = 0; SELECT ${dependencies('ref', 'true')}, ${dependencies('', "deptype = 'e'")}`;
-/** Even a quoted name can be that of a function. */
-const DYNAMIC = new RegExp(`\\b(?:execute\\b|spi_|${QUERY_RUNNERS.join('|')})`, 'i');
-/** Bodies come in pieces that fit a row, and overlap by more than any call takes. */
-const PIECE_CHARS = 500_000;
-const OVERLAP_CHARS = 4_000;
+/** Nobody announces the functions that functions define, so readings and audits are repeated. Each is relied on for twice as long. */
+export const READ_EVERY_MS = 1_000;
+const AUDIT_EVERY_MS = 10_000;
+/** A definition may not be committed yet when it is heard of, or not have reached a standby. */
+const CHANGING_MS = 1_000;
+/** A standby and the primary may differ, so neither removes a function while a reading of the other is relied on. */
+const KEPT_MS = 2 * READ_EVERY_MS;
+const NEVER = Number.NEGATIVE_INFINITY;
 
-interface Routine extends PossibleState {
-  readonly oid: string;
-  readonly name: string;
-  readonly words: readonly number[];
-  readonly leaves: number;
-  readonly isDynamic: boolean;
-  readonly isTrigger: boolean;
-  readonly dottedNames: readonly string[];
-  /** Null but for a function of that extension. */
-  readonly dblinkSchema: string | null;
+export type AskCatalog = (sql: string, done: Answered) => void;
+/** `error` is the ErrorResponse, if there was one. */
+type ReadingDone = (isRead: boolean, error?: Buffer) => void;
+
+export class Readings {
+  /** When the latest of those that have ended began. */
+  latestAt_ms = NEVER;
+  running = 0;
+
+  note(began_ms: number): void {
+    this.latestAt_ms = Math.max(this.latestAt_ms, began_ms);
+  }
 }
 
 export class FunctionSurvey {
-  /** Another object after each change. */
-  calls = new CallGraph([]);
-  /** The settings with a dot that functions name. */
-  customSettings: readonly string[] = [];
-  /** Finds the names of functions that compute the name of a setting; null when there are none. */
-  blindSetters: RegExp | null = null;
-  /** Where the extension is; null without it. */
-  dblinkSchema: string | null = null;
-  readonly #host: PoolContext;
-  #byVersion = new Map<string, readonly Routine[]>();
-  /** When the last survey began. */
-  #surveyedAt_ms = Number.NEGATIVE_INFINITY;
-  #changingUntil_ms = 0;
-  #running = 0;
-  /** What `calls` was made from. */
-  #source = '';
-  readonly #kind: PoolKind;
+  readonly onPrimary = new Readings();
+  changingUntil_ms = 0;
+  /** Null unless an audit is under way. */
+  awaitingAudit: (() => void)[] | null = null;
+  readonly #time: Pick<PoolContext, 'clock' | 'now_ms'>;
+  readonly #byVersion = new Map<string, { readonly pieces: Routine[]; keptUntil_ms: number }>();
+  #findings: Record<PoolKind, Findings | null> = { primary: null, read: null };
+  #audit = { at_ms: NEVER, risks: 0 };
 
-  constructor(host: PoolContext, kind: PoolKind) {
-    this.#kind = kind;
-    this.#host = host;
+  constructor(time: Pick<PoolContext, 'clock' | 'now_ms'>) {
+    this.#time = time;
   }
 
-  /** Functions are known to have changed. */
-  get isOutdated(): boolean {
-    return this.#surveyedAt_ms < this.#changingUntil_ms;
+  /** Bits of `Risk`; null without a recent audit. */
+  get risks(): number | null {
+    return this.#time.now_ms - this.#audit.at_ms > 2 * AUDIT_EVERY_MS ? null : this.#audit.risks;
   }
 
-  /** In a busy pool, one session's survey does for all. */
-  get isDue(): boolean {
-    return this.isOutdated || this.#host.now_ms - this.#surveyedAt_ms >= (this.#running > 0 ? 2 : 1) * EVERY_MS;
+  get isAuditOutdated(): boolean {
+    return this.#audit.at_ms < this.changingUntil_ms;
   }
 
-  /** Nothing short of closing a connection ends the links that a client may have opened on it. */
-  get mayHaveLinks(): boolean {
-    return this.dblinkSchema !== null || this.isOutdated;
+  get isAuditDue(): boolean {
+    const due_ms = this.isAuditOutdated ? this.changingUntil_ms : this.#audit.at_ms + AUDIT_EVERY_MS;
+    return this.awaitingAudit === null && (this.risks === null || this.#time.now_ms >= due_ms);
   }
 
-  /** For a while, since the change may not be committed yet, or not have reached a standby. */
+  /** A new survey would tell commits the same. */
+  get isExpired(): boolean {
+    return this.risks === null && this.awaitingAudit === null && this.#time.now_ms >= this.changingUntil_ms;
+  }
+
+  get #routines(): Routine[] {
+    return [...this.#byVersion.values()].flatMap(({ pieces }) => pieces);
+  }
+
+  findingsFor(kind: PoolKind): Findings {
+    this.#findings[kind] ??= findingsOf(this.#routines, kind === 'primary');
+    return this.#findings[kind];
+  }
+
+  /** Its functions are being changed, or another database may get its name. */
   changed(): void {
-    this.#changingUntil_ms = this.#host.now_ms + EVERY_MS;
+    this.changingUntil_ms = this.#time.now_ms + CHANGING_MS;
   }
 
-  /** The connection may be closed when `done` is called. */
-  refresh(connection: ServerConnection, done: () => void): void {
-    const { now_ms } = this.#host;
-    this.#running += 1;
-    const end = (error: Buffer | null): void => {
-      this.#running -= 1;
-      // Any other failure passes: a lost connection, or the statement_timeout of its last client.
-      const isFinal = error === null || fieldOf(error, 0, error.length, 'C') === INSUFFICIENT_PRIVILEGE;
-      if (isFinal) this.#surveyedAt_ms = Math.max(this.#surveyedAt_ms, now_ms);
-      done();
+  /** After a restore, the same versions may stand for other functions. */
+  clear(): void {
+    this.#byVersion.clear();
+    this.#findings = { primary: null, read: null };
+    this.#audit.at_ms = NEVER;
+    this.changed();
+  }
+
+  /** `isClean`: the functions were read, and no stored expression lowers commits. */
+  audited(at_ms: number, isClean: boolean): void {
+    this.#audit = { at_ms, risks: isClean ? this.#routines.reduce((all, { risks }) => all | risks, 0) : Risk.any };
+  }
+
+  /** Readings may overlap: none removes a function that another has seen since it began. */
+  read(kind: PoolKind, ask: AskCatalog, done: ReadingDone): void {
+    const { clock } = this.#time;
+    const margin_ms = kind === 'primary' ? 0 : KEPT_MS;
+    const began_ms = clock.monotonic_ms();
+    const adopt: Answered = (rows, error) => {
+      if (rows !== null) this.#update(rows.map(routineOf), clock.monotonic_ms() + margin_ms, began_ms - margin_ms);
+      done(rows !== null, error);
     };
-    const finish = (error: Buffer | null, byVersion: Map<string, readonly Routine[]>): void => {
-      const adopt = (failure: Buffer | null, [uses]: Rows): void => {
-        if (!connection.isClosed) this.#adopt(byVersion, uses);
-        end(failure);
-      };
-      if (error !== null) end(error);
-      else if ([...byVersion.values()].flat().some(({ leaves }) => leaves !== 0)) connection.work(USES, adopt);
-      else adopt(null, []);
-    };
-    connection.work(VERSIONS, (error, rows) => {
-      const versions = rows.map(([version]) => String(Number(version)));
-      const byVersion = new Map(versions.map((version) => [version, this.#byVersion.get(version) ?? []]));
-      const unread = versions.filter((version) => !this.#byVersion.has(version));
-      if (error !== null || unread.length === 0) finish(error, byVersion);
-      else connection.work(bodiesQuery(unread), (failure, bodies) => finish(failure, withRoutines(byVersion, bodies)));
+    ask(LIST_VERSIONS, (rows, error) => {
+      if (rows === null) return done(false, error);
+      const versions = rows.flatMap(([list]) => list?.split(',') ?? []);
+      const until_ms = clock.monotonic_ms() + margin_ms;
+      const unread = versions.filter((version) => !this.#keep(version, until_ms));
+      if (unread.length === 0) adopt([]);
+      else ask(routinesQuery(unread), adopt);
     });
   }
 
-  /** Without the row of `USES`, every function counts as attached. */
-  #adopt(byVersion: Map<string, readonly Routine[]>, uses: Rows[number] | undefined): void {
-    const source = JSON.stringify([[...byVersion.keys()].sort(), uses]);
-    if (source === this.#source) return;
-    this.#source = source;
-    this.#byVersion = byVersion;
-    const routines = [...byVersion.values()].flat();
-    const setters = routines.filter(({ computedSetting }) => computedSetting);
-    const names = routines.flatMap((each) => [...each.customSettings, ...(setters.length > 0 ? each.dottedNames : [])]);
-    const [attached, ofExtensions] = uses?.map((oids) => new Set(oids?.split(','))) ?? [];
-    this.calls = new CallGraph(
-      routines.map((routine) => {
-        const isOfExtension = ofExtensions?.has(routine.oid) ?? false;
-        const isUsed = attached?.has(routine.oid) ?? true;
-        // A user's trigger function is about to get its trigger, which no read fires.
-        const isFired = routine.isTrigger && this.#kind === 'primary' && (isUsed || !isOfExtension);
-        return { ...routine, isAttached: isUsed && !routine.isTrigger, isFired, isOfExtension };
-      }),
-    );
-    this.customSettings = [...new Set(names)];
-    this.blindSetters = callsOf(setters);
-    this.dblinkSchema = routines.find(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null;
+  /** False if that version is not known. */
+  #keep(version: string, until_ms: number): boolean {
+    const known = this.#byVersion.get(version);
+    if (known !== undefined) known.keptUntil_ms = Math.max(known.keptUntil_ms, until_ms);
+    return known !== undefined;
   }
-}
 
-function callsOf(routines: readonly Routine[]): RegExp | null {
-  const words = routines.map(({ name }) => name.replaceAll(/\W/g, '.{1,4}'));
-  return words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i');
-}
-
-/** In ASCII, which every client_encoding has. Functions in C have no body to read. */
-function bodiesQuery(versions: readonly string[]): string {
-  const ascii = (text: string): string =>
-    `pg_catalog.regexp_replace(${text}, '[^ -~' || pg_catalog.chr(10) || ']', ' ', 'g')`;
-  return `SET LOCAL statement_timeout = 0; SELECT p.xmin, ${ascii('p.proname::pg_catalog.text')}, ${ascii(`pg_catalog.substr(body, at, ${PIECE_CHARS + OVERLAP_CHARS})`)},
-      CASE WHEN p.prosrc = 'dblink_get_connections' THEN pg_catalog.encode(pg_catalog.convert_to(n.nspname, 'UTF8'), 'hex') END,
-      p.oid, p.prorettype = 'pg_catalog.trigger'::pg_catalog.regtype
-    FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace,
-      coalesce(pg_catalog.pg_get_function_sqlbody(p.oid), p.prosrc) body,
-      pg_catalog.generate_series(1, pg_catalog.length(body), ${PIECE_CHARS}) at
-    WHERE ${IS_USERS_FUNCTION} AND p.xmin::pg_catalog.text = ANY ('{${versions.join(',')}}')
-      AND (p.probin IS NULL OR p.prosrc = 'dblink_get_connections')`;
-}
-
-function withRoutines(byVersion: Map<string, readonly Routine[]>, rows: Rows): Map<string, readonly Routine[]> {
-  const found = new Map<string, Routine[]>();
-  for (const [version, name, body, schema, oid, isTrigger] of rows) {
-    const routines = found.get(version ?? '') ?? [];
-    found.set(version ?? '', routines);
-    const state = possibleStateOf(body ?? '');
-    routines.push({
-      ...state,
-      oid: oid ?? '',
-      words: wordsIn(body ?? ''),
-      leaves: leavesOf(state),
-      isDynamic: DYNAMIC.test(body ?? ''),
-      isTrigger: isTrigger === 't',
-      name: name ?? '',
-      dottedNames: dottedNamesIn(body ?? ''),
-      dblinkSchema: typeof schema === 'string' ? Buffer.from(schema, 'hex').toString() : null,
-    });
+  #update(routines: readonly Routine[], keptUntil_ms: number, goneBefore_ms: number): void {
+    const added = routines.filter(({ version }) => !this.#keep(version, keptUntil_ms));
+    for (const routine of added) {
+      const pieces = this.#byVersion.get(routine.version)?.pieces ?? [];
+      this.#byVersion.set(routine.version, { pieces: [...pieces, routine], keptUntil_ms });
+    }
+    const { size } = this.#byVersion;
+    for (const [version, known] of this.#byVersion)
+      if (known.keptUntil_ms < goneBefore_ms) this.#byVersion.delete(version);
+    if (added.length > 0 || this.#byVersion.size < size) this.#findings = { primary: null, read: null };
   }
-  return new Map([...byVersion, ...found]);
 }

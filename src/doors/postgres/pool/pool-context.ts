@@ -5,9 +5,11 @@ import type { NodeId } from '../../../cluster/view.ts';
 import type { GatewayLimits } from '../limits.ts';
 import type { PostgresServers } from '../servers.ts';
 import type { GatewayStatistics } from '../statistics.ts';
+import type { Questions } from './questions.ts';
 import type { Routes } from './routes.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerRoom } from './server-room.ts';
+import type { Surveys } from './surveys.ts';
 
 export interface PoolContext {
   readonly clock: Clock;
@@ -19,6 +21,8 @@ export interface PoolContext {
   /** As of the last tick, a tenth of a second ago at most. */
   readonly now_ms: number;
   readonly room: ServerRoom;
+  readonly questions: Questions;
+  readonly surveys: Surveys;
   /** The `SharedQuestion` for `LOCK_HOLDERS` (session/backend-claim.ts). */
   readonly lockHolders: { readonly roundTrip_ms: number; ask(node: NodeId, done: (pids: string | null) => void): void };
   /** False without a lease on the catalog, when `routes` may be out of date too. */

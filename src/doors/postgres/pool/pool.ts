@@ -16,7 +16,6 @@ import { SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
-import { FunctionSurvey } from './function-survey.ts';
 import { HandOver } from './hand-over.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
 import {
@@ -30,6 +29,7 @@ import {
   TOO_MANY_CONNECTIONS,
 } from './opening.ts';
 import type { PoolContext } from './pool-context.ts';
+import { PoolFunctions } from './pool-functions.ts';
 import { type ClientIdentity, type ConnectionOwner, ServerConnection } from './server-connection.ts';
 
 /** A session that wants a connection. */
@@ -79,7 +79,7 @@ export class Pool implements ConnectionOwner {
   serverConnections_max = 0;
   /** What PostgreSQL reports to a new session with these settings. */
   welcomes = new WeakMap<SessionSettings, SessionSettings>();
-  readonly functions: FunctionSurvey;
+  readonly functions: PoolFunctions;
   readonly handOver: HandOver;
   readonly #host: PoolContext;
   readonly #all = new Set<ServerConnection>();
@@ -106,7 +106,7 @@ export class Pool implements ConnectionOwner {
     this.database = database;
     this.user = user;
     this.atStart = atStart;
-    this.functions = new FunctionSurvey(host, kind);
+    this.functions = new PoolFunctions(host, kind, database);
     this.handOver = new HandOver(host, this.#idle, () => this.serve());
   }
 

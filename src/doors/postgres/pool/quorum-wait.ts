@@ -8,7 +8,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import type { Failure } from '../errors.ts';
 import type { PoolContext } from './pool-context.ts';
-import { Probe } from './probe.ts';
+import type { Answered, Line } from './questions.ts';
 import type { Rows } from './server-connection.ts';
 
 /** A commit waits for one standby at most, so the furthest one counts. */
@@ -26,12 +26,13 @@ export interface Remark {
 /** False: the server was lost, or is not the primary any more. */
 export type QuorumDone = (isSafe: boolean, remarks?: readonly Remark[]) => void;
 
-/** What else commits wait for. The last of `rows` answers `question`; `probe` is free until `done`. */
+/** Asks the primary that is waited for, and fails once its epoch is over. */
+export type AskPrimary = (sql: string, done: Answered) => void;
+
+/** What else commits wait for. The last of `rows` answers `question`; `ask` may be used until `done`. */
 export interface Aftermath {
-  /** Gives a row in a database whose commits need it. */
-  readonly survey: string;
   readonly question: string;
-  settle(rows: Rows, probe: Probe, done: QuorumDone): void;
+  settle(rows: Rows, ask: AskPrimary, done: QuorumDone): void;
 }
 
 interface Waiter {
@@ -45,16 +46,15 @@ export class QuorumWait {
   readonly #host: PoolContext;
   readonly #covers: 'committed' | 'flushed';
   readonly #aftermath: Aftermath | null;
+  readonly #line: Line;
   #waiting: Waiter[] = [];
-  #probe: Probe | null = null;
   #isAsking = false;
-  #isEnded = false;
-  #usedAt_ms = 0;
 
   constructor(host: PoolContext, covers: 'committed' | 'flushed', aftermath: Aftermath | null = null) {
     this.#aftermath = aftermath;
     this.#host = host;
     this.#covers = covers;
+    this.#line = host.questions.line();
   }
 
   /** Calls `done` later, never now. */
@@ -63,63 +63,46 @@ export class QuorumWait {
     this.#ask();
   }
 
-  /** Ten times a second, and when roles have moved. */
-  sweep(): void {
-    const { routes, now_ms, limits } = this.#host;
-    const isUnused = !this.#isAsking && now_ms - this.#usedAt_ms > limits.serverIdle_ms;
-    if (isUnused || this.#probe?.epoch !== routes.epoch) this.#probe?.end();
-  }
-
-  end(): void {
-    this.#isEnded = true;
-    this.#waiting = [];
-    this.#probe?.end();
-  }
-
   #ask(): void {
     const waiting = this.#waiting;
     const node = waiting.at(-1)?.node;
     if (this.#isAsking || node === undefined) return;
     this.#waiting = [];
     this.#isAsking = true;
-    this.#usedAt_ms = this.#host.now_ms;
-    if (this.#probe?.node !== node || this.#probe.epoch !== this.#host.routes.epoch) this.#probe?.end();
-    if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, node);
-    const probe = this.#probe;
+    const { routes } = this.#host;
+    const { epoch } = routes;
+    const ask: AskPrimary = (sql, done) => (epoch === routes.epoch ? this.#line.ask(node, sql, done) : done(null));
     const finish: QuorumDone = (isSafe, remarks) => {
       this.#isAsking = false;
       // The server may have ended only this backend, as a move does when it replaces the database `postgres`.
-      const mayRepeat = !isSafe && probe.isClosed && !this.#isEnded && probe.epoch === this.#host.routes.epoch;
+      const mayRepeat = !isSafe && !this.#line.leadsTo(node) && epoch === routes.epoch;
       for (const each of waiting) {
-        const isMeant = each.node === node && each.epoch === probe.epoch;
+        const isMeant = each.node === node && each.epoch === epoch;
         if (isMeant && mayRepeat && !each.isRepeated) this.#waiting.unshift({ ...each, isRepeated: true });
         else each.done(isSafe && isMeant, remarks);
       }
       this.#ask();
     };
-    if (this.#covers === 'committed') this.#commit(probe, finish);
-    else this.#poll(probe, 'pg_current_wal_flush_lsn()', finish);
+    if (this.#covers === 'committed') this.#commit(ask, finish);
+    else this.#poll(ask, 'pg_current_wal_flush_lsn()', finish);
   }
 
-  #commit(probe: Probe, finish: QuorumDone): void {
+  #commit(ask: AskPrimary, finish: QuorumDone): void {
     const aftermath = this.#aftermath;
-    probe.ask(aftermath === null ? COMMIT_BEHIND : `${COMMIT_BEHIND}; ${aftermath.question}`, (rows) => {
+    ask(aftermath === null ? COMMIT_BEHIND : `${COMMIT_BEHIND}; ${aftermath.question}`, (rows) => {
       if (rows === null || aftermath === null) finish(rows !== null);
-      else aftermath.settle(rows, probe, finish);
+      else aftermath.settle(rows, ask, finish);
     });
   }
 
-  #poll(probe: Probe, position: string, finish: QuorumDone): void {
-    probe.ask(`SELECT lsn, lsn <= ${SAFE_LSN} FROM (SELECT ${position}) asked(lsn)`, (rows) => {
+  #poll(ask: AskPrimary, position: string, finish: QuorumDone): void {
+    ask(`SELECT lsn, lsn <= ${SAFE_LSN} FROM (SELECT ${position}) asked(lsn)`, (rows) => {
       const [lsn, isSafe] = rows?.[0] ?? [];
       if (isSafe !== 'f') {
         finish(isSafe === 't');
         return;
       }
-      this.#host.clock.after(POLL_MS, () => {
-        if (probe.isClosed) finish(false);
-        else this.#poll(probe, `'${lsn}'::pg_lsn`, finish);
-      });
+      this.#host.clock.after(POLL_MS, () => this.#poll(ask, `'${lsn}'::pg_lsn`, finish));
     });
   }
 }

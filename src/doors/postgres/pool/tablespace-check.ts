@@ -4,7 +4,7 @@
  */
 import { literal } from '../session/settings.ts';
 import type { PoolContext } from './pool-context.ts';
-import { Probe } from './probe.ts';
+import { OWN_DATABASE } from './questions.ts';
 
 /** For all answers; a server that says nothing by then counts as one that cannot be asked. */
 const PATIENCE_MS = 3_000;
@@ -28,10 +28,7 @@ export function checkTablespace(
   let problem = '';
   let left = servers.length;
   for (const { node, name } of servers) {
-    const probe = new Probe(host, node);
-    const patience = host.clock.after(PATIENCE_MS, () => probe.end());
-    probe.ask(sql, (rows) => {
-      patience.cancel();
+    host.questions.ask(node, OWN_DATABASE, sql, PATIENCE_MS, (rows) => {
       const [isFolder, count, ...when] = rows?.[0] ?? [];
       const time = when.join(' ');
       if (rows === null) problem ||= `server ${name} cannot be asked whether it has the folder`;
@@ -40,7 +37,6 @@ export function checkTablespace(
       else if (times.has(time)) problem ||= 'two servers would have the same folder';
       times.add(time);
       left -= 1;
-      probe.end();
       if (left === 0) done(problem);
     });
   }

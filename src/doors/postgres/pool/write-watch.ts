@@ -43,14 +43,6 @@ export class WriteWatch {
     else this.#ask(connection, (after) => done(after !== before));
   }
 
-  sweep(): void {
-    this.#question.sweep();
-  }
-
-  end(): void {
-    this.#question.end();
-  }
-
   #ask({ node, epoch }: ServerConnection, done: (snapshot: string | null) => void): void {
     this.#question.ask(node, (answer) => {
       const snapshot = epoch === this.#host.routes.epoch ? answer : null;

@@ -23,7 +23,7 @@ import {
   standbyNameRefused,
   tooManyConsumers,
 } from '../errors.ts';
-import { Probe } from '../pool/probe.ts';
+import { OWN_DATABASE } from '../pool/questions.ts';
 import type { QuorumWait } from '../pool/quorum-wait.ts';
 import type { Rows } from '../pool/server-connection.ts';
 import { Burst } from '../protocol/burst.ts';
@@ -215,9 +215,7 @@ export class ConsumerSession {
 
   /** On another connection. Without an answer the session ends. */
   #ask(sql: string, done: (row: Rows[number]) => void): void {
-    const probe = new Probe(this.#host, this.node);
-    probe.ask(sql, (rows) => {
-      probe.end();
+    this.#host.questions.ask(this.node, OWN_DATABASE, sql, this.#host.limits.wait_ms, (rows) => {
       if (rows === null) this.#lost();
       else if (this.#state !== 'closed') done(rows[0] ?? []);
     });

@@ -52,11 +52,9 @@ export class Consumers {
       else if (routes.isHeld('primary') || session.epoch !== routes.epoch)
         session.terminate(connectionEnded('The primary changes.'));
     }
-    for (const wait of Object.values(this.#waits)) wait.sweep();
   }
 
   end(): void {
     for (const session of this.sessions) session.destroy();
-    for (const wait of Object.values(this.#waits)) wait.end();
   }
 }

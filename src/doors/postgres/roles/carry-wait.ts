@@ -5,10 +5,8 @@
  */
 import { outcomeUnknown, rolesNotKnown } from '../errors.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import type { Probe } from '../pool/probe.ts';
-import type { Aftermath, QuorumDone, Remark } from '../pool/quorum-wait.ts';
+import type { Aftermath, AskPrimary, QuorumDone, Remark } from '../pool/quorum-wait.ts';
 import type { Rows } from '../pool/server-connection.ts';
-import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
 import { RoleSync } from './role-keeper.ts';
 import { FIND_UNCARRIED, writeDoubt } from './role-notes.ts';
 
@@ -20,7 +18,6 @@ export interface CarryContext extends Pick<PoolContext, 'clock' | 'routes'> {
 }
 
 export class CarryWait implements Aftermath {
-  readonly survey = FIND_ROLE_CHANGERS;
   readonly question = FIND_UNCARRIED;
   readonly #host: CarryContext;
   readonly #first: Pick<PoolContext, 'routes'>;
@@ -32,7 +29,7 @@ export class CarryWait implements Aftermath {
     this.#first = first;
   }
 
-  settle(rows: Rows, probe: Probe, done: QuorumDone): void {
+  settle(rows: Rows, ask: AskPrimary, done: QuorumDone): void {
     const { clock, routes, roles, door } = this.#host;
     const [at_ms, change] = rows.at(-1) ?? [];
     // Without the first group's roles, nothing is copied over a change.
@@ -45,7 +42,7 @@ export class CarryWait implements Aftermath {
       const cause = `A function has changed roles, but ${why}. That holds only if group 1 can take it later.`;
       const doubt = { at_ms, until_ms, failure: outcomeUnknown(cause) };
       this.#doubt = doubt;
-      ask(probe, writeDoubt(cause, { change, at_ms }), () => done(true, [doubt]));
+      ask(writeDoubt(cause, { change, at_ms }), () => done(true, [doubt]));
     };
     if (this.#first.routes.isHeld('primary')) {
       giveUp('group 1 has no primary');
@@ -54,7 +51,7 @@ export class CarryWait implements Aftermath {
     roles.committed((carried) => {
       if (carried === RoleSync.failed) return giveUp('group 1 does not answer, or has the role locked');
       door.rolesCommitted((known) =>
-        ask(probe, this.question, (after) => {
+        ask(this.question, (after) => {
           const warning = known === RoleSync.failed ? [{ until_ms, failure: rolesNotKnown() }] : [];
           done(after !== null, [...this.#doubtIn(after ?? []), ...warning]);
         }),
@@ -72,10 +69,4 @@ export class CarryWait implements Aftermath {
     }
     return [this.#doubt];
   }
-}
-
-/** The probe may have ended while the roles were carried. */
-function ask(probe: Probe, sql: string, done: (rows: Rows | null) => void): void {
-  if (probe.isClosed) done(null);
-  else probe.ask(sql, done);
 }

@@ -9,8 +9,7 @@
 import type { Role } from '../../../cluster/access/role.ts';
 import { parseLsn } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import { Probe } from '../pool/probe.ts';
-import type { Rows } from '../pool/server-connection.ts';
+import type { Line } from '../pool/questions.ts';
 import { isPossible, type RoleState, stateOf, superusersOf } from './role-state.ts';
 import { grantsAny, type Query, type Right, readRoles } from './role-statements.ts';
 
@@ -31,7 +30,8 @@ export class Revocations {
   readonly #revoked = new Map<string, Right>();
   /** The roles that have one of them, themselves or through a group, and since when they wait. */
   #held = new Map<string, number>();
-  #probe: Probe | null = null;
+  readonly #line: Line;
+  #isAsking = false;
   #hasCompared = false;
   /** Counts the calls of `revokedBySql`: an answer that was asked for before one is no floor. */
   #generation = 0;
@@ -39,6 +39,7 @@ export class Revocations {
   /** `released`: some sessions or log-ins may go on. */
   constructor(host: RevocationContext, roles: () => Roles, released: () => void) {
     this.#host = host;
+    this.#line = host.questions.line();
     this.#roles = roles;
     this.#released = released;
     this.#granted = rightsOf(roles());
@@ -84,28 +85,21 @@ export class Revocations {
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
     const { routes, knowsUsers, isRestoring } = this.#host;
-    if (isRestoring) {
-      // The restored log has other positions.
-      this.#floor = null;
-      this.end();
-      return;
-    }
-    if (this.#probe?.epoch !== routes.epoch || this.#probe.node !== routes.primary) this.end();
+    const { primary, epoch } = routes;
+    // The restored log has other positions.
+    if (isRestoring) this.#floor = null;
+    if (isRestoring || !this.#line.leadsTo(primary)) this.#line.close();
     const isDue = this.#revoked.size > 0 || this.#floor === null;
-    if (!isDue || !knowsUsers || this.#probe !== null || routes.isHeld('primary')) return;
-    const probe = new Probe(this.#host, routes.primary);
-    this.#probe = probe;
-    const query = (sql: string): Promise<Rows> =>
-      new Promise((resolve, reject) => {
-        const answered = (rows: Rows | null): void => (rows === null ? reject(new Error('no answer')) : resolve(rows));
-        if (probe.isClosed) answered(null);
-        else probe.ask(sql, answered);
-      });
+    if (!isDue || !knowsUsers || isRestoring || this.#isAsking || routes.isHeld('primary')) return;
+    this.#isAsking = true;
+    const query: Query = (sql) =>
+      epoch === routes.epoch ? this.#line.query(primary, sql) : Promise.reject(new Error('the primary has changed'));
     this.#ask(query)
       .catch((error: unknown) => this.#host.logger.debug({ error }, 'PostgreSQL did not say which rights it grants'))
       .finally(() => {
-        probe.end();
-        if (this.#probe === probe) this.#probe = null;
+        this.#line.close();
+        this.#isAsking = false;
+        if (epoch !== routes.epoch) this.sweep();
       });
   }
 
@@ -137,11 +131,6 @@ export class Revocations {
       }
     }
     this.#hasCompared = true;
-  }
-
-  end(): void {
-    this.#probe?.end();
-    this.#probe = null;
   }
 
   #findHeld(): void {

@@ -7,14 +7,12 @@
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type NodeId, type Router, Service } from '../../../cluster/view.ts';
 import { Ask } from '../gateway-peers.ts';
-import { ownSession } from '../pool/own-session.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import { type Rows, ServerConnection } from '../pool/server-connection.ts';
-import { fieldOf } from '../protocol/messages.ts';
+import type { Line } from '../pool/questions.ts';
+import type { Rows } from '../pool/server-connection.ts';
 import type { GroupId } from '../servers.ts';
 import { LOCK_OUT, type RoleMirror } from './role-mirror.ts';
 import { planRoles } from './role-plan.ts';
-import { OWN_ROLE } from './role-state.ts';
 import { carryOut, readRoles } from './role-statements.ts';
 
 /** What came of a look; also the byte that answers `Ask.roles`. */
@@ -47,8 +45,7 @@ export class RoleKeeper {
   readonly #host: RoleKeeperContext;
   readonly #router: Router;
   readonly #mirror: RoleMirror | null;
-  #connection: ServerConnection | null = null;
-  #opened: (() => void) | null = null;
+  readonly #line: Line;
   #last: Promise<unknown> = Promise.resolve();
   #waiting: ((result: RoleSync) => void)[] = [];
   #isLooking = false;
@@ -66,14 +63,14 @@ export class RoleKeeper {
     this.#mirror = mirror;
     this.#host = host;
     this.#router = router;
+    this.#line = host.questions.line({ settings: { lock_timeout: LOCK_TIMEOUT } });
   }
 
   /** Ten times a second, and when roles have moved or changed. `mayLook`: also without being asked. */
   sweep(mayLook = true): void {
     const { access, now_ms, routes } = this.#host;
-    this.#mirror?.sweep();
     if (!this.#isHere) {
-      this.#connection?.destroy();
+      this.#line.close();
       return;
     }
     if (!mayLook || this.#isLooking || now_ms < this.#notBefore_ms || this.#mirror?.isPossible === false) return;
@@ -139,7 +136,6 @@ export class RoleKeeper {
   end(): void {
     this.#isEnded = true;
     this.#mirror?.end();
-    this.#connection?.destroy();
   }
 
   get #self(): NodeId {
@@ -230,45 +226,8 @@ export class RoleKeeper {
 
   /** One at a time. */
   #query(sql: string, hidden?: string): Promise<Rows> {
-    const answer = this.#last.then(() => this.#ask(sql, hidden));
+    const answer = this.#last.then(() => this.#line.query(this.#self, sql, hidden));
     this.#last = answer.catch(() => undefined);
     return answer;
-  }
-
-  async #ask(sql: string, hidden?: string): Promise<Rows> {
-    const connection = await this.#connect();
-    return new Promise((resolve, reject) => {
-      connection.work(
-        sql,
-        (error, rows) => {
-          if (error === null) resolve(rows);
-          else reject(new Error(fieldOf(error, 0, error.length, 'M') ?? 'the connection to PostgreSQL was lost'));
-        },
-        hidden,
-      );
-    });
-  }
-
-  async #connect(): Promise<ServerConnection> {
-    const { routes, servers, now_ms } = this.#host;
-    const before = this.#connection;
-    if (before !== null && !before.isClosed && before.epoch === routes.epoch) return before;
-    before?.destroy();
-    const atStart = ownSession(routes).set('lock_timeout', LOCK_TIMEOUT);
-    const place = { node: this.#self, epoch: routes.epoch, user: OWN_ROLE, database: 'postgres', atStart };
-    const opened = new Promise<void>((resolve) => {
-      this.#opened = resolve;
-    });
-    const done = (): void => this.#opened?.();
-    const connection = new ServerConnection(
-      { opened: done, failed: done, closed: done },
-      place,
-      servers.connect(place.node),
-      now_ms,
-    );
-    this.#connection = connection;
-    await opened;
-    if (connection.isClosed) throw new Error('PostgreSQL takes no connection');
-    return connection;
   }
 }

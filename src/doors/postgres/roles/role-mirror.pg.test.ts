@@ -1,12 +1,11 @@
 import { connect } from 'node:net';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { ownParameters } from '../../../postgres-rules/own-session.ts';
-import type { Probe } from '../pool/probe.ts';
 import type { Remark } from '../pool/quorum-wait.ts';
 import { type Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { hasPostgres, needsPostgres, RealServer } from '../real-servers.test-support.ts';
-import { FIND_ROLE_CHANGERS } from '../sql/roles.ts';
+import { LIST_VERSIONS, Risk, routineOf, routinesQuery } from '../sql/routines.ts';
 import { type CarryContext, CarryWait } from './carry-wait.ts';
 import { copyRoles } from './role-mirror.ts';
 import { FIND_UNCARRIED, writeFirstNote } from './role-notes.ts';
@@ -198,32 +197,35 @@ describe.skipIf(!hasPostgres)(`roles that change in a further group${needsPostgr
 
   test.each([
     [
-      "CREATE FUNCTION public.f() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'ALTER ' || 'ROLE a LOGIN'; END$$",
+      "CREATE FUNCTION surveyed.f() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'ALTER ' || 'ROLE a LOGIN'; END$$",
       1,
     ],
-    ["CREATE FUNCTION public.f(text) RETURNS text IMMUTABLE LANGUAGE c AS '$libdir/dblink', 'dblink_exec'", 1],
-    ['CREATE EXTENSION dblink SCHEMA public', 1],
-    ["CREATE FUNCTION public.f() RETURNS void LANGUAGE sql AS 'CREATE EXTENSION dblink'", 1],
+    ["CREATE FUNCTION surveyed.f(text) RETURNS text IMMUTABLE LANGUAGE c AS '$libdir/dblink', 'dblink_exec'", 1],
+    ['CREATE EXTENSION dblink SCHEMA surveyed', 1],
+    ["CREATE FUNCTION surveyed.f() RETURNS void LANGUAGE sql AS 'CREATE EXTENSION dblink'", 1],
     [
-      `CREATE PROCEDURE public.p() LANGUAGE plpgsql AS $$BEGIN
-        CREATE OR REPLACE FUNCTION public.f(text) RETURNS text LANGUAGE c AS '$libdir/dblink', 'dblink_exec'; END$$`,
+      `CREATE PROCEDURE surveyed.p() LANGUAGE plpgsql AS $$BEGIN
+        CREATE OR REPLACE FUNCTION surveyed.f(text) RETURNS text LANGUAGE c AS '$libdir/dblink', 'dblink_exec'; END$$`,
       1,
     ],
-    ['CREATE EXTENSION pg_trgm SCHEMA public', 0],
+    ['CREATE EXTENSION pg_trgm SCHEMA surveyed', 0],
   ])('are looked for, or not, after %s', async (sql, count) => {
-    expect(await own(`BEGIN; ${sql}; ${FIND_ROLE_CHANGERS}; ROLLBACK`)).toHaveLength(count);
+    const versions = (await own(`CREATE SCHEMA surveyed; ${sql}; ${LIST_VERSIONS}`)).join().split(',');
+    const routines = (await own(routinesQuery(versions))).map(routineOf);
+    await own('DROP SCHEMA surveyed CASCADE');
+    expect(Number(routines.some(({ risks }) => risks & Risk.changesRoles))).toBe(count);
   });
 
   test('are doubted while the first group has no primary, and later commits are not', async () => {
     const routes = { view: {}, isHeld: () => true };
     const host = { clock: { monotonic_ms: () => performance.now() }, routes } as unknown as CarryContext;
-    const probe = { ask: (sql: string, done: (rows: Rows) => void) => void own(sql).then(done) } as unknown as Probe;
+    const ask = (sql: string, done: (rows: Rows) => void) => void own(sql).then(done);
     const gateway = new CarryWait(host, host);
     const toldAfter = async (sql: string): Promise<string | undefined> => {
       const began_ms = performance.now();
       const rows = await own(`${sql}; ${gateway.question}`);
       const remarks = await new Promise<readonly Remark[] | undefined>((done) =>
-        gateway.settle(rows, probe, (_, all) => done(all)),
+        gateway.settle(rows, ask, (_, all) => done(all)),
       );
       return remarks?.find(({ until_ms }) => began_ms <= until_ms)?.failure.detail;
     };

@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { HIDDEN_VALUE } from '../pool/hidden-value.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import { Probe } from '../pool/probe.ts';
+import type { Line } from '../pool/questions.ts';
 import type { Rows } from '../pool/server-connection.ts';
 import type { GroupId } from '../servers.ts';
 import { literal } from '../session/settings.ts';
@@ -49,11 +49,12 @@ interface LastCopy {
 export class RoleMirror {
   readonly #last: LastCopy = { digest: '' };
   readonly #owner: RoleOwner;
-  #probe: Probe | null = null;
+  readonly #line: Line;
   #withheld = '';
 
   constructor(owner: RoleOwner) {
     this.#owner = owner;
+    this.#line = owner.questions.line();
   }
 
   /** The first group has a primary. */
@@ -61,14 +62,9 @@ export class RoleMirror {
     return !this.#owner.routes.isHeld('primary');
   }
 
-  /** A primary that has fallen silent would leave the question open. */
-  sweep(): void {
-    if (this.#probe?.epoch !== this.#owner.routes.epoch) this.end();
-  }
-
+  /** The line is one of the first group, which outlives the others. */
   end(): void {
-    this.#probe?.end();
-    this.#probe = null;
+    this.#line.close();
   }
 
   /** One call at a time. */
@@ -93,9 +89,7 @@ export class RoleMirror {
 
   async #ask(sql: string, hidden?: string): Promise<Rows> {
     if (!this.isPossible) throw new Error('the first group has no primary');
-    if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#owner, this.#owner.routes.primary);
-    const probe = this.#probe;
-    const rows = await new Promise<Rows | null>((done) => probe.ask(sql, done, hidden));
+    const rows = await this.#line.query(this.#owner.routes.primary, sql, hidden).catch(() => null);
     if (rows === null) throw new Error('the first group does not answer, or a transaction there has locked the role');
     return rows;
   }

@@ -6,7 +6,7 @@
 import type { NodeId } from '../../../cluster/view.ts';
 import type { PoolKind } from '../pool/kinds.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
-import { Probe } from '../pool/probe.ts';
+import type { Line } from '../pool/questions.ts';
 import type { Revocations } from '../roles/revocations.ts';
 import { literal } from './settings.ts';
 
@@ -38,14 +38,14 @@ export interface AdmissionContext extends PoolContext {
 export class Admissions {
   readonly #host: AdmissionContext;
   readonly #waiting = new Set<Applicant>();
-  #probe: Probe | null = null;
+  readonly #line: Line;
   #isAsking = false;
-  #askedAt_ms = 0;
   /** Servers that gave no answer since the last sweep. */
   readonly #failed = new Set<NodeId>();
 
   constructor(host: AdmissionContext) {
     this.#host = host;
+    this.#line = host.questions.line({ timeout_ms: host.limits.startup_ms / 2 });
   }
 
   /** It waits until a server has answered, or until `forget`. */
@@ -60,22 +60,13 @@ export class Admissions {
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    const { routes, now_ms, limits } = this.#host;
-    const probe = this.#probe;
-    const isStale = now_ms - this.#askedAt_ms > (this.#isAsking ? limits.startup_ms / 2 : limits.serverIdle_ms);
-    if (probe !== null && (isStale || probe.epoch !== routes.epoch)) probe.end();
     this.#failed.clear();
     this.#ask();
   }
 
-  end(): void {
-    this.#waiting.clear();
-    this.#probe?.end();
-  }
-
   #ask(): void {
     if (this.#isAsking || this.#waiting.size === 0) return;
-    const { routes, now_ms } = this.#host;
+    const { routes } = this.#host;
     if (routes.isHopeless) {
       for (const applicant of [...this.#waiting]) this.#answer(applicant, null);
       return;
@@ -93,12 +84,9 @@ export class Admissions {
       ({ kind, replicates }) => (hasPrimary || kind === 'read') && !(replicates && routes.isHeld('primary')),
     );
     if (node === 0 || this.#failed.has(node) || applicants.length === 0) return;
-    if (this.#probe?.node !== node) this.#probe?.end();
-    if (this.#probe === null || this.#probe.isClosed) this.#probe = new Probe(this.#host, node);
     this.#isAsking = true;
-    this.#askedAt_ms = now_ms;
     const pairs = [...new Set(applicants.map(pairOf))];
-    this.#probe.ask(admissionQuery(pairs), (rows) => {
+    this.#line.ask(node, admissionQuery(pairs), (rows) => {
       if (rows === null) this.#failed.add(node);
       else {
         const found = new Map(rows.map((row, index) => [pairs[index], admissionOf(row)]));

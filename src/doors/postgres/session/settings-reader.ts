@@ -2,7 +2,7 @@
  * What a session has set. To read that from its backend, instead of following the statements, makes rollbacks, SET LOCAL and
  * functions right by themselves.
  */
-import type { FunctionSurvey } from '../pool/function-survey.ts';
+import type { PoolFunctions } from '../pool/pool-functions.ts';
 import type { Rows, ServerConnection } from '../pool/server-connection.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
@@ -19,13 +19,13 @@ export class SettingsReader {
   /** As they were last read. */
   settings: SessionSettings;
   readonly #atStart: SessionSettings;
-  readonly #functions: FunctionSurvey;
+  readonly #functions: PoolFunctions;
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
   /** There was a RESET. */
   #hasReset = false;
 
-  constructor(atStart: SessionSettings, functions: FunctionSurvey) {
+  constructor(atStart: SessionSettings, functions: PoolFunctions) {
     this.settings = atStart;
     this.#atStart = atStart;
     this.#functions = functions;

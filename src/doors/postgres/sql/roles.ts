@@ -4,7 +4,6 @@ import { codeOf } from '../../../postgres-rules/code.ts';
 import { changesRoles, ROLE_CHANGE } from '../../../postgres-rules/role-changes.ts';
 import { statementsOf, type Token } from '../../../postgres-rules/tokens.ts';
 import { type MutableEffects, OWN_ROLE } from './statement-effects.ts';
-import { IS_USERS_FUNCTION } from './subscriptions.ts';
 import { asLiteral, QUERY_RUNNERS } from './weak-commits.ts';
 
 const ROLES_HIDDEN = /\b(?:create|alter|drop)\s+(?:role|user|group)\b|\b(?:grant|revoke)\b/i;
@@ -21,18 +20,15 @@ const HARMLESS_EXTENSIONS = `pgcrypto,uuid-ossp,pg_stat_statements,pg_trgm,pg_bu
   unaccent,postgis,postgis_raster,postgis_topology,pg_cron,vector`;
 
 /**
- * Gives a row if a function of the database may change roles: by its text, an extension's too, or because it has none that can be
+ * An SQL condition (routines.ts). A function may change roles: by its text, an extension's too, or because it has none that can be
  * read, as in C. One that defines functions counts as what those may be, since no gateway hears of them.
  * Of extensions' functions in C, those are left out that are immutable, or that only PostgreSQL can call.
  */
-export const FIND_ROLE_CHANGERS = `SELECT FROM pg_proc p JOIN pg_language l ON l.oid = prolang
-  LEFT JOIN pg_depend d ON classid = 'pg_proc'::regclass AND objid = p.oid AND deptype = 'e'
-  LEFT JOIN pg_extension e ON e.oid = d.refobjid
-  WHERE ${IS_USERS_FUNCTION} AND CASE WHEN extname = ANY ('{${HARMLESS_EXTENSIONS}}') THEN false
+export const CHANGES_ROLES = `CASE WHEN extname = ANY ('{${HARMLESS_EXTENSIONS}}') THEN false
     WHEN lanname IN ('sql', 'plpgsql', 'internal')
     THEN prosrc ~* ${asLiteral(`${ROLES_HIDDEN.source}|${DYNAMIC.source}|${DEFINES_FUNCTIONS.source}`)}
     WHEN lanname <> 'c' OR extname IS NULL THEN true
-    ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes) END LIMIT 1`;
+    ELSE provolatile <> 'i' AND NOT 'internal'::regtype = ANY (proargtypes) END`;
 
 /** CREATE, ALTER, DROP ROLE, USER and GROUP. */
 export function lookAtRole(tokens: readonly Token[], effects: MutableEffects): void {

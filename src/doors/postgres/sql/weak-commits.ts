@@ -2,7 +2,6 @@
  * Code that may lower `synchronous_commit` where the gateway cannot raise it (commit-level.ts), or hide the warning by which
  * PostgreSQL tells that a commit's wait was cancelled. The patterns err towards yes.
  */
-import { IS_USERS_FUNCTION } from './subscriptions.ts';
 
 const SHOWING = /(?:debug[1-5]?|log|info|notice|warning|default)/.source;
 const SHOWING_LEVEL = new RegExp(`^${SHOWING}$`, 'i');
@@ -37,7 +36,8 @@ export function mayLowerCommits(body: string): boolean {
   return MAY_LOWER.test(body);
 }
 
-export const asLiteral = (pattern: string): string => `'${pattern.replaceAll('\\b', '\\y').replaceAll("'", "''")}'`;
+/** Dollar quotes mean the same whatever the session has set. */
+export const asLiteral = (pattern: string): string => `$pattern$${pattern.replaceAll('\\b', '\\y')}$pattern$`;
 
 /** Catalogs with stored expressions: the table, their trees, and how they are shown. */
 const EXPRESSIONS = [
@@ -52,19 +52,16 @@ const EXPRESSIONS = [
 /** To show an expression locks its table, so only those are shown whose tree has one of these. */
 const SUSPECTS = `(SELECT ':funcid (' || string_agg(oid::text, '|') || ') |:relid ' || 'pg_settings'::regclass::oid || ' '
   FROM pg_proc WHERE proname = ANY ('{set_config,${QUERY_RUNNERS.join(',')}}'))`;
-const IN_EXPRESSIONS = EXPRESSIONS.map(
-  ([table, trees, shown]) => `UNION ALL SELECT FROM ${table} WHERE oid >= 16384
+/** Gives a row for each stored expression that may lower commits. */
+export const LOWERING_EXPRESSIONS = EXPRESSIONS.map(
+  ([table, trees, shown]) => `SELECT FROM ${table} WHERE oid >= 16384
     AND CASE WHEN concat(${trees}) ~ ${SUSPECTS} THEN ${shown} ~* ${asLiteral(MAY_LOWER.source)} END`,
-).join(' ');
+).join(' UNION ALL ');
 
 /**
- * Gives a row if the database has such a function or expression. Extensions assemble their statements in variables, and those that
- * set anything show it in their text. A SET clause of a function is harmless: it ends before the commit.
+ * An SQL condition on a function's `body` and `extname` (routines.ts). Extensions assemble their statements in variables, and those
+ * that set anything show it in their text. A SET clause of a function is harmless: it ends before the commit.
  */
-export const FIND_LOWERING = `SELECT FROM pg_proc p, coalesce(pg_get_function_sqlbody(p.oid), p.prosrc) body
-  WHERE ${IS_USERS_FUNCTION} AND p.probin IS NULL AND CASE
-    WHEN EXISTS (SELECT FROM pg_depend d WHERE d.classid = 'pg_proc'::regclass AND d.objid = p.oid AND d.deptype = 'e')
-    THEN body ~* ${asLiteral(NAMES_OR_COMPUTES)}
-      OR regexp_replace(body, ${asLiteral(BUILDS_AN_UPDATE.source)}, '', 'gi') ~* ${asLiteral(BUILDS_A_SET.source)}
-    ELSE body ~* ${asLiteral(MAY_LOWER.source)} END
-  ${IN_EXPRESSIONS} LIMIT 1`;
+export const LOWERS_COMMITS = `CASE WHEN extname IS NULL THEN body ~* ${asLiteral(MAY_LOWER.source)}
+  ELSE body ~* ${asLiteral(NAMES_OR_COMPUTES)}
+    OR regexp_replace(body, ${asLiteral(BUILDS_AN_UPDATE.source)}, '', 'gi') ~* ${asLiteral(BUILDS_A_SET.source)} END`;
