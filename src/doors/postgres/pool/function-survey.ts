@@ -8,11 +8,11 @@
 import {
   type Findings,
   findingsOf,
-  LIST_VERSIONS,
   Risk,
   type Routine,
   routineOf,
   routinesQuery,
+  versionsQuery,
 } from '../sql/routines.ts';
 import type { PoolKind } from './kinds.ts';
 import type { PoolContext } from './pool-context.ts';
@@ -26,6 +26,7 @@ const CHANGING_MS = 1_000;
 /** A standby and the primary may differ, so neither removes a function while a reading of the other is relied on. */
 const KEPT_MS = 2 * READ_EVERY_MS;
 const NEVER = Number.NEGATIVE_INFINITY;
+const NO_LIST = { snapshot: '', versions: [] as readonly string[] };
 
 export type AskCatalog = (sql: string, done: Answered) => void;
 /** `error` is the ErrorResponse, if there was one. */
@@ -49,6 +50,8 @@ export class FunctionSurvey {
   readonly #time: Pick<PoolContext, 'clock' | 'now_ms'>;
   readonly #byVersion = new Map<string, { readonly pieces: Routine[]; keptUntil_ms: number }>();
   #findings: Record<PoolKind, Findings | null> = { primary: null, read: null };
+  /** The primary's last list, which holds until a transaction that wrote ends there. A standby's snapshot does not show that. */
+  #listed = NO_LIST;
   #audit = { at_ms: NEVER, risks: 0 };
 
   constructor(time: Pick<PoolContext, 'clock' | 'now_ms'>) {
@@ -91,6 +94,7 @@ export class FunctionSurvey {
   /** After a restore, the same versions may stand for other functions. */
   clear(): void {
     this.#byVersion.clear();
+    this.#listed = NO_LIST;
     this.#findings = { primary: null, read: null };
     this.#audit.at_ms = NEVER;
     this.changed();
@@ -110,9 +114,12 @@ export class FunctionSurvey {
       if (rows !== null) this.#update(rows.map(routineOf), clock.monotonic_ms() + margin_ms, began_ms - margin_ms);
       done(rows !== null, error);
     };
-    ask(LIST_VERSIONS, (rows, error) => {
+    const before = kind === 'primary' ? this.#listed : NO_LIST;
+    ask(versionsQuery(before.snapshot), (rows, error) => {
       if (rows === null) return done(false, error);
-      const versions = rows.flatMap(([list]) => list?.split(',') ?? []);
+      const [snapshot = '', ...lists] = rows.map(([text]) => text ?? '');
+      const versions = snapshot === before.snapshot ? before.versions : lists.flatMap((list) => list.split(','));
+      if (kind === 'primary') this.#listed = { snapshot, versions };
       const until_ms = clock.monotonic_ms() + margin_ms;
       const unread = versions.filter((version) => !this.#keep(version, until_ms));
       if (unread.length === 0) adopt([]);

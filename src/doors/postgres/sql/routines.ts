@@ -9,7 +9,7 @@ import { LOWERS_COMMITS, QUERY_RUNNERS } from './weak-commits.ts';
 export const Risk = { lowersCommits: 1, changesRoles: 2, any: 3 } as const;
 
 /** A function, or one piece of a long one. */
-export interface Routine extends PossibleState, Callable {
+export interface Routine extends Callable, Pick<PossibleState, 'customSettings' | 'computedSetting'> {
   readonly version: string;
   readonly risks: number;
   readonly dottedNames: readonly string[];
@@ -50,6 +50,10 @@ const VERSION = `concat(p.oid, ' ', p.xmin, ${IS_USED}, p.oid IN (SELECT objid F
 export const LIST_VERSIONS = `SELECT string_agg(${VERSION}, ',') FROM pg_proc p WHERE ${IS_USERS_FUNCTION}
   GROUP BY p.oid::int8 / ${VERSIONS_IN_ROW_MAX}`;
 
+/** A row with the server's snapshot, and those of `LIST_VERSIONS` unless it equals `known`. That halves the cost of a migration. */
+export const versionsQuery = (known: string): string => `SELECT pg_current_snapshot()::text, 0
+  UNION ALL SELECT *, 1 FROM (${LIST_VERSIONS}) lists WHERE (SELECT pg_current_snapshot()::text <> '${known}') ORDER BY 2`;
+
 /** Reads those functions as they are now, in ASCII, which every client_encoding has. Functions in C have no body to read. */
 export function routinesQuery(versions: readonly string[]): string {
   const ascii = (text: string): string => `regexp_replace(${text}, '[^ -~' || chr(10) || ']', ' ', 'g')`;
@@ -71,7 +75,8 @@ export function routineOf([version, name, text, schema, ...flags]: readonly (str
   const body = text ?? '';
   const state = possibleStateOf(body);
   return {
-    ...state,
+    customSettings: state.customSettings,
+    computedSetting: state.computedSetting,
     version: version ?? '',
     name: name ?? '',
     words: wordsIn(body),
