@@ -15,8 +15,7 @@ import {
   versionsQuery,
 } from '../sql/routines.ts';
 import type { PoolKind } from './kinds.ts';
-import type { PoolContext } from './pool-context.ts';
-import type { Answered } from './questions.ts';
+import type { Answered, QuestionContext } from './questions.ts';
 
 /** Nobody announces the functions that functions define, so readings and audits are repeated. Each is relied on for twice as long. */
 export const READ_EVERY_MS = 1_000;
@@ -47,14 +46,14 @@ export class FunctionSurvey {
   changingUntil_ms = 0;
   /** Null unless an audit is under way. */
   awaitingAudit: (() => void)[] | null = null;
-  readonly #time: Pick<PoolContext, 'clock' | 'now_ms'>;
+  readonly #time: Pick<QuestionContext, 'clock' | 'now_ms'>;
   readonly #byVersion = new Map<string, { readonly pieces: Routine[]; keptUntil_ms: number }>();
   #findings: Record<PoolKind, Findings | null> = { primary: null, read: null };
   /** The primary's last list, which holds until a transaction that wrote ends there. A standby's snapshot does not show that. */
   #listed = NO_LIST;
   #audit = { at_ms: NEVER, risks: 0 };
 
-  constructor(time: Pick<PoolContext, 'clock' | 'now_ms'>) {
+  constructor(time: Pick<QuestionContext, 'clock' | 'now_ms'>) {
     this.#time = time;
   }
 

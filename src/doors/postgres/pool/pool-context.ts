@@ -1,25 +1,15 @@
 /** What all pools of a gateway share. */
-import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import type { GatewayLimits } from '../limits.ts';
-import type { PostgresServers } from '../servers.ts';
 import type { GatewayStatistics } from '../statistics.ts';
-import type { Questions } from './questions.ts';
-import type { Routes } from './routes.ts';
+import type { QuestionContext, Questions } from './questions.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerRoom } from './server-room.ts';
 import type { Surveys } from './surveys.ts';
 
-export interface PoolContext {
-  readonly clock: Clock;
-  readonly servers: PostgresServers;
-  readonly routes: Routes;
-  readonly limits: GatewayLimits;
+export interface PoolContext extends QuestionContext {
   readonly statistics: GatewayStatistics;
   readonly logger: Logger;
-  /** As of the last tick, a tenth of a second ago at most. */
-  readonly now_ms: number;
   readonly room: ServerRoom;
   readonly questions: Questions;
   readonly surveys: Surveys;

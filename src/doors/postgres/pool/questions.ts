@@ -8,10 +8,13 @@
  * 3. No question is asked in a transaction that an earlier one has left open.
  */
 import { assert } from '../../../base/assert.ts';
+import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
+import type { GatewayLimits } from '../limits.ts';
 import { fieldOf } from '../protocol/messages.ts';
+import type { PostgresServers } from '../servers.ts';
 import { ownSession } from './own-session.ts';
-import type { PoolContext } from './pool-context.ts';
+import type { Routes } from './routes.ts';
 import { type Rows, ServerConnection } from './server-connection.ts';
 
 /** Every server has this database, and a superuser of the same name. */
@@ -21,7 +24,14 @@ const CONFIRM_MS = 3_000;
 /** `rows` is null after an error, a timeout or the loss of the connection. `error` is the ErrorResponse, if there was one. */
 export type Answered = (rows: Rows | null, error?: Buffer) => void;
 
-type QuestionContext = Pick<PoolContext, 'clock' | 'servers' | 'routes' | 'limits' | 'now_ms'>;
+export interface QuestionContext {
+  readonly clock: Clock;
+  readonly servers: PostgresServers;
+  readonly routes: Routes;
+  readonly limits: GatewayLimits;
+  /** As of the last tick, a tenth of a second ago at most. */
+  readonly now_ms: number;
+}
 
 interface LineOptions {
   /** The default is no limit. */

@@ -2,7 +2,7 @@
 import { LOWERING_EXPRESSIONS } from '../sql/weak-commits.ts';
 import { type AskCatalog, FunctionSurvey } from './function-survey.ts';
 import type { PoolKind } from './kinds.ts';
-import type { PoolContext } from './pool-context.ts';
+import type { QuestionContext, Questions } from './questions.ts';
 import type { ServerConnection } from './server-connection.ts';
 
 /** A locked catalog must not hold commits for longer: they are then taken for weak. */
@@ -11,7 +11,8 @@ const SETTINGS = { statement_timeout: String(TIMEOUT_MS), quote_all_identifiers:
 /** Clients may enter hundreds of databases at once. */
 const CONNECTIONS_MAX = 2;
 
-interface SurveyContext extends PoolContext {
+interface SurveyContext extends QuestionContext {
+  readonly questions: Questions;
   readonly isRestoring: boolean;
   readonly pools: ReadonlyMap<string, { readonly database: string }>;
 }
