@@ -412,7 +412,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
 
   async #reveal(id: GroupId, database: string, asker: number): Promise<void> {
     const group = this.#groups.groups.get(id);
-    group?.commits.changed(database);
+    group?.surveys.of(database).changed();
     await group?.databaseUse.reveal(database, asker);
   }
 
@@ -487,8 +487,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
   }
 
   #functionsChangedHere(database: string): void {
-    for (const { commits } of this.#all) commits.changed(database);
-    for (const pool of this.#groups.pools) if (pool.database === database) pool.functions.changed();
+    for (const { surveys } of this.#all) surveys.of(database).changed();
   }
 
   // --- inside

@@ -21,7 +21,6 @@ import { createsTemporary, Leaves } from '../sql/session-state.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
 import { Mark } from './backend-marks.ts';
-import { FunctionSurvey } from './function-survey.ts';
 import { HandOver } from './hand-over.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
 import {
@@ -36,6 +35,7 @@ import {
   TOO_MANY_CONNECTIONS,
 } from './opening.ts';
 import type { PoolContext } from './pool-context.ts';
+import { PoolFunctions } from './pool-functions.ts';
 import { type ClientIdentity, type ConnectionOwner, ServerConnection } from './server-connection.ts';
 
 /** A session that wants a connection. */
@@ -92,7 +92,7 @@ export class Pool implements ConnectionOwner {
   serverConnections_max = 0;
   /** What PostgreSQL reports to a new session with these settings. */
   welcomes = new WeakMap<SessionSettings, SessionSettings>();
-  readonly functions: FunctionSurvey;
+  readonly functions: PoolFunctions;
   readonly handOver: HandOver;
   readonly #host: PoolContext;
   readonly #all = new Set<ServerConnection>();
@@ -120,7 +120,7 @@ export class Pool implements ConnectionOwner {
     this.database = database;
     this.user = user;
     this.atStart = atStart;
-    this.functions = new FunctionSurvey(host, kind);
+    this.functions = new PoolFunctions(host, kind, database);
     this.handOver = new HandOver(host, this.#idle, () => this.serve());
   }
 
