@@ -386,6 +386,7 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
       CREATE FUNCTION g() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT 1'; END$$`);
     await surveyed(one);
     await (await RawClient.open(door.port, { user: 'clara', database: `d${databases}` })).ask(ask('SELECT g()'));
+    await (await RawClient.open(door.port, { database: `d${databases}` })).ask(ask('SET ROLE clara'));
     await door.quiesce(WAIT.timeout);
     expect(pinned()).toBe(0);
     await one.ask(ask('TABLE v'));

@@ -50,7 +50,6 @@ export class CommitGuard {
 
   #wait(connection: ServerConnection, done: QuorumDone): void {
     this.writes.mayHaveWritten(connection, (mayHave) => {
-      // A question to a primary that was replaced meanwhile could hang, and all later waits behind it.
       if (connection.isClosed) done(false);
       else if (mayHave) this.#quorum.wait(connection, done);
       else done(true);

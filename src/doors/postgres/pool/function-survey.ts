@@ -51,6 +51,8 @@ export class FunctionSurvey {
   #findings: Record<PoolKind, Findings | null> = { primary: null, read: null };
   /** The primary's last list, which holds until a transaction that wrote ends there. A standby's snapshot does not show that. */
   #listed = NO_LIST;
+  /** Null unless bodies are being read. */
+  #awaitingBodies: (() => void)[] | null = null;
   #audit = { at_ms: NEVER, risks: 0 };
 
   constructor(time: Pick<QuestionContext, 'clock' | 'now_ms'>) {
@@ -87,13 +89,13 @@ export class FunctionSurvey {
 
   /** Its functions are being changed, or another database may get its name. */
   changed(): void {
+    this.#listed = NO_LIST;
     this.changingUntil_ms = this.#time.now_ms + CHANGING_MS;
   }
 
   /** After a restore, the same versions may stand for other functions. */
   clear(): void {
     this.#byVersion.clear();
-    this.#listed = NO_LIST;
     this.#findings = { primary: null, read: null };
     this.#audit.at_ms = NEVER;
     this.changed();
@@ -119,10 +121,33 @@ export class FunctionSurvey {
       const [snapshot = '', ...lists] = rows.map(([text]) => text ?? '');
       const versions = snapshot === before.snapshot ? before.versions : lists.flatMap((list) => list.split(','));
       if (kind === 'primary') this.#listed = { snapshot, versions };
-      const until_ms = clock.monotonic_ms() + margin_ms;
-      const unread = versions.filter((version) => !this.#keep(version, until_ms));
-      if (unread.length === 0) adopt([]);
-      else ask(routinesQuery(unread), adopt);
+      const unread = (): string[] => {
+        const until_ms = clock.monotonic_ms() + margin_ms;
+        return versions.filter((version) => !this.#keep(version, until_ms));
+      };
+      const readRest = (): void => this.#readBodies(unread(), ask, adopt);
+      if (this.#awaitingBodies !== null && unread().length > 0) this.#awaitingBodies.push(readRest);
+      else readRest();
+    });
+  }
+
+  /** Clients that connect together would each read all functions, so others wait for the first, unless that is slow. */
+  #readBodies(versions: readonly string[], ask: AskCatalog, adopt: Answered): void {
+    if (versions.length === 0) {
+      adopt([]);
+      return;
+    }
+    const waiting: (() => void)[] = [];
+    const release = (): void => {
+      timeout.cancel();
+      if (this.#awaitingBodies === waiting) this.#awaitingBodies = null;
+      for (const goOn of waiting.splice(0)) goOn();
+    };
+    const timeout = this.#time.clock.after(READ_EVERY_MS, release);
+    this.#awaitingBodies ??= waiting;
+    ask(routinesQuery(versions), (rows, error) => {
+      adopt(rows, error);
+      release();
     });
   }
 

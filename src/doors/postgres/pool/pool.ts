@@ -505,7 +505,7 @@ export class Pool implements ConnectionOwner {
   /** A new backend takes the place of an idle one, so that log-ins do not fill the pool. True when that has served the queue again. */
   #replaceIdle(node: NodeId): boolean {
     const old = this.#idle[this.#oldestIdle(node)];
-    if (old === undefined || this.#isResting || this.isOpeningOn(node)) return false;
+    if (old === undefined || this.#isKept(old) || this.#isResting || this.isOpeningOn(node)) return false;
     this.#all.delete(old);
     this.#open(node);
     old.close();

@@ -65,13 +65,15 @@ export class QuorumWait {
 
   #ask(): void {
     const waiting = this.#waiting;
-    const node = waiting.at(-1)?.node;
-    if (this.#isAsking || node === undefined) return;
+    const latest = waiting.findLast(({ epoch }) => epoch === this.#host.routes.epoch) ?? waiting[0];
+    if (this.#isAsking || latest === undefined) return;
     this.#waiting = [];
     this.#isAsking = true;
     const { routes } = this.#host;
-    const { epoch } = routes;
-    const ask: AskPrimary = (sql, done) => (epoch === routes.epoch ? this.#line.ask(node, sql, done) : done(null));
+    const { node, epoch } = latest;
+    // A replaced primary may never answer, and all later waits would stand behind that question.
+    const ask: AskPrimary = (sql, done) =>
+      epoch === routes.epoch ? this.#line.ask(node, sql, done) : queueMicrotask(() => done(null));
     const finish: QuorumDone = (isSafe, remarks) => {
       this.#isAsking = false;
       // The server may have ended only this backend, as a move does when it replaces the database `postgres`.

@@ -21,6 +21,7 @@ export class Surveys {
   readonly #host: SurveyContext;
   readonly #byDatabase = new Map<string, FunctionSurvey>();
   readonly #queued: (() => void)[] = [];
+  readonly #awaitingReading = new Map<string, (() => void)[]>();
   #connections = 0;
 
   constructor(host: SurveyContext) {
@@ -63,15 +64,20 @@ export class Surveys {
     });
   }
 
-  /** For a connection whose role may not read the catalog. */
+  /** For a connection whose role may not read the catalog. All who come before the reading begins share it. */
   readAsSuperuser(kind: PoolKind, beside: ServerConnection, done: () => void): void {
     const survey = this.of(beside.database);
-    this.#connect(beside, (ask, close) =>
+    const key = `${kind} ${beside.node} ${beside.epoch} ${beside.database}`;
+    const waiting = this.#awaitingReading.get(key) ?? [];
+    if (waiting.push(done) > 1) return;
+    this.#awaitingReading.set(key, waiting);
+    this.#connect(beside, (ask, close) => {
+      this.#awaitingReading.delete(key);
       survey.read(kind, ask, () => {
         close();
-        done();
-      }),
-    );
+        for (const goOn of waiting) goOn();
+      });
+    });
   }
 
   /** Ten times a second. */

@@ -139,7 +139,7 @@ export const MAKE_CLEAN =
   'RESET ALL; SET SESSION AUTHORIZATION DEFAULT; CLOSE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES';
 export const UNLOCK_ALL = 'SELECT pg_catalog.pg_advisory_unlock_all()';
 /** It needs a right that few roles have, so it is asked only where an origin may have been set up. */
-export const HAS_ORIGIN = 'SELECT pg_catalog.pg_replication_origin_session_is_setup()';
+export const HAS_ORIGIN = 'SET LOCAL role TO DEFAULT; SELECT pg_catalog.pg_replication_origin_session_is_setup()';
 
 /** For the gateway's queries on a client's backend. Its default may be SERIALIZABLE, which a standby refuses. */
 export function readCommitted(sql: string): string {

@@ -43,8 +43,11 @@ const MEMBERS = `pg_depend WHERE refclassid = 'pg_extension'::regclass AND class
 /** Something depends on the function. A log-in trigger does not count, since no statement fires it. */
 const IS_USED = `p.oid IN (SELECT refobjid FROM pg_depend WHERE refclassid = 'pg_proc'::regclass AND refobjid >= 16384
   AND (classid, objid) NOT IN (SELECT tableoid, oid FROM pg_event_trigger WHERE evtevent = 'login'))`;
-/** It begins with the oid, and changes with all that is read of a function. So a migration that makes thousands reads each once. */
-const VERSION = `concat(p.oid, ' ', p.xmin, ${IS_USED}, p.oid IN (SELECT objid FROM ${MEMBERS}))`;
+/**
+ * It begins with the oid, and changes with all that is read of a function. So a migration that makes thousands reads each once.
+ * The length tells apart functions to which two groups have given the same numbers.
+ */
+const VERSION = `concat(p.oid, ' ', p.xmin, ' ', octet_length(p.prosrc), ${IS_USED}, p.oid IN (SELECT objid FROM ${MEMBERS}))`;
 
 /** Each row has a list with commas. */
 export const LIST_VERSIONS = `SELECT string_agg(${VERSION}, ',') FROM pg_proc p WHERE ${IS_USERS_FUNCTION}
