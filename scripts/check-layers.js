@@ -25,6 +25,7 @@ const rooms = {
     levels: [
       ['reshape'],
       ['replicas'],
+      ['leadership'],
       ['backup'],
       ['health'],
       ['membership'],

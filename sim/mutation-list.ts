@@ -708,12 +708,14 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'resignation-waits-in-a-stream',
     lasting: 'cannot say that it has stepped down',
-    edits: [{ file: 'src/cluster/replicas/vacancies.ts', find: 'this.#mute();', replace: '' }],
+    edits: [{ file: 'src/cluster/leadership/tablet-leaders.ts', find: 'streams.mute();', replace: '' }],
   },
   {
     name: 'followers-stand-by-a-lossy-leader',
     lasting: 'does not know that it is sick',
-    edits: [{ file: 'src/cluster/replicas/lossy-leaders.ts', find: 'streams.withholdSupport(node);', replace: '' }],
+    edits: [
+      { file: 'src/cluster/leadership/tablet-leaders.ts', find: 'streams.withholdSupport(step.node);', replace: '' },
+    ],
   },
   {
     name: 'one-outage-is-packet-loss',
@@ -723,12 +725,18 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'a-needed-node-loses-its-support',
     lasting: 'no majority without it',
-    edits: [{ file: 'src/cluster/replicas/quorum-needs.ts', find: 'return true;', replace: 'return false;' }],
+    edits: [
+      {
+        file: 'src/cluster/leadership/tablet-leaders.ts',
+        find: 'nodes.length) return true;',
+        replace: 'nodes.length) return false;',
+      },
+    ],
   },
   {
     name: 'handover-over-a-lossy-link',
     lasting: 'cannot do without a lossy node',
-    edits: [{ file: 'src/cluster/replicas/tablet-duties.ts', find: 'othersCanElect ? heirs', replace: 'true ? heirs' }],
+    edits: [{ file: 'src/cluster/leadership/tablet-rule.ts', find: 'othersCanElect ? well', replace: 'true ? well' }],
   },
   {
     name: 'election-timeout-is-fixed',

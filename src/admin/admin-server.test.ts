@@ -72,6 +72,7 @@ const source: AdminSource = {
   finishUpgrade: async () => ({ clusterVersion: 5, wasRaised: false, unconfirmed: [] }),
   setReplicationFactor: async () => undefined,
   setPreferredZone: async () => undefined,
+  groupsToJoin: () => [],
   whyNodeIsNotReady: () => [],
   removeNode: async () => undefined,
   block: (nodes, deafTo) => {

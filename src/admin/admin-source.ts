@@ -58,6 +58,8 @@ export interface AdminSource {
   ready(): boolean;
   /** What keeps this node itself from serving; empty when nothing does. */
   whyNodeIsNotReady(): readonly string[];
+  /** The groups of PostgreSQL servers that are going to take this node in, and have not yet. */
+  groupsToJoin(): readonly number[];
   /** Whether the process works at all: not wedged, disk writable. */
   healthy(): HealthReport;
   metricsText(): Promise<string>;

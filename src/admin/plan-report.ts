@@ -26,11 +26,11 @@ export interface PlanReport extends Forecast {
 
 /** Tablets, the metadata or a group of PostgreSQL servers need a member that no node can take now. */
 export interface WaitReport {
-  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'down' | 'many-down';
+  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'no-slots' | 'down' | 'many-down';
   readonly tablets: readonly TabletId[];
   readonly group?: number;
   readonly metadata?: true;
-  /** The nodes that lack room or extension files, may lack them, or are down. */
+  /** The nodes that lack room, extension files or copies of slots, may lack them, or are down. */
   readonly nodes: readonly NodeId[];
   readonly problem: string;
   readonly cure: string;

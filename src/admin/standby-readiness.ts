@@ -4,14 +4,14 @@ import { parseLsn } from '../postgres-rules/lsn.ts';
 import type { AdminSource } from './admin-source.ts';
 import { type PostgresGroupStatus, postgresGroupsOf } from './cluster-status.ts';
 
-type Source = Pick<AdminSource, 'status'>;
+type Source = Pick<AdminSource, 'status' | 'groupsToJoin'>;
 
 /** Under load a standby is always behind. It has caught up if after this time it has what the primary had before. */
 const REPLAY_MS = 1_000;
 
 const haveCaughtUp = new WeakSet<Source>();
 
-/** Empty when each server of this node is a primary, a reader, or a standby that has caught up. */
+/** Empty when each server of this node is a primary, a reader, or a standby that has caught up, and no group waits for one. */
 export async function standbyProblems(source: Source): Promise<string[]> {
   return (await findProblems(source)).map(({ text }) => text);
 }
@@ -23,19 +23,24 @@ export async function standbyProblemsAtStart(source: Source): Promise<string[]> 
   const problems = await findProblems(source);
   if (isFormed && problems.length === 0) haveCaughtUp.add(source);
   // An outage of SQL must not keep clients from the other doors.
-  return problems.filter(({ group }) => group.availability !== 'unavailable').map(({ text }) => text);
+  return problems.filter(({ isOutage }) => !isOutage).map(({ text }) => text);
 }
 
-async function findProblems(source: Source): Promise<{ group: PostgresGroupStatus; text: string }[]> {
+async function findProblems(source: Source): Promise<{ isOutage: boolean; text: string }[]> {
   const status = source.status();
   const before = postgresGroupsOf(status);
   const isBehind = before.some((group) => problemOf(group, group, status.self) === 'is behind its primary');
   if (isBehind) await sleep(REPLAY_MS);
-  return (isBehind ? postgresGroupsOf(source.status()) : before).flatMap((group) => {
+  const now = isBehind ? postgresGroupsOf(source.status()) : before;
+  const problems = new Map<number, string>(source.groupsToJoin().map((id) => [id, 'has not joined its group yet']));
+  for (const group of now) {
     const problem = problemOf(group, before.find(({ id }) => id === group.id) ?? group, status.self);
-    const name = `PostgreSQL${group.id === 1 ? '' : ` of group ${group.id}`} on this node`;
-    return problem === null ? [] : [{ group, text: `${name} ${problem}` }];
-  });
+    if (problem !== null) problems.set(group.id, problem);
+  }
+  return [...problems].map(([id, problem]) => ({
+    isOutage: now.some((group) => group.id === id && group.availability === 'unavailable'),
+    text: `PostgreSQL${id === 1 ? '' : ` of group ${id}`} on this node ${problem}`,
+  }));
 }
 
 function problemOf(now: PostgresGroupStatus, before: PostgresGroupStatus, self: number) {

@@ -21,6 +21,7 @@ import type { Catalog } from './catalog/catalog.ts';
 import { type CatalogParts, makeCatalog } from './catalog/make-catalog.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import type { NodeHealth } from './health/node-health.ts';
+import type { Standing } from './leadership/standing.ts';
 import type { Administration } from './membership/administration.ts';
 import { ClusterMembership } from './membership/cluster-membership.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
@@ -34,7 +35,6 @@ import { FIRST_NODE, METADATA_TABLET, type Metadata } from './metadata/metadata.
 import type { Balancer } from './placement/balancer.ts';
 import { Readiness } from './readiness.ts';
 import { NodeReplicas } from './replicas/node-replicas.ts';
-import type { QuorumNeeds } from './replicas/quorum-needs.ts';
 import type { SizeSurvey } from './replicas/size-survey.ts';
 import { receiveSnapshot } from './replicas/snapshot-link.ts';
 import { makePlanning } from './reshape/make-planning.ts';
@@ -82,7 +82,6 @@ export class Cluster implements Router, Tunnels {
   readonly sizes: SizeSurvey;
   readonly balancer: Balancer;
   readonly reshaper: Reshaper;
-  readonly quorumNeeds: QuorumNeeds;
   readonly #node: LocalNode;
   readonly #peers: Peers;
   readonly #metadata: MetadataGroup;
@@ -183,7 +182,6 @@ export class Cluster implements Router, Tunnels {
       },
     });
     this.health = this.#replicas.health;
-    this.quorumNeeds = this.#replicas.quorumNeeds;
     options.liveness.onChange = (peer, change) => this.#livenessChanged(peer, change);
   }
 
@@ -322,20 +320,29 @@ export class Cluster implements Router, Tunnels {
 
   /** Hands every tablet that this node leads to another node. Resolves when that is done or `timeout_ms` is over. */
   drain(timeout_ms: number): Promise<void> {
-    return this.#replicas.duties.drain(timeout_ms);
+    return this.#replicas.drain.beforeStop(timeout_ms);
   }
 
   /** Other nodes lead everything from now on; rejects when they cannot. */
   leadNothing(timeout_ms: number): Promise<void> {
-    return this.#replicas.duties.leadNothing(timeout_ms);
+    return this.#replicas.drain.leadNothing(timeout_ms);
   }
 
   refuseDrainWithoutHeirs(): void {
-    this.#replicas.duties.refuseWithoutHeirs();
+    this.#replicas.drain.refuseWithoutHeirs();
   }
 
   leadAgain(): void {
-    this.#replicas.duties.leadAgain();
+    this.#replicas.drain.leadAgain();
+  }
+
+  standingOf(node: NodeId): Standing {
+    return this.#replicas.leaders.standingOf(node);
+  }
+
+  /** A sick node keeps its support while a group that is no tablet has no quorum without it. */
+  keepSupportWhile(isNeeded: (node: NodeId) => boolean): void {
+    this.#replicas.leaders.isNeededElsewhere = isNeeded;
   }
 
   /** Whether a node has said that it is to lead nothing. */
@@ -512,7 +519,7 @@ export class Cluster implements Router, Tunnels {
     this.#routing.streams.step(DUTIES_INTERVAL_MS);
     this.#routing.news.isBehind = this.#catalog.lease.isBehind;
     this.#catalog.fencing.step(this.#catalog.catalog.version);
-    this.#replicas.step(DUTIES_INTERVAL_MS);
+    this.#replicas.step();
     this.balancer.step();
     this.reshaper.step();
     this.#membership.step();

@@ -12,6 +12,7 @@ import type { NodeId, TabletId } from '../cluster/view.ts';
 import { ConsoleService } from '../console-api/console-service.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
 import { FIRST_GROUP } from '../pg/group/group-record.ts';
+import { isToJoin } from '../pg/group/members/wanted-voters.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { pretendFull } from '../storage/free-space.ts';
 import { gatherCheckup } from './checkups.ts';
@@ -70,6 +71,13 @@ export class NodeAdmin implements AdminSource {
 
   ready(): boolean {
     return this.#life.ready();
+  }
+
+  groupsToJoin(): readonly number[] {
+    const { groups, servers, cluster } = this.#parts;
+    const self = cluster.identity.node;
+    if (servers.serverOf(FIRST_GROUP) === null || cluster.standingOf(self).isLeaving) return [];
+    return groups.all.filter(({ record, member }) => isToJoin(record, self, member?.report())).map(({ id }) => id);
   }
 
   whyNodeIsNotReady(): readonly string[] {

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
 import type { Obstacle } from '../base/obstacles.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { GOOD_STANDING } from '../cluster/leadership/standing.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { GroupLink } from '../pg/group/group-link.ts';
 import { GroupOperations } from '../pg/group/group-operations.ts';
@@ -97,6 +98,7 @@ function groupIn(world: World, id: number, first: number) {
     cluster: { view: () => ({ clusterVersion: 3, nodes: [] }) },
     log: { warn: () => undefined },
     clock: world.clock,
+    standingOf: (node: number) => ({ ...GOOD_STANDING, isDrained: world.drained.has(node) }),
     reportOf: () => null,
     ask: async (_node: number, { type }: { type: string }) => type === 'checkpoint' && world.pass(`checkpoint ${id}`),
     change: async ({ epoch, target }: { epoch: number; target: number }) => {
@@ -121,7 +123,6 @@ function groupIn(world: World, id: number, first: number) {
     await world.pass(`check ${id}`);
     return listed;
   });
-  operations.isDrained = (node) => world.drained.has(node);
   return {
     id,
     get record() {

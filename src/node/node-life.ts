@@ -12,6 +12,8 @@ import { NO_PORTS } from '../base/ports.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import type { NodePorts } from '../cluster/view.ts';
 import { FIRST_GROUP } from '../pg/group/group-record.ts';
+import { needsVoter } from '../pg/group/members/suspicion.ts';
+import { movePrimaries } from '../pg/planned/primary-mover.ts';
 import { makeAdminPort } from './admin-port.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
 import { form, formWhenAllAreThere } from './forming.ts';
@@ -22,9 +24,7 @@ import { assembleNode, type NodeParts } from './node-parts.ts';
 import { makeRoomToStart } from './open-store.ts';
 import { ownAddresses, warnOfOtherFamily } from './own-name.ts';
 import { untilServing } from './postgres-groups.ts';
-import { watchPreferredZone } from './preferred-primary.ts';
 import { closeToOthers } from './private-folder.ts';
-import { watchSickPrimaries } from './sick-primary.ts';
 
 /** How often `start` looks whether everything serves. */
 const POLL_MS = 10;
@@ -39,7 +39,7 @@ export class NodeLife implements Life {
   readonly #parts: NodeParts;
   #diskUsageTimer: Timer | undefined;
   /** They move the primaries of PostgreSQL. */
-  #primaryWatches: readonly Timer[] = [];
+  #primaryMover: Timer | undefined;
   readonly #adminPort: AdminServer;
   #lock: FolderLock | null = null;
   #listening: Promise<void> | null = null;
@@ -105,7 +105,7 @@ export class NodeLife implements Life {
   async drain(): Promise<void> {
     const { groups, cluster } = this.#parts;
     this.#draining = true;
-    for (const watch of this.#primaryWatches) watch.cancel();
+    this.#primaryMover?.cancel();
     // While the metadata group still has its leader: the change of the primary goes through it.
     await Promise.all(groups.all.map((group) => group.drain(this.#options.drainTimeout_ms)));
     await cluster.drain(this.#options.drainTimeout_ms);
@@ -128,7 +128,7 @@ export class NodeLife implements Life {
     this.#stopped = true;
     loopDelay.stop();
     this.#parts.memoryBudget.stop();
-    for (const watch of this.#primaryWatches) watch.cancel();
+    this.#primaryMover?.cancel();
     await this.admin.console.recorder.stop();
     for (const door of doors) await door.stop();
     await Promise.all(groups.all.map((group) => group.finishCommits(this.#options.drainTimeout_ms)));
@@ -254,10 +254,9 @@ export class NodeLife implements Life {
     const { groups, servers, cluster, clock } = this.#parts;
     if (this.#stopped) return;
     await groups.start(servers);
-    if (servers.serverOf(FIRST_GROUP) === null || this.#stopped) return;
-    this.#primaryWatches = [watchSickPrimaries, watchPreferredZone].map((watch) =>
-      watch(cluster, groups, clock, this.#log),
-    );
+    if (this.#stopped) return;
+    cluster.keepSupportWhile((node) => groups.all.some((group) => needsVoter(group, node)));
+    this.#primaryMover = movePrimaries({ cluster, groups, clock, logger: this.#log });
   }
 
   async #formAlone(): Promise<void> {

@@ -144,7 +144,8 @@ function serverMove({ group, record, voters, bytes }: GroupOutlook): PlanReport[
 
 function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitReport[] {
   if (wait === null) return [];
-  const subject = `${groups === 1 ? 'PostgreSQL' : `group ${group} of PostgreSQL`} needs a new server`;
+  const which = groups === 1 ? 'PostgreSQL' : `group ${group} of PostgreSQL`;
+  const subject = `${which} needs a new server`;
   const names = listed(wait.nodes.map(({ name }) => name));
   const size = bytes > 0 ? ` (${bytesText(bytes)})` : '';
   const { problem, cure } = {
@@ -163,6 +164,10 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
     unchecked: {
       problem: `${subject}, and it is not known yet whether its extension files are on ${names}`,
       cure: 'Wait for the next check. If it lasts, see folkmoot pg status.',
+    },
+    'no-slots': {
+      problem: `${which} keeps a server until its replication slots are copied to ${names}`,
+      cure: "Let each slot's consumer read on until folkmoot pg status shows the copy, or drop the slot. A removal also goes on when its node is stopped, and may then lose the slot.",
     },
     down: {
       problem: `${subject} on a node that does not answer: ${names}`,

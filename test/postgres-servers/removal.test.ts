@@ -1,5 +1,5 @@
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { folkmoot } from '../support/command.ts';
 import { isWhole, PostgresWriters, runSql, untilGroup } from '../support/postgres-load.ts';
@@ -33,6 +33,29 @@ describe.skipIf(!hasPostgres)(`nodes with PostgreSQL servers come and go${needsP
     );
   }
 
+  /** Asks the probes from the start of the node on: none may say that it is ready before its standby follows. */
+  async function addUntilReady(): Promise<ClusterNode> {
+    const { length } = cluster.nodes;
+    const roleWhenReady = async (path: string): Promise<string | undefined> => {
+      const node = await vi.waitUntil(() => cluster.nodes[length], { timeout: SETTLE_MS });
+      const isReady = () =>
+        fetch(`http://${node.host}:${node.ports.admin}/readyz/${path}`).then(
+          ({ ok }) => ok,
+          () => false,
+        );
+      await vi.waitUntil(isReady, { timeout: SETTLE_MS });
+      const { postgres, self } = await cluster.status(node);
+      return postgres?.servers.find((server) => server.node === self)?.role;
+    };
+    const [node, ...roles] = await Promise.all([
+      cluster.addNode(),
+      roleWhenReady('replicas'),
+      roleWhenReady('node?standby'),
+    ]);
+    expect(roles).toEqual(['standby', 'standby']);
+    return node;
+  }
+
   test(
     'a group grows from one to three, has members replaced and shrinks to one, under writes',
     async () => {
@@ -45,8 +68,8 @@ describe.skipIf(!hasPostgres)(`nodes with PostgreSQL servers come and go${needsP
         await writers.more(10);
       };
       await writers.more(10);
-      const second = await cluster.addNode();
-      const third = await cluster.addNode();
+      const second = await addUntilReady();
+      const third = await addUntilReady();
       await untilAllAreVoters();
 
       await cluster.kill(third);

@@ -5,7 +5,10 @@ import type { Scheduler } from '../../base/scheduler.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import type { NodeHealth } from '../health/node-health.ts';
+import { NodeHealth } from '../health/node-health.ts';
+import { isSteady } from '../leadership/standing.ts';
+import { TabletDrain } from '../leadership/tablet-drain.ts';
+import { TabletLeaders } from '../leadership/tablet-leaders.ts';
 import type { ClusterMembership } from '../membership/cluster-membership.ts';
 import type { LocalNode } from '../membership/local-node.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
@@ -15,13 +18,14 @@ import { rangesOf } from '../routing/slot-table.ts';
 import type { Peers } from '../transport/peers.ts';
 import type { TabletId } from '../view.ts';
 import { LocalReplicas } from './local-replicas.ts';
-import { type HealthParts, makeHealth } from './make-health.ts';
 import { makeHost } from './make-host.ts';
-import type { QuorumNeeds } from './quorum-needs.ts';
 import { Rebuild, refuseAlone, refuseStrangers } from './rebuild.ts';
 import type { SizeSurvey } from './size-survey.ts';
 import { TabletDuties } from './tablet-duties.ts';
 import { TabletMembers } from './tablet-members.ts';
+
+/** More than a jumbo frame. */
+const PROBE_BYTES = 10_000;
 
 export interface ReplicaEvents {
   readonly leadershipChanged: (tablet: Tablet) => void;
@@ -44,42 +48,44 @@ export interface NodeReplicasOptions {
 }
 
 export class NodeReplicas {
-  readonly duties: TabletDuties;
+  readonly health: NodeHealth;
+  readonly leaders: TabletLeaders;
+  readonly drain: TabletDrain;
   readonly rebuild: Rebuild;
   readonly #options: NodeReplicasOptions;
   readonly #local: LocalReplicas;
-  readonly #health: HealthParts;
+  readonly #duties: TabletDuties;
 
   constructor(parts: NodeReplicasOptions) {
     this.#options = parts;
     const { node, peers, routing, membership } = parts;
     const { options } = node;
-    const { watch, news, streams, isAlive } = routing;
+    const { rpc, transport } = peers;
     const { administration, ask } = membership;
     const common = { ...options, administration, ask, host: () => node.host, metadata: () => parts.metadata.state };
     this.#local = new LocalReplicas(options.logger, options.failed, parts.sizes);
-    this.#health = makeHealth({
-      ...common,
-      rpc: peers.rpc,
-      transport: peers.transport,
-      self: () => node.id,
+    const own = { ...common, rpc, self: () => node.id };
+    this.health = new NodeHealth({
+      ...own,
       peers: () => peers.ids(),
-      streams,
-      isAlive,
+      nameOf: (peer) => parts.metadata.state.nodes.get(peer)?.name ?? `node ${peer}`,
+      isConnected: (peer) => transport.connected(peer),
       isDeaf: (peer) => peers.calls.peerSilent(peer),
+      probe: async (peer) => {
+        const place = transport.triedPlace(peer);
+        return place !== undefined && (await ask(place, { type: 'hello', padding: ' '.repeat(PROBE_BYTES) })) !== null;
+      },
     });
-    this.duties = new TabletDuties({
-      ...common,
-      tabletMembers: new TabletMembers({
-        logger: options.logger,
-        aliveFor_ms: (peer) => watch.aliveFor_ms(peer),
-        isNewest: (record) => administration.isNewest(record),
-      }),
-      watch,
-      news,
-      isSick: (peer) => this.health.sicknessOf(peer) !== '',
-      isWell: (peer) => this.health.isWell(peer),
+    const leaders = new TabletLeaders({ ...own, routing, health: this.health });
+    const members = new TabletMembers({
+      logger: options.logger,
+      isSteady: (peer) => isSteady(leaders.standingOf(peer)),
+      handOver: (tablet, heirs) => leaders.handOver(tablet, 'unfit', heirs),
+      isNewest: (record) => administration.isNewest(record),
     });
+    this.leaders = leaders;
+    this.drain = new TabletDrain({ ...own, leaders, news: routing.news });
+    this.#duties = new TabletDuties({ ...own, leaders, members });
     this.rebuild = new Rebuild({
       ...common,
       identity: () => node.identity.current,
@@ -87,14 +93,6 @@ export class NodeReplicas {
       lostNamed: () => this.sync(),
       discardDamaged: () => node.storage?.discardDamaged() ?? Promise.resolve(),
     });
-  }
-
-  get health(): NodeHealth {
-    return this.#health.health;
-  }
-
-  get quorumNeeds(): QuorumNeeds {
-    return this.#health.needs;
   }
 
   /** Opens the replicas, meets the peers, and starts. Null when the node was stopped meanwhile. */
@@ -148,7 +146,7 @@ export class NodeReplicas {
       scheduler,
       metadata,
       rangesOf: (tablet, content) => rangesOf(metadata(), tablet, content),
-      handOver: (tablet) => this.duties.handOver(tablet),
+      handOver: (tablet) => this.leaders.handOver(tablet, 'unfit'),
       roomChanged: () => routing.news.announce(),
       isSound: (peer) => routing.isAlive(peer) && !routing.isFull(peer),
     });
@@ -169,18 +167,15 @@ export class NodeReplicas {
   }
 
   leadershipChanged(tablet: Tablet): void {
-    this.#health.vacancies.changed(tablet);
-    this.duties.wake();
+    this.leaders.changed(tablet);
+    this.#duties.wake();
   }
 
-  /** To be called every `interval_ms`. */
-  step(interval_ms: number): void {
-    const { host, options } = this.#options.node;
-    const { health, vacancies, lossyLeaders } = this.#health;
-    health.step();
-    this.duties.step();
-    vacancies.step(host?.all() ?? [], interval_ms);
-    lossyLeaders.step(host?.all() ?? [], options.clock.monotonic_ms());
+  /** To be called a few times a second. */
+  step(): void {
+    this.health.step();
+    this.#duties.step();
+    this.leaders.reviewSupport();
     this.rebuild.step();
   }
 

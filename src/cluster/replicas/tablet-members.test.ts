@@ -4,7 +4,7 @@ import type { ReplicaId } from '../../raft/types.ts';
 import { put, Rig, type Station, TABLET, turns } from '../../tablet/host-rig.test-support.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
-import { TabletMembers } from './tablet-members.ts';
+import { TabletMembers, type TabletMembersOptions } from './tablet-members.ts';
 
 const [ONE, TWO, THREE, FOUR] = [1, 2, 3, 4].map((node) => replicaId(node, 1)) as [
   ReplicaId,
@@ -23,13 +23,22 @@ const RECORD: TabletRecord = {
   generations: {},
 };
 
+const OPTIONS: TabletMembersOptions = {
+  logger: silentLogger,
+  isSteady: () => true,
+  isNewest: async () => true,
+  handOver: (tablet, heirs) =>
+    tablet.transferee !== 0 ||
+    heirs.some((heir) => tablet.confState.voters.includes(heir) && tablet.transferLeadership(heir)),
+};
+
 let rig: Rig;
 let tabletMembers: TabletMembers;
 
 /** Three members, and a fourth node that is to take the place of the third. */
 async function begin(nodes = 4): Promise<Station> {
   rig = new Rig(nodes);
-  tabletMembers = new TabletMembers({ logger: silentLogger, aliveFor_ms: () => 60_000, isNewest: async () => true });
+  tabletMembers = new TabletMembers(OPTIONS);
   await rig.found([1, 2, 3]);
   await rig.elect(1);
   await rig.run(rig.leader(), put('k', 'v'));
@@ -104,11 +113,7 @@ it('a leader whose only heir is new hands over before it leaves', async () => {
 it('a leader changes no member by a record that has been replaced', async () => {
   const leader = await begin();
   let isNewest = false;
-  tabletMembers = new TabletMembers({
-    logger: silentLogger,
-    aliveFor_ms: () => 60_000,
-    isNewest: async () => isNewest,
-  });
+  tabletMembers = new TabletMembers({ ...OPTIONS, isNewest: async () => isNewest });
   for (let passed_ms = 0; passed_ms < 1_000; passed_ms += 50) {
     isReached(leader);
     await rig.pass(50);
@@ -116,17 +121,4 @@ it('a leader changes no member by a record that has been replaced', async () => 
   expect(leader.tablet.confState).toMatchObject({ voters: BEFORE, learners: [] });
   isNewest = true;
   await rig.until(() => isReached(leader));
-});
-
-it('a leader that is to leave passes over a dead heir', async () => {
-  const { tablet } = await begin();
-  const members = new TabletMembers({
-    logger: silentLogger,
-    aliveFor_ms: (node) => (node === 2 ? 0 : 60_000),
-    isNewest: async () => true,
-  });
-  await rig.until(
-    () => members.manageMembers(tablet, { ...RECORD, replicas: [TWO, THREE] }) || tablet.transferee !== 0,
-  );
-  expect(tablet.transferee).toBe(THREE);
 });

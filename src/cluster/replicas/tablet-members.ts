@@ -1,34 +1,31 @@
 /**
  * What the leader of each tablet does for its tablet: brings the group's members to what the metadata asks for (learner,
- * catch up, then a joint change that lets the new one in and the old one out; thesis 4.2-4.3), and gives leadership back to
- * the preferred leader when that node has caught up.
+ * catch up, then a joint change that lets the new one in and the old one out; thesis 4.2-4.3).
  */
 import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId } from '../../raft/types.ts';
-import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import { isConfirmed } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
-/**
- * A node must have been alive this long before leadership goes back to it, since one that flaps would take it back and forth; and before
- * it counts for a group that others leave, since one that has come back may still find that it has lost its replica.
- */
-const STEADY_MS = 2_000;
 const NOTHING = new Uint8Array(0);
 
 export interface TabletMembersOptions {
   readonly logger: Logger;
-  readonly aliveFor_ms: (node: NodeId) => number;
+  /** Only such a node counts for a group that others leave. */
+  readonly isSteady: (node: NodeId) => boolean;
+  /** Returns whether the tablet is on its way to one of `heirs`. */
+  readonly handOver: (tablet: Tablet, heirs: readonly ReplicaId[]) => boolean;
   /** Whether the leader of the metadata has no newer record. Never rejects. */
   readonly isNewest: (record: TabletRecord) => Promise<boolean>;
 }
 
 export class TabletMembers {
   readonly #log: Logger;
-  readonly #aliveFor_ms: (node: NodeId) => number;
+  readonly #isSteady: TabletMembersOptions['isSteady'];
+  readonly #handOver: TabletMembersOptions['handOver'];
   readonly #isNewest: TabletMembersOptions['isNewest'];
   /** The term in which this node asks whether it knows the tablet's newest record, or has heard so. */
   readonly #checks = new WeakMap<Tablet, { readonly term: number; isPassed: boolean }>();
@@ -40,7 +37,8 @@ export class TabletMembers {
   constructor(options: TabletMembersOptions) {
     this.#isNewest = options.isNewest;
     this.#log = options.logger;
-    this.#aliveFor_ms = options.aliveFor_ms;
+    this.#isSteady = options.isSteady;
+    this.#handOver = options.handOver;
   }
 
   /**
@@ -67,9 +65,8 @@ export class TabletMembers {
     if (missing.some((replica) => !isCaughtUp(raft, replica))) return false;
     const superfluous = voters.filter((replica) => !wanted.has(replica));
     // A leader that is to go hands over first, so that its leaving is no outage.
-    if (superfluous.includes(tablet.replica) && this.handOver(tablet, record.replicas)) return false;
-    const isSteady = (node: NodeId): boolean => this.#aliveFor_ms(node) >= STEADY_MS;
-    if (superfluous.length > 0 && !isMajorityAtHand(raft, record.replicas, isSteady)) return this.#waits(tablet);
+    if (superfluous.includes(tablet.replica) && this.#handOver(tablet, record.replicas)) return false;
+    if (superfluous.length > 0 && !isMajorityAtHand(raft, record.replicas, this.#isSteady)) return this.#waits(tablet);
     this.#waiting.delete(tablet.id);
     // A leader stays until a new member votes and can take over.
     const leaving = missing.length > 0 ? superfluous.filter((replica) => replica !== tablet.replica) : superfluous;
@@ -80,25 +77,6 @@ export class TabletMembers {
         ...leaving.map((replica) => ({ type: ConfChangeType.remove, replica })),
       ],
     });
-    return false;
-  }
-
-  /** Gives leadership to a replica that is preferred to this one. True when a transfer was started. */
-  returnLeadership(tablet: Tablet, preferred: ReplicaId): boolean {
-    if (tablet.transferee !== 0 || !tablet.confState.voters.includes(preferred)) return false;
-    if (this.#aliveFor_ms(nodeOf(preferred)) < STEADY_MS || !isCaughtUp(tablet.raft, preferred)) return false;
-    this.#log.info({ tablet: tablet.id, to: nodeOf(preferred) }, 'giving leadership back to the preferred leader');
-    return tablet.transferLeadership(preferred);
-  }
-
-  /** Hands the tablet to the first of `heirs` that votes. False when there is none that is alive and caught up. */
-  handOver(tablet: Tablet, heirs: readonly ReplicaId[]): boolean {
-    if (tablet.transferee !== 0) return true;
-    for (const replica of heirs) {
-      if (replica === tablet.replica || !tablet.confState.voters.includes(replica)) continue;
-      if (this.#aliveFor_ms(nodeOf(replica)) <= 0 || !isCaughtUp(tablet.raft, replica)) continue;
-      if (tablet.transferLeadership(replica)) return true;
-    }
     return false;
   }
 

@@ -43,14 +43,10 @@ export class PeerWatch {
     return this.#liveness.supportFrom(node) !== 0;
   }
 
-  isDraining(node: NodeId): boolean {
-    return this.#leaders.isDraining(node);
-  }
-
-  /** 0 for a node that must not be given anything to lead: not alive, about to leave, behind, or without room on its disk. */
+  /** 0 for a node that is dead. */
   aliveFor_ms(node: NodeId): number {
-    if (!this.isAlive(node) || this.#leaders.isDraining(node) || this.#leaders.full.has(node)) return 0;
-    if (this.#leaders.isBehind(node)) return 0;
+    if (node === this.#self()) return Number.POSITIVE_INFINITY;
+    if (!this.isAlive(node)) return 0;
     const since_ms = this.#aliveSince_ms.get(node);
     return since_ms === undefined ? 0 : this.#clock.monotonic_ms() - since_ms;
   }

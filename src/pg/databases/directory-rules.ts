@@ -2,6 +2,7 @@
 import { type CatalogRecords, CatalogRefusal } from '../../cluster/catalog/catalog.ts';
 import { FIRST_GROUP, type GroupId, type GroupRecord, groupKey, readGroup, type Voter } from '../group/group-record.ts';
 import { changeGroup, type GroupRequest } from '../group/group-rules.ts';
+import type { ServerFacts } from '../group/successor.ts';
 import {
   DATABASE_PREFIX,
   type DatabaseEntry,
@@ -44,6 +45,7 @@ export type DirectoryRequest =
 export function changeDirectory(
   request: DirectoryRequest | (GroupRequest & { readonly group?: GroupId }),
   records: CatalogRecords,
+  factsOf?: (group: GroupId) => ServerFacts,
 ): GroupId | null {
   switch (request.type) {
     case 'add-group': {
@@ -87,7 +89,7 @@ export function changeDirectory(
     default: {
       const { group = FIRST_GROUP } = request;
       const before = readGroup(records, group);
-      const after: GroupRecord | null = accepted(changeGroup(before, request, records.now_ms));
+      const after: GroupRecord | null = accepted(changeGroup(before, request, records.now_ms, factsOf?.(group)));
       if (after !== before) records.put(groupKey(group), after);
       return null;
     }

@@ -2,6 +2,7 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
+import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
 import { RealClock } from '../../node/real-clock.ts';
 import { RelayThreads } from '../../node/relay-threads.ts';
 import { GROUP_KEY } from '../group/group-record.ts';
@@ -26,6 +27,7 @@ function unstartedGroupsOn(catalog: TestCatalog, beforeChange: BeforeChange = ()
     serveTunnel: () => undefined,
     noteFolderChanged: () => undefined,
     health: { sicknessOf: () => '', isHardToReach: () => false },
+    standingOf: () => GOOD_STANDING,
     backup: { isRestoring: false },
     folderHistory: { clusterId: 'a', origin: 'a', rolledBack: 0 },
     catalog: {

@@ -41,7 +41,7 @@ export interface LocalServers {
 }
 
 export interface GroupsOptions extends GroupOptions {
-  readonly cluster: GroupCluster & PlacingCluster & { readonly rpc: Rpc; isDrained(node: NodeId): boolean };
+  readonly cluster: GroupCluster & PlacingCluster & { readonly rpc: Rpc };
 }
 
 const TICK_MS = 25;
@@ -88,7 +88,12 @@ export class PostgresGroups {
       updateRoles: (group) => this.#updateRoles(group),
       noteRoles: async (query) => this.gateway?.noteRoles(query),
     };
-    cluster.catalog.serve(GROUP_SECTION, (request, records) => changeDirectory(request as DirectoryRequest, records));
+    cluster.catalog.serve(GROUP_SECTION, (request, records) =>
+      changeDirectory(request as DirectoryRequest, records, (id) => ({
+        standingOf: (node) => cluster.standingOf(node),
+        reportOf: (node) => this.#groups.get(id)?.reportOf(node) ?? null,
+      })),
+    );
     serveShippedPositions(cluster, (group, epoch) => this.#groups.get(group)?.shippedPosition(epoch) ?? null);
     serveGroupCalls(cluster, async (group, from, call) => (await this.#groups.get(group)?.answer(from, call)) ?? {});
   }
@@ -190,7 +195,6 @@ export class PostgresGroups {
       remark: () => this.#keepers.get(id)?.remark ?? '',
       answerOthers: (call) => this.#answer(id, call),
     });
-    group.operations.isDrained = (node) => this.#options.cluster.isDrained(node);
     this.#groups.set(id, group);
     return group;
   }

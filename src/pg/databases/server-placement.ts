@@ -8,7 +8,14 @@ import type { GroupCluster } from '../group/group-link.ts';
 import { type GroupId, type GroupRecord, hasNode, learnersOf, readersOf } from '../group/group-record.ts';
 import type { GroupRequest } from '../group/group-rules.ts';
 import { planMembers } from '../group/members/membership-plan.ts';
-import { type PlanInput, type ServerSite, type WantedVoters, wantedVoters } from '../group/members/wanted-voters.ts';
+import {
+  lackingSlots,
+  type PlanInput,
+  type ServerSite,
+  type ServerWait,
+  type WantedVoters,
+  wantedVoters,
+} from '../group/members/wanted-voters.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { fileObstacles } from '../planned/file-obstacles.ts';
 import { CopyRoom, type Measures } from './copy-room.ts';
@@ -80,7 +87,8 @@ export class ServerPlacement {
         const input = this.#inputFor(group, record);
         const sites = input.sites.map((site) => (site.id === leaving ? { ...site, isLeaving: true } : site));
         const wanted = wantedVoters({ ...input, sites, mayBalance: input.mayBalance && leaving === 0 });
-        return [{ ...wanted, group: id, record, bytes: this.#room.bytesOf(id) }];
+        const wait = wanted.wait ?? slotWait(group, input, wanted.voters);
+        return [{ ...wanted, wait, group: id, record, bytes: this.#room.bytesOf(id) }];
       });
     // Each look asks for what it lacks, if that matters: first the room, then the files.
     look();
@@ -164,4 +172,13 @@ export class ServerPlacement {
     await Promise.all([...all.map(askSize), ...nodes.map(({ id }) => askRoom(id))]);
     return { bytes, free };
   }
+}
+
+/** The successor of a primary that is being removed, or the standbys that stay when another goes, may have to copy slots first. */
+function slotWait({ operations }: PostgresGroup, input: PlanInput, voters: readonly ServerSite[]): ServerWait | null {
+  const { record, sites } = input;
+  const isHandingOver = sites.some(({ id, isLeaving }) => id === record.primary && isLeaving);
+  const successor = isHandingOver && operations.lacksCopy('slots') ? operations.successors()[0]?.node : 0;
+  const nodes = isHandingOver ? sites.filter(({ id }) => id === successor) : lackingSlots(input, voters);
+  return nodes.length > 0 ? { cause: 'no-slots', nodes } : null;
 }

@@ -32,6 +32,8 @@ export interface MemberReport {
   readonly isStalled?: boolean;
   /** Its disk has too little room (disk-guard.ts); left out by older software. */
   readonly isFull?: boolean;
+  /** Its node is about to stop (stop-hold.ts); left out by all others, and by older software. */
+  readonly isStopping?: boolean;
   /** Whether it may be taken into the group. Left out by older software, which knows no changes of members. */
   readonly mayJoin?: boolean;
   /** See `isWitness` in next-step.ts; left out by older software. */

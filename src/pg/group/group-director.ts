@@ -1,14 +1,9 @@
 /** On the leader of the metadata group: what no server of the group can do for itself. It forms the group, changes its members and replaces its primary. */
 import { spread } from '../../cluster/placement/spread.ts';
-import type { NodeId } from '../../cluster/view.ts';
 import type { GroupLink } from './group-link.ts';
-import type { GroupOperations } from './group-operations.ts';
 import { FIRST_GROUP, type GroupRecord, VOTERS_MAX } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
 import { type Observations, Suspicion } from './members/suspicion.ts';
-
-/** For the switchover from a primary whose node is being removed. */
-const RELIEVE_MS = 30_000;
 
 export interface DirectorOptions {
   readonly mayVote: () => boolean;
@@ -18,7 +13,6 @@ export interface DirectorOptions {
 
 export class GroupDirector {
   readonly #link: GroupLink;
-  readonly #operations: GroupOperations;
   readonly #options: DirectorOptions;
   readonly #suspicion = new Suspicion();
   readonly #observations: Observations = {
@@ -27,11 +21,9 @@ export class GroupDirector {
     isHardToReach: (node) => this.#link.isHardToReach(node),
     report: (node) => this.#link.reportOf(node),
   };
-  #isRelieving = false;
 
-  constructor(link: GroupLink, operations: GroupOperations, options: DirectorOptions) {
+  constructor(link: GroupLink, options: DirectorOptions) {
     this.#link = link;
-    this.#operations = operations;
     this.#options = options;
   }
 
@@ -44,29 +36,8 @@ export class GroupDirector {
     // A node that has just started has heard of nobody yet.
     if (!this.#options.mayVote()) return;
     const now_ms = this.#link.clock.monotonic_ms();
-    const request = this.#suspicion.look(now_ms, record, this.#observations);
+    const request = this.#suspicion.look(now_ms, record, this.#observations) ?? this.#options.planMembers(record);
     if (request !== null) this.#link.tell(request);
-    else this.#directMembers(record);
-  }
-
-  #directMembers(record: GroupRecord): void {
-    const request = this.#options.planMembers(record);
-    if (request?.type === 'switchover') void this.#relievePrimary(request.target);
-    else if (request !== null) this.#link.tell(request);
-  }
-
-  async #relievePrimary(target: NodeId): Promise<void> {
-    if (this.#isRelieving) return;
-    this.#isRelieving = true;
-    await this.#operations
-      .switchover(target, RELIEVE_MS)
-      .catch((error: unknown) =>
-        this.#link.log.debug(
-          { error },
-          'the PostgreSQL primary of a node that is being removed has not handed over yet',
-        ),
-      );
-    this.#isRelieving = false;
   }
 
   #form(): void {

@@ -5,6 +5,7 @@ import type { Logger } from '../../base/log.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
 import type { NodeHealth } from '../../cluster/health/node-health.ts';
+import type { Standing } from '../../cluster/leadership/standing.ts';
 import type { Tunnels } from '../../cluster/transport/tunnel.ts';
 import type { NodeId, Router } from '../../cluster/view.ts';
 import type { Relay } from '../relay/relay.ts';
@@ -27,6 +28,7 @@ export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'>, T
   /** This node's catalog has all changes that were acknowledged. */
   readonly hasCurrentCatalog: boolean;
   readonly folderHistory: FolderHistory;
+  standingOf(node: NodeId): Standing;
   /** Makes the other nodes remember that the folder has changed, so that they know an older copy of it. */
   noteFolderChanged(): void;
   /** Lets this node's present support for that one run out. */
@@ -111,6 +113,10 @@ export class GroupLink {
 
   isAlive(node: NodeId): boolean {
     return node === this.self || this.#options.supportFor(node) !== 0;
+  }
+
+  standingOf(node: NodeId): Standing {
+    return this.cluster.standingOf(node);
   }
 
   isSupportEnding(node: NodeId): boolean {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ChangeOptions } from '../../cluster/catalog/catalog.ts';
+import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
 import type { GroupLink } from './group-link.ts';
 import { GroupOperations } from './group-operations.ts';
 import { type GroupPicture, pictureOf } from './group-picture.ts';
@@ -67,17 +68,27 @@ const BOTH = ['read', 'idle'];
 function withCopies(
   copiesAt: (now_ms: number) => Record<number, string[]>,
   majorVersion = 18,
-  { slots = (_hasCheckpoint: boolean): string[] | null => BOTH, winner = 0, reported = BOTH } = {},
+  {
+    slots = (_hasCheckpoint: boolean): string[] | null => BOTH,
+    winner = 0,
+    reported = BOTH,
+    drained = [] as number[],
+    targets = [] as number[],
+  } = {},
 ): GroupOperations {
   let hasCheckpoint = false;
   let now_ms = 0;
   let primary = 1;
   const link = {
-    record: { epoch: 1, primary },
+    self: 1,
+    record: { epoch: 1, primary, phase: 'serving', voters: [1, 2, 3].map((node) => ({ node })) },
+    othersOf: () => [2, 3],
+    standingOf: (node: number) => ({ ...GOOD_STANDING, isDrained: drained.includes(node) }),
     cluster: { view: () => ({ clusterVersion: 3, nodes: [] }) },
     log: { warn: () => undefined },
     clock: {
       monotonic_ms: () => now_ms,
+      every: () => undefined,
       after: (delay_ms: number, done: () => void) => {
         now_ms += delay_ms;
         done();
@@ -93,6 +104,7 @@ function withCopies(
       hasCheckpoint ||= type === 'checkpoint';
     },
     change: async ({ target }: { target: number }) => {
+      targets.push(target);
       primary = winner || target;
     },
     until: async () => ({ primary }),
@@ -104,7 +116,7 @@ function withCopies(
     isAlive: true,
     replayedLsn: BigInt(9 - node),
   }));
-  const picture = { servers, majorVersion } as unknown as GroupPicture;
+  const picture = { servers, majorVersion, primary } as unknown as GroupPicture;
   return new GroupOperations(
     link as unknown as GroupLink,
     () => picture,
@@ -165,14 +177,22 @@ test('the operator hears when another standby has taken over', async () => {
 });
 
 test('a standby on a drained node takes over only when it is named, or no other can', async () => {
-  const operations = withCopies(() => ({ 2: BOTH, 3: BOTH }));
+  const drained = [2];
+  const operations = withCopies(() => ({ 2: BOTH, 3: BOTH }), 18, { drained });
   const warnings: string[] = [];
   const options = { onWarning: (each: string) => warnings.push(each) };
-  operations.isDrained = (node) => node === 2;
   expect(await operations.switchover(0, 20_000)).toBe(3);
   expect(await operations.plannedSwitchover(0, 20_000, options)).toBe(3);
   expect(await operations.plannedSwitchover(2, 20_000, options)).toBe(2);
-  operations.isDrained = () => true;
+  drained.push(3);
   expect(await operations.plannedSwitchover(0, 20_000, options)).toBe(2);
   expect(warnings).toEqual(Array(2).fill('n2 takes over although it is drained'));
+});
+
+test('a stop waits a while for the copy of a slot that is being read, and passes over a drained standby', async () => {
+  const targets: number[] = [];
+  for (const copiedAt_ms of [1_000, 60_000])
+    await withCopies((now_ms) => ({ 3: now_ms < copiedAt_ms ? [] : ['read'] }), 18, { targets }).handOver(5_000);
+  await withCopies(() => ({ 2: BOTH }), 18, { targets, drained: [2] }).handOver(5_000);
+  expect(targets).toEqual([3, 2, 3]);
 });

@@ -1,8 +1,9 @@
 /** What operators ask of the group, through any node. */
-import { assert } from '../../base/assert.ts';
+
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { blockersAmong, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
+import { rankSuccessors } from '../../cluster/leadership/standing.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { SLOT_COPIES_SINCE } from '../server/slots.ts';
 import { refusalOf } from '../server/user-settings.ts';
@@ -11,11 +12,11 @@ import { awaitsStandby, type GroupPicture, type ServerPicture } from './group-pi
 import { type GroupRecord, hasNode, membersOf } from './group-record.ts';
 import { hidesWarnings, refusalAfterTrial } from './setting-rules.ts';
 import {
-  bestSuccessor,
+  asSuccessor,
   drainedSuccessor,
-  preferring,
   reportedSlots,
   type SlotAtStake,
+  type Successor,
   slotObstacles,
   unknownSlots,
 } from './successor.ts';
@@ -44,8 +45,6 @@ export function primaryChanged(): FolkmootError {
 }
 
 export class GroupOperations {
-  /** Whether that node is to lead nothing. */
-  isDrained: (node: NodeId) => boolean = () => false;
   readonly #link: GroupLink;
   readonly #view: () => GroupPicture;
   readonly #slotsOf: SlotReader;
@@ -56,9 +55,17 @@ export class GroupOperations {
     this.#slotsOf = slotsOf;
   }
 
-  /** The one of `candidates` that keeps most logical slots; of equals the first. */
-  successorAmong(candidates: readonly NodeId[], slots = this.#reportedSlots()): NodeId | undefined {
-    return bestSuccessor(candidates, slots, (node) => this.#link.reportOf(node));
+  /** The standbys that follow the primary, the best successor first. Positions do not count, so that all nodes agree. */
+  successors(): Successor[] {
+    const slots = this.#reportedSlots();
+    return rankSuccessors(this.#standbys().map(({ node }) => asSuccessor(this.#link, node, slots)));
+  }
+
+  /** Whether the best successor lacks a copy of a slot, and may still get it. */
+  lacksCopy(among: 'slots' | 'activeSlots'): boolean {
+    const [best] = this.successors();
+    const slots = this.#reportedSlots().filter(({ isActive }) => isActive || among === 'slots');
+    return this.#canCopySlots() && best?.isUnable === false && (best.keeps?.[among] ?? 0) < slots.length;
   }
 
   /** As `switchover`, for an operator: it waits for the copies of slots, and rejects with CONFLICT when they do not come. */
@@ -106,10 +113,7 @@ export class GroupOperations {
     for (;;) {
       const slots = await this.#slotsOf(record);
       if (this.#record().epoch !== record.epoch) throw primaryChanged();
-      const isAble = (node: NodeId): boolean => blockersAmong(obstaclesOf(node), {}).length === 0;
-      const standbys = this.#standbys(target).sort((a, b) => Number(b.node === prepared) - Number(a.node === prepared));
-      const candidates = preferring(preferring(standbys, isAble), (node) => !this.isDrained(node));
-      const plan = this.#plan(candidates, slots ?? this.#reportedSlots());
+      const plan = this.#plan(target, slots ?? this.#reportedSlots(), obstaclesOf, prepared);
       const lasting = obstaclesOf(plan.successor.node);
       const hadSlots = plan.slots.length > 0 || (plan.record.slots?.names.length ?? 0) > 0;
       const unknown = slots === null && this.#canCopySlots() ? [unknownSlots(hadSlots)] : [];
@@ -123,9 +127,14 @@ export class GroupOperations {
 
   /** Resolves when another node is primary; the best one for a `target` of 0. No slot holds it up. */
   async switchover(target: NodeId, patience_ms: number): Promise<NodeId> {
-    const plan = this.#plan(this.#standbys(target), this.#reportedSlots());
+    const plan = this.#plan(target, this.#reportedSlots());
     await this.#prepare(plan, patience_ms);
     return this.#switch(plan, patience_ms);
+  }
+
+  /** Resolves when the switchover is in the record. It makes no checkpoint first, which would take room on the disk. */
+  async beginSwitchover(target: NodeId): Promise<void> {
+    await this.#begin(this.#plan(target, this.#reportedSlots()));
   }
 
   #canCopySlots(): boolean {
@@ -142,27 +151,35 @@ export class GroupOperations {
     return reportedSlots(this.#link.reportOf(this.#link.record?.primary ?? 0));
   }
 
-  /** At least one. Those of drained nodes come last, and otherwise those that have replayed least. */
-  #standbys(target: NodeId): ServerPicture[] {
-    const drained = ({ node }: ServerPicture): number => Number(this.isDrained(node));
-    const standbys = this.#view()
-      .servers.filter(({ node, role, isAlive }) => role === 'standby' && isAlive && (target === 0 || node === target))
-      .sort((a, b) => drained(a) - drained(b) || Number(b.replayedLsn - a.replayedLsn));
-    if (standbys.length > 0) return standbys;
-    const who = target === 0 ? 'no server follows the primary' : `node ${target} does not follow the primary`;
-    throw new FolkmootError('CONFLICT', `${who} at the moment`, 'See folkmoot pg status.');
+  #standbys(): ServerPicture[] {
+    return this.#view().servers.filter(({ role, isAlive }) => role === 'standby' && isAlive);
   }
 
-  #plan(candidates: readonly ServerPicture[], slots: readonly SlotAtStake[]): SwitchoverPlan {
+  /** Of equally good successors it takes the one that is `prepared`, or else the one that has replayed most. */
+  #plan(
+    target: NodeId,
+    slots: readonly SlotAtStake[],
+    obstaclesOf: ObstaclesOf = () => [],
+    prepared = 0,
+  ): SwitchoverPlan {
     const record = this.#record();
-    const best = this.successorAmong(
-      candidates.map(({ node }) => node),
-      slots,
-    );
-    const successor = candidates.find(({ node }) => node === best);
-    assert(successor !== undefined, 'there is a candidate');
+    const candidates = this.#standbys()
+      .filter(({ node }) => target === 0 || node === target)
+      .sort(
+        (a, b) => Number(b.node === prepared) - Number(a.node === prepared) || Number(b.replayedLsn - a.replayedLsn),
+      )
+      .map((server) => ({
+        ...server,
+        ...asSuccessor(this.#link, server.node, slots),
+        ...(blockersAmong(obstaclesOf(server.node), {}).length > 0 && { isUnable: true }),
+      }));
+    const [successor] = rankSuccessors(candidates);
+    if (successor === undefined) {
+      const who = target === 0 ? 'no server follows the primary' : `node ${target} does not follow the primary`;
+      throw new FolkmootError('CONFLICT', `${who} at the moment`, 'See folkmoot pg status.');
+    }
     const obstacles = slotObstacles(slots, successor.name, this.#link.reportOf(successor.node), this.#canCopySlots());
-    if (this.isDrained(successor.node)) obstacles.push(drainedSuccessor(successor.name));
+    if (successor.isDrained) obstacles.push(drainedSuccessor(successor.name));
     return { record, successor, slots, obstacles };
   }
 
@@ -172,12 +189,16 @@ export class GroupOperations {
     await this.#link.ask(record.primary, { type: 'checkpoint' }, patience_ms / 4);
   }
 
-  async #switch({ record, successor, obstacles }: SwitchoverPlan, patience_ms: number): Promise<NodeId> {
+  async #begin({ record, successor, obstacles }: SwitchoverPlan): Promise<void> {
     for (const { problem } of obstacles) this.#link.log.warn({}, problem);
     await this.#link.change({ type: 'switchover', epoch: record.epoch, target: successor.node });
+  }
+
+  async #switch(plan: SwitchoverPlan, patience_ms: number): Promise<NodeId> {
+    await this.#begin(plan);
     const after = await this.#link.until(
       patience_ms,
-      ({ epoch, phase }) => epoch > record.epoch && phase === 'serving',
+      ({ epoch, phase }) => epoch > plan.record.epoch && phase === 'serving',
     );
     if (after === null)
       throw new FolkmootError('TIMED_OUT', 'the switchover is not complete', 'See folkmoot pg status.');
@@ -265,11 +286,15 @@ export class GroupOperations {
     timer?.cancel();
   }
 
-  /** In a rolling restart the node before this one is ready a little earlier than its server, which commits are about to need. */
+  /**
+   * In a rolling restart the node before this one is ready a little earlier than its server, which commits are about to need, and
+   * than its copies of slots. Only a slot that is being read is sure to be copied soon.
+   */
   async #untilOthersFollow(patience_ms: number): Promise<void> {
     const { clock } = this.#link;
     const end_ms = clock.monotonic_ms() + patience_ms;
-    while (clock.monotonic_ms() < end_ms && awaitsStandby(this.#view(), this.#link.self)) {
+    const awaitsCopy = (): boolean => this.#view().primary === this.#link.self && this.lacksCopy('activeSlots');
+    while (clock.monotonic_ms() < end_ms && (awaitsStandby(this.#view(), this.#link.self) || awaitsCopy())) {
       await new Promise<void>((resolve) => clock.after(TICK_MS, resolve));
     }
   }

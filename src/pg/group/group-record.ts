@@ -13,7 +13,7 @@
  * Only `serving` (and `switching`, for what has begun) lets anybody write.
  *
  * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
- * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise.
+ * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise. 5 adds `slots` to pledges.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -65,6 +65,8 @@ export interface Pledge {
   readonly lsn: string;
   /** From a clone: the servers are copies of different moments, so only all of them together have the newest commit. */
   readonly needsAll?: boolean;
+  /** The logical slots of which it has a valid copy; left out when the group has none, and below cluster version 5. */
+  readonly slots?: readonly string[] | undefined;
 }
 
 /** An operator has given up what the rules protect. Kept for ever. */

@@ -11,6 +11,7 @@
  *  4. k and the voters are what every acknowledged transaction was acknowledged by, or something weaker (membership-rules.ts).
  */
 import { assert } from '../../base/assert.ts';
+import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { chainUpTo, withChoice } from './choices.ts';
 import {
@@ -30,6 +31,7 @@ import { changeMembers, type MembershipRequest } from './members/membership-rule
 import { beginRestore, type RestoreRequest } from './restore.ts';
 import { applySetting } from './setting-rules.ts';
 import { type SlotsRequest, withSlots } from './slots/slot-rules.ts';
+import { electionWinner, type ServerFacts } from './successor.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
 
 export type GroupRequest =
@@ -68,15 +70,21 @@ export type GroupRequest =
   /** From an operator, who has been asked twice: goes on with those that have pledged. */
   | { readonly type: 'override'; readonly epoch: number };
 
-/** The record after the request; the same object when it changes nothing, a text when it is refused. */
+const NO_FACTS: ServerFacts = { standingOf: () => GOOD_STANDING, reportOf: () => null };
+
+/**
+ * The record after the request; the same object when it changes nothing, a text when it is refused. `facts` only decide between
+ * servers whose logs are equally long.
+ */
 export function changeGroup(
   record: GroupRecord | null,
   request: GroupRequest,
   now_ms: number,
+  facts = NO_FACTS,
 ): GroupRecord | string | null {
   if (request.type === 'form') return record ?? form(request.voters);
   if (record === null) return 'there is no group of PostgreSQL servers yet';
-  const after = applied(record, request, now_ms);
+  const after = applied(record, request, now_ms, facts);
   if (typeof after !== 'string' && after !== record) assertTransition(record, after);
   return after;
 }
@@ -103,6 +111,7 @@ function applied(
   record: GroupRecord,
   request: Exclude<GroupRequest, { type: 'form' }>,
   now_ms: number,
+  facts: ServerFacts,
 ): GroupRecord | string {
   if (request.type === 'set') return applySetting(record, request.name, request.value, request.announcement);
   if (request.type === 'will-hide-warnings') return { ...record, willHideWarnings: request.announcement };
@@ -113,15 +122,15 @@ function applied(
   if (request.epoch !== record.epoch) return stale(record, request);
   switch (request.type) {
     case 'suspect':
-      return suspect(record, request.node, request.successor);
+      return suspect(record, request.node, request.successor, facts);
     case 'down':
       if (request.node !== record.primary) return record;
       return handedOver(record, request.lastRecord);
     case 'released':
       return request.node === record.deposed && !record.released ? { ...record, released: true } : record;
     case 'pledge': {
-      const { node, dataEpoch, lsn, needsAll } = request;
-      return pledge(record, { node, dataEpoch, lsn, ...(needsAll && { needsAll }) });
+      const { node, dataEpoch, lsn, needsAll, slots } = request;
+      return pledge(record, { node, dataEpoch, lsn, ...(needsAll && { needsAll }), ...(slots && { slots }) }, facts);
     }
     case 'promoted':
       return promoted(record, request);
@@ -140,7 +149,7 @@ function applied(
     case 'slots':
       return withSlots(record, request.names, now_ms);
     case 'override':
-      return override(record, now_ms);
+      return override(record, now_ms, facts);
     default:
       return 'the metadata leader has older software and does not know this request';
   }
@@ -180,10 +189,10 @@ function stale(record: GroupRecord, request: GroupRequest): GroupRecord | string
     : record;
 }
 
-function suspect(record: GroupRecord, node: NodeId, successor: NodeId): GroupRecord {
+function suspect(record: GroupRecord, node: NodeId, successor: NodeId, facts: ServerFacts): GroupRecord {
   if (record.phase === 'recruiting') {
     // It is not waited for any more.
-    return node !== 0 && node === record.target ? chosen({ ...record, target: 0 }) : record;
+    return node !== 0 && node === record.target ? chosen({ ...record, target: 0 }, facts) : record;
   }
   if (node !== record.primary) return record;
   if (!record.hasServed) {
@@ -225,35 +234,26 @@ function handedOver(record: GroupRecord, lastRecord: string): GroupRecord {
   return { ...after, phase: 'promoting', primary: after.target, target: 0, lastRecord };
 }
 
-function pledge(record: GroupRecord, given: Pledge): GroupRecord {
+function pledge(record: GroupRecord, given: Pledge, facts: ServerFacts): GroupRecord {
   if (record.phase !== 'recruiting' || !hasNode(record.voters, given.node)) return record;
   const others = record.pledges.filter(({ node }) => node !== given.node);
-  return chosen({ ...record, pledges: [...others, given] });
+  return chosen({ ...record, pledges: [...others, given] }, facts);
 }
 
 /** The record with a primary, when enough have pledged themselves. */
-function chosen(record: GroupRecord): GroupRecord {
+function chosen(record: GroupRecord, facts: ServerFacts): GroupRecord {
   const { pledges, target } = record;
   if (pledges.length < pledgesAwaited(record)) return record;
   const isWaited = target !== 0 && pledges.length < record.voters.length;
   if (isWaited && !pledges.some(({ node }) => node === target)) return record;
-  return withBest(record);
+  return withBest(record, facts);
 }
 
-function withBest(record: GroupRecord): GroupRecord {
-  const best = [...record.pledges].sort((a, b) => comparePledges(record, a, b))[0];
+function withBest(record: GroupRecord, facts: ServerFacts): GroupRecord {
+  const best = electionWinner(record, facts);
   // Servers without data make no database.
   if (best === undefined || best.dataEpoch === 0) return record;
   return withChoice({ ...record, phase: 'promoting', primary: best.node, target: 0 }, best);
-}
-
-/** Who has most comes first; of equals the wanted one, then one that has not just failed. */
-function comparePledges({ target, deposed }: GroupRecord, a: Pledge, b: Pledge): number {
-  if (a.dataEpoch !== b.dataEpoch) return b.dataEpoch - a.dataEpoch;
-  const [atA, atB] = [BigInt(a.lsn), BigInt(b.lsn)];
-  if (atA !== atB) return atA > atB ? -1 : 1;
-  const rank = ({ node }: Pledge): number => (node === target ? 0 : node === deposed ? 2 : 1);
-  return rank(a) - rank(b) || a.node - b.node;
 }
 
 function promoted(record: GroupRecord, request: GroupRequest & { readonly type: 'promoted' }): GroupRecord {
@@ -277,9 +277,9 @@ function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {
   return { ...record, phase: 'switching', target };
 }
 
-function override(record: GroupRecord, now_ms: number): GroupRecord | string {
+function override(record: GroupRecord, now_ms: number, facts: ServerFacts): GroupRecord | string {
   if (record.phase !== 'recruiting') return `the group is ${record.phase}: nobody has to be given up`;
-  const decided = withBest(record);
+  const decided = withBest(record, facts);
   if (decided === record) return 'no server with data has answered';
   const pledged = record.pledges.map(({ node }) => node);
   // The others are out of the group: they may have what is given up, and must not bring it back.

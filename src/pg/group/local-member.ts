@@ -3,6 +3,7 @@ import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
+import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { currentChoice, earlyFollowers } from './choices.ts';
@@ -12,7 +13,6 @@ import { LeaseSupport } from './failover/lease-support.ts';
 import { PrimaryLease } from './failover/primary-lease.ts';
 import { SilenceWatch } from './failover/silence-watch.ts';
 import { StallWatch } from './failover/stall-watch.ts';
-import type { StopReport } from './failover/stop-hold.ts';
 import { WitnessWatch } from './failover/witness-watch.ts';
 import type { GroupAnswer, GroupCall, MemberReport } from './group-calls.ts';
 import type { GroupLink, GroupOptions } from './group-link.ts';
@@ -34,7 +34,6 @@ import { StandbyAdmission } from './standbys/standby-admission.ts';
 import { StandbySocket } from './standbys/standby-socket.ts';
 import { StandbyStreams } from './standbys/standby-streams.ts';
 import { StepRunner } from './step-runner.ts';
-import { bestSuccessor, reportedSlots } from './successor.ts';
 
 export interface LocalOptions {
   readonly server: LocalServer;
@@ -132,7 +131,10 @@ export class LocalMember {
       witnesses: new WitnessWatch(link),
       holdsLease: (record) => lease.holds(record.epoch, link.othersOf(record), record.k),
       tell: (request) => {
-        if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen())) link.tell(request);
+        if (request.type === 'pledge' && !hasVersion(cluster.view(), ClusterVersion.v0_5))
+          link.tell({ ...request, slots: undefined });
+        else if (request.type !== 'open' || (link.record?.epoch === request.epoch && parts.mayOpen()))
+          link.tell(request);
         // What it needs for that is done while the record changes and the standbys come. Sessions go by the record's version.
         const { epoch, version } = link.record ?? {};
         if (request.type === 'promoted' && request.epoch === epoch && request.version === version) parts.mayOpen();
@@ -247,7 +249,7 @@ export class LocalMember {
     }
   }
 
-  report(): StopReport {
+  report(): MemberReport {
     const { isFull } = this.#diskGuard;
     const { isStalled } = this.#stallWatch;
     const { readers } = this.streams;
@@ -272,7 +274,6 @@ export class LocalMember {
     this.#keepLog(report);
     void this.#lookForRetryLoop(report);
     this.#diskGuard.look(this.#view().isFull);
-    if (report.isFull === true) this.#leaveFullDisk();
     // A promotion waits for the worker that copies slots, which may be waiting here.
     if (this.#link.record?.primary === this.#link.self) this.#socket.dropWaiting();
     for (const { id, alive, connected } of this.#link.cluster.view().nodes) {
@@ -326,19 +327,6 @@ export class LocalMember {
     if (lsn === this.#witnessedLsn) return;
     this.#witnessedLsn = lsn;
     this.#link.cluster.noteFolderChanged();
-  }
-
-  /** A primary without room hands over when the others can commit without it. */
-  #leaveFullDisk(): void {
-    const { record } = this.#link;
-    if (record?.primary !== this.#link.self || record.phase !== 'serving') return;
-    const report = (node: NodeId): MemberReport | null => this.#link.reportOf(node);
-    const fit = this.#view()
-      .servers.filter(({ node, role }) => role === 'standby' && report(node)?.isFull !== true)
-      .map(({ node }) => node);
-    const target = bestSuccessor(fit, reportedSlots(report(record.primary)), report);
-    if (target === undefined || fit.length <= record.k) return;
-    this.#link.tell({ type: 'switchover', epoch: record.epoch, target });
   }
 
   #withStall(report: MemberReport): MemberReport {

@@ -82,7 +82,7 @@ export class PostgresGroup {
         primary === 0 ? null : readPrimarySlots(this.connect(primary), version ?? 0, options.clock),
     );
     this.#stopHold = new StopHold(this.#link);
-    this.#director = new GroupDirector(this.#link, this.operations, options);
+    this.#director = new GroupDirector(this.#link, options);
     this.#access = new ServerAccess({
       ...options,
       nameOf: (tunnel) => inGroup(tunnel, id),

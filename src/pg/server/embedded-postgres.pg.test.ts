@@ -1,7 +1,9 @@
+import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { PACKAGED_POSTGRES } from '../../../test/support/probes.ts';
 import { needs } from '../../../test/support/programs.ts';
 import { oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
+import { memberSlot } from './slots.ts';
 
 for (const { name, programs } of PACKAGED_POSTGRES) {
   describe.skipIf(programs === null)(`${name}${needs(programs !== null, 'it')}`, PATIENCE, () => {
@@ -46,6 +48,33 @@ for (const { name, programs } of PACKAGED_POSTGRES) {
       const last = await primary.handOver();
       expect(last).not.toBeNull();
       await until(async () => (await standby.position()).replayed > (last ?? 0n));
+    });
+
+    test('a logical slot is copied and outlives its primary, with the lowest wal_level that allows one', async () => {
+      const settings = { wal_level: (programs?.majorVersion ?? 0) >= 19 ? 'replica' : 'logical' };
+      const primary = await rig.primary('a');
+      expect(await primary.keepMemberSlots([memberSlot(2)])).toEqual([]);
+      await primary.setSettings(settings);
+      await primary.stop('fast');
+      await primary.startPrimary();
+      const standby = await rig.server('b');
+      await standby.clone(() => connect(primary.socketPath), 'b');
+      await standby.setSettings(settings);
+      await standby.startStandby({ applicationName: 'b', socketFolder: primary.socketFolder });
+      await primary.query("SELECT pg_create_logical_replication_slot('changes', 'pgoutput', failover => true)");
+      expect(await primary.keepMemberSlots([memberSlot(2)])).toEqual([memberSlot(2)]);
+      await until(async () => (await standby.walLevel()) === 'logical');
+      await standby.copySlots(memberSlot(2));
+      await until(async () => {
+        await primary.query(
+          "SELECT pg_log_standby_snapshot(); SELECT pg_replication_slot_advance('changes', pg_current_wal_flush_lsn())",
+        );
+        return (await standby.slots()).length > 0;
+      });
+      await standby.follow(null);
+      await primary.fence();
+      await standby.promote();
+      expect(await standby.slots()).toMatchObject([{ name: 'changes', isInvalid: false }]);
     });
 
     test('texts are in the order of their code points, on every system, and searches know all of Unicode', async () => {

@@ -29,7 +29,7 @@ import { ServerData } from './server-data.ts';
 import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
 import { ServerSettings } from './server-settings.ts';
-import { DROP_SLOTS, keepMemberSlots, logicalSlots } from './slots.ts';
+import { DROP_SLOTS, keepMemberSlots, logicalSlots, WAL_LEVEL } from './slots.ts';
 import { isCutSoon, REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
 
@@ -357,7 +357,7 @@ export class PostgresServer implements LocalServer {
   async walLevel(): Promise<string> {
     const running = this.#life.running;
     if (running === null) throw notReady();
-    return (await running.sessions.look('SHOW wal_level'))[0]?.[0] ?? '';
+    return (await running.sessions.look(`SELECT ${WAL_LEVEL}`))[0]?.[0] ?? '';
   }
 
   async keepMemberSlots(names: readonly string[]): Promise<readonly string[]> {

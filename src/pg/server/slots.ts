@@ -15,6 +15,16 @@ export const DROP_SLOTS = `SELECT pg_drop_replication_slot(slot_name) FROM pg_re
 /** Of the row `s` of pg_replication_slots. */
 export const IS_INVALID = "wal_status = 'lost' OR to_jsonb(s) ->> 'invalidation_reason' IS NOT NULL";
 
+/** From version 19 on, the first logical slot raises the level in effect, while the setting stays `replica`. */
+export const WAL_LEVEL = "coalesce(current_setting('effective_wal_level', true), current_setting('wal_level'))";
+
+/**
+ * A standby keeps its copy of a slot only once the consumer has passed a newer record of the running transactions. PostgreSQL writes
+ * one by itself at most every 15 seconds.
+ */
+export const HASTEN_COPIES =
+  'SELECT pg_log_standby_snapshot() FROM pg_replication_slots WHERE failover AND active LIMIT 1';
+
 export function memberSlot(node: number): string {
   return `folkmoot_n${node}`;
 }
@@ -42,7 +52,7 @@ export async function logicalSlots(sessions: Sessions): Promise<Slot[]> {
 export async function keepMemberSlots(sessions: Sessions, names: readonly string[]): Promise<string[]> {
   const [[level, free] = []] = await ask(
     sessions,
-    `SELECT current_setting('wal_level'),
+    `SELECT ${WAL_LEVEL},
     current_setting('max_replication_slots')::int - (SELECT count(*) FROM pg_replication_slots)`,
   );
   const wanted = level === 'logical' ? names : [];

@@ -68,13 +68,14 @@ export class PrimarySteps {
     };
   }
 
-  /** Adds to a primary's request what only its server knows. */
+  /** Adds to a request what only the server knows. */
   async tell(request: GroupRequest, record: GroupRecord): Promise<void> {
     const { server } = this.#options;
-    if (request.type === 'open' && (record.slots?.names.length ?? 0) > 0) {
+    if ((request.type === 'open' || request.type === 'pledge') && (record.slots?.names.length ?? 0) > 0) {
       // A locked catalog must not keep the group closed: `SlotKeeper` looks again.
       const slots = await server.slots().catch(() => null);
-      this.#options.tell({ ...request, ...(slots && { slots: slots.map(({ name }) => name) }) });
+      const told = request.type === 'open' ? slots : slots?.filter(({ isInvalid }) => !isInvalid);
+      this.#options.tell({ ...request, ...(told && { slots: told.map(({ name }) => name) }) });
       return;
     }
     this.#options.tell(

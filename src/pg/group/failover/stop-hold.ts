@@ -4,7 +4,6 @@
  * switchover, and waits for the running ones. This needs no change of the record, since the metadata group may be stopping too.
  */
 import type { NodeId } from '../../../cluster/view.ts';
-import type { MemberReport } from '../group-calls.ts';
 import type { GroupLink } from '../group-link.ts';
 import { hasNode } from '../group-record.ts';
 
@@ -12,9 +11,6 @@ import { hasNode } from '../group-record.ts';
 export const ANY_EPOCH = 0;
 /** By then the stopped nodes count as dead, and the primary has lost its lease. */
 const HOLD_MS_MAX = 30_000;
-
-/** Older software leaves it out. */
-export type StopReport = MemberReport & { readonly isStopping?: boolean };
 
 type Link = Pick<GroupLink, 'clock' | 'self' | 'record' | 'reports' | 'isPresent'>;
 
@@ -54,7 +50,7 @@ export class StopHold {
 
   #stays(node: NodeId): boolean {
     if (node === this.#link.self) return !this.isStopping;
-    const report: StopReport | undefined = this.#link.reports.get(node);
+    const report = this.#link.reports.get(node);
     return this.#link.isPresent(node) && report?.isStopping !== true;
   }
 }

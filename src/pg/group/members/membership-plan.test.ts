@@ -7,7 +7,7 @@ import { mayJoin } from '../next-step.ts';
 import { type Circumstances, planInput } from '../plan-input.test-support.ts';
 import { planMembers } from './membership-plan.ts';
 import { seenOf } from './membership-rules.ts';
-import { wantedVoters } from './wanted-voters.ts';
+import { isToJoin, wantedVoters } from './wanted-voters.ts';
 
 /** A record of version 1, as the rules of the release with fixed members wrote it. */
 const THREE = JSON.parse(
@@ -56,9 +56,8 @@ test('a voter that is being removed stays until its replacement has caught up, u
   expect(votersOf(completed(planned(waiting, [1, 2, 4], { 3: null, 4: { replayed: '1' } })))).toEqual([1, 2]);
 });
 
-test('a primary that is being removed hands over first', () => {
-  expect(plan(THREE, [2, 3], { 2: { role: 'down' } })).toMatchObject({ type: 'switchover', target: 3 });
-  expect(plan(THREE, [2, 3], { 2: { isFull: true } })).toMatchObject({ type: 'switchover', target: 3 });
+test('no member changes while a primary that is being removed can hand over', () => {
+  expect(plan(THREE, [2, 3, 4], { 2: { role: 'down' } })).toBeNull();
 });
 
 test('a server that was alone goes on alone when the newcomer dies on its way in', () => {
@@ -88,11 +87,27 @@ test('a server that an override gave up keeps its data, and so does one with ano
   expect(mayJoin(THREE, 4, { ...NEW_MEMBER, systemIdentifier: '7' })).toBe(false);
 });
 
-test('a primary that is removed hands over to the standby that has its slots', () => {
+test('a sound standby stays until its copies of slots are made elsewhere', () => {
   const slots = [
     { name: 'a', database: 'shop', plugin: 'pgoutput', isActive: true, retained_bytes: 0, isInvalid: false },
   ];
-  expect(plan(THREE, [2, 3], { 1: { slots }, 3: { slots } })).toMatchObject({ type: 'switchover', target: 3 });
+  const voters = (staying: number[], reports: Reports, more?: Circumstances) =>
+    votersOf(completed(planned(THREE, staying, { 1: { slots }, 3: { slots }, ...reports }, more)));
+  expect(voters([1, 2, 4], {})).toEqual([1, 2, 3]);
+  expect(voters([1, 2, 4], { 2: { slots } })).toEqual([1, 2, 3]);
+  expect(voters([1, 2, 3, 4], {}, { zones: 'abac' })).toEqual([1, 2, 3]);
+  expect(voters([1, 2], {})).toEqual([1, 2, 3]);
+  expect(voters([1, 2], { 2: { slots } })).toEqual([1, 2]);
+  expect(voters([1], {})).toEqual([1]);
+  for (const reports of [{ 4: { slots } }, { 3: null }, { 3: { slots, isFull: true } }, { 3: {} }, { 1: {} }])
+    expect(voters([1, 2, 4], reports)).toEqual([1, 2, 4]);
+});
+
+test('a node expects a place only in a group that lacks a voter and can take it', () => {
+  const alone = planned(THREE, [1]);
+  expect([null, alone, THREE].map((record) => isToJoin(record, 4, undefined))).toEqual([true, true, false]);
+  expect(isToJoin(alone, 1, undefined)).toBe(false);
+  expect(isToJoin(alone, 4, { role: 'down', replayed: '0', note: '', mayJoin: false })).toBe(false);
 });
 
 const FIVE = [1, 2, 3, 4, 5];

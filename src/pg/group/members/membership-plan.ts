@@ -3,9 +3,10 @@
  * request at a time and from the present state alone, so that the next leader carries on. Safety does not depend on it
  * (membership-rules.ts); availability does.
  *
- *  1. A primary whose node is being removed hands over first.
+ *  1. A primary whose node is being removed hands over first (primary-rule.ts).
  *  2. Newcomers are learners, and become voters when they have caught up. A learner that is no longer wanted is let go.
  *  3. Other nodes become readers, as many as are wanted. A reader that has caught up becomes a voter without a copy.
+ *  4. A sound standby stays until the others have its copies of logical slots.
  */
 import { spread } from '../../../cluster/placement/spread.ts';
 import {
@@ -18,12 +19,12 @@ import {
   type Voter,
 } from '../group-record.ts';
 import type { GroupRequest } from '../group-rules.ts';
-import { bestSuccessor, reportedSlots } from '../successor.ts';
 import { mayChangeMembers, seenOf } from './membership-rules.ts';
 import {
   isFit,
   isFitReader,
   isWorking,
+  lackingSlots,
   nextVoters,
   type PlanInput,
   type ServerSite,
@@ -38,9 +39,7 @@ export function planMembers(input: PlanInput): GroupRequest | null {
   if (!mayChangeMembers(record) || primary?.role !== 'primary' || primary.mayJoin === undefined) return null;
   const keeping = sites.filter(({ id, isLeaving }) => !isLeaving && hasNode(record.voters, id)).map(({ id }) => id);
   if (keeping.includes(record.primary)) return changeUnderPrimary(input);
-  const fit = keeping.filter((node) => isFit(input, node));
-  const target = record.phase === 'serving' ? bestSuccessor(fit, reportedSlots(primary), report) : undefined;
-  if (target !== undefined) return { type: 'switchover', epoch: record.epoch, target };
+  if (record.phase === 'serving' && keeping.some((node) => isFit(input, node))) return null;
   const withPrimary = sites.map((site) => (site.id === record.primary ? { ...site, isLeaving: false } : site));
   return changeUnderPrimary({ ...input, sites: withPrimary, mayBalance: false });
 }
@@ -54,7 +53,9 @@ function changeUnderPrimary(input: PlanInput): GroupRequest | null {
   const readers = wantedReaders(input, newcomers).map(asMember);
   if (!isSame(readers, readersOf(record))) return { type: 'set-learners', seen, learners, readers };
   if (!isSame(learners, learnersOf(record))) return { type: 'set-learners', seen, learners };
-  const next = nextVoters(input, newcomers).map(asMember);
+  const sites = nextVoters(input, newcomers);
+  if (lackingSlots(input, sites).length > 0) return null;
+  const next = sites.map(asMember);
   const planned = afterChange(record);
   if (isSame(next, planned.voters) && planned.k === acknowledgersOf(next.length)) return null;
   const voters = next.map(({ node }) => node);

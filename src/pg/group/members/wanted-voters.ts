@@ -15,10 +15,13 @@ import {
   type GroupRecord,
   hasNode,
   learnersOf,
+  openChange,
   readersOf,
   VOTERS_MAX,
   type Voter,
 } from '../group-record.ts';
+import { hasCopy } from '../slots/slot-rules.ts';
+import { reportedSlots } from '../successor.ts';
 
 export interface ServerSite extends Site {
   readonly name: string;
@@ -44,7 +47,7 @@ export interface PlanInput {
 
 /** The group needs a server that none of the `nodes` can take now. */
 export interface ServerWait {
-  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'down';
+  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'no-slots' | 'down';
   readonly nodes: readonly ServerSite[];
 }
 
@@ -114,6 +117,25 @@ export function nextVoters(input: PlanInput, newcomers: readonly ServerSite[]): 
   return chooseMembers({ members, count, candidates, best, maySeparate });
 }
 
+/**
+ * The standbys among the `next` voters that have to copy a logical slot first, since it would otherwise have fewer copies than now.
+ * Nothing is waited for when the change drops a voter that is unfit, or ends an earlier change.
+ */
+export function lackingSlots(input: PlanInput, next: readonly ServerSite[]): ServerSite[] {
+  const { record, report } = input;
+  const before = record.voters.map(({ node }) => node).filter((node) => node !== record.primary);
+  const dropped = before.filter((node) => !next.some(({ id }) => id === node));
+  const isChanging = openChange(record) !== null || record.voters.length > VOTERS_MAX;
+  if (isChanging || !dropped.every((node) => isFit(input, node))) return [];
+  const after = next.filter(({ id }) => id !== record.primary && isWorking(input, id));
+  const thinned = reportedSlots(report(record.primary)).filter(({ name }) => {
+    const copies = (nodes: readonly NodeId[]): number =>
+      nodes.filter((node) => isWorking(input, node) && hasCopy(report(node), name)).length;
+    return copies(after.map(({ id }) => id)) < copies(before);
+  });
+  return after.filter(({ id }) => thinned.some(({ name }) => !hasCopy(report(id), name)));
+}
+
 /** The voters, the nodes that could become one, and what is possible with both. */
 function standingOf(input: PlanInput, voters: readonly Voter[]) {
   const { record, sites, report } = input;
@@ -158,7 +180,7 @@ export function isWorking({ record, report }: PlanInput, node: NodeId): boolean 
 }
 
 /** It has caught up, and has room to go on. */
-export function isFit({ record, report }: PlanInput, node: NodeId): boolean {
+export function isFit({ record, report }: Pick<PlanInput, 'record' | 'report'>, node: NodeId): boolean {
   const standby = report(node);
   const end = BigInt(report(record.primary)?.replayed ?? 0);
   return standby?.role === 'standby' && standby.isFull !== true && end - BigInt(standby.replayed) <= LAG_BYTES_MAX;
@@ -166,4 +188,11 @@ export function isFit({ record, report }: PlanInput, node: NodeId): boolean {
 
 export function isFitReader(input: PlanInput, node: NodeId): boolean {
   return hasNode(readersOf(input.record), node) && isFit(input, node);
+}
+
+/** Whether a node with PostgreSQL has to expect a place as a voter that it does not have yet: the group is not formed, or is short of one. */
+export function isToJoin(record: GroupRecord | null, node: NodeId, own: MemberReport | undefined): boolean {
+  if (record === null) return true;
+  const coming = [...record.voters, ...learnersOf(record)];
+  return coming.length < VOTERS_MAX && !hasNode(coming, node) && own?.mayJoin !== false;
 }

@@ -1,12 +1,14 @@
 /** The metadata group: the group's record, which versions of it the nodes have applied, and who suspects whom. */
 
+import { GOOD_STANDING } from '../../../cluster/leadership/standing.ts';
 import { STALL_MS } from '../failover/stall-watch.ts';
 import type { MemberReport } from '../group-calls.ts';
 import { type GroupRecord, learnerName } from '../group-record.ts';
 import { changeGroup, type GroupRequest } from '../group-rules.ts';
 import { planMembers } from '../members/membership-plan.ts';
-import type { ServerSite } from '../members/wanted-voters.ts';
+import { isFit, type ServerSite } from '../members/wanted-voters.ts';
 import { mayJoin } from '../next-step.ts';
+import { primaryMove } from '../primary-rule.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
 import type { ModelClock } from './model-clock.test-support.ts';
 import type { SimLiveness } from './sim-liveness.test-support.ts';
@@ -96,8 +98,26 @@ export class SimMetadata {
         hasRoom: () => true,
         hasFiles: () => true,
         mayBalance: this.hasZones,
-      });
+      }) ??
+      this.#relievePrimary(report);
     if (request !== null) this.tell(node, request);
+  }
+
+  #relievePrimary(report: (node: number) => MemberReport | null): GroupRequest | null {
+    const { record } = this;
+    const { primary, phase, voters, k, epoch } = record;
+    if (phase !== 'serving' || report(primary)?.role !== 'primary') return null;
+    const factsOf = (node: number) => ({
+      ...GOOD_STANDING,
+      node,
+      isLeaving: this.#options.nodes[node - 1]?.isLeaving === true,
+      isUnable: false,
+      isSettled: true,
+      isCaughtUp: isFit({ record, report }, node),
+    });
+    const standbys = voters.filter(({ node }) => node !== primary).map(({ node }) => factsOf(node));
+    const move = primaryMove({ self: 0, leadsMetadata: true, primary: factsOf(primary), standbys, k, isBusy: false });
+    return move && { type: 'switchover', epoch, target: move.to };
   }
 
   #siteOf({ id, isUp, isLeaving, downSince_ms }: SimNode): ServerSite {

@@ -2,6 +2,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
 import type { LocalServer } from '../../server/local-server.ts';
+import { HASTEN_COPIES } from '../../server/slots.ts';
 import type { GroupLink } from '../group-link.ts';
 import { SlotKeeper } from './slot-keeper.ts';
 
@@ -12,7 +13,9 @@ function keeperOn(self: number, server: Partial<LocalServer>): () => Promise<Slo
     self,
     record: { phase: 'serving', epoch: 1, primary: 1, voters: [{ node: 1 }, { node: 2 }], learners: [] },
     reports: new Map([[1, { slotHolders: [2] }]]),
+    reportOf: () => ({ role: 'standby' }),
     clock: { monotonic_ms: () => now_ms },
+    tell: () => undefined,
     cluster: { view: () => ({}) },
     log: silentLogger,
   };
@@ -45,3 +48,16 @@ test.each([
   await keeperOn(2, { walLevel: async () => level, copySlots: async (name) => void through.push(name) })();
   expect(through).toEqual([slot]);
 });
+
+test.each([true, false])(
+  'a primary hastens a missing copy only of a slot that is being read (%s)',
+  async (isActive) => {
+    const asked: string[] = [];
+    await keeperOn(1, {
+      slots: async () => [{ name: 'a', database: '', plugin: '', isActive, retained_bytes: 0, isInvalid: false }],
+      keepMemberSlots: async (names) => names,
+      query: async (sql) => [[String(asked.push(sql))]],
+    })();
+    expect(asked).toEqual(isActive ? [HASTEN_COPIES] : []);
+  },
+);

@@ -4,11 +4,11 @@
  * a slot. The primary also tells the record which logical slots it has.
  */
 import type { LocalServer } from '../../server/local-server.ts';
-import { memberSlot, SLOT_COPIES_SINCE } from '../../server/slots.ts';
+import { HASTEN_COPIES, memberSlot, SLOT_COPIES_SINCE } from '../../server/slots.ts';
 import type { MemberReport } from '../group-calls.ts';
 import type { GroupLink } from '../group-link.ts';
 import { type GroupRecord, membersOf } from '../group-record.ts';
-import { withSlots } from './slot-rules.ts';
+import { hasCopy, withSlots } from './slot-rules.ts';
 
 const LOOK_MS = 500;
 /** A standby that gives up its slot connects anew, which commits wait for. But it must not wait for a slot that is gone. */
@@ -34,7 +34,8 @@ export class SlotKeeper {
     const { record, clock, log } = this.#link;
     const { state } = this.#server;
     if (record?.phase !== 'serving' || (state !== 'primary' && state !== 'standby')) {
-      this.report = {};
+      // A standby's copies outlast a change of primary, and count in it.
+      if (state !== 'standby' || record?.deposed === this.#link.self) this.report = {};
       return;
     }
     const now_ms = clock.monotonic_ms();
@@ -61,16 +62,19 @@ export class SlotKeeper {
     const before = this.#failures <= FAILURES_MAX ? (this.report.slotHolders ?? []) : [];
     const slotHolders = others.filter((node) => kept?.includes(memberSlot(node)) ?? before.includes(node));
     this.report = { ...(slots.length > 0 && { slots }), ...(slotHolders.length > 0 && { slotHolders }) };
+    const standbys = slotHolders.map((node) => this.#link.reportOf(node)).filter((each) => each?.role === 'standby');
+    const isAwaited = slots.some(({ name, isActive }) => isActive && standbys.some((each) => !hasCopy(each, name)));
+    if (isAwaited) await this.#server.query(HASTEN_COPIES);
   }
 
-  async #asStandby({ primary }: GroupRecord): Promise<void> {
+  async #asStandby({ primary, slots: known }: GroupRecord): Promise<void> {
     const { self, reports } = this.#link;
     if (this.#server.majorVersion < SLOT_COPIES_SINCE) return;
     const isHolder = reports.get(primary)?.slotHolders?.includes(self) === true;
     // Early releases of version 17 exit if they are to copy slots before their own restart with that level.
     const hasSlot = isHolder && (await this.#server.walLevel()) === 'logical';
     await this.#server.copySlots(hasSlot ? memberSlot(self) : '');
-    const slots = hasSlot ? await this.#server.slots() : [];
+    const slots = hasSlot || (known?.names.length ?? 0) > 0 ? await this.#server.slots() : [];
     this.report = slots.length > 0 ? { slots } : {};
   }
 }
