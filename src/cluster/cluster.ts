@@ -164,6 +164,7 @@ export class Cluster implements Router, Tunnels {
       hasUsers: () => keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() }),
       isDamaged: () => this.#replicas.rebuild.isDamaged,
       heardDamaged: (peer) => this.#replicas.rebuild.heardDamaged(peer),
+      rankHeirs: (group, heirs) => this.#replicas.leaders.rank(group, heirs),
       enter: () => this.#enter(),
       viewChanged: () => this.#viewChanged(),
     });

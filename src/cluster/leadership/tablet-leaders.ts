@@ -1,4 +1,4 @@
-/** The one place that moves the leadership of tablets. It gathers the facts for tablet-rule.ts and support-rule.ts, and acts. */
+/** Moves the leadership of tablets off nodes that are not to have it. It gathers the facts for tablet-rule.ts and support-rule.ts, and acts. */
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { ReplicaId } from '../../raft/types.ts';
@@ -10,7 +10,7 @@ import type { Metadata } from '../metadata/metadata.ts';
 import { isCaughtUp } from '../metadata/replica-progress.ts';
 import type { Routing } from '../routing/routing.ts';
 import type { NodeId, TabletId } from '../view.ts';
-import { mayLead, type Standing } from './standing.ts';
+import { mayLead, rankSuccessors, type Standing } from './standing.ts';
 import { type SupportStep, supportSteps } from './support-rule.ts';
 import { type Heir, type Reason, tabletMove } from './tablet-rule.ts';
 
@@ -61,6 +61,11 @@ export class TabletLeaders {
   /** Whether another voter may lead the tablet once it has caught up. */
   hasHeir({ confState, replica }: Tablet): boolean {
     return confState.voters.some((voter) => voter !== replica && mayLead(this.standingOf(nodeOf(voter))));
+  }
+
+  /** For the leader of the metadata, which has to go before it can lose its vote, also if no other voter may lead. */
+  rank(tablet: Tablet, heirs: readonly ReplicaId[]): ReplicaId[] {
+    return rankSuccessors(heirs.map((heir) => this.#heirOf(tablet, heir))).map(({ replica }) => replica);
   }
 
   /** Gives up a tablet that is led here, to one of `among` or else to any voter. Returns whether that is under way. */

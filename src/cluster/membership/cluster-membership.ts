@@ -3,7 +3,7 @@ import { assert } from '../../base/assert.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { FIRST_NODE, METADATA_TABLET, type Metadata } from '../metadata/metadata.ts';
 import type { Balancer } from '../placement/balancer.ts';
-import { MetadataController } from '../placement/controller.ts';
+import { MetadataController, type RankHeirs } from '../placement/controller.ts';
 import type { Routing } from '../routing/routing.ts';
 import type { HostPort } from '../transport/peer-addresses.ts';
 import type { Peers } from '../transport/peers.ts';
@@ -29,6 +29,7 @@ import { UpgradeFinish } from './upgrade-finish.ts';
 import { VersionWatch } from './version-watch.ts';
 
 export interface MembershipOptions extends Pick<AdministrationOptions, 'hasUsers' | 'isDamaged' | 'heardDamaged'> {
+  readonly rankHeirs: RankHeirs;
   readonly node: LocalNode;
   readonly peers: Peers;
   readonly metadata: MetadataGroup;
@@ -151,6 +152,7 @@ export class ClusterMembership {
       (peer) => balancer.isGone(peer),
       (transaction, peer) => this.administration.isNeeded(transaction, peer),
       (peer) => !routing.isAlive(peer) || doors.close(peer),
+      parts.rankHeirs,
     );
   }
 

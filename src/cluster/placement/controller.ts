@@ -26,6 +26,8 @@ type CloseDoors = (node: NodeId) => boolean;
 
 /** Dead for so long that its vote is to pass on. */
 type IsGone = (node: NodeId) => boolean;
+/** Orders the voters that could take over, the best first. */
+export type RankHeirs = (group: Tablet, heirs: readonly ReplicaId[]) => readonly ReplicaId[];
 
 export class MetadataController {
   readonly #metadata: MetadataGroup;
@@ -33,6 +35,7 @@ export class MetadataController {
   readonly #isNeeded: IsNeeded;
   readonly #closeDoors: CloseDoors;
   readonly #isGone: IsGone;
+  readonly #rankHeirs: RankHeirs;
   #settled: { readonly state: Metadata; readonly confState: Tablet['confState'] } | null = null;
   #busy = false;
 
@@ -42,7 +45,9 @@ export class MetadataController {
     isGone: IsGone,
     isNeeded: IsNeeded = () => false,
     closeDoors: CloseDoors = () => true,
+    rankHeirs: RankHeirs = (_group, heirs) => heirs,
   ) {
+    this.#rankHeirs = rankHeirs;
     this.#closeDoors = closeDoors;
     this.#isGone = isGone;
     this.#isNeeded = isNeeded;
@@ -178,7 +183,7 @@ export class MetadataController {
     if (chosen.includes(replica)) return chosen;
     const kept = chosen.filter((voter) => voters.includes(voter));
     if (kept.length === 0) return [...voters, ...chosen];
-    const heir = kept.find((voter) => alive(nodeOf(voter)) && isCaughtUp(raft, voter));
+    const heir = this.#rankHeirs(group, kept).find((voter) => alive(nodeOf(voter)) && isCaughtUp(raft, voter));
     if (heir !== undefined) group.transferLeadership(heir);
     return voters;
   }
