@@ -93,6 +93,7 @@ export class Cluster implements Router, Tunnels {
   readonly #tabletWatchers: TabletWatcher[] = [];
   readonly #timers: Timer[] = [];
   readonly #onEntered: (() => void)[] = [];
+  readonly #onLeadingMetadata: (() => void)[] = [];
   #view: ClusterView | null = null;
   #viewVersion = 1;
   /** The batch of requests during which this node was last found fit to serve. */
@@ -225,6 +226,11 @@ export class Cluster implements Router, Tunnels {
 
   get leadsMetadata(): boolean {
     return this.#metadata.leading;
+  }
+
+  /** Calls `listener` whenever this node has begun to lead the metadata. */
+  onLeadingMetadata(listener: () => void): void {
+    this.#onLeadingMetadata.push(listener);
   }
 
   /** Whether all initial members have joined. */
@@ -566,7 +572,9 @@ export class Cluster implements Router, Tunnels {
     if (!tablet.serving) return;
     this.#catalog.fences.noteLeading(tablet);
     this.#routing.slots.leaderChanged(tablet.id);
-    if (tablet.id === METADATA_TABLET) this.#membership.direct();
+    if (tablet.id !== METADATA_TABLET) return;
+    this.#membership.direct();
+    for (const listener of this.#onLeadingMetadata) this.#node.options.clock.endOfTurn(listener);
   }
 
   #livenessChanged(node: NodeId, change: { supported: boolean; epoch: number }): void {

@@ -19,6 +19,7 @@ type BeforeChange = (type: string) => Promise<unknown> | undefined;
 /** Those of node 2, which hears of no other. */
 function unstartedGroupsOn(catalog: TestCatalog, beforeChange: BeforeChange = () => undefined) {
   const fenced: boolean[] = [];
+  const leading: (() => void)[] = [];
   const watchers = new Set<() => void>();
   const nodes = VOTERS.map(({ node, name }) => ({ id: node, name, ports: { postgres: 5432 } }));
   const cluster = {
@@ -27,6 +28,7 @@ function unstartedGroupsOn(catalog: TestCatalog, beforeChange: BeforeChange = ()
     serveTunnel: () => undefined,
     noteFolderChanged: () => undefined,
     health: { sicknessOf: () => '', isHardToReach: () => false },
+    onLeadingMetadata: (listener: () => void) => leading.push(listener),
     standingOf: () => GOOD_STANDING,
     backup: { isRestoring: false },
     folderHistory: { clusterId: 'a', origin: 'a', rolledBack: 0 },
@@ -46,9 +48,16 @@ function unstartedGroupsOn(catalog: TestCatalog, beforeChange: BeforeChange = ()
       },
     },
   } as unknown as GroupsOptions['cluster'];
+  let dead = 0;
+  const succeed = (node: number): void => {
+    dead = node;
+    Object.assign(cluster, { leadsMetadata: true });
+    for (const listener of leading) listener();
+    Object.assign(cluster, { leadsMetadata: false });
+  };
   const liveness = {
     supportFrom: () => 1,
-    supportFor: () => 1,
+    supportFor: (node: number) => Number(node !== dead),
     isSupportEnding: () => false,
     isSupportSteady: () => true,
     epochOf: () => 1,
@@ -57,7 +66,7 @@ function unstartedGroupsOn(catalog: TestCatalog, beforeChange: BeforeChange = ()
   };
   const groups = new PostgresGroups({ cluster, clock: new RealClock(), logger: silentLogger, ...liveness });
   onTestFinished(() => groups.stop());
-  return { groups, fenced };
+  return { groups, fenced, succeed };
 }
 
 async function groupsOn(catalog: TestCatalog, open: LocalServers['open'] = async () => null, before?: BeforeChange) {
@@ -82,6 +91,13 @@ test('a node that is starting shows the current members, and does not say that i
   expect(groups.first.view().servers).toMatchObject(VOTERS.map(({ node }) => ({ node, role: 'down' })));
   await groups.start({ open: async () => null, remove: async () => undefined });
   expect(groups.first.view().availability).toBe('off');
+});
+
+test('a new leader of the metadata suspects a dead primary at once', async () => {
+  const { groups, succeed } = await groupsOn(new TestCatalog());
+  const { epoch = 0, primary = 0 } = groups.first.record ?? {};
+  succeed(primary);
+  await expect.poll(() => groups.first.record?.epoch).toBe(epoch + 1);
 });
 
 test('a node that cannot open its server of a group still follows the group', async () => {

@@ -23,6 +23,7 @@ export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'>, T
   readonly health: Pick<NodeHealth, 'sicknessOf' | 'isHardToReach'>;
   /** This node leads the metadata group. */
   readonly leadsMetadata: boolean;
+  onLeadingMetadata(listener: () => void): void;
   /** All initial members have joined. */
   readonly isComplete: boolean;
   /** This node's catalog has all changes that were acknowledged. */

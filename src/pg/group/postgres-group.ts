@@ -128,6 +128,8 @@ export class PostgresGroup {
       return this.#isSettled();
     };
     this.#timers = [activity.every(TICK_MS, () => this.#tick()), activity.start(look)];
+    // The former leader may have died with the primary, whose election would otherwise wait for the next tick.
+    cluster.onLeadingMetadata(() => this.#timers.length > 0 && this.#tick());
     this.#changed();
   }
 
@@ -167,7 +169,7 @@ export class PostgresGroup {
 
   async stop(): Promise<void> {
     this.#unwatch();
-    for (const timer of this.#timers) timer.cancel();
+    for (const timer of this.#timers.splice(0)) timer.cancel();
     this.#access.update([]);
     await this.#member?.stop();
   }
