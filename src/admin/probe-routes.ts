@@ -22,7 +22,7 @@ export const PROBE_ROUTES: readonly Route[] = [
     access: 'everybody',
     path: '/readyz/replicas',
     summary:
-      'Whether this node is ready, has room for writes, and its PostgreSQL standbys are caught up now: 200, or 503 with reasons. Stop a node only while all others answer 200.',
+      'Whether this node is ready, has room for writes, and its PostgreSQL standbys are caught up now: 200, or 503 with reasons. A node that a group is about to take in is not ready before its standby follows. Stop a node only while all others answer 200.',
     async answer(source) {
       const ofStandbys = await standbyProblems(source);
       const { nodes, self } = source.status();

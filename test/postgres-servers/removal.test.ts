@@ -33,10 +33,10 @@ describe.skipIf(!hasPostgres)(`nodes with PostgreSQL servers come and go${needsP
     );
   }
 
-  /** Asks the probes from the start of the node on: none may say that it is ready before its standby follows. */
+  /** Asks the probes from the start of the node on: none may say that it is ready before its standby counts. */
   async function addUntilReady(): Promise<ClusterNode> {
     const { length } = cluster.nodes;
-    const roleWhenReady = async (path: string): Promise<string | undefined> => {
+    const votesWhenReady = async (path: string): Promise<boolean | undefined> => {
       const node = await vi.waitUntil(() => cluster.nodes[length], { timeout: SETTLE_MS });
       const isReady = () =>
         fetch(`http://${node.host}:${node.ports.admin}/readyz/${path}`).then(
@@ -45,14 +45,14 @@ describe.skipIf(!hasPostgres)(`nodes with PostgreSQL servers come and go${needsP
         );
       await vi.waitUntil(isReady, { timeout: SETTLE_MS });
       const { postgres, self } = await cluster.status(node);
-      return postgres?.servers.find((server) => server.node === self)?.role;
+      return postgres?.voters?.includes(self);
     };
-    const [node, ...roles] = await Promise.all([
+    const [node, ...votes] = await Promise.all([
       cluster.addNode(),
-      roleWhenReady('replicas'),
-      roleWhenReady('node?standby'),
+      votesWhenReady('replicas'),
+      votesWhenReady('node?standby'),
     ]);
-    expect(roles).toEqual(['standby', 'standby']);
+    expect(votes).toEqual([true, true]);
     return node;
   }
 
