@@ -92,14 +92,17 @@ test('a sound standby stays until its copies of slots are made elsewhere', () =>
     { name: 'a', database: 'shop', plugin: 'pgoutput', isActive: true, retained_bytes: 0, isInvalid: false },
   ];
   const voters = (staying: number[], reports: Reports, more?: Circumstances) =>
-    votersOf(completed(planned(THREE, staying, { 1: { slots }, 3: { slots }, ...reports }, more)));
+    votersOf(
+      completed(planned({ ...THREE, slots: { epoch: 1, names: ['a'] } }, staying, { 3: { slots }, ...reports }, more)),
+    );
   expect(voters([1, 2, 4], {})).toEqual([1, 2, 3]);
   expect(voters([1, 2, 4], { 2: { slots } })).toEqual([1, 2, 3]);
   expect(voters([1, 2, 3, 4], {}, { zones: 'abac' })).toEqual([1, 2, 3]);
   expect(voters([1, 2], {})).toEqual([1, 2, 3]);
   expect(voters([1, 2], { 2: { slots } })).toEqual([1, 2]);
+  expect(voters([1, 2, 4], { 3: { slots, replayed: '1' } })).toEqual([1, 2, 3]);
   expect(voters([1], {})).toEqual([1]);
-  for (const reports of [{ 4: { slots } }, { 3: null }, { 3: { slots, isFull: true } }, { 3: {} }, { 1: {} }])
+  for (const reports of [{ 4: { slots } }, { 3: null }, { 3: { slots, isFull: true } }, { 3: {} }])
     expect(voters([1, 2, 4], reports)).toEqual([1, 2, 4]);
 });
 

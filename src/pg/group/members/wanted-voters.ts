@@ -21,7 +21,6 @@ import {
   type Voter,
 } from '../group-record.ts';
 import { hasCopy } from '../slots/slot-rules.ts';
-import { reportedSlots } from '../successor.ts';
 
 export interface ServerSite extends Site {
   readonly name: string;
@@ -119,21 +118,22 @@ export function nextVoters(input: PlanInput, newcomers: readonly ServerSite[]): 
 
 /**
  * The standbys among the `next` voters that have to copy a logical slot first, since it would otherwise have fewer copies than now.
- * Nothing is waited for when the change drops a voter that is unfit, or ends an earlier change.
+ * Nothing is waited for when the change drops a voter that is down or full, or ends an earlier change.
  */
 export function lackingSlots(input: PlanInput, next: readonly ServerSite[]): ServerSite[] {
   const { record, report } = input;
   const before = record.voters.map(({ node }) => node).filter((node) => node !== record.primary);
   const dropped = before.filter((node) => !next.some(({ id }) => id === node));
   const isChanging = openChange(record) !== null || record.voters.length > VOTERS_MAX;
-  if (isChanging || !dropped.every((node) => isFit(input, node))) return [];
+  if (isChanging || !dropped.every((node) => isWorking(input, node) && report(node)?.isFull !== true)) return [];
   const after = next.filter(({ id }) => id !== record.primary && isWorking(input, id));
-  const thinned = reportedSlots(report(record.primary)).filter(({ name }) => {
+  // The record knows the slots before a new primary has reported them.
+  const thinned = (record.slots?.names ?? []).filter((name) => {
     const copies = (nodes: readonly NodeId[]): number =>
       nodes.filter((node) => isWorking(input, node) && hasCopy(report(node), name)).length;
     return copies(after.map(({ id }) => id)) < copies(before);
   });
-  return after.filter(({ id }) => thinned.some(({ name }) => !hasCopy(report(id), name)));
+  return after.filter(({ id }) => thinned.some((name) => !hasCopy(report(id), name)));
 }
 
 /** The voters, the nodes that could become one, and what is possible with both. */

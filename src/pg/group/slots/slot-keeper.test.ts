@@ -4,10 +4,14 @@ import { silentLogger } from '../../../base/log.ts';
 import type { LocalServer } from '../../server/local-server.ts';
 import { HASTEN_COPIES } from '../../server/slots.ts';
 import type { GroupLink } from '../group-link.ts';
+import type { GroupRecord } from '../group-record.ts';
 import { SlotKeeper } from './slot-keeper.ts';
 
 /** Node 1 is the primary. What it returns lets the keeper look once, and gives its report. */
-function keeperOn(self: number, server: Partial<LocalServer>): () => Promise<SlotKeeper['report']> {
+function keeperOn(
+  self: number,
+  server: Partial<LocalServer>,
+): (change?: Partial<GroupRecord>) => Promise<SlotKeeper['report']> {
   let now_ms = 0;
   const link = {
     self,
@@ -22,7 +26,8 @@ function keeperOn(self: number, server: Partial<LocalServer>): () => Promise<Slo
   const state = self === 1 ? 'primary' : 'standby';
   const whole = { state, majorVersion: 17, slots: async () => [], ...server };
   const keeper = new SlotKeeper(whole as LocalServer, link as unknown as GroupLink);
-  return async () => {
+  return async (change) => {
+    Object.assign(link.record, change);
     now_ms += 1_000;
     keeper.look();
     await setImmediate();
@@ -61,3 +66,15 @@ test.each([true, false])(
     expect(asked).toEqual(isActive ? [HASTEN_COPIES] : []);
   },
 );
+
+test('a standby reports its copies throughout a change of primary', async () => {
+  const slots = [{ name: 'a', database: '', plugin: '', isActive: false, retained_bytes: 0, isInvalid: false }];
+  const look = keeperOn(2, {
+    slots: async () => slots,
+    walLevel: async () => 'logical',
+    copySlots: async () => undefined,
+  });
+  await look({ slots: { epoch: 1, names: ['a'] } });
+  expect(await look({ phase: 'recruiting', primary: 0 })).toEqual({ slots });
+  expect(await look({ phase: 'serving', primary: 3 })).toEqual({ slots });
+});

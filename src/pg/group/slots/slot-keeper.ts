@@ -35,7 +35,7 @@ export class SlotKeeper {
     const { state } = this.#server;
     if (record?.phase !== 'serving' || (state !== 'primary' && state !== 'standby')) {
       // A standby's copies outlast a change of primary, and count in it.
-      if (state !== 'standby' || record?.deposed === this.#link.self) this.report = {};
+      if (state !== 'standby') this.report = {};
       return;
     }
     const now_ms = clock.monotonic_ms();
