@@ -21,6 +21,7 @@ import type { Catalog } from './catalog/catalog.ts';
 import { type CatalogParts, makeCatalog } from './catalog/make-catalog.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import type { NodeHealth } from './health/node-health.ts';
+import type { Standing } from './leadership/standing.ts';
 import type { Administration } from './membership/administration.ts';
 import { ClusterMembership } from './membership/cluster-membership.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
@@ -34,7 +35,6 @@ import { FIRST_NODE, METADATA_TABLET, type Metadata } from './metadata/metadata.
 import type { Balancer } from './placement/balancer.ts';
 import { Readiness } from './readiness.ts';
 import { NodeReplicas } from './replicas/node-replicas.ts';
-import type { QuorumNeeds } from './replicas/quorum-needs.ts';
 import type { SizeSurvey } from './replicas/size-survey.ts';
 import { receiveSnapshot } from './replicas/snapshot-link.ts';
 import { makePlanning } from './reshape/make-planning.ts';
@@ -82,7 +82,6 @@ export class Cluster implements Router, Tunnels {
   readonly sizes: SizeSurvey;
   readonly balancer: Balancer;
   readonly reshaper: Reshaper;
-  readonly quorumNeeds: QuorumNeeds;
   readonly #node: LocalNode;
   readonly #peers: Peers;
   readonly #metadata: MetadataGroup;
@@ -94,6 +93,7 @@ export class Cluster implements Router, Tunnels {
   readonly #tabletWatchers: TabletWatcher[] = [];
   readonly #timers: Timer[] = [];
   readonly #onEntered: (() => void)[] = [];
+  readonly #onLeadingMetadata: (() => void)[] = [];
   #view: ClusterView | null = null;
   #viewVersion = 1;
   /** The batch of requests during which this node was last found fit to serve. */
@@ -165,6 +165,7 @@ export class Cluster implements Router, Tunnels {
       hasUsers: () => keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() }),
       isDamaged: () => this.#replicas.rebuild.isDamaged,
       heardDamaged: (peer) => this.#replicas.rebuild.heardDamaged(peer),
+      rankHeirs: (group, heirs) => this.#replicas.leaders.rank(group, heirs),
       enter: () => this.#enter(),
       viewChanged: () => this.#viewChanged(),
     });
@@ -183,7 +184,6 @@ export class Cluster implements Router, Tunnels {
       },
     });
     this.health = this.#replicas.health;
-    this.quorumNeeds = this.#replicas.quorumNeeds;
     options.liveness.onChange = (peer, change) => this.#livenessChanged(peer, change);
   }
 
@@ -226,6 +226,11 @@ export class Cluster implements Router, Tunnels {
 
   get leadsMetadata(): boolean {
     return this.#metadata.leading;
+  }
+
+  /** Calls `listener` whenever this node has begun to lead the metadata. */
+  onLeadingMetadata(listener: () => void): void {
+    this.#onLeadingMetadata.push(listener);
   }
 
   /** Whether all initial members have joined. */
@@ -322,20 +327,29 @@ export class Cluster implements Router, Tunnels {
 
   /** Hands every tablet that this node leads to another node. Resolves when that is done or `timeout_ms` is over. */
   drain(timeout_ms: number): Promise<void> {
-    return this.#replicas.duties.drain(timeout_ms);
+    return this.#replicas.drain.beforeStop(timeout_ms);
   }
 
   /** Other nodes lead everything from now on; rejects when they cannot. */
   leadNothing(timeout_ms: number): Promise<void> {
-    return this.#replicas.duties.leadNothing(timeout_ms);
+    return this.#replicas.drain.leadNothing(timeout_ms);
   }
 
   refuseDrainWithoutHeirs(): void {
-    this.#replicas.duties.refuseWithoutHeirs();
+    this.#replicas.drain.refuseWithoutHeirs();
   }
 
   leadAgain(): void {
-    this.#replicas.duties.leadAgain();
+    this.#replicas.drain.leadAgain();
+  }
+
+  standingOf(node: NodeId): Standing {
+    return this.#replicas.leaders.standingOf(node);
+  }
+
+  /** A sick node keeps its support while a group that is no tablet has no quorum without it. */
+  keepSupportWhile(isNeeded: (node: NodeId) => boolean): void {
+    this.#replicas.leaders.isNeededElsewhere = isNeeded;
   }
 
   /** Whether a node has said that it is to lead nothing. */
@@ -512,7 +526,7 @@ export class Cluster implements Router, Tunnels {
     this.#routing.streams.step(DUTIES_INTERVAL_MS);
     this.#routing.news.isBehind = this.#catalog.lease.isBehind;
     this.#catalog.fencing.step(this.#catalog.catalog.version);
-    this.#replicas.step(DUTIES_INTERVAL_MS);
+    this.#replicas.step();
     this.balancer.step();
     this.reshaper.step();
     this.#membership.step();
@@ -558,7 +572,9 @@ export class Cluster implements Router, Tunnels {
     if (!tablet.serving) return;
     this.#catalog.fences.noteLeading(tablet);
     this.#routing.slots.leaderChanged(tablet.id);
-    if (tablet.id === METADATA_TABLET) this.#membership.direct();
+    if (tablet.id !== METADATA_TABLET) return;
+    this.#membership.direct();
+    for (const listener of this.#onLeadingMetadata) this.#node.options.clock.endOfTurn(listener);
   }
 
   #livenessChanged(node: NodeId, change: { supported: boolean; epoch: number }): void {

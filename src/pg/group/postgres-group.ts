@@ -82,7 +82,7 @@ export class PostgresGroup {
         primary === 0 ? null : readPrimarySlots(this.connect(primary), version ?? 0, options.clock),
     );
     this.#stopHold = new StopHold(this.#link);
-    this.#director = new GroupDirector(this.#link, this.operations, options);
+    this.#director = new GroupDirector(this.#link, options);
     this.#access = new ServerAccess({
       ...options,
       nameOf: (tunnel) => inGroup(tunnel, id),
@@ -128,6 +128,8 @@ export class PostgresGroup {
       return this.#isSettled();
     };
     this.#timers = [activity.every(TICK_MS, () => this.#tick()), activity.start(look)];
+    // The former leader may have died with the primary, whose election would otherwise wait for the next tick.
+    cluster.onLeadingMetadata(() => this.#timers.length > 0 && this.#tick());
     this.#changed();
   }
 
@@ -167,7 +169,7 @@ export class PostgresGroup {
 
   async stop(): Promise<void> {
     this.#unwatch();
-    for (const timer of this.#timers) timer.cancel();
+    for (const timer of this.#timers.splice(0)) timer.cancel();
     this.#access.update([]);
     await this.#member?.stop();
   }

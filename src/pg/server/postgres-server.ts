@@ -30,7 +30,7 @@ import { asNotReady, notReady } from './server-errors.ts';
 import { ServerLife } from './server-life.ts';
 import { LogForwarder, type LogSink } from './server-log/forwarder.ts';
 import { ServerSettings } from './server-settings.ts';
-import { DROP_SLOTS, keepMemberSlots, logicalSlots } from './slots.ts';
+import { DROP_SLOTS, keepMemberSlots, logicalSlots, WAL_LEVEL } from './slots.ts';
 import { isCutSoon, REPLAYED_MS, untilCut, untilWaiting } from './start-watch.ts';
 import type { SystemUser } from './system-user.ts';
 
@@ -361,7 +361,7 @@ export class PostgresServer implements LocalServer {
   async walLevel(): Promise<string> {
     const running = this.#life.running;
     if (running === null) throw notReady();
-    return (await running.sessions.look('SHOW wal_level'))[0]?.[0] ?? '';
+    return (await running.sessions.look(`SELECT ${WAL_LEVEL}`))[0]?.[0] ?? '';
   }
 
   async keepMemberSlots(names: readonly string[]): Promise<readonly string[]> {
