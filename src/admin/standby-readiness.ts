@@ -9,6 +9,11 @@ type Source = Pick<AdminSource, 'status' | 'groupsToJoin'>;
 /** Under load a standby is always behind. It has caught up if after this time it has what the primary had before. */
 const REPLAY_MS = 1_000;
 
+/** A group takes a node in within seconds if it can. One that it cannot take, as for lack of room, has no standby to wait for. */
+const JOIN_MS = 60_000;
+const NOT_JOINED = 'has not joined its group yet';
+
+const joiningSince_ms = new WeakMap<Source, number>();
 const haveCaughtUp = new WeakSet<Source>();
 
 /** Empty when each server of this node is a primary, a reader, or a standby that has caught up, and no group waits for one. */
@@ -32,15 +37,23 @@ async function findProblems(source: Source): Promise<{ isOutage: boolean; text: 
   const isBehind = before.some((group) => problemOf(group, group, status.self) === 'is behind its primary');
   if (isBehind) await sleep(REPLAY_MS);
   const now = isBehind ? postgresGroupsOf(source.status()) : before;
-  const problems = new Map<number, string>(source.groupsToJoin().map((id) => [id, 'has not joined its group yet']));
+  const problems = new Map<number, string>(groupsToJoin(source).map((id) => [id, NOT_JOINED]));
   for (const group of now) {
     const problem = problemOf(group, before.find(({ id }) => id === group.id) ?? group, status.self);
     if (problem !== null) problems.set(group.id, problem);
   }
   return [...problems].map(([id, problem]) => ({
-    isOutage: now.some((group) => group.id === id && group.availability === 'unavailable'),
+    isOutage: problem !== NOT_JOINED && now.some((group) => group.id === id && group.availability === 'unavailable'),
     text: `PostgreSQL${id === 1 ? '' : ` of group ${id}`} on this node ${problem}`,
   }));
+}
+
+function groupsToJoin(source: Source): readonly number[] {
+  const groups = source.groupsToJoin();
+  const since_ms = joiningSince_ms.get(source) ?? performance.now();
+  if (groups.length > 0 && source.status().postgres !== undefined) joiningSince_ms.set(source, since_ms);
+  else joiningSince_ms.delete(source);
+  return performance.now() - since_ms < JOIN_MS ? groups : [];
 }
 
 function problemOf(now: PostgresGroupStatus, before: PostgresGroupStatus, self: number) {

@@ -167,7 +167,7 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
     },
     'no-slots': {
       problem: `${which} keeps a server until its replication slots are copied to ${names}`,
-      cure: "Let each slot's consumer read on until folkmoot pg status shows the copy, or drop the slot. A removal also goes on when its node is stopped, and may then lose the slot.",
+      cure: "Let each slot's consumer read on until folkmoot pg status shows the copy, or drop the slot. A removal also goes on when its node is stopped, or after folkmoot pg switchover --force from its primary, and may then lose the slot.",
     },
     down: {
       problem: `${subject} on a node that does not answer: ${names}`,

@@ -15,6 +15,7 @@ import { TabletDrain } from './tablet-drain.ts';
 function threeNodes({
   leader = 0,
   silent = 0,
+  full = 0,
   version = ClusterVersion.v0_5 as number,
   hasHeir = (): boolean => true,
 } = {}) {
@@ -48,7 +49,7 @@ function threeNodes({
         led: () => (id === leader ? [tablet] : []),
         hasHeir,
         handOver: () => false,
-        standingOf: () => GOOD_STANDING,
+        standingOf: (node) => ({ ...GOOD_STANDING, isFull: node === full }),
       },
     });
     return { drain, news };
@@ -118,4 +119,10 @@ it('a drain neither waits for a silent peer that it does not need, nor relies on
 
 it('peers of release 0.4 are taken at their last announcement', async () => {
   await expect(threeNodes({ version: ClusterVersion.v0_4 }).drain.leadNothing(1_000)).resolves.toBeUndefined();
+});
+
+it('a full node does not count as the one that is left to lead', async () => {
+  const { drain, second } = threeNodes({ full: 3 });
+  await second.drain.leadNothing(1_000);
+  await expect(drain.leadNothing(1_000)).rejects.toMatchObject({ code: 'CONFLICT' });
 });

@@ -12,6 +12,7 @@ import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
+import { mayLead } from './standing.ts';
 import type { TabletLeaders, TabletLeadersOptions } from './tablet-leaders.ts';
 
 const IS_DRAINED = { name: 'leadership.isDrained', since: ClusterVersion.v0_5, argument: flag, result: flag };
@@ -109,7 +110,8 @@ export class TabletDrain {
         const isDrained = rpc.isTooOld(node, IS_DRAINED)
           ? leaders.standingOf(node).isDrained
           : await rpc.call(node, IS_DRAINED, true, ASK_MS);
-        if (isDrained === false) open = open.filter((peers) => !peers.includes(node));
+        if (isDrained === false && mayLead({ ...leaders.standingOf(node), isDrained }))
+          open = open.filter((peers) => !peers.includes(node));
         // A slow peer is not waited for when the others suffice.
         if (open.length === 0) done(null);
       };

@@ -87,7 +87,7 @@ export class ServerPlacement {
         const input = this.#inputFor(group, record);
         const sites = input.sites.map((site) => (site.id === leaving ? { ...site, isLeaving: true } : site));
         const wanted = wantedVoters({ ...input, sites, mayBalance: input.mayBalance && leaving === 0 });
-        const wait = wanted.wait ?? slotWait(group, input, wanted.voters);
+        const wait = wanted.wait ?? slotWait(group, { ...input, sites }, wanted.voters);
         return [{ ...wanted, wait, group: id, record, bytes: this.#room.bytesOf(id) }];
       });
     // Each look asks for what it lacks, if that matters: first the room, then the files.

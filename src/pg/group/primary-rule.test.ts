@@ -1,6 +1,6 @@
 /** Who succeeds node 1 as primary, in an election and in each move that needs no operator. */
 import { describe, expect, test } from 'vitest';
-import { GOOD_STANDING, rankSuccessors, type Standing } from '../../cluster/leadership/standing.ts';
+import { GOOD_STANDING, mayLead, rankSuccessors, type Standing } from '../../cluster/leadership/standing.ts';
 import type { MemberReport } from './group-calls.ts';
 import type { GroupRecord, Pledge } from './group-record.ts';
 import { changeGroup, type GroupRequest } from './group-rules.ts';
@@ -42,10 +42,16 @@ function elect(nodes: Nodes, pledges: Record<number, Partial<Pledge>> = { 2: {},
 }
 
 /** The targets that all four nodes ask for. Node 4 leads the metadata. */
-function asked(primary: Partial<Standing>, nodes: Nodes): number[] {
+function asked(primary: Partial<Standing>, nodes: Nodes, behind = 0): number[] {
   const ranked = rankSuccessors([2, 3].map((node) => asSuccessor(factsOf(nodes), node, slots)));
-  const standbys = ranked.map((each) => ({ ...each, isCaughtUp: true, isSettled: true }));
-  const facts = { primary: { ...GOOD_STANDING, ...primary, node: 1 }, standbys, k: 1, isBusy: false };
+  const standbys = ranked.map((each) => ({ ...each, isCaughtUp: each.node !== behind, isSettled: true }));
+  const facts = {
+    primary: { ...GOOD_STANDING, ...primary, node: 1 },
+    standbys,
+    hasHeir: ranked.some(mayLead),
+    k: 1,
+    isBusy: false,
+  };
   return [1, 2, 3, 4].flatMap((self) => primaryMove({ ...facts, self, leadsMetadata: self === 4 })?.to ?? []);
 }
 
@@ -97,4 +103,9 @@ test('moves into the preferred zone become rarer while they do not last', () => 
   }
   expect(attempts.map(({ at_ms }) => at_ms / 1_000)).toEqual([5, 35, 95, 215]);
   expect(dueAttempt('misplaced', 0, attempts.at(-1), 3_600_000)?.rest_ms).toBe(30_000);
+});
+
+test('a removal hands over to a drained node only when no other can catch up', () => {
+  expect(asked({ isLeaving: true }, { 2: { isDrained: true } }, 3)).toEqual([]);
+  expect(asked({ isLeaving: true }, { 2: { isDrained: true }, 3: { aliveFor_ms: 0 } }, 3)).toEqual([2]);
 });

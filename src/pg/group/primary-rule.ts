@@ -14,6 +14,8 @@ export interface PrimaryFacts {
   readonly primary: Standing & { readonly node: NodeId };
   /** Those that follow it, the best first. `isSettled`: the balancer has found the node fit for a while. */
   readonly standbys: readonly (Successor & { readonly isCaughtUp: boolean; readonly isSettled: boolean })[];
+  /** Some voter that stays may lead, whether or not it follows at this moment. */
+  readonly hasHeir: boolean;
   /** A commit waits for so many standbys. */
   readonly k: number;
   /** A database is being moved, or a backup restored. */
@@ -26,7 +28,15 @@ export interface PrimaryMove {
 }
 
 /** The move that this node is to ask for; null when none is needed or possible, or another node asks. */
-export function primaryMove({ self, leadsMetadata, primary, standbys, k, isBusy }: PrimaryFacts): PrimaryMove | null {
+export function primaryMove({
+  self,
+  leadsMetadata,
+  primary,
+  standbys,
+  hasHeir,
+  k,
+  isBusy,
+}: PrimaryFacts): PrimaryMove | null {
   const roomy = standbys.filter(({ isFull }) => !isFull);
   const well = standbys.filter((each) => mayLead(each) && !each.isSick && !each.isUnable);
   // The others have to be able to commit without the full one.
@@ -35,7 +45,9 @@ export function primaryMove({ self, leadsMetadata, primary, standbys, k, isBusy 
   // The sick node may not get a word through, so its successor asks.
   if (primary.isSick && well[0] !== undefined) return well[0].node === self ? { reason: 'sick', to: self } : null;
   if (primary.isLeaving) {
-    const staying = roomy.find(({ isLeaving, isCaughtUp }) => !isLeaving && isCaughtUp);
+    const staying = roomy.find(
+      ({ isLeaving, isCaughtUp, isDrained }) => !isLeaving && isCaughtUp && !(isDrained && hasHeir),
+    );
     return staying !== undefined && leadsMetadata ? { reason: 'leaving', to: staying.node } : null;
   }
   const preferred = well.find(({ isPreferred, isSettled, isLeaving }) => isPreferred && isSettled && !isLeaving);

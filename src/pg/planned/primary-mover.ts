@@ -2,6 +2,7 @@
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
+import { mayLead } from '../../cluster/leadership/standing.ts';
 import { isFit } from '../group/members/wanted-voters.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { type Attempt, dueAttempt, type PrimaryMove, primaryMove, type Reason } from '../group/primary-rule.ts';
@@ -100,6 +101,9 @@ function decide({ cluster, groups }: MoverOptions, group: PostgresGroup): Primar
       isCaughtUp: isFit({ record, report }, standby.node),
       isSettled: cluster.balancer.isFit(standby.node),
     })),
+    hasHeir: record.voters
+      .map(({ node }) => serverStanding(cluster.standingOf(node), report(node)))
+      .some((voter) => mayLead(voter) && !voter.isLeaving),
     k: record.k,
     isBusy: groups.move !== null || cluster.backup.isRestoring,
   });

@@ -8,7 +8,10 @@ import { flushedBy } from '../standbys/reader-limit.ts';
 import type { StepRunnerOptions } from '../step-runner-options.ts';
 import { upgradeDue } from '../upgrade.ts';
 
-type Options = Pick<StepRunnerOptions, 'server' | 'standbys' | 'holdsLease' | 'quiesce' | 'tell'>;
+/** An election does not wait longer for a standby's list of slots: its last report counts then. */
+const PLEDGE_SLOTS_MS = 50;
+
+type Options = Pick<StepRunnerOptions, 'clock' | 'server' | 'standbys' | 'holdsLease' | 'quiesce' | 'tell'>;
 type PrimaryView = Pick<
   ServerView,
   'lastRecord' | 'primaryEpoch' | 'timeline' | 'fork' | 'systemIdentifier' | 'flushedBy' | 'barrierFlushedBy'
@@ -73,7 +76,10 @@ export class PrimarySteps {
     const { server } = this.#options;
     if ((request.type === 'open' || request.type === 'pledge') && (record.slots?.names.length ?? 0) > 0) {
       // A locked catalog must not keep the group closed: `SlotKeeper` looks again.
-      const slots = await server.slots().catch(() => null);
+      const listed = server.slots().catch(() => null);
+      const timeout = (): Promise<null> =>
+        new Promise((resolve) => this.#options.clock.after(PLEDGE_SLOTS_MS, () => resolve(null)));
+      const slots = await (request.type === 'open' ? listed : Promise.race([listed, timeout()]));
       const told = request.type === 'open' ? slots : slots?.filter(({ isInvalid }) => !isInvalid);
       this.#options.tell({ ...request, ...(told && { slots: told.map(({ name }) => name) }) });
       return;

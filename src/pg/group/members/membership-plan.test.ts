@@ -102,6 +102,10 @@ test('a sound standby stays until its copies of slots are made elsewhere', () =>
   expect(voters([1, 2], { 2: { slots } })).toEqual([1, 2]);
   expect(voters([1, 2, 4], { 3: { slots, replayed: '1' } })).toEqual([1, 2, 3]);
   expect(voters([1], {})).toEqual([1]);
+  for (const primary of [{ slots: slots.map((slot) => ({ ...slot, isActive: false })) }, { slotHolders: [2, 3] }]) {
+    expect(voters([1, 2, 4], { 1: primary, 2: { slots } })).toEqual([1, 2, 4]);
+    expect(voters([1, 2, 4], { 1: primary })).toEqual([1, 2, 3]);
+  }
   for (const reports of [{ 4: { slots } }, { 3: null }, { 3: { slots, isFull: true } }, { 3: {} }])
     expect(voters([1, 2, 4], reports)).toEqual([1, 2, 4]);
 });
@@ -224,4 +228,8 @@ test('a group says why it gets no server in the preferred zone, and blames no ot
     cause: 'no-extensions',
     nodes: [{ id: 4 }],
   });
+});
+
+test('a lost standby is replaced while a primary that is being removed waits to hand over', () => {
+  expect(plan(THREE, [2, 3, 4], { 2: null }, { sites: { 2: { isLost: true } } })?.type).toBe('set-learners');
 });

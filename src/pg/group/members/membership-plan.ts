@@ -39,7 +39,9 @@ export function planMembers(input: PlanInput): GroupRequest | null {
   if (!mayChangeMembers(record) || primary?.role !== 'primary' || primary.mayJoin === undefined) return null;
   const keeping = sites.filter(({ id, isLeaving }) => !isLeaving && hasNode(record.voters, id)).map(({ id }) => id);
   if (keeping.includes(record.primary)) return changeUnderPrimary(input);
-  if (record.phase === 'serving' && keeping.some((node) => isFit(input, node))) return null;
+  // The hand-over may wait long for a slot, and a lost standby is replaced meanwhile.
+  const hasLoss = sites.some(({ id, isLost }) => isLost && hasNode(record.voters, id));
+  if (record.phase === 'serving' && !hasLoss && keeping.some((node) => isFit(input, node))) return null;
   const withPrimary = sites.map((site) => (site.id === record.primary ? { ...site, isLeaving: false } : site));
   return changeUnderPrimary({ ...input, sites: withPrimary, mayBalance: false });
 }

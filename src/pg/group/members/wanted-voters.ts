@@ -118,6 +118,7 @@ export function nextVoters(input: PlanInput, newcomers: readonly ServerSite[]): 
 
 /**
  * The standbys among the `next` voters that have to copy a logical slot first, since it would otherwise have fewer copies than now.
+ * A slot that nobody reads may never be copied again, so only its last copy is kept, and so it is for a standby that can copy none.
  * Nothing is waited for when the change drops a voter that is down or full, or ends an earlier change.
  */
 export function lackingSlots(input: PlanInput, next: readonly ServerSite[]): ServerSite[] {
@@ -127,11 +128,14 @@ export function lackingSlots(input: PlanInput, next: readonly ServerSite[]): Ser
   const isChanging = openChange(record) !== null || record.voters.length > VOTERS_MAX;
   if (isChanging || !dropped.every((node) => isWorking(input, node) && report(node)?.isFull !== true)) return [];
   const after = next.filter(({ id }) => id !== record.primary && isWorking(input, id));
+  const { slots, slotHolders } = report(record.primary) ?? {};
+  const canCopy = after.every(({ id }) => slotHolders?.includes(id) ?? true);
   // The record knows the slots before a new primary has reported them.
   const thinned = (record.slots?.names ?? []).filter((name) => {
     const copies = (nodes: readonly NodeId[]): number =>
       nodes.filter((node) => isWorking(input, node) && hasCopy(report(node), name)).length;
-    return copies(after.map(({ id }) => id)) < copies(before);
+    const isRead = slots?.find((slot) => slot.name === name)?.isActive ?? true;
+    return copies(after.map(({ id }) => id)) < (isRead && canCopy ? copies(before) : Math.min(1, copies(before)));
   });
   return after.filter(({ id }) => thinned.some((name) => !hasCopy(report(id), name)));
 }

@@ -116,7 +116,15 @@ export class SimMetadata {
       isCaughtUp: isFit({ record, report }, node),
     });
     const standbys = voters.filter(({ node }) => node !== primary).map(({ node }) => factsOf(node));
-    const move = primaryMove({ self: 0, leadsMetadata: true, primary: factsOf(primary), standbys, k, isBusy: false });
+    const move = primaryMove({
+      self: 0,
+      leadsMetadata: true,
+      primary: factsOf(primary),
+      standbys,
+      hasHeir: true,
+      k,
+      isBusy: false,
+    });
     return move && { type: 'switchover', epoch, target: move.to };
   }
 

@@ -21,6 +21,7 @@ export class SlotKeeper {
   readonly #link: GroupLink;
   #lookedAt_ms = Number.NEGATIVE_INFINITY;
   #isBusy = false;
+  #hastening: Promise<void> | null = null;
   /** In a row, of keeping the members' slots. */
   #failures = 0;
 
@@ -64,7 +65,13 @@ export class SlotKeeper {
     this.report = { ...(slots.length > 0 && { slots }), ...(slotHolders.length > 0 && { slotHolders }) };
     const standbys = slotHolders.map((node) => this.#link.reportOf(node)).filter((each) => each?.role === 'standby');
     const isAwaited = slots.some(({ name, isActive }) => isActive && standbys.some((each) => !hasCopy(each, name)));
-    if (isAwaited) await this.#server.query(HASTEN_COPIES);
+    // The session may be busy for long, and the next look must not wait for it.
+    if (isAwaited) this.#hastening ??= this.#hasten();
+  }
+
+  async #hasten(): Promise<void> {
+    await this.#server.query(HASTEN_COPIES).catch(() => undefined);
+    this.#hastening = null;
   }
 
   async #asStandby({ primary, slots: known }: GroupRecord): Promise<void> {
