@@ -11,6 +11,8 @@ import { Duplex } from 'node:stream';
 
 interface Handle {
   readonly fd?: number;
+  /** Each look at `fd` is a call into Node's C++. It stays the same until the socket lets go of its handle. */
+  knownFd?: number;
   useUserBuffer?(buffer: Buffer): void;
 }
 
@@ -44,8 +46,11 @@ export function connectDirectly(path: string): Socket {
 
 /** Writes as much of bytes[0, length) as the system takes at once, and returns how much. The rest is for `socket.write`. */
 export function writeDirectly(socket: Socket, bytes: Uint8Array, length: number): number {
-  const fd = handleOf(socket)?.fd ?? -1;
-  if (fd < 0 || socket.writableLength > 0 || !socket.writable || socket.connecting) return 0;
+  const handle = handleOf(socket);
+  if (!handle || socket.writableLength > 0 || !socket.writable || socket.connecting) return 0;
+  handle.knownFd ??= handle.fd ?? -1;
+  const fd = handle.knownFd;
+  if (fd < 0) return 0;
   try {
     return writeSync(fd, bytes, 0, length);
   } catch {

@@ -8,12 +8,12 @@ import type { Claim, ServerConnection } from './server-connection.ts';
 
 const IDLE_MS = 5_000;
 /** While others wait, a session that comes back faster than a hand-over takes keeps its backend for a turn within these bounds. */
-const TURN_TRANSACTIONS_MAX = 8;
+const TURN_TRANSACTIONS_MAX = 16;
 const TURN_MS_MAX = 20;
 /** Turns make a long queue longer, so there are none once somebody has waited for so long. */
 const QUEUE_MS_MAX = 150;
-/** The question, and the cleaning. */
-const ROUND_TRIPS = 2;
+/** The question and the cleaning count twice, since they also take CPU from all clients, which waiting for a session does not. */
+const ROUND_TRIPS = 4;
 
 export class HandOver {
   readonly #host: PoolContext;
