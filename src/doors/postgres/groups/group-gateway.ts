@@ -23,7 +23,7 @@ import { SubscriptionKeeper } from '../subscription-keeper.ts';
 import { GatewayContext, type SharedGateway } from './gateway-context.ts';
 
 /** For the clients that have waited to get their backends. */
-const AFTER_MOVE_MS = 200;
+const AFTER_HOLD_MS = 200;
 
 export class GroupGateway extends GatewayContext {
   readonly groupId: GroupId;
@@ -122,16 +122,16 @@ export class GroupGateway extends GatewayContext {
     this.listeners.sweep();
     const mayLook = this.#mayLookAround();
     this.roles.sweep(mayLook);
-    if (mayLook) this.revocations.sweep();
+    if (mayLook || this.door.directory?.moving?.to !== this.groupId) this.revocations.sweep();
     this.admissions.sweep();
     if (mayLook) this.#subscriptions.sweep();
   }
 
-  /** Each look starts backends, which a move's clients would wait for. The move sees to the roles, and brings no subscription. */
+  /** Each look starts backends, which clients would wait for after a move or a change of primary. Log-ins ask for their roles. */
   #mayLookAround(): boolean {
     const moving = this.door.directory?.moving;
-    if (moving?.to === this.groupId && (moving.isHeld || this.routes.isHeld('primary')))
-      this.#quietUntil_ms = this.now_ms + AFTER_MOVE_MS;
+    if (this.routes.isHeld('primary') || (moving?.to === this.groupId && moving.isHeld))
+      this.#quietUntil_ms = this.now_ms + AFTER_HOLD_MS;
     return this.now_ms >= this.#quietUntil_ms;
   }
 }
