@@ -57,11 +57,12 @@ function cqlRows({ rounds }: CqlResults): Row[] {
 
 function postgresRows({ tables }: PostgresResults): Row[] {
   const ratesOf = ({ rounds }: Series): number[] => rounds.map(({ rate }) => rate);
-  return tables.flatMap(({ title, series: [peer, ...ours] }) =>
-    peer?.title === PEER
+  return tables.flatMap(({ title, series: [peer, ...builds] }) => {
+    const ours = builds.filter((each) => !each.title.endsWith('other build'));
+    return peer?.title === PEER
       ? ours.map((each) => row(ours.length > 1 ? `${title}, ${each.title}` : title, ratesOf(each), ratesOf(peer)))
-      : [],
-  );
+      : [];
+  });
 }
 
 function speedGroups(file: string): Group[] {
