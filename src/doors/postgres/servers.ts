@@ -38,7 +38,7 @@ export interface PostgresView {
 }
 
 export interface PostgresServers {
-  /** A new object after every change. */
+  /** A new object after every change. No listener runs within this call. */
   view(): PostgresView;
   /** What `view` gave last, or a newer one. Cheaper, since a primary's lease is not checked. */
   readonly lastView?: PostgresView | null;

@@ -179,7 +179,8 @@ export class PostgresGroup {
     const picture = this.#picture ?? this.#paint();
     // A lease ends without a word.
     if (picture.primary === 0 || picture.primary !== this.#link.self || this.#mayServe()) return picture;
-    return this.#repaint();
+    // The caller may be a session in the middle of a step, which a listener would end or move on.
+    return this.#repaint(queueMicrotask);
   }
 
   get lastView(): GroupPicture | null {
@@ -345,13 +346,13 @@ export class PostgresGroup {
     this.#repaint();
   }
 
-  #repaint(): GroupPicture {
+  #repaint(call = (listener: () => void): void => listener()): GroupPicture {
     const before = this.#picture;
     const after = this.#paint();
     if (before !== null && before.text === after.text) return before;
     this.#picture = after;
     this.#link.activity.wake();
-    if (before?.essence !== after.essence) for (const listener of this.#listeners) listener();
+    if (before?.essence !== after.essence) for (const listener of this.#listeners) call(listener);
     return after;
   }
 
