@@ -346,6 +346,14 @@ describe.skipIf(!hasPostgres)(`what functions leave in a pooled session${needsPo
     expect(await other.value('SELECT pg_backend_pid()')).not.toBe(backend);
   });
 
+  test("a backend's temporary schema ends with the client that has made it", async () => {
+    const [one, other] = await begin('CREATE TEMP TABLE mine (); DROP TABLE mine', 1);
+    await surveyed(one);
+    one.close();
+    await expect.poll(() => door.clients, WAIT).toBe(1);
+    expect(await other.value('SELECT pg_my_temp_schema()')).toBe('0');
+  });
+
   const version = hasPostgres ? execFileSync(postgresProgram('postgres'), ['-V'], { encoding: 'utf8' }) : '';
   const poolSizes = Number(/\d+/.exec(version)) >= 17 ? [1, 20] : [];
   test.each(poolSizes)('a log-in trigger runs for each client of a pool of %i, and pins none', async (size) => {

@@ -19,11 +19,15 @@ export const Mark = {
   origin: 1 << 6,
   /** It serves no other session. */
   spoiled: 1 << 7,
+  /** A client has kept temporary objects there. Their schema and buffers stay as long as the backend. */
+  temporarySchema: 1 << 8,
 } as const;
 
 /** Commits there may not wait for a standby. */
 export const MAY_COMMIT_ALONE = Mark.weakCommits | Mark.weakDefaults;
-export const OUTLAST_CLEANING = Mark.weakDefaults | Mark.origin | Mark.spoiled;
+export const OUTLAST_CLEANING = Mark.weakDefaults | Mark.origin | Mark.spoiled | Mark.temporarySchema;
+/** It is closed when its client leaves, and not cleaned. */
+export const ENDS_WITH_CLIENT = Mark.origin | Mark.spoiled | Mark.temporarySchema;
 
 /** `ownsRoles`: it runs in the first group. In any other, dynamic SQL may change roles, which commits then wait for. */
 export function marksAfter(effects: Effects, kind: PoolKind, ownsRoles: boolean): number {
@@ -34,6 +38,7 @@ export function marksAfter(effects: Effects, kind: PoolKind, ownsRoles: boolean)
     (effects.readsSlot ? Mark.readsSlot | Mark.weakCommits : 0) |
     (effects.drawsNumber ? Mark.hasDrawn : 0) |
     (effects.setsOrigin && kind === 'primary' ? Mark.origin : 0) |
+    (effects.pin === 'temporary' ? Mark.temporarySchema : 0) |
     (effects.spoils ? Mark.spoiled : 0)
   );
 }

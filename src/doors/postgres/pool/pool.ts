@@ -20,7 +20,7 @@ import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { createsTemporary, Leaves } from '../sql/session-state.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
-import { Mark } from './backend-marks.ts';
+import { ENDS_WITH_CLIENT, Mark } from './backend-marks.ts';
 import { HandOver } from './hand-over.ts';
 import type { PoolKind, PoolMode } from './kinds.ts';
 import {
@@ -238,15 +238,18 @@ export class Pool implements ConnectionOwner {
   /** What a client has left on connections that nobody uses now, as locks that a function has taken, is not kept for the next one. */
   clientGone(client: ClientIdentity): void {
     for (const connection of this.#idle.filter(({ usedBy }) => usedBy === client)) {
-      this.#idle.splice(this.#idle.indexOf(connection), 1);
-      this.makeClean(connection);
+      // Closing one serves the queue, which may take the next.
+      const at = this.#idle.indexOf(connection);
+      if (at < 0) continue;
+      this.#idle.splice(at, 1);
+      if (connection.has(ENDS_WITH_CLIENT)) connection.close();
+      else this.makeClean(connection);
     }
   }
 
   /** The client that had it has gone, between two transactions. One that kept it may have prepared statements by any name. */
   release(connection: ServerConnection, wasKept: boolean): void {
-    if (this.functions.mayHaveLinks || this.mayHaveOrigins || connection.has(Mark.origin | Mark.spoiled))
-      connection.close();
+    if (this.functions.mayHaveLinks || this.mayHaveOrigins || connection.has(ENDS_WITH_CLIENT)) connection.close();
     else if (!wasKept) this.makeClean(connection);
     else {
       connection.work('DISCARD ALL', (error) => {
