@@ -26,7 +26,8 @@ export interface PlanReport extends Forecast {
 
 /** Tablets, the metadata or a group of PostgreSQL servers need a member that no node can take now. */
 export interface WaitReport {
-  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'no-slots' | 'down' | 'many-down';
+  /** Programs rely on this list, so `unchecked` also stands for copies of slots that a node has not confirmed yet. */
+  readonly cause: 'no-room' | 'unmeasured' | 'no-extensions' | 'unchecked' | 'down' | 'many-down';
   readonly tablets: readonly TabletId[];
   readonly group?: number;
   readonly metadata?: true;

@@ -174,7 +174,8 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
       cure: 'Start or remove the nodes that are down, or add a node with PostgreSQL.',
     },
   }[wait.cause];
-  return [{ cause: wait.cause, tablets: [], group, nodes: wait.nodes.map(({ id }) => id), problem, cure }];
+  const cause = wait.cause === 'no-slots' ? 'unchecked' : wait.cause;
+  return [{ cause, tablets: [], group, nodes: wait.nodes.map(({ id }) => id), problem, cure }];
 }
 
 function isChange({ from, to }: MemberChange): boolean {
