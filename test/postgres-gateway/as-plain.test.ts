@@ -154,6 +154,14 @@ describe.skipIf(!hasPostgres)(`the gateway beside plain PostgreSQL${needsPostgre
         }
       };
       await Promise.all(Array.from({ length: count }, work));
+      // The pool remembers such calls while it has neither clients nor connections.
+      const pools = [...door.first.pools.values()];
+      const isEmptied = (pool: (typeof pools)[number]) => {
+        pool.spare();
+        return pool.size + pool.sessions === 0;
+      };
+      await expect.poll(() => pools.every(isEmptied), { timeout: 20_000 }).toBe(true);
+      expect(pools.map(({ isUnused }) => isUnused)).toContain(false);
     }
   });
 

@@ -127,9 +127,10 @@ export class Pool implements ConnectionOwner {
   /** Sessions that are of this pool. */
   sessions = 0;
 
-  /** Nobody would miss it. */
+  /** Nobody would miss it, or what it knows of its clients' calls of `lastval()`. */
   get isUnused(): boolean {
-    return this.sessions === 0 && this.#all.size === 0 && this.#waiting.length === 0;
+    const isEmpty = this.sessions === 0 && this.#all.size === 0 && this.#waiting.length === 0;
+    return isEmpty && this.#host.now_ms >= this.#asksUntil_ms;
   }
 
   /** Some function sets up a replication origin, and the role has the right to ask whether a backend has one. */
