@@ -3,6 +3,7 @@
  * closure. A tablet knows nothing of the doors' meaning of keys and values.
  */
 import type { ByteKey, Visitor } from '../storage/ordered-store.ts';
+import type { DerivedStates } from './derived-states.ts';
 
 /**
  * One serializable transaction on one tablet. `execute` runs on the leader, in the turn in which it was submitted, over the
@@ -96,6 +97,8 @@ export interface Transaction {
    * back. What a door derives from the state can be kept under it.
    */
   readonly lineage?: object | undefined;
+  /** On a leader: what is kept for one lineage, and has to hear of writes. */
+  readonly derived?: DerivedStates | undefined;
   /**
    * On a leader: keeps it from handing the tablet over until the result is called, once, soon, and outside of any `execute`. Undefined
    * when a handover waits already, or has just happened.

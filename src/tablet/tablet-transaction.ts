@@ -6,6 +6,7 @@ import { assert, unreachable } from '../base/assert.ts';
 import type { Clock } from '../base/clock.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
+import { DerivedStates } from './derived-states.ts';
 import { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type Transaction } from './operation.ts';
 import { Suspension } from './suspension.ts';
@@ -29,6 +30,7 @@ export class LeaderTransaction implements Transaction {
   term = 0;
   sequence = 0;
   lineage = {};
+  readonly derived = new DerivedStates(this);
   puts = 0;
   /** Whether the operation that ran last has written. */
   wrote = false;
@@ -70,7 +72,16 @@ export class LeaderTransaction implements Transaction {
   beginTerm(term: number): void {
     this.term = term;
     this.sequence = 0;
+    this.endLineage();
+  }
+
+  endLineage(): void {
     this.lineage = {};
+    this.derived.dropAll();
+  }
+
+  dependOn(batchSequence: number): void {
+    this.#overlay.dependOn(batchSequence);
   }
 
   /** Where there is a `refusal`, the first write throws it, and what only reads is served. */
@@ -115,6 +126,7 @@ export class LeaderTransaction implements Transaction {
     const batch = this.#writable(key);
     this.#work.step(value);
     batch.put(key, value);
+    this.derived.written(key);
     this.puts += 1;
     if (batch.bytes > ENTRY_BYTES_MAX) throw new RefusedError('an entry is longer than a frame between nodes');
     if (batch.bytes > this.roomBytes) throw new RefusedError('the disk has no room for the entry', Outcome.full);
@@ -123,11 +135,13 @@ export class LeaderTransaction implements Transaction {
   delete(key: ByteKey): void {
     this.#work.step();
     this.#writable(key).delete(key);
+    this.derived.written(key);
   }
 
   deleteRange(lo: ByteKey, hi: ByteKey): void {
     assert(hi <= this.#endOfSlots(lo), 'a tablet removes keys of its own slots');
     this.#writable(lo).deleteRange(lo, hi);
+    this.derived.rangeDeleted(lo, hi);
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {

@@ -530,7 +530,7 @@ export class Tablet {
   #dropped(operations: readonly TabletOperation[]): void {
     for (const operation of operations) this.#host.completeLater(operation, Outcome.notLeader);
     this.#poisoned = true;
-    this.#transaction.lineage = {};
+    this.#transaction.endLineage();
     this.#host.completeLater(this.#healing, Outcome.done);
   }
 
@@ -697,6 +697,7 @@ export class Tablet {
   }
 
   #stepDown(): void {
+    this.#transaction.endLineage();
     this.#handover.cancel();
     this.#heir = 0;
     this.#leading = false;

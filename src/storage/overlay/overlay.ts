@@ -149,6 +149,12 @@ export class Overlay {
     return this.isClosed || this.coldReads?.prefetch(isHere ? null : key) !== false;
   }
 
+  /** As if a write of this batch had been read. */
+  dependOn(sequence: number): void {
+    const oldest = this.#inFlight[0]?.sequence ?? Number.POSITIVE_INFINITY;
+    if (sequence >= oldest && sequence > this.dependsOn) this.dependsOn = sequence;
+  }
+
   /** The value after all writes in flight; `dependsOn` rises to the batch that the answer came from. */
   getNewest(key: ByteKey): Buffer | undefined {
     const cell = this.#pending.get(key, sought.of(key).hash);
