@@ -3,12 +3,19 @@ import type { CommandContext } from '../execution/context.ts';
 import type { SlotRange } from '../keys/databases.ts';
 import { replyError } from '../protocol/errors.ts';
 import { writeTree } from '../protocol/reply-tree.ts';
+import { Allowance } from '../search/allowance.ts';
 import { buildParts } from '../search/building.ts';
-import { Allowance, Candidates } from '../search/candidates.ts';
-import { type PiecePlace, searchPiece } from '../search/piece.ts';
-import { decodeOrder, writePiece } from '../search/piece-codec.ts';
+import { Candidates } from '../search/candidates.ts';
+import type { PiecePlace } from '../search/document-reader.ts';
+import { type Piece, type Progress, searchPiece } from '../search/piece.ts';
+import { decodeOrder, decodeTallyOrder, writePiece, writeTally } from '../search/piece-codec.ts';
+import { type Hit, Ranking } from '../search/ranking.ts';
+import type { Results } from '../search/replies.ts';
 import type { IndexDefinition } from '../search/schema.ts';
-import { findPart } from '../search/tablet-parts.ts';
+import type { Corpus } from '../search/scoring.ts';
+import type { SearchRequest } from '../search/search-request.ts';
+import { corpusOf, type Tally, tallyPiece } from '../search/statistics.ts';
+import { completePart, partsOfIndex } from '../search/tablet-parts.ts';
 import type { SearchIndexes } from '../server/search-indexes.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 
@@ -24,11 +31,60 @@ export function indexesOf({ indexes }: CommandContext): SearchIndexes {
   return indexes;
 }
 
-export function placeOf(context: CommandContext, id: string, range: SlotRange): PiecePlace {
+function placeOf(context: CommandContext, id: string, range: SlotRange): PiecePlace {
   const { keyspace } = context;
-  const part = indexesOf(context).isSection(range) ? findPart(keyspace.transaction, id, range) : undefined;
-  return { keyspace, range, part: part?.buildPosition(keyspace.transaction) === undefined ? part : undefined };
+  const part = indexesOf(context).isSection(range) ? completePart(keyspace.transaction, id, range) : undefined;
+  return { keyspace, range, part };
 }
+
+function corpusIn(place: PiecePlace, request: SearchRequest): Corpus {
+  let tally: Tally | undefined;
+  do tally = tallyPiece(place, request, tally);
+  while (tally.next !== undefined);
+  return corpusOf(request.query, [tally]);
+}
+
+function* piecesInDatabase(context: CommandContext, request: SearchRequest, ranking?: Ranking): Generator<Piece> {
+  const place = placeOf(context, request.schema.definition.id, { first: context.slot, last: context.slot });
+  const mayScore = indexesOf(context).format > 1 || request.newFeature !== undefined;
+  const corpus = request.isScored && mayScore ? corpusIn(place, request) : undefined;
+  let progress: Progress = { matches: 0 };
+  do {
+    const piece = searchPiece(place, { request, progress, bound: ranking?.bound, corpus });
+    yield piece;
+    progress = piece;
+  } while (progress.cursor !== undefined);
+}
+
+/** A whole search within a transaction or script. */
+export function searchInDatabase(context: CommandContext, request: SearchRequest): Results {
+  const ranking = new Ranking(request);
+  let matches = 0;
+  for (const piece of piecesInDatabase(context, request, ranking)) {
+    for (const hit of piece.hits) if (ranking.admits(hit)) ranking.add(hit);
+    ({ matches } = piece);
+  }
+  return { matches, hits: ranking.page() };
+}
+
+/** As `allMatches` (execution/search-run.ts). */
+export function* allMatchesInDatabase(context: CommandContext, request: SearchRequest): Generator<readonly Hit[]> {
+  if (request.query.nearest !== undefined) yield searchInDatabase(context, request.unlimited()).hits;
+  else for (const { hits } of piecesInDatabase(context, request.unlimited())) yield hits;
+}
+
+/** @FT.TALLY first last order: piece-codec.ts */
+export const tallyStep = {
+  ...step,
+  name: '@FT.TALLY',
+  summary: 'Counts the words of a query in a section for a while.',
+  flags: ['readonly'],
+  run(context: CommandContext): void {
+    const [request, before] = decodeTallyOrder(context.request.string(3));
+    const place = placeOf(context, request.schema.definition.id, rangeIn(context));
+    writeTally(context.reply, tallyPiece(place, request, before ?? undefined));
+  },
+} as const satisfies CommandSpec;
 
 /** @FT.SEARCH first last order: piece-codec.ts */
 export const searchStep = {
@@ -37,9 +93,9 @@ export const searchStep = {
   summary: 'Searches a section for a while.',
   flags: ['readonly'],
   run(context: CommandContext): void {
-    const { request, progress, bound } = decodeOrder(context.request.string(3));
-    const place = placeOf(context, request.schema.definition.id, rangeIn(context));
-    writePiece(context.reply, searchPiece(place, request, progress, bound));
+    const order = decodeOrder(context.request.string(3));
+    const place = placeOf(context, order.request.schema.definition.id, rangeIn(context));
+    writePiece(context.reply, searchPiece(place, order));
   },
 } as const satisfies CommandSpec;
 
@@ -51,17 +107,19 @@ export const purgeStep = {
   flags: ['write'],
   run(context: CommandContext): void {
     const { request, progress } = decodeOrder(context.request.string(3));
-    const { keyspace, range, part } = placeOf(context, request.schema.definition.id, rangeIn(context));
-    const candidates = new Candidates(keyspace, request, range, part, progress.cursor);
+    const place = placeOf(context, request.schema.definition.id, rangeIn(context));
     const keys: string[] = [];
-    const cursor = candidates.piece(({ key, bytes }) => {
-      keys.push(key);
-      // To remove its terms costs far more than to read it.
-      candidates.allowance.spend(4, 32 * bytes.length);
+    const candidates: Candidates = new Candidates(place, request, {
+      visit({ key, bytes, valueBytes }) {
+        keys.push(key);
+        // To remove its terms costs far more than to read it.
+        candidates.allowance.spend(4, 32 * bytes.length + valueBytes);
+      },
     });
+    const cursor = candidates.piece(progress.cursor);
     for (const key of keys) {
-      const stored = candidates.find(key);
-      if (stored !== undefined) keyspace.remove(stored.slot, key);
+      const stored = candidates.reader.find(key);
+      if (stored !== undefined) context.keyspace.remove(stored.slot, key);
     }
     context.effects.nameEvent('del');
     writePiece(context.reply, { matches: 0, cursor, hits: [] });
@@ -78,8 +136,8 @@ export const buildStep = {
     const indexes = indexesOf(context);
     const definition = indexes.definitions().find(({ id }) => id === context.request.string(3));
     const sections = definition === undefined ? [] : indexes.sectionsIn(rangeIn(context));
-    const { version } = indexes;
-    const wanted = sections.map((range) => ({ ...range, definition: definition as IndexDefinition, version }));
+    const { version, format } = indexes;
+    const wanted = sections.map((range) => ({ ...range, definition: definition as IndexDefinition, version, format }));
     buildParts(context.keyspace, wanted, new Allowance());
     context.reply.ok();
   },
@@ -91,9 +149,10 @@ export function countsIn(context: CommandContext, id: string, range: SlotRange):
   return indexesOf(context)
     .sectionsIn(range)
     .map((section) => {
-      const part = findPart(transaction, id, section);
+      const complete = completePart(transaction, id, section);
+      const part = complete ?? partsOfIndex(transaction, id, section)[0];
       const { documents = 0, unfit = 0 } = part?.counts(transaction) ?? {};
-      return [documents, unfit, Number(part !== undefined && part.buildPosition(transaction) === undefined)];
+      return [documents, unfit, Number(complete !== undefined)];
     });
 }
 

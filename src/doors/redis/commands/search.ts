@@ -11,15 +11,13 @@ import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { integerRows } from '../protocol/resp-reader.ts';
 import { unsupported } from '../search/arguments.ts';
-import { type Progress, searchPiece } from '../search/piece.ts';
-import { Ranking } from '../search/ranking.ts';
-import { type IndexState, type Results, writeInfo, writeNames, writeResults } from '../search/replies.ts';
+import { type IndexState, writeInfo, writeNames, writeResults } from '../search/replies.ts';
 import { Schema } from '../search/schema.ts';
 import { SearchRequest } from '../search/search-request.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { changeErrorText, changesAll } from './scripting.ts';
-import { countsIn, indexesOf, placeOf } from './search-steps.ts';
+import { countsIn, indexesOf, searchInDatabase } from './search-steps.ts';
 
 const merging = new ReplyWriter();
 const shared = { group: 'search', since: '8.0.0', categories: ['search'] } as const;
@@ -86,18 +84,6 @@ export const create = {
   },
 } as const satisfies CommandSpec;
 
-function searchInDatabase(context: CommandContext, request: SearchRequest): Results {
-  const place = placeOf(context, request.schema.definition.id, { first: context.slot, last: context.slot });
-  const ranking = new Ranking(request);
-  let progress: Progress = { matches: 0 };
-  do {
-    const piece = searchPiece(place, request, progress, ranking.bound);
-    for (const hit of piece.hits) if (ranking.admits(hit)) ranking.add(hit);
-    progress = piece;
-  } while (progress.cursor !== undefined);
-  return { matches: progress.matches, hits: ranking.page() };
-}
-
 export const find = {
   ...shared,
   name: 'FT.SEARCH',
@@ -106,7 +92,7 @@ export const find = {
   arity: -3,
   flags: ['readonly'],
   checksRights: true,
-  note: 'Results are ordered by SORTBY, by distance, or else by key: there are no scores.',
+  note: 'Results are ordered by SORTBY, by the distance of KNN, or else by score. Ties are in the order of keys.',
   runInDatabase(context: CommandContext): void {
     const schema = openInDatabase(context);
     const request = new SearchRequest(schema, wordsFrom(context.request, 2));

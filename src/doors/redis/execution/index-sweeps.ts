@@ -91,7 +91,7 @@ export class IndexSweeps {
       run: (transaction: Transaction, budget: Budget) => {
         cut = this.#cuts.get(tablet.id);
         keyspace.bind(transaction);
-        const wanted = agenda.items([transaction.term, cut, this.#indexes.version], () =>
+        const wanted = agenda.items([transaction.term, cut, this.#indexes.version, this.#indexes.format], () =>
           this.#indexes.partsFor(tablet, cut?.at),
         );
         buildParts(keyspace, wanted, budget);

@@ -7,7 +7,15 @@ import { slotOf } from '../protocol/slot.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 
 /** Steps without keys that only read. */
-const READING_STEPS: ReadonlySet<string> = new Set(['@scan', '@scandb', '@keys', '@slotkeys', '@random']);
+const READING_STEPS: ReadonlySet<string> = new Set([
+  '@scan',
+  '@scandb',
+  '@keys',
+  '@slotkeys',
+  '@random',
+  '@ft.search',
+  '@ft.tally',
+]);
 
 /** Whether it can begin anew from any read before its first write. The others may have done by then what cannot be repeated. */
 export function isRestartable({ hasKeys, isScript, fullName }: Command): boolean {

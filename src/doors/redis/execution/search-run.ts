@@ -1,25 +1,31 @@
 /**
  * A search on its way over the sections of a database, on the node of its client. Each section is asked for one piece after the
- * other, and all sections side by side.
+ * other, and all sections side by side. Scores take a round before that, which counts the words of the query.
  */
 import { threshold } from '../../../base/thresholds.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import { errorText } from '../protocol/resp-reader.ts';
-import type { Piece, Progress } from '../search/piece.ts';
-import { decodePiece, encodeOrder } from '../search/piece-codec.ts';
+import type { Order, Progress } from '../search/piece.ts';
+import { decodePiece, decodeTally, encodeOrder, encodeTallyOrder } from '../search/piece-codec.ts';
 import { type Hit, Ranking, RESULT_BYTES_MAX } from '../search/ranking.ts';
 import type { Results } from '../search/replies.ts';
-import { SearchRequest } from '../search/search-request.ts';
-import type { ClientConnection } from '../server/connection-view.ts';
+import type { Corpus } from '../search/scoring.ts';
+import type { SearchRequest } from '../search/search-request.ts';
+import { corpusOf, type Tally } from '../search/statistics.ts';
+import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import { askLeader } from './fan-out.ts';
+import { requireUpgraded } from './upgrade-gate.ts';
 
 /** From this offset on, the values of the results that are skipped would cost more than a second round. */
 const SKIPPED_MAX = 100;
 /** Every piece carries the arguments, and so the keys of that round, which is why it takes only so many at a time. */
 export const ARGUMENT_BYTES_MAX = 4 * 1_048_576;
 const FETCHED_KEYS = threshold('redis.fetchedResults', 1_000);
+/** So many sections are asked at once for matches that are not ranked. */
+const STREAMED_SECTIONS = threshold('redis.streamedSections', 4);
 /** Of the results that the searches of this process hold together. */
 export const HELD_BYTES_MAX = 2 * RESULT_BYTES_MAX;
 
@@ -32,106 +38,173 @@ export function rangeOfDatabase(database: number): SlotRange {
 
 /** Rejects with `ReplyError`. */
 export async function search(connection: ClientConnection, request: SearchRequest): Promise<Results> {
-  const { schema, args, offset, hasContent } = request;
-  if (args.reduce((sum, word) => sum + word.length + 1, 0) > ARGUMENT_BYTES_MAX)
-    throw replyError(`ERR the arguments of a search have at most ${ARGUMENT_BYTES_MAX} bytes`);
-  const withMore = (words: readonly string[]): SearchRequest => new SearchRequest(schema, args.concat(words));
-  const run = (whole: SearchRequest, rounds?: Iterable<SearchRequest>): Promise<Results> =>
-    new SearchRun(connection, whole, '@FT.SEARCH').results(rounds);
-  if (!hasContent || offset < SKIPPED_MAX) return run(request);
-  const { matches, hits } = await run(withMore(['NOCONTENT']));
-  const limit = ['LIMIT', '0', String(hits.length)];
+  const run = new SearchRun(connection.door, request, '@FT.SEARCH', connection.id);
+  await run.countWords();
+  if (!request.hasContent || request.offset < SKIPPED_MAX) return run.rank(request);
+  const { matches, hits } = await run.rank(request.with(['NOCONTENT']));
+  const page = request.with(['LIMIT', '0', String(hits.length)]);
   function* rounds(): Generator<SearchRequest> {
     for (let at = 0; at < hits.length; at += FETCHED_KEYS.value) {
       const keys = hits.slice(at, at + FETCHED_KEYS.value).map(({ key }) => key);
-      yield withMore([...limit, 'INKEYS', String(keys.length), ...keys]);
+      yield page.with(['INKEYS', String(keys.length), ...keys]);
     }
   }
-  return { matches, hits: (await run(withMore(limit), rounds())).hits };
+  return { matches, hits: (await run.rank(page, rounds())).hits };
+}
+
+/** Every match once, whatever LIMIT and TIMEOUT say. Only those of KNN are in order. It may outlive the connection. */
+export async function* allMatches(
+  { door }: Pick<ClientConnection, 'door'>,
+  given: SearchRequest,
+): AsyncGenerator<readonly Hit[]> {
+  const request = given.unlimited();
+  const run = new SearchRun(door, request, '@FT.SEARCH');
+  if (request.hasScores) await run.countWords();
+  if (request.query.nearest !== undefined) {
+    yield (await run.rank(request)).hits;
+    return;
+  }
+  for (const open = run.start(); open.length > 0; ) {
+    const steps = await Promise.all(open.splice(0, STREAMED_SECTIONS.value).map((walk) => run.step(walk, request)));
+    open.unshift(...steps.flatMap(({ next }) => next));
+    for (const { hits } of steps) yield hits;
+  }
 }
 
 /** Removes the keys that the search finds. */
-export async function purge(connection: ClientConnection, request: SearchRequest): Promise<void> {
-  await new SearchRun(connection, request, '@FT.PURGE').results();
+export async function purge({ door, id }: ClientConnection, request: SearchRequest): Promise<void> {
+  await new SearchRun(door, request, '@FT.PURGE', id).rank(request);
+}
+
+interface Walk {
+  readonly section: SlotRange;
+  readonly progress: Progress;
+}
+
+interface Step {
+  readonly hits: readonly Hit[];
+  /** The matches that none of `next` carries on. */
+  readonly matches: number;
+  readonly next: readonly Walk[];
 }
 
 class SearchRun {
-  readonly #connection: ClientConnection;
+  readonly #door: DoorServices;
+  readonly #request: SearchRequest;
   readonly #step: string;
-  readonly #ranking: Ranking;
+  readonly #client: number | undefined;
   readonly #end_ms: number;
-  #request: SearchRequest;
-  #hasEnded = false;
-  #heldBytes = 0;
+  /** No leader is of release 0.4. */
+  readonly #isUpgraded: boolean;
+  #corpus: Corpus | undefined;
+  #hasFailed = false;
 
-  constructor(connection: ClientConnection, request: SearchRequest, step: string) {
-    this.#connection = connection;
+  /** It ends when the `client` has gone. */
+  constructor(door: DoorServices, request: SearchRequest, step: string, client?: number) {
+    if (request.args.reduce((sum, word) => sum + word.length + 1, 0) > ARGUMENT_BYTES_MAX)
+      throw replyError(`ERR the arguments of a search have at most ${ARGUMENT_BYTES_MAX} bytes`);
+    if (request.newFeature !== undefined) requireUpgraded(door.router, request.newFeature, ClusterVersion.v0_5);
+    this.#door = door;
     this.#request = request;
     this.#step = step;
-    this.#ranking = new Ranking(request);
-    this.#end_ms = connection.door.clock.monotonic_ms() + (request.timeout_ms || Number.POSITIVE_INFINITY);
+    this.#client = client;
+    this.#isUpgraded = door.executor.indexes.format > 1;
+    this.#end_ms = door.clock.monotonic_ms() + (request.timeout_ms || Number.POSITIVE_INFINITY);
+  }
+
+  async countWords(): Promise<void> {
+    const { query, isScored, schema } = this.#request;
+    if (!isScored || !this.#isUpgraded) return;
+    const range = rangeOfDatabase(schema.definition.database);
+    this.#corpus = corpusOf(query, query.words.length === 0 ? [] : await this.#tallies(range));
+  }
+
+  start(
+    range = rangeOfDatabase(this.#request.schema.definition.database),
+    progress: Progress = { matches: 0 },
+  ): Walk[] {
+    return this.#door.executor.indexes.sectionsIn(range).map((section) => ({ section, progress }));
   }
 
   /** `rounds`: the requests among whose results it ranks. */
-  async results(rounds: Iterable<SearchRequest> = [this.#request]): Promise<Results> {
-    try {
-      let matches = 0;
-      for (const round of rounds) {
-        this.#request = round;
-        matches += await this.#inRange(rangeOfDatabase(round.schema.definition.database));
+  async rank(whole: SearchRequest, rounds: Iterable<SearchRequest> = [whole]): Promise<Results> {
+    const ranking = new Ranking(whole);
+    let [matches, held] = [0, 0];
+    const hold = (bytes: number): void => {
+      heldBytes += bytes - held;
+      held = bytes;
+    };
+    const follow = async (walks: readonly Walk[], request: SearchRequest): Promise<void> => {
+      let open = walks;
+      while (open.length === 1) {
+        const step = await this.step(open[0] as Walk, request, ranking);
+        if (this.#hasFailed) return;
+        for (const hit of step.hits) if (ranking.admits(hit)) ranking.add(hit);
+        hold(ranking.bytes);
+        if (heldBytes > HELD_BYTES_MAX) {
+          hold(0);
+          throw replyError(
+            `ERR the searches of this node hold more than ${HELD_BYTES_MAX} bytes: try again, or lower LIMIT`,
+          );
+        }
+        matches += step.matches;
+        open = step.next;
       }
-      return { matches, hits: this.#ranking.page() };
+      await this.#all(open.map((walk) => follow([walk], request)));
+    };
+    try {
+      for (const round of rounds) await follow(this.start(), round);
+      return { matches, hits: ranking.page() };
     } finally {
-      this.#end();
+      hold(0);
     }
   }
 
-  #end(): void {
-    this.#hasEnded = true;
-    heldBytes -= this.#heldBytes;
-    this.#heldBytes = 0;
-  }
-
-  #rank(hits: readonly Hit[]): void {
-    if (this.#hasEnded) return;
-    const ranking = this.#ranking;
-    for (const hit of hits) if (ranking.admits(hit)) ranking.add(hit);
-    heldBytes += ranking.bytes - this.#heldBytes;
-    this.#heldBytes = ranking.bytes;
-    if (heldBytes <= HELD_BYTES_MAX) return;
-    this.#end();
-    throw replyError(`ERR the searches of this node hold more than ${HELD_BYTES_MAX} bytes: try again, or lower LIMIT`);
-  }
-
-  /** Resolves with the number of matches. */
-  async #inRange(range: SlotRange): Promise<number> {
-    const sections = this.#connection.door.executor.indexes.sectionsIn(range);
-    const counts = await Promise.all(sections.map((section) => this.#inSection(section)));
-    return counts.reduce((sum, count) => sum + count, 0);
-  }
-
-  async #inSection(section: SlotRange): Promise<number> {
-    for (let progress: Progress = { matches: 0 }; ; ) {
-      const piece = await this.#piece(section, progress);
-      if (piece === undefined) return this.#inRange(section);
-      this.#rank(piece.hits);
-      if (piece.cursor === undefined) return piece.matches;
-      progress = { matches: piece.matches, cursor: piece.cursor };
+  async step({ section, progress }: Walk, request: SearchRequest, ranking?: Ranking): Promise<Step> {
+    const order = (): Order => ({ request, progress, bound: ranking?.bound, corpus: this.#corpus });
+    const reply = await this.#ask(this.#step, section, () => encodeOrder(order()));
+    if (reply === undefined) {
+      // A cursor of release 0.4 does not hold for the halves.
+      const kept = this.#isUpgraded ? progress : { matches: 0 };
+      return { hits: [], matches: kept.matches, next: this.start(section, { ...kept, matches: 0 }) };
     }
+    const { hits, ...after } = decodePiece(reply);
+    if (after.cursor === undefined) return { hits, matches: after.matches, next: [] };
+    return { hits, matches: 0, next: [{ section, progress: after }] };
+  }
+
+  async #tallies(range: SlotRange): Promise<Tally[]> {
+    const ofSection = async ({ section }: Walk): Promise<Tally[]> => {
+      for (let tally: Tally | undefined; ; ) {
+        const reply = await this.#ask('@FT.TALLY', section, () => encodeTallyOrder(this.#request, tally));
+        if (reply === undefined) return this.#tallies(section);
+        tally = decodeTally(reply);
+        if (tally.next === undefined) return [tally];
+      }
+    };
+    return (await this.#all(this.start(range).map(ofSection))).flat();
+  }
+
+  /** When one fails, the others end at their next piece. */
+  #all<Result>(sections: readonly Promise<Result>[]): Promise<Result[]> {
+    return Promise.all(sections).catch((error: unknown) => {
+      this.#hasFailed = true;
+      throw error;
+    });
   }
 
   /** Undefined when the section has been divided. */
-  async #piece({ first, last }: SlotRange, progress: Progress): Promise<Piece | undefined> {
-    const { door, id } = this.#connection;
+  async #ask(step: string, { first, last }: SlotRange, order: () => Buffer): Promise<Buffer | undefined> {
+    const door = this.#door;
     // A leader on this node would answer at once, and other clients are to have their turn.
     await new Promise((run) => door.router.scheduler.plan({ name: 'redis_search', run }));
-    if (this.#hasEnded || door.clients.get(id) === undefined) throw replyError('ERR the search was given up');
+    const isGone = this.#client !== undefined && door.clients.get(this.#client) === undefined;
+    if (this.#hasFailed || isGone) throw replyError('ERR the search was given up');
     if (door.clock.monotonic_ms() > this.#end_ms) throw replyError('ERR Timeout limit was reached');
-    const order = encodeOrder(this.#request, progress, this.#ranking.bound);
-    const reply = await askLeader(door, first, this.#step, String(first), String(last), order);
+    const reply = await askLeader(door, first, step, String(first), String(last), order());
     const error = errorText(reply);
     if (error === ErrorText.regroup) return undefined;
     if (error !== undefined) throw replyError(error);
-    return decodePiece(reply);
+    return reply;
   }
 }

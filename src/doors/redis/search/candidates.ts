@@ -1,181 +1,177 @@
 /**
- * The documents of one range of slots that may match a query, a piece at a time. They come from the terms of a plan, from all
- * documents of the part, or, while there is no complete part, from the keys themselves. So a search never waits for an index.
+ * The documents of one range of slots that may match a query, a piece at a time.
+ *
+ * Invariant: they come in an order that no write changes, so each is met once. In a part that is the order of refs, whichever way finds
+ * them. A cursor therefore holds for any leader, for a part that was rebuilt, and for both halves of a range that was divided. While there
+ * is no complete part, the keys themselves are read, so a search never waits for an index.
  */
+import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
-import { isDatabaseSlot, type SlotRange } from '../keys/databases.ts';
+import { breakEvenMatches } from '../../common/vectors/shortlist.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
-import type { Keyspace } from '../keys/keyspace.ts';
-import { slotOfString } from '../protocol/slot.ts';
-import { Document } from './document.ts';
-import { extractDocument, type StoredKey } from './extraction.ts';
-import type { IndexPart } from './index-part.ts';
+import { Allowance } from './allowance.ts';
+import type { Document } from './document.ts';
+import { DocumentReader, type PiecePlace } from './document-reader.ts';
+import { Gathering } from './gathering.ts';
+import { type IndexPart, refOf } from './index-part.ts';
 import { scanKeys } from './key-scan.ts';
-import { choosePlan, type Plan, plansOf } from './plan.ts';
+import { type Nearness, nearRefs } from './near-candidates.ts';
+import { cheapestPlan, type Plan } from './plan.ts';
 import type { SearchRequest } from './search-request.ts';
-import { termsOf } from './terms.ts';
 
-/** In small documents. */
-const PIECE_DOCUMENTS = threshold('redis.searchedDocuments', 1_000);
-/** To read so many bytes costs as much as a small document. */
-const DOCUMENT_BYTES = 1_024;
-/** To tell its first entry, all terms of a document are made. With so many bytes in a plan's fields it is remembered instead. */
-const REMEMBERED_BYTES_MIN = threshold('redis.rememberedDocumentBytes', 4_096);
-const REMEMBERED_MAX = threshold('redis.rememberedDocuments', 2_000);
+/** So many documents are read from the disk at once. */
+const FETCHED_REFS = threshold('redis.fetchedDocuments', 128);
+/** A plan with more entries for each document costs more than to read all records. */
+const ENTRIES_PER_DOCUMENT = 1 / 3;
 
-/** How much a piece may still do. It is counted, since a transaction has no clock. */
-export class Allowance {
-  #left = PIECE_DOCUMENTS.value;
-
-  get isSpent(): boolean {
-    return this.#left <= 0;
-  }
-
-  /** True while the piece may go on. */
-  spend(documents = 1, bytes = 0): boolean {
-    this.#left -= documents + bytes / DOCUMENT_BYTES;
-    return this.#left > 0;
-  }
-}
-
-/** Where a piece has ended. `source` is the index of a plan, or one of those below. */
+/** Where a piece has ended. Release 0.4 goes on from `source` and `position`. Its own sources from 0 on are in the order of terms. */
 export interface Cursor {
   readonly source: number;
   readonly position: string;
-  /** The refs of large documents whose first entry is before the position. */
-  readonly passed: readonly string[];
+  /** In a part: how the next refs are found. */
+  readonly way?: Way;
+  /** The name of the leader's `Gathering`. */
+  readonly gathering?: string;
+  /** Among the keys: refs before this were met in a part that is gone. */
+  readonly floor?: string;
 }
 
-const DOCUMENTS = -1;
+type Way = 'records' | 'terms' | 'vectors';
+
+const PART = -1;
 const KEYS = -2;
 const LISTED = -3;
 
+/** Whether a search goes on from it. Otherwise it begins, or begins anew. */
+export const isResumable = (cursor: Cursor | undefined): cursor is Cursor => cursor !== undefined && cursor.source < 0;
+
+/** It must not write. */
+export interface Visitor {
+  visit(document: Document): void;
+  readonly nearness?: Nearness | undefined;
+  /** No document from this ref on is needed. */
+  endsAt?(ref: string): boolean;
+}
+
 export class Candidates {
   readonly allowance = new Allowance();
-  /** It goes on from the cursor that it was given. False when it begins, also anew since the part is gone. */
-  readonly isResumed: boolean;
-  readonly #keyspace: Keyspace;
+  readonly reader: DocumentReader;
+  readonly #place: PiecePlace;
   readonly #request: SearchRequest;
-  readonly #range: SlotRange;
-  readonly #part: IndexPart | undefined;
-  readonly #plans: readonly Plan[];
-  readonly #from: Cursor;
-  readonly #passed: Set<string>;
-  #visit: (document: Document) => void = () => undefined;
+  readonly #visitor: Visitor;
 
-  /** `part` is complete. */
-  constructor(
-    keyspace: Keyspace,
-    request: SearchRequest,
-    range: SlotRange,
-    part: IndexPart | undefined,
-    from?: Cursor,
-  ) {
-    this.#keyspace = keyspace;
+  constructor(place: PiecePlace, request: SearchRequest, visitor: Visitor) {
+    this.reader = new DocumentReader(place, request.schema, this.allowance);
+    this.#place = place;
     this.#request = request;
-    this.#range = range;
-    this.#part = part;
-    this.#plans = part === undefined || request.keys !== undefined ? [] : plansOf(request.query.condition);
-    this.isResumed = from !== undefined && (part !== undefined || from.source <= KEYS);
-    this.#from = this.isResumed ? (from as Cursor) : { source: this.#firstSource(), position: '', passed: [] };
-    this.#passed = new Set(this.#from.passed);
+    this.#visitor = visitor;
   }
 
-  #firstSource(): number {
-    if (this.#request.keys !== undefined) return LISTED;
-    if (this.#part === undefined) return KEYS;
-    return this.#plans.length === 0
-      ? DOCUMENTS
-      : choosePlan(this.#keyspace.transaction, this.#part.entries, this.#plans);
+  /** Returns undefined at the end. */
+  piece(cursor: Cursor | undefined): Cursor | undefined {
+    const from = isResumable(cursor) ? cursor : { source: PART, position: '' };
+    const { part } = this.#place;
+    if (this.#request.keys !== undefined) return this.#listed(this.#request.keys, Number(from.position));
+    if (from.source === KEYS) return this.#keys(from.position, from.floor ?? '');
+    if (part === undefined) return this.#keys('', from.position);
+    const way = from.way ?? this.#firstWay(part);
+    if (way === 'vectors') return this.#near(part, from.position);
+    return way === 'terms' ? this.#planned(part, from) : this.#records(part, from.position);
   }
 
-  /** Visits documents that are there and fit the schema. `visit` must not write. Returns undefined at the end. */
-  piece(visit: (document: Document) => void): Cursor | undefined {
-    this.#visit = visit;
-    const { source, position: from } = this.#from;
-    const part = this.#part as IndexPart;
-    let position: string | undefined;
-    if (source === LISTED) position = this.#listed(Number(from));
-    else if (source === KEYS)
-      position = scanKeys(this.#keyspace, this.#range, from, (stored) => this.#offerKey(stored));
-    else if (source === DOCUMENTS) position = this.#documents(part, from);
-    else position = this.#entries(part, this.#plans[source] as Plan, from);
-    return position === undefined ? undefined : { source, position, passed: [...this.#passed] };
+  #firstWay(part: IndexPart): Way {
+    const [{ transaction }, { nearness }, plans] = [this.#place.keyspace, this.#visitor, this.#request.plans()];
+    if (plans.length === 0) return nearness === undefined ? 'records' : 'vectors';
+    if (nearness === undefined) return 'terms';
+    const limit = breakEvenMatches(part.counts(transaction).documents, this.#request.query.nearest ?? 1);
+    return plans.some((plan) => plan.size(transaction, part.entries, limit) !== undefined) ? 'terms' : 'vectors';
   }
 
-  /** Undefined for a key that is not there, or is another range's. */
-  find(key: string): StoredKey | undefined {
-    const { first, last } = this.#range;
-    const slot = isDatabaseSlot(first) ? first : slotOfString(key);
-    const value = slot < first || slot > last ? undefined : this.#keyspace.find(slot, key);
-    return value && { slot, key, value };
-  }
-
-  #listed(from: number): string | undefined {
-    const keys = this.#request.keys as readonly string[];
+  #listed(keys: readonly string[], from: number): Cursor | undefined {
     for (let at = from; at < keys.length; at += 1)
-      if (!this.#offerKey(this.find(keys[at] as string))) return String(at + 1);
+      if (!this.#offer(this.reader.ofKey(this.reader.find(keys[at] as string))))
+        return { source: LISTED, position: String(at + 1) };
     return undefined;
   }
 
-  #documents({ documents }: IndexPart, from: string): string | undefined {
-    let next: string | undefined;
-    this.#keyspace.transaction.scan(documents + from, afterPrefix(documents), false, (key, bytes) => {
-      if (!this.#offer(new Document(bytes))) next = `${key.slice(documents.length)}\0`;
-      return next === undefined;
+  #keys(from: string, floor: string): Cursor | undefined {
+    const position = scanKeys(this.#place.keyspace, this.#place.range, from, (stored) =>
+      refOf(stored.key) < floor ? this.allowance.spend(1, stored.value.length) : this.#offer(this.reader.ofKey(stored)),
+    );
+    return position === undefined ? undefined : { source: KEYS, position, floor };
+  }
+
+  #records(part: IndexPart, from: string): Cursor | undefined {
+    const [{ transaction }, { documents }] = [this.#place.keyspace, part];
+    let position: string | undefined;
+    transaction.scan(documents + from, afterPrefix(documents), false, (key, bytes) => {
+      const ref = key.slice(documents.length);
+      if (this.#visitor.endsAt?.(ref) === true) return false;
+      if (!this.#offer(this.reader.ofRecord(part.record(transaction, ref, bytes)))) position = `${ref}\0`;
+      return position === undefined;
     });
-    return next;
+    return position === undefined ? undefined : { source: PART, position, way: 'records' };
   }
 
-  #entries(part: IndexPart, plan: Plan, from: string): string | undefined {
-    const { transaction } = this.#keyspace;
-    const { entries } = part;
-    let next: string | undefined;
-    for (const { lo, hi } of plan.ranges) {
-      if (hi <= from) continue;
-      transaction.scan(entries + (from > lo ? from : lo), entries + hi, false, (entry) => {
-        if (!this.#offerEntry(part, plan, entry)) next = `${entry.slice(entries.length)}\0`;
-        return next === undefined;
-      });
-      if (next !== undefined) return next;
-      if (!this.allowance.spend() && hi !== plan.ranges.at(-1)?.hi) return hi;
+  #near(part: IndexPart, from: string): Cursor | undefined {
+    const { nearness } = this.#visitor;
+    assert(nearness !== undefined, 'only a query with a vector goes by vectors');
+    const { keys: refs, next, isRanked, measured } = nearRefs(this.#place, this.#request, nearness, from);
+    if (isRanked) for (const ref of refs) this.#offer(measured.get(ref));
+    const stop = isRanked ? undefined : this.#offerRefs(part, (skipped, count) => refs.slice(skipped, skipped + count));
+    const position = stop ?? next;
+    // The distances have left more than a piece can read, so the filter may leave less.
+    const way = stop !== undefined && this.#request.plans().length > 0 ? 'terms' : 'vectors';
+    return position === undefined ? undefined : { source: PART, position, way };
+  }
+
+  #planned(part: IndexPart, from: Cursor): Cursor | undefined {
+    const { transaction } = this.#place.keyspace;
+    const { derived, term, sequence } = transaction;
+    const name = from.gathering ?? `gathering ${part.documents} ${transaction.now_ms} ${term} ${sequence}`;
+    const known = from.gathering === undefined ? undefined : (derived?.use(name) as Gathering | undefined);
+    const isKnown = known?.prefix === part.documents && known.advance(from.position);
+    const plan = (): Plan => cheapestPlan(transaction, part.entries, this.#request.plans());
+    const gathering = isKnown ? known : new Gathering(part, plan(), from.position);
+    gathering.usedAt_ms = transaction.now_ms;
+    let next: Cursor | undefined;
+    try {
+      next = this.#gathered(part, gathering, from.position);
+    } finally {
+      if (!isKnown && next?.way !== 'terms') gathering.end();
     }
-    return undefined;
+    if (next?.way !== 'terms') derived?.drop(name);
+    else if (!isKnown) derived?.keep(name, gathering);
+    return next && { ...next, gathering: name };
   }
 
-  /** A document counts at the first of its entries in the plan. */
-  #offerEntry(part: IndexPart, plan: Plan, entry: string): boolean {
-    const { term, ref } = part.readEntry(entry);
-    const bytes = this.#passed.has(ref) ? undefined : this.#keyspace.transaction.get(part.documents + ref);
-    if (bytes === undefined) return this.allowance.spend();
-    const document = new Document(bytes);
-    if (plan.isOneTerm) return this.#offer(document);
-    const fieldBytes = [...plan.fields].reduce((sum, field) => sum + document.bytesOf(field), 0);
-    if (fieldBytes >= REMEMBERED_BYTES_MIN.value && this.#passed.size < REMEMBERED_MAX.value) this.#passed.add(ref);
-    for (const other of termsOf(part.schema, document, plan.fields))
-      if (other < term && plan.includes(other)) return this.allowance.spend(1, bytes.length);
-    return this.#offer(document);
+  #gathered(part: IndexPart, gathering: Gathering, from: string): Cursor | undefined {
+    const { transaction } = this.#place.keyspace;
+    const at = (position: string, way: Way): Cursor => ({ source: PART, position, way });
+    const onward = transaction.derived === undefined ? 'records' : 'terms';
+    gathering.gather(transaction, part, this.allowance);
+    if (gathering.isEvicted) return at(from, 'records');
+    if (!gathering.isComplete)
+      return at(from, gathering.size > ENTRIES_PER_DOCUMENT * part.counts(transaction).documents ? 'records' : onward);
+    const position = this.#offerRefs(part, (skipped, count) => gathering.refs(skipped, count));
+    return position === undefined ? undefined : at(position, onward);
   }
 
-  #offer(document: Document): boolean {
-    if (document.freshUntil_ms <= this.#keyspace.now_ms) return this.#offerKey(this.find(document.key));
-    return this.#offerFresh(document);
+  /** Returns where to go on, or undefined after the last. */
+  #offerRefs(part: IndexPart, refsOf: (skipped: number, count: number) => readonly string[]): string | undefined {
+    const { disk } = this.#place.keyspace.transaction;
+    const heads = this.#visitor.nearness === undefined ? [part.documents] : [part.documents, part.vectors];
+    for (let skipped = 0; ; skipped += FETCHED_REFS.value) {
+      const refs = refsOf(skipped, FETCHED_REFS.value);
+      if (disk?.isLikely === true) disk.fetch(refs.flatMap((ref) => heads.map((head) => head + ref)));
+      for (const ref of refs) if (!this.#offer(this.reader.ofRef(ref))) return `${ref}\0`;
+      if (refs.length < FETCHED_REFS.value) return undefined;
+    }
   }
 
-  #offerKey(stored: StoredKey | undefined): boolean {
-    const { schema } = this.#request;
-    if (stored === undefined || !schema.covers(stored.key, stored.value))
-      return this.allowance.spend(1, stored?.value.length);
-    const document = extractDocument(this.#keyspace, schema, stored);
-    this.allowance.spend(1, document.valueBytes);
-    // All fields of a hash may have expired.
-    const isGone = document.freshUntil_ms <= this.#keyspace.now_ms && this.find(stored.key) === undefined;
-    return isGone ? !this.allowance.isSpent : this.#offerFresh(document);
-  }
-
-  #offerFresh(document: Document): boolean {
-    const { expire_ms, isUnfit, bytes } = document;
-    if (!isUnfit && (expire_ms === 0 || expire_ms > this.#keyspace.now_ms)) this.#visit(document);
-    return this.allowance.spend(1, bytes.length);
+  /** True while the piece may go on. */
+  #offer(document: Document | undefined): boolean {
+    if (document !== undefined) this.#visitor.visit(document);
+    return !this.allowance.isSpent;
   }
 }

@@ -1,15 +1,21 @@
 /**
  * What an index keeps of one key: the values of its fields. A query is tested on this, and the terms are derived from it (terms.ts).
- * Version 1, numbers big-endian:
+ * Numbers are big-endian:
  *
  *   1 if a value is unfit, else 0 | expire_ms f64 | fresh_until_ms f64 | KB of the key's value u32 | text: the key | fields
  *   field   varint: 0 when it is missing, else 1 + the number of its values | text for each value
  *   text    varint length | bytes
  *
  * A value of NUMERIC is its `scoreBytes`, of GEO those of latitude and longitude, of VECTOR a `storedVector`.
+ *
+ * A part of format 2 keeps two records (`split`). In the first, vectors are empty texts, and the fields are followed by as many again, which
+ * have the vocabularies of those of type TEXT. The second has nothing but the vectors.
  */
+import { assert } from '../../../base/assert.ts';
 import { getVarint, putVarint, sizeOfVarint } from '../../../storage/varint.ts';
-import type { Field } from './schema.ts';
+import type { Field, Schema } from './schema.ts';
+import { Vocabulary } from './vocabulary.ts';
+import { wordsOf } from './words.ts';
 
 const EXPIRE_AT = 1;
 const FRESH_AT = 9;
@@ -17,6 +23,9 @@ const SIZE_AT = 17;
 const HEADER_BYTES = 21;
 /** The size is rough, so that a write of another field leaves the record as it is. */
 const KILOBYTE = 1_024;
+/** To split and stem a byte costs as much as to read so many. */
+const STEMMING_COST = 8;
+const NO_FACTS = { key: '', expire_ms: 0, freshUntil_ms: Number.POSITIVE_INFINITY, valueBytes: 0 };
 
 /** By ordinal. */
 export type FieldValues = readonly (readonly string[] | undefined)[];
@@ -35,11 +44,18 @@ const textBytes = (text: string): number => sizeOfVarint(text.length) + text.len
 export class Document implements DocumentFacts {
   readonly bytes: Buffer;
   readonly key: string;
+  /** What has been read or computed beyond `bytes`, as `Allowance` counts. */
+  costInBytes = 0;
   /** Where each field begins, as far as they have been read. */
   readonly #starts: number[];
+  readonly #readVectors: (() => Buffer | undefined) | undefined;
+  #vectors: Document | undefined;
+  #vocabularies: Vocabulary[] | undefined;
 
-  constructor(bytes: Buffer) {
+  /** `readVectors` gives the second record, where there are two. */
+  constructor(bytes: Buffer, readVectors?: () => Buffer | undefined) {
     this.bytes = bytes;
+    this.#readVectors = readVectors;
     const cursor = { at: HEADER_BYTES };
     const length = getVarint(bytes, cursor, bytes.length);
     this.key = bytes.latin1Slice(cursor.at, cursor.at + length);
@@ -76,6 +92,11 @@ export class Document implements DocumentFacts {
     return this.bytes[0] === 1;
   }
 
+  /** Its fields do not tell what it can match: it has too many terms, or the value that does not fit may expire. */
+  get isOpaque(): boolean {
+    return this.freshUntil_ms === 0 || (this.isUnfit && this.freshUntil_ms < Number.POSITIVE_INFINITY);
+  }
+
   get expire_ms(): number {
     return this.bytes.readDoubleBE(EXPIRE_AT);
   }
@@ -96,13 +117,63 @@ export class Document implements DocumentFacts {
     return this.#startOf(ordinal + 1) - this.#startOf(ordinal);
   }
 
-  texts(field: Field): string[] {
+  texts(field: Pick<Field, 'ordinal'>): string[] {
     const texts: string[] = [];
     this.#walk(this.#startOf(field.ordinal), (start, end) => texts.push(this.bytes.latin1Slice(start, end)));
     return texts;
   }
 
+  vocabulary({ fields, stopWords }: Schema, field: Field): Vocabulary {
+    this.#vocabularies ??= [];
+    let vocabulary = this.#vocabularies[field.ordinal];
+    if (vocabulary !== undefined) return vocabulary;
+    const [stored] = this.texts({ ordinal: fields.length + field.ordinal });
+    if (stored === undefined) {
+      const words = this.texts(field).flatMap((text) => wordsOf(text, stopWords));
+      vocabulary = Vocabulary.of(words, !field.flags.has('NOSTEM'));
+      this.costInBytes += STEMMING_COST * this.bytesOf(field);
+    } else vocabulary = new Vocabulary(stored);
+    this.#vocabularies[field.ordinal] = vocabulary;
+    return vocabulary;
+  }
+
+  /** Takes the vocabularies of the texts that are the same in `other`. */
+  reuse(schema: Schema, other: Document): void {
+    this.#vocabularies ??= [];
+    for (const field of schema.textFields)
+      if (this.#hasSame(field, other)) this.#vocabularies[field.ordinal] = other.vocabulary(schema, field);
+  }
+
+  #hasSame({ ordinal }: Field, other: Document): boolean {
+    const [from, to] = [other.#startOf(ordinal), other.#startOf(ordinal + 1)];
+    return this.bytes.compare(other.bytes, from, to, this.#startOf(ordinal), this.#startOf(ordinal + 1)) === 0;
+  }
+
+  wordCount(schema: Schema): number {
+    return schema.textFields.reduce((sum, field) => sum + this.vocabulary(schema, field).wordCount, 0);
+  }
+
+  /** The two records of a document that was just extracted. An opaque one stands for its vectors too. */
+  split(schema: Schema): [record: Buffer, vectors: Buffer | undefined] {
+    if (this.isUnfit || this.isOpaque) return [this.bytes, this.isOpaque ? this.bytes : undefined];
+    const values = schema.fields.map((field) => (this.has(field) ? this.texts(field) : undefined));
+    const vectors = schema.fields.map(({ vector, ordinal }) => vector && values[ordinal]);
+    const rest = values.map((texts, ordinal) => vectors[ordinal]?.map(() => '') ?? texts);
+    for (const field of schema.textFields)
+      if (this.has(field)) rest[values.length + field.ordinal] = [this.vocabulary(schema, field).text];
+    return [Document.of(this, rest).bytes, vectors.some(Boolean) ? Document.of(NO_FACTS, vectors).bytes : undefined];
+  }
+
   vectors(field: Field): Buffer[] {
+    if (this.#readVectors !== undefined && this.has(field)) {
+      if (this.#vectors === undefined) {
+        const bytes = this.#readVectors();
+        assert(bytes !== undefined, 'both records of a document are written together');
+        this.#vectors = new Document(bytes);
+        this.costInBytes += KILOBYTE + bytes.length;
+      }
+      return this.#vectors.vectors(field);
+    }
     const vectors: Buffer[] = [];
     this.#walk(this.#startOf(field.ordinal), (start, end) => vectors.push(this.bytes.subarray(start, end)));
     return vectors;

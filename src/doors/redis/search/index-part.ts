@@ -1,13 +1,14 @@
 /**
  * One index for the keys of a range of slots: a section (cluster/view.ts), or the slot of a database. A part is complete in itself,
- * and lies under the range's first slot. Version 1:
+ * and lies under the range's first slot. Format 1 is that of cluster version 4, and what format 2 adds is in brackets:
  *
- *   name   slot u16 | the index's id, 6 bytes | first u16 | last u16
+ *   name   slot u16 | the index's id, 6 bytes | first u16 | last u16 [+ 8000]
  *   00000014 | name                              -> JSON: `PartHead`
  *   00000015 | name | 'b'                        -> the stored key at which the build goes on; absent when it is done
- *   00000015 | name | 'c'                        -> documents u48, unfit documents u48
+ *   00000015 | name | 'c'                        -> documents u48, unfit documents u48 [, words u48]
  *   00000015 | name | 'd' | ref                  -> document.ts
  *   00000015 | name | 't' | term | ref | length of ref u8  -> empty (terms.ts)
+ *  [00000015 | name | 'v' | ref                  -> its vectors (document.ts)]
  *
  * `ref` is the user key, or for a long one its start and its SHA-256.
  *
@@ -22,16 +23,24 @@ import { homeSlot, type SlotRange } from '../keys/databases.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import { Document } from './document.ts';
 import type { IndexDefinition, Schema } from './schema.ts';
-import { termsOf } from './terms.ts';
+import { addExpiryTerms, termsOf } from './terms.ts';
 
 /** A document with more is read from its key by every search. */
 export const TERMS_MAX = 50_000;
 const PLAIN_REF_BYTES_MAX = 200;
 const DIGEST_BYTES = 32;
+const REF_START_BYTES = PLAIN_REF_BYTES_MAX + 1 - DIGEST_BYTES;
+const SECOND_FORMAT_BIT = 0x8000;
 const COUNT_BYTES = 6;
 const EMPTY = Buffer.alloc(0);
 
+/** The newest first. */
+export const PART_FORMATS = [2, 1] as const;
+export type PartFormat = (typeof PART_FORMATS)[number];
+
 export interface PartHead extends SlotRange {
+  /** Release 0.4 leaves it out. */
+  readonly format?: PartFormat;
   readonly definition: IndexDefinition;
   /** Of the catalog's section when the part was made: an older one need not know the index. */
   readonly version: number;
@@ -44,10 +53,15 @@ export interface PartCounts {
 
 const u16 = (value: number): string => String.fromCharCode(value >>> 8, value & 0xff);
 
-function refOf(key: string): string {
+export function refOf(key: string): string {
   if (key.length <= PLAIN_REF_BYTES_MAX) return key;
   const digest = createHash('sha256').update(key, 'latin1').digest().latin1Slice();
-  return key.slice(0, PLAIN_REF_BYTES_MAX + 1 - DIGEST_BYTES) + digest;
+  return key.slice(0, REF_START_BYTES) + digest;
+}
+
+/** Whether the keys of this ref and of all later ones rank behind `key`. The empty key ranks last. */
+export function isBehindKey(ref: string, key: string): boolean {
+  return key !== '' && ref.slice(0, REF_START_BYTES) > key.slice(0, REF_START_BYTES);
 }
 
 export class IndexPart {
@@ -57,11 +71,20 @@ export class IndexPart {
   /** What the keys of all documents begin with, and those of all entries. */
   readonly documents: ByteKey;
   readonly entries: ByteKey;
+  /** Those of the records that have the vectors. */
+  readonly vectors: ByteKey;
+  readonly format: PartFormat;
+  /** How many documents this leader has changed. */
+  writes = 0;
   readonly #data: ByteKey;
+  readonly #hasVectorRecords: boolean;
 
   constructor(head: PartHead, schema: Schema) {
-    const { first, last, definition } = head;
-    const name = Buffer.from(definition.id, 'hex').latin1Slice() + u16(first) + u16(last);
+    const { first, last, definition, format = 1 } = head;
+    const name =
+      Buffer.from(definition.id, 'hex').latin1Slice() +
+      u16(first) +
+      u16(format === 1 ? last : last + SECOND_FORMAT_BIT);
     // All parts of an index share one definition.
     this.head = { ...head, definition: schema.definition };
     this.schema = schema;
@@ -69,6 +92,9 @@ export class IndexPart {
     this.#data = slotKey(SEARCH_DATA_SPACE, homeSlot(first)) + name;
     this.documents = `${this.#data}d`;
     this.entries = `${this.#data}t`;
+    this.vectors = format === 1 ? this.documents : `${this.#data}v`;
+    this.format = format;
+    this.#hasVectorRecords = format > 1 && schema.fields.some(({ type }) => type === 'VECTOR');
   }
 
   /** Undefined when the part is complete. */
@@ -81,16 +107,18 @@ export class IndexPart {
     else transaction.put(`${this.#data}b`, Buffer.from(position, 'latin1'));
   }
 
-  counts(transaction: Transaction): PartCounts {
+  counts(transaction: Transaction): PartCounts & { readonly words: number } {
     const bytes = transaction.get(`${this.#data}c`);
     return {
       documents: bytes?.readUIntBE(0, COUNT_BYTES) ?? 0,
       unfit: bytes?.readUIntBE(COUNT_BYTES, COUNT_BYTES) ?? 0,
+      words: this.format === 1 ? 0 : (bytes?.readUIntBE(2 * COUNT_BYTES, COUNT_BYTES) ?? 0),
     };
   }
 
   /** Makes it the complete part of a range without keys. */
   clear(transaction: Transaction): void {
+    this.writes += this.counts(transaction).documents;
     transaction.deleteRange(this.#data, afterPrefix(this.#data));
   }
 
@@ -100,38 +128,70 @@ export class IndexPart {
     return { term: entry.slice(this.entries.length, refAt), ref: entry.slice(refAt, -1) };
   }
 
+  /** It reads its vectors from the transaction when they are needed. */
+  record(transaction: Transaction, ref: string, bytes = transaction.get(this.documents + ref)): Document | undefined {
+    return bytes && new Document(bytes, this.#hasVectorRecords ? () => transaction.get(this.vectors + ref) : undefined);
+  }
+
   /** `document` is undefined for a key that is gone. Returns how many entries have changed. */
   update(transaction: Transaction, key: string, document: Document | undefined): number {
     const ref = refOf(key);
-    const stored = transaction.get(this.documents + ref);
-    if (document === undefined ? stored === undefined : stored?.equals(document.bytes)) return 0;
-    const before = stored && new Document(stored);
-    const [after, added] = document === undefined ? [undefined, new Set<string>()] : this.#withTerms(document);
+    const before = this.record(transaction, ref);
+    if (document === undefined ? before === undefined : before?.bytes.equals(document.bytes)) return 0;
+    if (before !== undefined) document?.reuse(this.schema, before);
+    const after = document && this.#indexable(document);
+    const [record, vectors] = (this.format === 1 ? undefined : after?.split(this.schema)) ?? [after?.bytes];
+    if (this.#hasVectorRecords)
+      replace(transaction, this.vectors + ref, before && transaction.get(this.vectors + ref), vectors);
+    if (!replace(transaction, this.documents + ref, before?.bytes, record)) return 0;
+    const added = this.#termsOf(after);
+    const removed = [...this.#termsOf(before)].filter((term) => !added.delete(term));
     const entryOf = (term: string): ByteKey => this.entries + term + ref + String.fromCharCode(ref.length);
-    const removed = before === undefined ? [] : [...termsOf(this.schema, before)].filter((term) => !added.delete(term));
     for (const term of removed) transaction.delete(entryOf(term));
     for (const term of added) transaction.put(entryOf(term), EMPTY);
-    if (after === undefined) transaction.delete(this.documents + ref);
-    else transaction.put(this.documents + ref, after.bytes);
-    if (before?.isUnfit !== after?.isUnfit) this.#count(transaction, before, after);
+    this.#count(transaction, before, after);
+    this.writes += 1;
     return removed.length + added.size;
   }
 
-  #withTerms(document: Document): [Document, Set<string>] {
-    const terms = termsOf(this.schema, document);
-    if (terms.size <= TERMS_MAX) return [document, terms];
+  /** The document itself, unless it has too many terms. A term takes at least a byte. */
+  #indexable(document: Document): Document {
+    if (document.bytes.length <= TERMS_MAX || termsOf(this.schema, document).size <= TERMS_MAX) return document;
     const { key, expire_ms, valueBytes } = document;
-    const oversized = Document.of({ key, expire_ms, valueBytes, freshUntil_ms: 0 }, []);
-    return [oversized, termsOf(this.schema, oversized)];
+    return Document.of({ key, expire_ms, valueBytes, freshUntil_ms: 0 }, []);
+  }
+
+  #termsOf(document: Document | undefined): Set<string> {
+    if (document === undefined) return new Set();
+    const terms = termsOf(this.schema, document);
+    if (this.format > 1) addExpiryTerms(terms, document);
+    return terms;
   }
 
   #count(transaction: Transaction, before: Document | undefined, after: Document | undefined): void {
-    const { documents, unfit } = this.counts(transaction);
+    const wordsOf = (document: Document | undefined): number =>
+      (this.format > 1 && document?.wordCount(this.schema)) || 0;
+    const moreWords = wordsOf(after) - wordsOf(before);
+    if (before?.isUnfit === after?.isUnfit && moreWords === 0) return;
+    const { documents, unfit, words } = this.counts(transaction);
     const change = (isUnfit: boolean): number =>
       Number(after?.isUnfit === isUnfit) - Number(before?.isUnfit === isUnfit);
-    const bytes = Buffer.allocUnsafe(2 * COUNT_BYTES);
-    bytes.writeUIntBE(documents + change(false), 0, COUNT_BYTES);
-    bytes.writeUIntBE(unfit + change(true), COUNT_BYTES, COUNT_BYTES);
+    const counts = [documents + change(false), unfit + change(true), ...(this.format > 1 ? [words + moreWords] : [])];
+    const bytes = Buffer.allocUnsafe(counts.length * COUNT_BYTES);
+    for (const [at, count] of counts.entries()) bytes.writeUIntBE(count, at * COUNT_BYTES, COUNT_BYTES);
     transaction.put(`${this.#data}c`, bytes);
   }
+}
+
+/** Whether that was a change. */
+function replace(
+  transaction: Transaction,
+  key: ByteKey,
+  before: Buffer | undefined,
+  after: Buffer | undefined,
+): boolean {
+  if (after === undefined ? before === undefined : before?.equals(after)) return false;
+  if (after === undefined) transaction.delete(key);
+  else transaction.put(key, after);
+  return true;
 }

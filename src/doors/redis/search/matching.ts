@@ -4,36 +4,61 @@ import { distance_m } from '../geo/distance.ts';
 import { replyError } from '../protocol/errors.ts';
 import { quoted } from './arguments.ts';
 import type { Document } from './document.ts';
-import type { Condition, Measure, Pattern } from './query.ts';
+import { FuzzyWord } from './fuzzy.ts';
+import type { Condition, Measure, Pattern, QueryWord, WordForm } from './query.ts';
 import type { Field, Schema } from './schema.ts';
 import { tagsIn } from './terms.ts';
-import { stemOfDocument, wordsOf } from './words.ts';
+import { wordsOf } from './words.ts';
 
 /** Stands between the values of a field, so that no phrase spans two. */
 const GAP = '';
-/** Of `Candidate.work`: the test of one document cannot be interrupted. */
+/** Of the work for one document, whose test cannot be interrupted. */
 export const WORK_MAX = 64 * 1_048_576;
-const CONDITION_WORK = 512;
+const CONDITION_WORK = 256;
+const FORM_WORK = 64;
+const FUZZY_WORK_PER_BYTE = 8;
+/** So much work costs as much as to read a byte. */
+const WORK_PER_BYTE = 8;
 
 export class Candidate {
-  /** The bytes that conditions have looked through, and some for each condition. */
-  work = 0;
+  readonly document: Document;
   readonly #schema: Schema;
-  readonly #document: Document;
+  /** The bytes that conditions have looked through, and some for each condition. */
+  #work = 0;
   /** The tags or words of each field that has been looked at. */
   readonly #tokens: string[][] = [];
-  readonly #vocabularies: Vocabulary[] = [];
+  /** By the ordinal of the word; null when it is not there. */
+  readonly #counts: (number | null)[] = [];
+  #wordCount: number | undefined;
 
   constructor(schema: Schema, document: Document) {
     this.#schema = schema;
-    this.#document = document;
+    this.document = document;
+  }
+
+  /** As `Allowance` counts. */
+  get costInBytes(): number {
+    return this.#work / WORK_PER_BYTE + this.document.costInBytes;
+  }
+
+  get wordCount(): number {
+    this.#wordCount ??= this.document.wordCount(this.#schema);
+    return this.#wordCount;
+  }
+
+  /** Of any word in one field. */
+  get highestCount(): number {
+    return Math.max(
+      ...this.#schema.textFields.map((field) => this.document.vocabulary(this.#schema, field).highestCount),
+    );
   }
 
   matches(condition: Condition): boolean {
-    const document = this.#document;
-    this.#spend(condition);
+    const { document } = this;
+    this.#spend(CONDITION_WORK + ('field' in condition ? document.bytesOf(condition.field) : 0));
     switch (condition.kind) {
       case 'all':
+      case 'optional':
         return true;
       case 'and':
         return condition.parts.every((part) => this.matches(part));
@@ -41,6 +66,8 @@ export class Candidate {
         return condition.parts.some((part) => this.matches(part));
       case 'not':
         return !this.matches(condition.part);
+      case 'weighted':
+        return this.matches(condition.part);
       case 'missing':
         return !document.has(condition.field);
       case 'empty':
@@ -50,9 +77,10 @@ export class Candidate {
       case 'pattern':
         return this.#tokensOf(condition.field).some((token) => fits(condition.pattern, token));
       case 'word':
-        return this.#vocabularyOf(condition.field).has(condition.word, condition.stem);
+        return this.weightedCount(condition.word) !== undefined;
       case 'phrase':
-        return hasPhrase(this.#tokensOf(condition.field), condition.words);
+        if (condition.words.some((word) => this.weightedCount(word) === undefined)) return false;
+        return condition.fields.some((field) => this.#hasPhrase(field, condition.texts));
       case 'numbers':
         return document.texts(condition.field).some((value) => condition.lo <= value && value < condition.hi);
       case 'circle':
@@ -68,28 +96,57 @@ export class Candidate {
   /** That of the nearest of its vectors; undefined when it has none. */
   distance({ field, target }: Measure): number | undefined {
     let least: number | undefined;
-    for (const vector of this.#document.vectors(field)) {
+    for (const vector of this.document.vectors(field)) {
+      this.#spend(vector.length);
       const distance = target.distanceTo(vector);
       if (least === undefined ? !Number.isNaN(distance) : distance < least) least = distance;
     }
     return least;
   }
 
-  #spend(condition: Condition): void {
-    this.work += CONDITION_WORK;
-    if (condition.kind === 'near') this.work += this.#document.bytesOf(condition.measure.field);
-    else if ('field' in condition && condition.kind !== 'word') this.work += this.#document.bytesOf(condition.field);
-    if (this.work > WORK_MAX)
-      throw replyError(`ERR the query has too many conditions for the large document ${quoted(this.#document.key)}`);
+  /** Each occurrence counts with the weight of its field. Undefined when there is none. */
+  weightedCount({ ordinal, forms }: QueryWord): number | undefined {
+    let total = this.#counts[ordinal];
+    if (total !== undefined) return total ?? undefined;
+    for (const form of forms)
+      for (const count of this.#countsOf(form)) total = (total ?? 0) + count * Number(form.field.weight);
+    this.#counts[ordinal] = total ?? null;
+    return total;
   }
 
-  #vocabularyOf(field: Field): Vocabulary {
-    this.#vocabularies[field.ordinal] ??= new Vocabulary(this.#tokensOf(field));
-    return this.#vocabularies[field.ordinal] as Vocabulary;
+  /** How many entries an index has for it. */
+  entriesOf(form: WordForm): number {
+    return this.#countsOf(form).length;
+  }
+
+  /** Of each different word that is of this form. */
+  #countsOf({ field, text }: WordForm): readonly number[] {
+    const vocabulary = this.document.vocabulary(this.#schema, field);
+    if (typeof text === 'string') {
+      this.#spend(FORM_WORK);
+      const count = vocabulary.countOf(text);
+      return count === 0 ? [] : [count];
+    }
+    const isFuzzy = text instanceof FuzzyWord;
+    this.#spend(FORM_WORK + this.document.bytesOf(field) * (isFuzzy ? FUZZY_WORK_PER_BYTE : 1));
+    return vocabulary.countsOf((word) => (isFuzzy ? text.fits(word) : fits(text, word)));
+  }
+
+  #hasPhrase(field: Field, words: readonly string[]): boolean {
+    this.#spend(this.document.bytesOf(field));
+    // No byte is this character, and the runtime's search is linear where a loop over words would not be.
+    const line = (list: readonly string[]): string => `\u0100${list.join('\u0100')}\u0100`;
+    return line(this.#tokensOf(field)).includes(line(words));
+  }
+
+  #spend(work: number): void {
+    this.#work += work;
+    if (this.#work > WORK_MAX)
+      throw replyError(`ERR the query has too many conditions for the large document ${quoted(this.document.key)}`);
   }
 
   #tokensOf(field: Field): readonly string[] {
-    const document = this.#document;
+    const { document } = this;
     this.#tokens[field.ordinal] ??=
       field.type === 'TAG'
         ? tagsIn(document, field)
@@ -102,36 +159,4 @@ function fits({ text, isOpenBefore, isOpenAfter }: Pattern, token: string): bool
   if (token === '') return false;
   if (!isOpenBefore) return token.startsWith(text);
   return isOpenAfter ? token.includes(text) : token.endsWith(text);
-}
-
-/** The words of a field. */
-class Vocabulary {
-  readonly #words: ReadonlySet<string>;
-  /** By their first letter, which is that of their words, as far as they have been asked for. */
-  readonly #stems = new Map<string, ReadonlySet<string>>();
-
-  constructor(words: readonly string[]) {
-    this.#words = new Set(words);
-  }
-
-  /** With a stem, also other forms of the word. */
-  has(word: string, stem: string | undefined): boolean {
-    if (this.#words.has(word)) return true;
-    if (stem === undefined) return false;
-    return this.#words.has(stem) || this.#stemsOf(stem.charAt(0)).has(stem);
-  }
-
-  #stemsOf(letter: string): ReadonlySet<string> {
-    const stems =
-      this.#stems.get(letter) ?? new Set([...this.#words].filter((word) => word[0] === letter).map(stemOfDocument));
-    this.#stems.set(letter, stems);
-    return stems;
-  }
-}
-
-function hasPhrase(tokens: readonly string[], words: readonly string[]): boolean {
-  if (!tokens.includes(words[0] as string)) return false;
-  // No byte is this character, and the runtime's search is linear where a loop over words would not be.
-  const line = (list: readonly string[]): string => `\u0100${list.join('\u0100')}\u0100`;
-  return line(tokens).includes(line(words));
 }

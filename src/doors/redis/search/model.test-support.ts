@@ -14,10 +14,16 @@ export interface Item {
 export interface Clause {
   readonly text: string;
   finds(item: Item): boolean;
+  /** Of an item that it finds: by BM25 among `all`, and without them by DISMAX. */
+  score?(item: Item, all?: readonly Item[]): number;
 }
 
+type TextField = 'title' | 'body';
+/** Words of one field that an index counts together. */
+type Form = readonly [field: TextField, fits: (word: string) => boolean];
+
 const FIELDS = {
-  title: 'TEXT SORTABLE',
+  title: 'TEXT WEIGHT 2 SORTABLE',
   body: 'TEXT NOSTEM',
   tags: 'TAG INDEXMISSING',
   code: 'TAG CASESENSITIVE SORTABLE',
@@ -90,27 +96,110 @@ const escaped = (tag: string): string => tag.replace(/[-. @]/g, '\\$&');
 export const squaredDistance = (a: readonly number[], b: readonly number[]): number =>
   a.reduce((sum, each, at) => sum + (each - (b[at] as number)) ** 2, 0);
 
+const sum = (values: readonly number[]): number => values.reduce((total, each) => total + each, 0);
+const lengthOf = ({ title = [], body = [] }: Item): number => title.length + body.length;
+const isForm = (item: Item, [field, fits]: Form): string[] => item[field]?.filter(fits) ?? [];
+
+/** `entriesOf`: how many entries the words of an item have that are of one form. */
+function wordClause(
+  text: string,
+  forms: readonly Form[],
+  entriesOf = (words: string[]) => new Set(words).size,
+): Required<Clause> {
+  const countIn = (item: Item) => sum(forms.map((form) => isForm(item, form).length * (form[0] === 'title' ? 2 : 1)));
+  const score = (item: Item, all?: readonly Item[]): number => {
+    const count = countIn(item);
+    if (all === undefined) return count;
+    const entries = forms.map((form) => sum(all.map((each) => entriesOf(isForm(each, form)))));
+    const frequency = Math.min(all.length, Math.max(1, ...entries));
+    const rarity = Math.log(1 + (all.length - frequency + 0.5) / (frequency + 0.5));
+    return (
+      (rarity * count * 2.2) / (count + 1.2 * (0.25 + (0.75 * lengthOf(item)) / (sum(all.map(lengthOf)) / all.length)))
+    );
+  };
+  return { text, finds: (item) => countIn(item) > 0, score };
+}
+
+export function isWithinEdits(a: string, b: string, edits: number): boolean {
+  if (edits < 0 || a === '' || b === '') return a.length + b.length <= edits;
+  if (a[0] === b[0]) return isWithinEdits(a.slice(1), b.slice(1), edits);
+  return [1, 2, 3].some((cut) => isWithinEdits(a.slice(cut & 1), b.slice(cut >> 1), edits - 1));
+}
+
 function textClause(prng: Prng): Clause {
-  const fields = prng.pick<('title' | 'body')[]>([['title'], ['body'], ['title', 'body']]);
+  const fields = prng.pick<TextField[]>([['title'], ['body'], ['title', 'body']]);
   const scope = fields.length === 2 && prng.chance(0.5) ? '' : `@${fields.join('|')}:`;
-  const clause = (text: string, finds: (words: string[], field: string) => boolean): Clause => ({
-    text: scope + text,
-    finds: (item) => fields.some((field) => finds(item[field] ?? [], field)),
-  });
+  const inAll = (fits: Form[1]) => fields.map((field): Form => [field, fits]);
+  const exactly = (one: string) =>
+    wordClause(
+      `${scope}"${one}"`,
+      inAll((each) => each === one),
+    );
   const [first, second] = [word(prng), word(prng)];
-  const forms = WORDS.find((each) => each.includes(first)) as string[];
-  const [start, end] = [first.slice(0, 2), first.slice(-2)];
-  return prng.pick([
-    clause(first, (words, field) => words.some((each) => (field === 'title' ? forms : [first]).includes(each))),
-    clause(`"${first}"`, (words) => words.includes(first)),
-    clause(`"${first} ${second}"`, (words) => ` ${words.join(' ')} `.includes(` ${first} ${second} `)),
-    clause(`${start}*`, (words) => words.some((each) => each.startsWith(start))),
-    clause(`*${end}`, (words) => words.some((each) => each.endsWith(end))),
+  const [stem, ...others] = WORDS.find((each) => each.includes(first)) as string[];
+  const forms = fields.flatMap((field): Form[] => [
+    [field, (each) => each === (field === 'title' ? stem : first)],
+    [field, (each) => field === 'title' && others.includes(each)],
+  ]);
+  const [start, end, signs] = [first.slice(0, 2), first.slice(-2), '%'.repeat(1 + prng.below(3))];
+  const misspelt = first.replace(prng.pick([...first]), prng.pick(['', 'x', 'öö']));
+  return prng.pick<Clause>([
+    wordClause(scope + first, forms, (words) => Math.min(1, words.length)),
+    exactly(first),
+    {
+      text: `${scope}"${first} ${second}"`,
+      finds: (item) => fields.some((field) => ` ${item[field]?.join(' ')} `.includes(` ${first} ${second} `)),
+      score: (item, all) => exactly(first).score(item, all) + exactly(second).score(item, all),
+    },
+    wordClause(
+      `${scope}${start}*`,
+      inAll((each) => each.startsWith(start)),
+    ),
+    wordClause(
+      `${scope}*${end}`,
+      inAll((each) => each.endsWith(end)),
+      () => 0.5,
+    ),
+    wordClause(
+      scope + signs + misspelt + signs,
+      inAll((each) => isWithinEdits(each, misspelt, signs.length)),
+    ),
   ]);
 }
 
+const scoreOf = (clause: Clause, item: Item, all?: readonly Item[]): number =>
+  (clause.finds(item) && clause.score?.(item, all)) || 0;
+
+const every = (text: string, parts: readonly Clause[]): Clause => ({
+  text,
+  finds: (item) => parts.every((part) => part.finds(item)),
+  score: (item, all) => sum(parts.map((part) => scoreOf(part, item, all))),
+});
+
+const any = (text: string, parts: readonly Clause[]): Clause => ({
+  text,
+  finds: (item) => parts.some((part) => part.finds(item)),
+  score(item, all) {
+    const scores = parts.map((part) => scoreOf(part, item, all));
+    return all === undefined ? Math.max(...scores) : sum(scores);
+  },
+});
+
+const not = (text: string, part: Clause): Clause => ({ text, finds: (item) => !part.finds(item) });
+
+/** Without the brackets that would make both dialects read it alike. */
+function ambiguousClause(prng: Prng, target: readonly number[], dialect: number): Clause {
+  const [a, b, c] = [1, 2, 3].map(() => randomClause(prng, target, 1)) as [Clause, Clause, Clause];
+  const [either, excluding] = [`(${a.text}) (${b.text})|(${c.text})`, `-(${a.text}) (${b.text}) -(${c.text})`];
+  return prng.pick(
+    dialect === 1
+      ? [every(either, [a, any('', [b, c])]), every(excluding, [not('', every('', [a, b])), not('', c)])]
+      : [any(either, [every('', [a, b]), c]), every(excluding, [not('', a), b, not('', c)])],
+  );
+}
+
 function leaf(prng: Prng, target: readonly number[]): Clause {
-  if (prng.chance(0.3)) return textClause(prng);
+  if (prng.chance(0.4)) return textClause(prng);
   const tags = some(prng, 3, () => prng.pick(TAGS));
   const [code, place, low, high] = [prng.pick(CODES), prng.pick(PLACES), number(prng), number(prng)];
   const hasTag = (finds: (tag: string) => boolean) => (item: Item) => item.tags?.some(finds) === true;
@@ -142,10 +231,15 @@ export function randomClause(prng: Prng, target: readonly number[], depth = 3): 
   const parts = some(prng, 3, () => randomClause(prng, target, depth - 1));
   const [first] = parts as [Clause];
   const texts = parts.map(({ text }) => `(${text})`);
-  return prng.pick<Clause>([
-    { text: texts.join(' '), finds: (item) => parts.every((part) => part.finds(item)) },
-    { text: texts.join('|'), finds: (item) => parts.some((part) => part.finds(item)) },
-    { text: `-(${first.text})`, finds: (item) => !first.finds(item) },
+  const scored: Clause[] = [
+    { text: `~(${first.text})`, finds: () => true, score: (item, all) => scoreOf(first, item, all) },
+    { ...first, text: `(${first.text}) => { $weight: 0.5 }`, score: (item, all) => scoreOf(first, item, all) / 2 },
+  ];
+  return prng.pick([
+    every(texts.join(' '), parts),
+    any(texts.join('|'), parts),
+    not(`-(${first.text})`, first),
+    prng.pick(scored),
   ]);
 }
 
@@ -154,27 +248,41 @@ export interface RandomSearch {
   readonly args: (string | Buffer)[];
   /** The reply: the number of matches, and the keys. */
   expected(items: ReadonlyMap<string, Item>): (number | string)[];
+  /** Its order depends on all documents of the index. */
+  readonly usesStatistics: boolean;
+  /** Of an item that it finds. */
+  score(item: Item, items: ReadonlyMap<string, Item>): number;
 }
 
 export function randomSearch(prng: Prng): RandomSearch {
-  const target = randomVector(prng);
-  const { text, finds } = randomClause(prng, target);
-  const nearest = prng.chance(0.2) ? prng.below(8) : undefined;
-  const direction = prng.pick([0, 0, 1, -1]);
+  const [target, dialect, usesStatistics] = [randomVector(prng), 1 + prng.below(2), prng.chance(0.5)];
+  const drawn = prng.chance(0.2) ? ambiguousClause(prng, target, dialect) : randomClause(prng, target);
+  const clause = prng.chance(0.15) ? { text: '*', finds: () => true } : drawn;
+  const nearest = prng.chance(0.25) ? prng.below(8) : undefined;
+  const direction = prng.pick([0, 0, 0, 1, -1]);
   const [offset, count] = prng.chance(0.5) ? [0, 1_000] : [prng.below(6), prng.below(6)];
-  const query = nearest === undefined ? text : `(${text})=>[KNN ${nearest} @vector $target]`;
+  const query = nearest === undefined ? clause.text : `(${clause.text})=>[KNN ${nearest} @vector $target]`;
   const sort = direction === 0 ? '' : ` SORTBY price ${direction === 1 ? 'ASC' : 'DESC'}`;
-  const options = `NOCONTENT LIMIT ${offset} ${count}${sort} DIALECT 2 PARAMS 2 target`.split(' ');
-  const by = (rank: (item: Item) => number) => (a: [string, Item], b: [string, Item]) => rank(a[1]) - rank(b[1]);
+  const scorer = usesStatistics ? '' : ' SCORER DISMAX';
+  const options = `NOCONTENT LIMIT ${offset} ${count}${sort}${scorer} DIALECT ${dialect} PARAMS 2 target`.split(' ');
+  const score: RandomSearch['score'] = (item, items) =>
+    scoreOf(clause, item, usesStatistics ? [...items.values()] : undefined);
+  const sorted = (found: [string, Item][], rank: (item: Item) => number) =>
+    found
+      .map((entry) => ({ entry, rank: rank(entry[1]) }))
+      .sort((a, b) => a.rank - b.rank)
+      .map(({ entry }) => entry);
   return {
     args: [Buffer.from(query), ...options, blobOf(target)],
+    usesStatistics,
+    score,
     expected(items) {
-      let found = [...items].filter(([, item]) => finds(item)).sort(([a], [b]) => (a < b ? -1 : 1));
+      let found = [...items].filter(([, item]) => clause.finds(item)).sort(([a], [b]) => (a < b ? -1 : 1));
       if (nearest !== undefined) {
         found = found.filter(([, { vector }]) => vector !== undefined);
-        found = found.sort(by(({ vector }) => squaredDistance(vector as number[], target))).slice(0, nearest);
-      }
-      if (direction !== 0) found.sort(by(({ price }) => (price === undefined ? 100 : price * direction)));
+        found = sorted(found, ({ vector }) => squaredDistance(vector as number[], target)).slice(0, nearest);
+      } else if (direction === 0) found = sorted(found, (item) => -score(item, items));
+      if (direction !== 0) found = sorted(found, ({ price }) => (price === undefined ? 100 : price * direction));
       return [found.length, ...found.slice(offset, offset + count).map(([key]) => key)];
     },
   };

@@ -1,37 +1,76 @@
-/** A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. Version 1. */
+/**
+ * A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. Release 0.4 passes over the corpus and the
+ * scores, and is sent neither.
+ */
 import { writeTree } from '../protocol/reply-tree.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import { arrayElements, bulkPayload } from '../protocol/resp-reader.ts';
-import type { Piece, Progress } from './piece.ts';
+import type { Order, Piece, Progress } from './piece.ts';
 import type { Hit, Rank } from './ranking.ts';
 import type { IndexDefinition } from './schema.ts';
+import type { Corpus } from './scoring.ts';
 import { SearchRequest } from './search-request.ts';
+import type { Tally } from './statistics.ts';
 import { schemaOf } from './tablet-parts.ts';
 
+/** The last requests, so that their pieces do not parse and plan them again. */
+const parsed: WeakRef<SearchRequest>[] = [];
+const PARSED_MAX = 16;
+
 /** It has the index's definition, so the leader's catalog does not matter. */
-type Order = [IndexDefinition, args: readonly string[], Progress, bound: Rank | null];
-
-export function encodeOrder({ schema, args }: SearchRequest, progress: Progress, bound: Rank | undefined): Buffer {
-  const rank = bound === undefined ? null : { key: bound.key, distance: bound.distance, sortKey: bound.sortKey };
-  return Buffer.from(JSON.stringify([schema.definition, args, progress, rank] satisfies Order), 'latin1');
+function encode({ schema, args }: SearchRequest, ...rest: readonly unknown[]): Buffer {
+  return Buffer.from(JSON.stringify([schema.definition, args, ...rest]), 'latin1');
 }
 
-export function decodeOrder(text: string): { request: SearchRequest; progress: Progress; bound: Rank | undefined } {
-  const [definition, args, progress, bound] = JSON.parse(text) as Order;
-  return { request: new SearchRequest(schemaOf(definition), args), progress, bound: bound ?? undefined };
+function decode<Rest extends unknown[]>(text: string): [SearchRequest, ...Rest] {
+  const [definition, args, ...rest] = JSON.parse(text) as [IndexDefinition, string[], ...Rest];
+  const schema = schemaOf(definition);
+  for (const each of parsed) {
+    const known = each.deref();
+    if (
+      known?.schema === schema &&
+      known.args.length === args.length &&
+      known.args.every((word, at) => word === args[at])
+    )
+      return [known, ...rest];
+  }
+  const request = new SearchRequest(schema, args);
+  if (parsed.unshift(new WeakRef(request)) > PARSED_MAX) parsed.pop();
+  return [request, ...rest];
 }
 
-export function writePiece(reply: ReplyWriter, { matches, cursor, hits }: Piece): void {
+export function encodeOrder({ request, progress, bound, corpus }: Order): Buffer {
+  const rank = bound && { key: bound.key, distance: bound.distance, sortKey: bound.sortKey };
+  return encode(request, progress, rank, corpus);
+}
+
+export function decodeOrder(text: string): Order {
+  const [request, progress, bound, corpus] = decode<[Progress, Rank | null, (Corpus | null)?]>(text);
+  return { request, progress, bound: bound ?? undefined, corpus: corpus ?? undefined };
+}
+
+export const encodeTallyOrder = (request: SearchRequest, before: Tally | undefined): Buffer => encode(request, before);
+
+export const decodeTallyOrder = (text: string): [SearchRequest, Tally | null] => decode<[Tally | null]>(text);
+
+const textOf = (element: Buffer): string | undefined => bulkPayload(element)?.latin1Slice();
+
+export const writeTally = (reply: ReplyWriter, tally: Tally): void => writeTree(reply, JSON.stringify(tally));
+
+export const decodeTally = (reply: Buffer): Tally => JSON.parse(textOf(reply) as string) as Tally;
+
+export function writePiece(reply: ReplyWriter, { hits, ...progress }: Piece): void {
   const rows = hits.map(({ key, distance, sortKey, content }) => [key, distance, sortKey, ...content]);
-  writeTree(reply, [JSON.stringify({ matches, cursor } satisfies Progress), ...rows]);
+  const scores = hits.some(({ score }) => score !== 0) ? hits.map(({ score }) => score) : undefined;
+  writeTree(reply, [JSON.stringify({ ...progress, scores }), ...rows]);
 }
 
 export function decodePiece(reply: Buffer): Piece {
-  const textOf = (element: Buffer): string | undefined => bulkPayload(element)?.latin1Slice();
   const [head, ...rows] = arrayElements(reply) as [Buffer, ...Buffer[]];
-  const hits = rows.map((row): Hit => {
+  const { scores, ...progress } = JSON.parse(textOf(head) as string) as Progress & { scores?: number[] };
+  const hits = rows.map((row, at): Hit => {
     const [key = '', distance = '', sortKey = '', ...content] = (arrayElements(row) as Buffer[]).map(textOf);
-    return { key, distance, sortKey, content };
+    return { key, distance, sortKey, score: scores?.[at] ?? 0, content };
   });
-  return { ...(JSON.parse(textOf(head) as string) as Progress), hits };
+  return { ...progress, hits };
 }

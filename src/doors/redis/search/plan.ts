@@ -3,12 +3,14 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { scoreBytes } from '../collections/element-keys.ts';
 import { degrees, EARTH_RADIUS_M } from '../geo/distance.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
-import type { Condition } from './query.ts';
+import { FUZZY_FIRST, FuzzyWord } from './fuzzy.ts';
+import type { Condition, QueryWord, WordForm } from './query.ts';
 import type { Field } from './schema.ts';
-import { beginningWith, fieldStart, OVERSIZED_TERM, STEM_MARK, type TermRange, textStart, textTerm } from './terms.ts';
+import { beginningWith, fieldStart, OPAQUE_TERM, type TermRange, textStart, textTerm } from './terms.ts';
+import { textOfForm } from './vocabulary.ts';
 
 const PLANS_MAX = 32;
-/** Of the plans of one `or` together, unless the first has more: every piece makes them anew. */
+/** Of the plans of one `or` together, unless the first has more. */
 const RANGES_MAX = 4_096;
 /** Entries are counted up to each of these in turn, so the count costs little more than the best plan has entries. */
 const PROBES = [16, 128, 1_024, 16_384, 131_072];
@@ -16,47 +18,27 @@ const PROBES = [16, 128, 1_024, 16_384, 131_072];
 const SCANNED_MAX = 1_024;
 /** Rounding must not put a position on the circle outside of its band of latitudes. */
 const LATITUDE_MARGIN = 1e-9;
-
-interface FieldRange extends TermRange {
-  readonly field: Field;
-}
+/** What a fuzzy word is taken to cost for each edit, in entries. */
+const EDIT_ENTRIES = 1_000;
+/** A plan with more ranges is not counted, but taken to have an entry in each. */
+const COUNTED_RANGES_MAX = 512;
 
 export class Plan {
-  /** In order, and apart from each other. */
-  readonly ranges: TermRange[] = [];
-  readonly fields: ReadonlySet<Field>;
-  /** No document has two entries in it. */
-  readonly isOneTerm: boolean;
+  /** They may overlap. */
+  readonly ranges: readonly TermRange[];
 
-  constructor(ranges: readonly FieldRange[]) {
-    this.fields = new Set(ranges.map(({ field }) => field));
-    const [only] = ranges;
-    const isText = only?.field.type === 'TAG' || only?.field.type === 'TEXT';
-    this.isOneTerm = ranges.length === 1 && isText && only.lo.length > 2 && only.lo.endsWith('\0');
-    const sorted = ranges.filter(({ lo, hi }) => lo < hi).sort((a, b) => (a.lo < b.lo ? -1 : 1));
-    for (const { lo, hi } of [...sorted, beginningWith(OVERSIZED_TERM)]) {
-      const last = this.ranges.at(-1);
-      if (last === undefined || last.hi < lo) this.ranges.push({ lo, hi });
-      else if (last.hi < hi) this.ranges.splice(-1, 1, { lo: last.lo, hi });
-    }
-  }
-
-  includes(term: string): boolean {
-    let [low, high] = [0, this.ranges.length];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.ranges[middle] as TermRange).hi <= term) low = middle + 1;
-      else high = middle;
-    }
-    return low < this.ranges.length && (this.ranges[low] as TermRange).lo <= term;
+  constructor(ranges: readonly TermRange[]) {
+    this.ranges = [...ranges.filter(({ lo, hi }) => lo < hi), beginningWith(OPAQUE_TERM)];
   }
 
   /** Undefined beyond `limit`. A range counts like an entry. */
   size(transaction: Transaction, entries: string, limit: number): number | undefined {
     let size = this.ranges.length;
-    for (const { lo, hi } of this.ranges) {
+    if (size > COUNTED_RANGES_MAX) return 2 * size > limit ? undefined : 2 * size;
+    for (const { lo, hi, fuzzy } of this.ranges) {
       if (size > limit) return undefined;
-      if (limit <= SCANNED_MAX) transaction.scan(entries + lo, entries + hi, false, () => ++size <= limit);
+      if (fuzzy !== undefined) size += EDIT_ENTRIES * fuzzy.edits;
+      else if (limit <= SCANNED_MAX) transaction.scan(entries + lo, entries + hi, false, () => ++size <= limit);
       else if (transaction.keyAt(entries + lo, entries + hi, limit - size) !== undefined) return undefined;
       else size += transaction.count(entries + lo, entries + hi);
     }
@@ -64,22 +46,35 @@ export class Plan {
   }
 }
 
-/** Each finds all matches. None: every document is a candidate. The list is the same on every node. */
+/** Each finds all matches. None: every document is a candidate. */
 export function plansOf(condition: Condition): Plan[] {
   return choices(condition).map((ranges) => new Plan(ranges));
 }
 
-/** The index of the cheapest. `entries`: what the keys of the part's entries begin with. */
-export function choosePlan(transaction: Transaction, entries: string, plans: readonly Plan[]): number {
+/** `entries`: what the keys of the part's entries begin with. */
+export function cheapestPlan(transaction: Transaction, entries: string, plans: readonly Plan[]): Plan {
   for (const limit of plans.length > 1 ? PROBES : []) {
     const sizes = plans.map((plan) => plan.size(transaction, entries, limit) ?? Number.POSITIVE_INFINITY);
     const least = Math.min(...sizes);
-    if (least <= limit) return sizes.indexOf(least);
+    if (least <= limit) return plans[sizes.indexOf(least)] as Plan;
   }
-  return 0;
+  return plans[0] as Plan;
 }
 
-function choices(condition: Condition): FieldRange[][] {
+/** Undefined for a pattern that begins with a star. */
+export function rangeOfForm({ field, text }: WordForm): TermRange | undefined {
+  if (typeof text === 'string') return beginningWith(textTerm(field, textOfForm(text)));
+  if (text instanceof FuzzyWord)
+    return { lo: fieldStart(field) + FUZZY_FIRST, hi: afterPrefix(fieldStart(field)), fuzzy: text };
+  return text.isOpenBefore ? undefined : beginningWith(textStart(field, text.text));
+}
+
+function choicesOfWord({ forms }: Pick<QueryWord, 'forms'>): TermRange[][] {
+  const ranges = forms.map(rangeOfForm);
+  return ranges.every((range) => range !== undefined) ? [ranges] : [];
+}
+
+function choices(condition: Condition): TermRange[][] {
   if (condition.kind === 'and') return condition.parts.flatMap(choices).slice(0, PLANS_MAX);
   if (condition.kind === 'or') {
     const ofParts = condition.parts.map(choices);
@@ -87,11 +82,14 @@ function choices(condition: Condition): FieldRange[][] {
     const most = ofParts.reduce((most, each) => Math.max(most, each.length), 1);
     const ranges = ofParts.reduce((sum, each) => sum + Math.max(...each.map(({ length }) => length)), 0);
     const length = Math.min(most, Math.ceil(RANGES_MAX / ranges));
-    return Array.from({ length }, (_, at) => ofParts.flatMap((each) => each[at] ?? (each[0] as FieldRange[])));
+    return Array.from({ length }, (_, at) => ofParts.flatMap((each) => each[at] ?? (each[0] as TermRange[])));
   }
+  if (condition.kind === 'weighted') return choices(condition.part);
+  if (condition.kind === 'word') return choicesOfWord(condition.word);
+  if (condition.kind === 'phrase') return condition.words.flatMap(choicesOfWord);
   if (!('field' in condition)) return [];
   const { field } = condition;
-  const exactly = (text: string): FieldRange => ({ field, ...beginningWith(textTerm(field, text)) });
+  const exactly = (text: string): TermRange => beginningWith(textTerm(field, text));
   switch (condition.kind) {
     case 'missing':
       return [];
@@ -99,16 +97,8 @@ function choices(condition: Condition): FieldRange[][] {
       return [[exactly('')]];
     case 'tags':
       return [[...condition.tags].map(exactly)];
-    case 'pattern': {
-      const { text, isOpenBefore } = condition.pattern;
-      return isOpenBefore ? [] : [[{ field, ...beginningWith(textStart(field, text)) }]];
-    }
-    case 'word': {
-      const { word, stem } = condition;
-      return [(stem === undefined ? [word] : [word, stem, STEM_MARK + stem]).map(exactly)];
-    }
-    case 'phrase':
-      return condition.words.slice(0, PLANS_MAX).map((word) => [exactly(word)]);
+    case 'pattern':
+      return choicesOfWord({ forms: [{ field, text: condition.pattern }] });
     case 'numbers':
       return [[between(field, condition.lo, condition.hi)]];
     case 'circle': {
@@ -119,6 +109,6 @@ function choices(condition: Condition): FieldRange[][] {
   }
 }
 
-function between(field: Field, lo: string, hi: string): FieldRange {
-  return { field, lo: fieldStart(field) + lo, hi: fieldStart(field) + hi };
+function between(field: Field, lo: string, hi: string): TermRange {
+  return { lo: fieldStart(field) + lo, hi: fieldStart(field) + hi };
 }

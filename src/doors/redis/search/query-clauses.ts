@@ -15,12 +15,13 @@ const INFINITY = Number.POSITIVE_INFINITY;
 /** They tune an approximate search. Ours is exact. */
 const TUNING = ['EF_RUNTIME', 'EPSILON', 'HYBRID_POLICY', 'BATCH_SIZE', 'SHARD_K_RATIO'];
 
-/** After the opening brace. `counted` is called for each tag. */
+/** After the opening brace. `counted` is called for each tag with a star: the others are one set. */
 export function tagPatterns(text: QueryText, counted: () => void): Pattern[] {
   const patterns: Pattern[] = [];
   do {
-    counted();
-    patterns.push(tagPattern(text.skipBlanks()));
+    const pattern = tagPattern(text.skipBlanks());
+    if (pattern.isOpenBefore || pattern.isOpenAfter) counted();
+    patterns.push(pattern);
   } while (text.skipBlanks().accept('|'));
   text.expect('}');
   return patterns;
@@ -135,16 +136,28 @@ export function vectorAttribute(text: QueryText, name: string): string | undefin
 
 const ATTRIBUTES = /\s*=>\s*\{/y;
 
-/** `=>{$name: value; ...}`, if it follows. Returns the name of the distance. */
-export function attributes(text: QueryText): string | undefined {
-  if (text.match(ATTRIBUTES) === undefined) return undefined;
-  let distanceName: string | undefined;
+export interface Attributes {
+  distanceName?: string | undefined;
+  weight?: number;
+}
+
+/** `=>{$name: value; ...}`, if it follows. */
+export function attributes(text: QueryText): Attributes {
+  const found: Attributes = {};
+  if (text.match(ATTRIBUTES) === undefined) return found;
   while (!text.skipBlanks().accept('}')) {
     text.expect('$');
     const name = text.word() ?? text.fail();
     text.expect(':');
-    distanceName = vectorAttribute(text, name) ?? distanceName;
+    if (name.toUpperCase() === 'WEIGHT') found.weight = weight(text);
+    else found.distanceName = vectorAttribute(text, name) ?? found.distanceName;
     text.skipBlanks().accept(';');
   }
-  return distanceName;
+  return found;
+}
+
+function weight(text: QueryText): number {
+  const value = text.number();
+  if (value < 0 || value === INFINITY) throw replyError('ERR a $weight is a finite number, not negative');
+  return value;
 }

@@ -36,6 +36,9 @@ test.for([
   [2, '@price:[1]', '@price==1'],
   [2, 'dog-42 -42', 'dog \\-42 \\-42'],
   [2, 'dog=run <42> $ 1 @ home', 'dog run 42 1 home'],
+  [2, '(dog$|run$) cat$', '(dog|run) cat'],
+  [2, '~dog run', '(~dog) run'],
+  [1, '-dog ~run', '(-dog) (~run)'],
   [1, 'dog -42 run', 'dog \\-42 run'],
   [1, 'dog run | 42', '(dog run) | 42'],
   [1, '(dog) (run)| (42)', 'dog (run | 42)'],
@@ -73,6 +76,8 @@ test('a damaged query is parsed and planned, or refused in one line', () => {
     ...'()[]{}|-@:*"\'\\$~%=><!, \0\n\xff',
     '=>[KNN 1 @vector $target',
     '=>{$',
+    '=>{$weight:2}',
+    '%%dog%%',
     'inf',
     '1e999',
     'ismissing(@',
@@ -108,7 +113,7 @@ test('damaged arguments of FT.CREATE and FT.SEARCH are taken, or refused in one 
 
 test('a query is refused beyond its limits, and not before', () => {
   const nested = (depth: number) => `${'('.repeat(depth)}dog${')'.repeat(depth)}`;
-  const tags = (count: number) => `@tags:{${Array.from({ length: count }, (_, at) => at).join('|')}}`;
+  const tags = (count: number) => `@tags:{${Array.from({ length: count }, (_, at) => `${at}*`).join('|')}}`;
   expect(parse(nested(QUERY_DEPTH_MAX - 1)).size).toBe(2);
   expect(plansOf(parse(tags(CONDITIONS_MAX - 1)).condition)).toHaveLength(1);
   expect(parse(`${'='.repeat(QUERY_BYTES_MAX - 3)}dog`).size).toBe(2);

@@ -4,7 +4,8 @@
  *   query    any [=>[KNN ...]]
  *   any      every (| every)*
  *   every    unary+
- *   unary    -unary  |  (any)  |  @field:unary  |  @field:{tags}  |  @field:[numbers]  |  word  |  "phrase"  |  *
+ *   unary    operand [=>{attributes}]
+ *   operand  -unary  |  ~unary  |  (any)  |  @field:unary  |  @field:{tags}  |  @field:[numbers]  |  word  |  %word%  |  "phrase"  |  *
  *
  * In dialect 1, `|` binds more tightly than a space, except within a run of plain words. A minus takes what follows it up to the
  * next minus or phrase, and a field all alternatives.
@@ -13,15 +14,19 @@
  */
 import { replyError } from '../protocol/errors.ts';
 import { quoted, unsupported } from './arguments.ts';
-import { ALL, type Condition, type Measure, NOTHING, type Query } from './query.ts';
+import { EDITS_MAX, FUZZY_BYTES_MAX, FuzzyWord } from './fuzzy.ts';
+import { ALL, type Condition, type Measure, NOTHING, type Query, type QueryWord, type WordForm } from './query.ts';
 import * as clauses from './query-clauses.ts';
 import { QueryText } from './query-text.ts';
 import type { Field, FieldType, Schema } from './schema.ts';
-import { fold, stemOfQuery, wordsOf } from './words.ts';
+import { formOf, STEM_MARK } from './vocabulary.ts';
+import { fold, stemOfDocument, stemOfQuery, wordsOf } from './words.ts';
 
 export const QUERY_BYTES_MAX = 1_048_576;
 export const CONDITIONS_MAX = 10_000;
 export const QUERY_DEPTH_MAX = 256;
+/** The first so many words of a phrase find and score its documents. */
+const PHRASE_WORDS_MAX = 16;
 
 export interface QueryOptions {
   readonly dialect: number;
@@ -35,12 +40,13 @@ type Parsed = Condition | undefined;
 const ENDS = /$|[)|]|=>/y;
 /** A minus before a digit is the sign of a number, and so a part of its word. */
 const SIGN = /-(?=\d)/y;
-const ENDS_OF_EXCLUSION = /$|[)|"]|=>|-(?!\d)/y;
+const ENDS_OF_EXCLUSION = /$|[)|"~]|=>|-(?!\d)/y;
 const NUMBER = /-?\d+(?![\w\x80-\xff\\])/y;
 const WORD_START = /\*?[\w\x80-\xff\\$]|-\d/y;
 const MISSING = /ismissing\s*\(\s*@/iy;
 const COMPARISON = /[=!<>]=|[<>]/y;
 const VECTOR_RANGE = /\s*VECTOR_RANGE\s/iy;
+const FUZZY = /%+/y;
 const KNN = /\s*KNN\s/iy;
 
 /** Throws `ReplyError`. */
@@ -63,12 +69,14 @@ class QueryParser {
   #size = 0;
   #depth = 0;
   #distance: Query['distance'];
+  #newFeature: string | undefined;
+  readonly #queryWords: QueryWord[] = [];
 
   constructor(schema: Schema, text: QueryText, options: QueryOptions) {
     this.#schema = schema;
     this.#text = text;
     this.#options = options;
-    this.#scope = schema.fields.filter(({ type, flags }) => type === 'TEXT' && !flags.has('NOINDEX'));
+    this.#scope = schema.textFields;
   }
 
   query(): Query {
@@ -76,7 +84,14 @@ class QueryParser {
     const condition = (text.skipSpaces().next === '' ? undefined : this.#expression()) ?? NOTHING;
     const nearest = text.accept('=>') ? this.#nearest() : undefined;
     if (text.skipSpaces().next !== '') text.fail();
-    return { condition, nearest, size: this.#size, distance: this.#distance };
+    return {
+      condition,
+      nearest,
+      size: this.#size,
+      distance: this.#distance,
+      words: this.#queryWords,
+      newFeature: this.#newFeature,
+    };
   }
 
   #expression(ends = ENDS): Parsed {
@@ -102,9 +117,12 @@ class QueryParser {
     if (this.#depth > QUERY_DEPTH_MAX) throw replyError(`ERR a query is nested at most ${QUERY_DEPTH_MAX} levels deep`);
     const parsed = this.#operand(this.#text.skipSpaces());
     // Those of VECTOR_RANGE are taken already.
-    if (clauses.attributes(this.#text) !== undefined) throw unsupported('YIELD_DISTANCE_AS without VECTOR_RANGE');
+    const { distanceName, weight } = clauses.attributes(this.#text);
+    if (distanceName !== undefined) throw unsupported('YIELD_DISTANCE_AS without VECTOR_RANGE');
     this.#depth -= 1;
-    return parsed;
+    if (weight === undefined) return parsed;
+    this.#newFeature = '$weight';
+    return parsed && { kind: 'weighted', part: parsed, weight };
   }
 
   #operand(text: QueryText): Parsed {
@@ -120,11 +138,28 @@ class QueryParser {
     if (text.accept('@')) return this.#ofField(text);
     if (text.match(MISSING) !== undefined) return this.#missing(text);
     if (text.accept('"')) return this.#phrase(text);
-    if (text.next === '%') throw unsupported('fuzzy matching with %');
-    if (text.next === '~') throw unsupported('the optional term ~');
+    if (text.next === '%') return this.#fuzzy(text);
+    if (text.accept('~')) return this.#optional();
     if (text.sees(WORD_START)) return this.#words(text);
     this.#count();
     return text.accept('*') ? ALL : text.fail();
+  }
+
+  #optional(): Parsed {
+    this.#newFeature = 'the optional term ~';
+    const part = this.#unary();
+    return part && { kind: 'optional', part };
+  }
+
+  #fuzzy(text: QueryText): Condition {
+    const signs = text.match(FUZZY) as string;
+    const word = fold(text.name());
+    if (signs.length > EDITS_MAX) text.fail();
+    text.expect(signs);
+    if (word.length > FUZZY_BYTES_MAX) throw replyError(`ERR a fuzzy word has at most ${FUZZY_BYTES_MAX} bytes`);
+    this.#newFeature = 'fuzzy matching with %';
+    const fuzzy = new FuzzyWord(word, signs.length);
+    return this.#wordOf(() => [fuzzy]);
   }
 
   #count(more = 1): void {
@@ -173,9 +208,16 @@ class QueryParser {
     return parsed;
   }
 
-  #inScope(condition: (field: Field) => Condition): Condition {
+  #wordOf(textsIn: (field: Field) => readonly WordForm['text'][]): Condition {
     this.#count(Math.max(1, this.#scope.length));
-    return joined('or', this.#scope.map(condition)) ?? NOTHING;
+    return { kind: 'word', word: this.#scored(textsIn) };
+  }
+
+  #scored(textsIn: (field: Field) => readonly WordForm['text'][]): QueryWord {
+    const forms = this.#scope.flatMap((field) => textsIn(field).map((text) => ({ field, text })));
+    const word = { ordinal: this.#queryWords.length, forms };
+    this.#queryWords.push(word);
+    return word;
   }
 
   /** As in Redis, a stop word or a pattern ends a run of dialect 1, and so does a number after its second word. */
@@ -201,31 +243,32 @@ class QueryParser {
     const sign = text.match(SIGN) ?? '';
     const word = sign + fold(text.parameter() ?? text.word() ?? text.fail());
     const pattern = { text: word, isOpenBefore, isOpenAfter: text.accept('*') };
-    if (isOpenBefore || pattern.isOpenAfter) return this.#inScope((field) => ({ kind: 'pattern', field, pattern }));
+    if (isOpenBefore || pattern.isOpenAfter) return this.#wordOf(() => [pattern]);
     if (word === '') return this.#empty();
     if (this.#schema.stopWords.has(word)) return undefined;
-    const stem = this.#options.isVerbatim ? undefined : stemOfQuery(word);
-    return this.#inScope((field) => ({
-      kind: 'word',
-      field,
-      word,
-      stem: field.flags.has('NOSTEM') ? undefined : stem,
-    }));
+    const stem = stemOfQuery(word);
+    // A short word has no stem in a document.
+    const stemmed = [formOf(stem), STEM_MARK + formOf(stem), ...(stemOfDocument(word) === stem ? [] : [formOf(word)])];
+    return this.#wordOf(({ flags }) => (this.#options.isVerbatim || flags.has('NOSTEM') ? [formOf(word)] : stemmed));
   }
 
   #phrase(text: QueryText): Condition {
     const phrase = text.until('"');
     text.accept('"');
     if (phrase === '') return this.#empty();
-    const words = wordsOf(phrase, this.#schema.stopWords);
-    this.#count(words.length);
-    return words.length === 0 ? NOTHING : this.#inScope((field) => ({ kind: 'phrase', field, words }));
+    const texts = wordsOf(phrase, this.#schema.stopWords);
+    if (texts.length === 0) return NOTHING;
+    this.#count(texts.length + Math.max(1, this.#scope.length));
+    const words = texts.slice(0, PHRASE_WORDS_MAX).map((word) => this.#scored(() => [formOf(word)]));
+    return { kind: 'phrase', fields: this.#scope, texts, words };
   }
 
   #empty(): Condition {
     const [first] = this.#scope;
     if (first !== undefined && !this.#scope.some(({ flags }) => flags.has('INDEXEMPTY'))) clauses.requireEmpty(first);
-    return this.#inScope((field) => (field.flags.has('INDEXEMPTY') ? { kind: 'empty', field } : NOTHING));
+    this.#count(Math.max(1, this.#scope.length));
+    const fields = this.#scope.filter(({ flags }) => flags.has('INDEXEMPTY'));
+    return { kind: 'or', parts: fields.map((field) => ({ kind: 'empty', field })) };
   }
 
   #missing(text: QueryText): Condition {
@@ -244,7 +287,7 @@ class QueryParser {
     if (radius < 0) throw replyError('ERR Error parsing vector similarity query: negative radius');
     const measure = clauses.measure(text, field);
     text.expect(']');
-    const name = clauses.attributes(text);
+    const name = clauses.attributes(text).distanceName;
     if (name !== undefined) this.#yield(measure, name);
     return { kind: 'near', measure, radius };
   }
@@ -261,7 +304,7 @@ class QueryParser {
     const measure = clauses.measure(text, field);
     let name = `__${field.name}_score`;
     while (!text.skipBlanks().accept(']')) name = clauses.vectorAttribute(text, text.word() ?? text.fail()) ?? name;
-    this.#yield(measure, clauses.attributes(text) ?? name);
+    this.#yield(measure, clauses.attributes(text).distanceName ?? name);
     return count;
   }
 

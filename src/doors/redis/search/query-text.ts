@@ -6,7 +6,7 @@ import { unescaped, WORD } from './words.ts';
 
 /** Punctuation without a meaning separates words, as it does in documents. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they count as spaces
-const SPACES = /(?:[\x00-\x20\x7f.,/&+#^`?!'<>]|=(?!>)|[$@](?=\s))*/y;
+const SPACES = /(?:[\x00-\x20\x7f.,/&+#^`?!'<>]|=(?!>)|@(?=\s)|\$(?!\w))*/y;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they count as spaces
 const BLANKS = /[\x00-\x20]*/y;
 const NEXT_WORD = new RegExp(WORD.source, 'y');

@@ -1,5 +1,6 @@
 /** A parsed query. Fields are resolved, parameters are put in, and texts are folded as their field's are. */
 import type { Position } from '../geo/geohash.ts';
+import type { FuzzyWord } from './fuzzy.ts';
 import type { Field } from './schema.ts';
 import type { Target } from './vectors.ts';
 
@@ -8,6 +9,19 @@ export interface Pattern {
   readonly text: string;
   readonly isOpenBefore: boolean;
   readonly isOpenAfter: boolean;
+}
+
+/** One way in which a word of a query can stand in a field. A plain `text` is a form of vocabulary.ts. */
+export interface WordForm {
+  readonly field: Field;
+  readonly text: string | Pattern | FuzzyWord;
+}
+
+/** What is scored as one word. */
+export interface QueryWord {
+  /** Its place in `Query.words`. */
+  readonly ordinal: number;
+  readonly forms: readonly WordForm[];
 }
 
 /** The distance of documents from a vector. */
@@ -20,13 +34,19 @@ export type Condition =
   | { readonly kind: 'all' }
   /** An `or` of nothing matches no document. */
   | { readonly kind: 'and' | 'or'; readonly parts: readonly Condition[] }
-  | { readonly kind: 'not'; readonly part: Condition }
+  /** Every document fulfils an optional part, which only adds to the score. */
+  | { readonly kind: 'not' | 'optional'; readonly part: Condition }
+  | { readonly kind: 'weighted'; readonly part: Condition; readonly weight: number }
   | { readonly kind: 'missing' | 'empty'; readonly field: Field }
   | { readonly kind: 'tags'; readonly field: Field; readonly tags: ReadonlySet<string> }
   | { readonly kind: 'pattern'; readonly field: Field; readonly pattern: Pattern }
-  /** With a stem, also other forms of the word. */
-  | { readonly kind: 'word'; readonly field: Field; readonly word: string; readonly stem: string | undefined }
-  | { readonly kind: 'phrase'; readonly field: Field; readonly words: readonly string[] }
+  | { readonly kind: 'word'; readonly word: QueryWord }
+  | {
+      readonly kind: 'phrase';
+      readonly fields: readonly Field[];
+      readonly texts: readonly string[];
+      readonly words: readonly QueryWord[];
+    }
   /** lo <= `scoreBytes` of a value < hi */
   | { readonly kind: 'numbers'; readonly field: Field; readonly lo: string; readonly hi: string }
   | { readonly kind: 'circle'; readonly field: Field; readonly centre: Position; readonly radius_m: number }
@@ -36,6 +56,9 @@ export interface Query {
   readonly condition: Condition;
   /** The number of conditions in it. */
   readonly size: number;
+  readonly words: readonly QueryWord[];
+  /** Something in it that release 0.4 refuses. */
+  readonly newFeature: string | undefined;
   /** The distance that results carry, under this name. */
   readonly distance: (Measure & { readonly name: string }) | undefined;
   /** KNN: only so many of the matches count, those with the least distance. */

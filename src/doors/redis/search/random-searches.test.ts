@@ -18,6 +18,8 @@ afterEach(async () => {
 
 class Store {
   readonly items = new Map<string, model.Item>();
+  /** They, or one of their fields, may not have been swept yet. */
+  readonly #expired = new Set<string>();
   readonly #prng: Prng;
   readonly #client: RawClient;
   readonly #isJson: boolean;
@@ -67,10 +69,20 @@ class Store {
       doors.clock.offset_ms += HOUR_MS;
       this.items.delete(key);
     }
+    if (kind !== 'write') this.#expired.add(key).add(other);
   }
 
-  async #write(key: string): Promise<void> {
-    const item = model.randomItem(this.#prng);
+  /** The statistics of scores have what has expired, until it is removed. */
+  async sweep(): Promise<void> {
+    for (const key of this.#expired) {
+      const item = this.items.get(key);
+      await this.#call('SET', key, 'a string');
+      if (item !== undefined) await this.#write(key, item);
+    }
+    this.#expired.clear();
+  }
+
+  async #write(key: string, item = model.randomItem(this.#prng)): Promise<void> {
     await this.#call('DEL', key);
     await this.#call(...model.writeArguments(this.#prng, key, item, this.#isJson));
     // Its fields are then stored one by one.
@@ -116,8 +128,16 @@ test.for(seeds)('searches find what a plain scan finds, seed %i', { timeout: 60_
   expect(await client.call(...model.createArguments('i', isJson, 'in:'))).toBe('OK');
   for (let step = 0; step < 150; step += 1) {
     await store.change();
-    const { args, expected } = model.randomSearch(prng);
-    expect(await client.call('FT.SEARCH', 'i', ...args), args.join(' ')).toEqual(expected(store.covered()));
+    const { args, expected, usesStatistics, score } = model.randomSearch(prng);
+    if (usesStatistics) await store.sweep();
+    const [items, hasScores] = [store.covered(), prng.chance(0.5)];
+    const [total, ...keys] = expected(items) as [number, ...string[]];
+    const scoreOf = (key: string) => expect.closeTo(score(items.get(key) as model.Item, items), 9);
+    const reply = (await client.call('FT.SEARCH', 'i', ...args, ...(hasScores ? ['WITHSCORES'] : []))) as string[];
+    expect(
+      reply.map((each, at) => (hasScores && at % 2 === 0 ? Number(each) : each)),
+      args.join(' '),
+    ).toEqual([total, ...keys.flatMap((key) => (hasScores ? [key, scoreOf(key)] : key))]);
   }
 
   // Nothing is left of documents that are gone.
@@ -130,3 +150,42 @@ test.for(seeds)('searches find what a plain scan finds, seed %i', { timeout: 60_
   const info = (await client.line('FT.INFO i')) as unknown[];
   expect(info[info.indexOf('num_docs') + 1]).toBe(0);
 });
+
+test.for(seeds)(
+  'beside writers, a search finds once what matches throughout, seed %i',
+  { timeout: 60_000 },
+  async (seed) => {
+    shrinkThresholds(seed);
+    const prng = new Prng(seed);
+    doors = await startDoors(2, 2);
+    const [client, writer] = [await doors.single(), await doors.single(2)];
+    /** What each key has been since the search began. */
+    const versions = new Map(Array.from({ length: 60 }, (_, at) => [`k${at}`, [] as model.Item[]]));
+    const write = async (key: string) => {
+      const item = { ...versions.get(key)?.at(-1), ...model.randomItem(prng) };
+      versions.get(key)?.push(item);
+      expect(await writer.call(...model.writeArguments(prng, key, item, false))).toBeTypeOf('number');
+    };
+    await client.call(...model.createArguments('i', false, 'k'));
+    for (const key of versions.keys()) await write(key);
+    const wide: model.Clause[] = [
+      { text: '@price:[-inf -3]', finds: ({ price = 0 }) => price <= -3 },
+      { text: '@price:[-inf +inf]', finds: ({ price }) => price !== undefined },
+      { text: '@code:{Ab|ab|AB1|c}', finds: ({ code }) => code !== undefined },
+    ];
+    for (let round = 0; round < 40; round += 1) {
+      for (const list of versions.values()) list.splice(0, list.length - 1);
+      const target = model.randomVector(prng);
+      const { text, finds } = prng.chance(0.4) ? prng.pick(wide) : model.randomClause(prng, target, 1);
+      const options = [...'NOCONTENT LIMIT 0 100 DIALECT 2 PARAMS 2 target'.split(' '), model.blobOf(target)];
+      let reply: unknown;
+      void client.call('FT.SEARCH', 'i', Buffer.from(text), ...options).then((value) => (reply = value));
+      while (reply === undefined) await Promise.all([1, 2, 3].map(() => write(`k${prng.below(versions.size)}`)));
+      const [total, ...keys] = reply as [number, ...string[]];
+      const expected = [...versions].filter(([key, list]) =>
+        keys.includes(key) ? list.some(finds) : list.every(finds),
+      );
+      expect([total, keys.sort()], text).toEqual([expected.length, expected.map(([key]) => key).sort()]);
+    }
+  },
+);

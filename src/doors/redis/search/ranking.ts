@@ -22,6 +22,7 @@ export interface Rank {
 }
 
 export interface Hit extends Rank {
+  readonly score: number;
   /** Names and values in turn. Undefined is JSON's null. */
   content: readonly (string | undefined)[];
 }
@@ -45,7 +46,7 @@ export class Ranking {
   readonly #request: SearchRequest;
   readonly #order: Order;
   readonly #size: number;
-  /** By key: a document that changes during a search may be met twice. */
+  /** By key: a leader of release 0.4 may give a document twice. */
   #hits = new Map<string, Hit>();
   #bytes = 0;
 
@@ -73,7 +74,7 @@ export class Ranking {
   add(hit: Hit): void {
     this.#hits.set(hit.key, hit);
     this.#bytes += bytesOf(hit);
-    if (this.#hits.size < 2 * this.#size && this.#bytes < 2 * RESULT_BYTES_MAX) return;
+    if (this.#hits.size < (this.bound === undefined ? 1 : 2) * this.#size && this.#bytes < 2 * RESULT_BYTES_MAX) return;
     this.best();
   }
 

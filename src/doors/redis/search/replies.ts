@@ -13,21 +13,24 @@ export interface Results {
 }
 
 export function writeResults(reply: ReplyWriter, request: SearchRequest, { matches, hits }: Results): void {
-  const { hasContent, query } = request;
-  const total = Math.min(matches, query.nearest ?? matches);
+  const { hasContent, hasScores, query, offset } = request;
+  // Documents may have come since the count of `*` was read.
+  const total = Math.max(Math.min(matches, query.nearest ?? matches), hits.length && offset + hits.length);
   if (reply.resp3) {
-    const results = hits.map(({ key, content }) => ({
+    const results = hits.map(({ key, score, content }) => ({
       id: Buffer.from(key, 'latin1'),
+      ...(hasScores ? { score: () => reply.double(score) } : {}),
       ...(hasContent ? { extra_attributes: () => writeContent(reply, content) } : {}),
       values: [],
     }));
     write(reply, { attributes: [], total_results: total, format: 'STRING', results, warning: [] });
     return;
   }
-  reply.array(1 + hits.length * (hasContent ? 2 : 1));
+  reply.array(1 + hits.length * (1 + Number(hasScores) + Number(hasContent)));
   reply.integer(total);
-  for (const { key, content } of hits) {
+  for (const { key, score, content } of hits) {
     reply.text(key);
+    if (hasScores) reply.double(score);
     if (hasContent) writeContent(reply, content);
   }
 }

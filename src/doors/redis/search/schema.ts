@@ -64,6 +64,8 @@ export class Schema {
   readonly definition: IndexDefinition;
   readonly name: string;
   readonly fields: Field[] = [];
+  /** Those whose words are indexed. */
+  readonly textFields: Field[] = [];
   readonly hints: string[] = [];
   isJson = false;
   prefixes: readonly string[] = [''];
@@ -138,6 +140,7 @@ export class Schema {
     const path = this.isJson ? compilePath(fromUtf8(identifier)) : undefined;
     const field = { ordinal: this.fields.length, identifier, path, name, type, flags, separator, weight, vector };
     this.fields.push(field);
+    if (type === 'TEXT' && !flags.has('NOINDEX')) this.textFields.push(field);
     this.#byName.set(name, field);
   }
 }

@@ -2,9 +2,11 @@
 import { compilePath, type JsonPath } from '../json/json-path.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Arguments, quoted, unsupported } from './arguments.ts';
+import { type Plan, plansOf } from './plan.ts';
 import type { Query } from './query.ts';
 import { parseQuery } from './query-parser.ts';
 import type { Field, Schema } from './schema.ts';
+import { DEFAULT_SCORER, SCORERS, type Scorer } from './scoring.ts';
 import { fromUtf8 } from './words.ts';
 
 /** The offset and the number of LIMIT together, and the K of KNN. */
@@ -12,8 +14,7 @@ export const RESULTS_MAX = 1_000_000;
 const RETURNED_MAX = 4_096;
 const DIALECT_MAX = 4;
 
-const UNSUPPORTED =
-  `WITHSCORES SCORER EXPLAINSCORE WITHPAYLOADS PAYLOAD WITHSORTKEYS FILTER GEOFILTER INFIELDS SUMMARIZE HIGHLIGHT
+const UNSUPPORTED = `EXPLAINSCORE WITHPAYLOADS PAYLOAD WITHSORTKEYS FILTER GEOFILTER INFIELDS SUMMARIZE HIGHLIGHT
   SLOP INORDER EXPANDER NOSTOPWORDS FORMAT`.split(/\s+/);
 
 /** A value that results carry. */
@@ -34,8 +35,15 @@ export class SearchRequest {
   readonly columns: readonly Column[];
   /** There is no RETURN. */
   readonly isWhole: boolean;
-  /** Undefined: by the distance of KNN, or else by key. */
+  /** Undefined: by the distance of KNN, or else by score. */
   readonly sortBy: Field | 'distance' | undefined;
+  readonly isByScore: boolean;
+  /** Scores are needed, for the order or the reply. */
+  readonly isScored: boolean;
+  /** Something in it that release 0.4 refuses. */
+  newFeature: string | undefined;
+  scorer = DEFAULT_SCORER;
+  hasScores = false;
   hasContent = true;
   isDescending = false;
   offset = 0;
@@ -45,6 +53,7 @@ export class SearchRequest {
   timeout_ms = 0;
   /** INKEYS. */
   keys: readonly string[] | undefined;
+  #plans: readonly Plan[] | undefined;
   #isVerbatim = false;
   #returned: string[] | undefined;
   #sortName: string | undefined;
@@ -65,11 +74,31 @@ export class SearchRequest {
     this.isWhole = this.#returned === undefined;
     this.hasContent &&= this.#returned?.length !== 0 && this.count > 0;
     this.columns = this.#returned === undefined ? this.#usualColumns() : this.#columnsOf(this.#returned);
+    this.isByScore = this.sortBy === undefined && this.query.nearest === undefined && this.query.words.length > 0;
+    this.isScored = this.count > 0 && (this.isByScore || this.hasScores);
+    this.newFeature ??= this.query.newFeature;
+  }
+
+  /** Later options win. */
+  with(options: readonly string[]): SearchRequest {
+    return new SearchRequest(this.schema, this.args.concat(options));
+  }
+
+  /** Each of its pieces gives all its matches. */
+  unlimited(): SearchRequest {
+    return this.with(['LIMIT', '0', String(RESULTS_MAX), 'TIMEOUT', '0']);
+  }
+
+  plans(): readonly Plan[] {
+    this.#plans ??= plansOf(this.query.condition);
+    return this.#plans;
   }
 
   #option(args: Arguments): void {
     const option = args.text('').toUpperCase();
     if (option === 'NOCONTENT') this.hasContent = false;
+    else if (option === 'WITHSCORES') [this.hasScores, this.newFeature] = [true, option];
+    else if (option === 'SCORER') [this.scorer, this.newFeature] = [scorerOf(args), option];
     else if (option === 'VERBATIM') this.#isVerbatim = true;
     else if (option === 'RETURN') this.#returned = args.list(option);
     else if (option === 'INKEYS') this.keys = [...new Set(args.list(option))];
@@ -130,4 +159,11 @@ function dialectOf(args: Arguments): number {
   const dialect = args.count('DIALECT');
   if (dialect < 1 || dialect > DIALECT_MAX) throw replyError(`ERR DIALECT is a number from 1 to ${DIALECT_MAX}`);
   return dialect;
+}
+
+function scorerOf(args: Arguments): Scorer {
+  const name = args.text('SCORER');
+  const scorer = SCORERS.get(name.toUpperCase());
+  if (scorer === undefined) throw unsupported(`the scorer ${quoted(name)}`);
+  return scorer;
 }

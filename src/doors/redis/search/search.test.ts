@@ -133,7 +133,7 @@ describe.for([0, 1])('in database %i', (database) => {
       await searcher.call('SELECT', database);
       let pings = 0;
       let reply: Decoded | undefined;
-      void searcher.line('FT.SEARCH i * LIMIT 0 0').then((value) => (reply = value));
+      void searcher.line('FT.SEARCH i @n>0 LIMIT 0 0').then((value) => (reply = value));
       for (; reply === undefined; pings += 1) await other.line('PING');
       expect([reply, pings > 2]).toEqual([[8_000], true]);
     }
@@ -242,7 +242,7 @@ test('a document with too many words for the index is found all the same', async
   await client.last('FT.CREATE i SCHEMA t TEXT|HSET small t w7');
   await client.call('HSET', 'large', 't', Array.from({ length: TERMS_MAX + 1 }, (_, at) => `w${at}`).join(' '));
   expect([await keysOf('w7'), await keysOf('w4999*'), await keysOf('absent')]).toEqual([
-    ['large', 'small'],
+    ['small', 'large'],
     ['large'],
     [],
   ]);
@@ -259,9 +259,9 @@ test('tags and words that differ only far from their start, or in bytes that are
 
 test.for([
   ['FT.AGGREGATE i *', 'FT.AGGREGATE'],
-  ['FT.SEARCH i * WITHSCORES', 'WITHSCORES'],
-  ['FT.SEARCH i %dog%', 'fuzzy'],
-  ['FT.SEARCH i dog=>{$weight:2}', 'weight'],
+  ['FT.SEARCH i * EXPLAINSCORE', 'EXPLAINSCORE'],
+  ['FT.SEARCH i dog SCORER HAMMING', 'HAMMING'],
+  ['FT.SEARCH i dog=>{$slop:2}', 'slop'],
   ['FT.CREATE j FILTER x SCHEMA t TEXT', 'FILTER'],
   ['FT.CREATE j LANGUAGE finnish SCHEMA t TEXT', 'finnish'],
   ['FT.CREATE j SCHEMA s GEOSHAPE', 'GEOSHAPE'],

@@ -6,10 +6,10 @@ import type { SlotRange } from '../keys/databases.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { extractDocument, type StoredKey } from './extraction.ts';
-import { IndexPart, type PartHead } from './index-part.ts';
+import { IndexPart, PART_FORMATS, type PartHead } from './index-part.ts';
 import { Schema } from './schema.ts';
 
-/** Those of one range of slots, by the id of their index. */
+/** Those of one range of slots, by their format and the id of their index. */
 interface PartsOfRange extends SlotRange {
   readonly parts: Map<string, IndexPart>;
 }
@@ -37,7 +37,7 @@ const nameOf = ({ first, last }: SlotRange): number => first * 2 * SLOT_COUNT + 
 function enter(ranges: Parts, part: IndexPart): void {
   const { first, last, definition } = part.head;
   const range = ranges.get(nameOf(part.head)) ?? { first, last, parts: new Map() };
-  range.parts.set(definition.id, part);
+  range.parts.set(part.format + definition.id, part);
   ranges.set(nameOf(range), range);
 }
 
@@ -61,8 +61,14 @@ export function partsOf(transaction: Transaction): IndexPart[] {
   return [...rangesOf(transaction).values()].flatMap(({ parts }) => [...parts.values()]);
 }
 
-export function findPart(transaction: Transaction, id: string, range: SlotRange): IndexPart | undefined {
-  return rangesOf(transaction).get(nameOf(range))?.parts.get(id);
+/** The newest first. There are two while a part of an older format is being replaced. */
+export function partsOfIndex(transaction: Transaction, id: string, range: SlotRange): IndexPart[] {
+  const parts = rangesOf(transaction).get(nameOf(range))?.parts;
+  return PART_FORMATS.flatMap((format) => parts?.get(format + id) ?? []);
+}
+
+export function completePart(transaction: Transaction, id: string, range: SlotRange): IndexPart | undefined {
+  return partsOfIndex(transaction, id, range).find((part) => part.buildPosition(transaction) === undefined);
 }
 
 /** It is yet to be built. */
@@ -79,7 +85,7 @@ export function removePart(transaction: Transaction, part: IndexPart): void {
   part.clear(transaction);
   const ranges = rangesOf(transaction);
   const parts = ranges.get(nameOf(part.head))?.parts;
-  parts?.delete(part.head.definition.id);
+  parts?.delete(part.format + part.head.definition.id);
   if (parts?.size === 0) ranges.delete(nameOf(part.head));
 }
 

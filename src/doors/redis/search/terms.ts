@@ -1,26 +1,35 @@
 /**
- * The terms by which a document is found. Version 1. No term begins with another one.
+ * The terms by which a document is found. No term begins with another one.
  *
  *   field u16 | tag or word | 00
  *   field u16 | 02 | stem | 00       where it differs from its word
  *   field u16 | number or position   as in document.ts
+ *   ff00                             every search looks at it
+ *   ff01 | moment                    in format 2: when the key or a field expires, as `scoreBytes`
  *
  * Terms only name candidates, and the whole query is tested on each. So a term may be shared by different texts: long ones are cut.
  */
+
+import { scoreBytes } from '../collections/element-keys.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import type { Document } from './document.ts';
+import type { FuzzyWord } from './fuzzy.ts';
 import type { Field, Schema } from './schema.ts';
-import { stemOfDocument, tagsOf, wordsOf } from './words.ts';
+import { textOfForm } from './vocabulary.ts';
+import { tagsOf } from './words.ts';
 
 const TEXT_BYTES_MAX = 200;
-export const STEM_MARK = '\x02';
-/** The one term of a document that is too large to have its own. Every search looks at those. */
-export const OVERSIZED_TERM = '\xff\x00';
+export const FIELD_BYTES = 2;
+/** Of a document that is `isOpaque`. */
+export const OPAQUE_TERM = '\xff\x00';
+const DUE_MARK = '\xff\x01';
 
 /** lo <= term < hi */
 export interface TermRange {
   readonly lo: string;
   readonly hi: string;
+  /** Only the words that fit it are meant. */
+  readonly fuzzy?: FuzzyWord;
 }
 
 export const fieldStart = ({ ordinal }: Field): string => String.fromCharCode(ordinal >>> 8, ordinal & 0xff);
@@ -39,24 +48,33 @@ export function tagsIn(document: Document, field: Field): string[] {
   return flags.has('INDEXEMPTY') ? tags : tags.filter((tag) => tag !== '');
 }
 
-export function termsOf(schema: Schema, document: Document, fields: Iterable<Field> = schema.fields): Set<string> {
+/** Of the documents whose record may be out of date at this moment. */
+export const dueTerms = (now_ms: number): TermRange => ({
+  lo: DUE_MARK,
+  hi: afterPrefix(DUE_MARK + scoreBytes(now_ms)),
+});
+
+/** Those that format 2 has beside `termsOf`. */
+export function addExpiryTerms(terms: Set<string>, { expire_ms, freshUntil_ms, isOpaque }: Document): void {
+  const due_ms = Math.min(expire_ms || Number.POSITIVE_INFINITY, freshUntil_ms);
+  if (due_ms < Number.POSITIVE_INFINITY) terms.add(DUE_MARK + scoreBytes(due_ms));
+  if (isOpaque) terms.add(OPAQUE_TERM);
+}
+
+export function termsOf(schema: Schema, document: Document): Set<string> {
   const terms = new Set<string>();
-  if (document.freshUntil_ms === 0) return terms.add(OVERSIZED_TERM);
-  for (const field of fields) {
+  if (document.freshUntil_ms === 0) return terms.add(OPAQUE_TERM);
+  for (const field of schema.fields) {
     const { type, flags } = field;
     if (type === 'VECTOR' || flags.has('NOINDEX')) continue;
     if (type === 'TAG') for (const tag of tagsIn(document, field)) terms.add(textTerm(field, tag));
-    else if (type === 'TEXT') for (const text of document.texts(field)) addWords(terms, schema, field, text);
+    else if (type === 'TEXT') addWords(terms, schema, field, document);
     else for (const value of document.texts(field)) terms.add(fieldStart(field) + value);
   }
   return terms;
 }
 
-function addWords(terms: Set<string>, { stopWords }: Schema, field: Field, text: string): void {
-  if (text === '' && field.flags.has('INDEXEMPTY')) terms.add(textTerm(field, ''));
-  for (const word of new Set(wordsOf(text, stopWords))) {
-    terms.add(textTerm(field, word));
-    const stem = field.flags.has('NOSTEM') ? word : stemOfDocument(word);
-    if (stem !== word) terms.add(textTerm(field, STEM_MARK + stem));
-  }
+function addWords(terms: Set<string>, schema: Schema, field: Field, document: Document): void {
+  if (field.flags.has('INDEXEMPTY') && document.texts(field).includes('')) terms.add(textTerm(field, ''));
+  for (const form of document.vocabulary(schema, field).counts().keys()) terms.add(textTerm(field, textOfForm(form)));
 }

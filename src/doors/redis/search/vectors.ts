@@ -1,4 +1,5 @@
 /** Vectors as clients send them, and their distances. An index keeps them as little-endian floats of 32 bits, or of 64 for FLOAT64. */
+import { QuantizedQuery } from '../../common/vectors/quantization.ts';
 
 export const METRICS = ['L2', 'IP', 'COSINE'] as const;
 
@@ -60,6 +61,13 @@ export function storedVector({ type }: VectorShape, elements: ArrayLike<number>)
   return bytes.latin1Slice();
 }
 
+export function storedElements({ type, dimensions }: VectorShape, stored: Buffer): Float64Array {
+  const [view, elements, isWide] = [viewOf(stored), new Float64Array(dimensions), type === 'FLOAT64'];
+  for (let at = 0; at < dimensions; at += 1)
+    elements[at] = isWide ? view.getFloat64(at * 8, true) : view.getFloat32(at * 4, true);
+  return elements;
+}
+
 export function storedBlob(shape: VectorShape, blob: string): string {
   return shape.type === 'FLOAT32' || shape.type === 'FLOAT64' ? blob : storedVector(shape, elementsOf(shape, blob));
 }
@@ -69,11 +77,17 @@ export class Target {
   readonly #shape: VectorShape;
   readonly #elements: Float64Array;
   readonly #squares: number;
+  #quantized: QuantizedQuery | undefined;
 
   constructor(shape: VectorShape, blob: string) {
     this.#shape = shape;
     this.#elements = elementsOf(shape, blob);
     this.#squares = this.#elements.reduce((sum, element) => sum + element * element, 0);
+  }
+
+  quantized(): QuantizedQuery {
+    this.#quantized ??= new QuantizedQuery(this.#elements, this.#shape.metric);
+    return this.#quantized;
   }
 
   /** As in Redis, L2 is squared, and the others are one minus the similarity. */

@@ -9,7 +9,7 @@ import type { Topology } from '../execution/topology.ts';
 import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { replyError } from '../protocol/errors.ts';
 import { quoted } from '../search/arguments.ts';
-import type { PartHead } from '../search/index-part.ts';
+import type { PartFormat, PartHead } from '../search/index-part.ts';
 import type { IndexDefinition, Schema } from '../search/schema.ts';
 import { schemaOf } from '../search/tablet-parts.ts';
 
@@ -92,6 +92,11 @@ export class SearchIndexes {
     return sectionsOf(tablet).some(({ slotFirst, slotLast }) => slotFirst === first && slotLast === last);
   }
 
+  /** That of new parts. */
+  get format(): PartFormat {
+    return hasVersion(this.#topology.view(), ClusterVersion.v0_5) ? 2 : 1;
+  }
+
   /** `cut`: where a section is about to be divided. */
   partsFor(tablet: TabletView, cut?: number): PartHead[] {
     const definitions = this.definitions();
@@ -106,12 +111,12 @@ export class SearchIndexes {
           ],
     );
     const databaseSlots = databaseSlotsIn(tablet.slotFirst, tablet.slotLast);
-    const { version } = this;
+    const { version, format } = this;
     return definitions.flatMap((definition) => {
       const slot = slotOfDatabase(definition.database);
       const alone = databaseSlots.includes(slot) ? [{ first: slot, last: slot }] : [];
       const ranges = definition.database === 0 ? [...sections, ...halves] : alone;
-      return ranges.map((range) => ({ ...range, definition, version }));
+      return ranges.map((range) => ({ ...range, definition, version, format }));
     });
   }
 }

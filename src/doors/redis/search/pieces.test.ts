@@ -1,0 +1,173 @@
+/** What a search reads, and what happens between its pieces. */
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { DerivedStates } from '../../../tablet/derived-states.ts';
+import { LongWork } from '../../../tablet/long-work.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import type { Decoded, RawClient } from '../raw-client.test-support.ts';
+import { SearchIndexes } from '../server/search-indexes.ts';
+import { FuzzyWord } from './fuzzy.ts';
+import { gatheringMemory } from './gathering.ts';
+import { IndexPart } from './index-part.ts';
+import { blobOf, isWithinEdits } from './model.test-support.ts';
+import { toUtf8 } from './words.ts';
+
+const WAIT = { timeout: 20_000 };
+const { limit_bytes } = gatheringMemory;
+let doors: TestDoors;
+let client: RawClient;
+
+beforeEach(async () => {
+  doors = await startDoors(1, 1, { configuration: { 'busy-reply-threshold': '0' } });
+  client = await doors.single();
+});
+afterEach(async () => {
+  await doors.stop();
+  vi.restoreAllMocks();
+  gatheringMemory.limit_bytes = limit_bytes;
+});
+
+const search = (query: string, options = '', ...last: Buffer[]) =>
+  client.call('FT.SEARCH', 'i', query, ...`NOCONTENT DIALECT 2 ${options}`.trim().split(' '), ...last);
+
+/** `fields` is Lua, in which `i` is the number of the key. */
+async function fill(count: number, fields: string, by = client): Promise<void> {
+  expect(
+    await by.call('EVAL', `for i = 1, ${count} do redis.call('HSET', '{p}' .. i, ${fields}) end`, 1, '{p}'),
+  ).toBeNull();
+}
+
+async function readsOf(work: () => Promise<unknown>): Promise<{ result: unknown; keys: number; bytes: number }> {
+  const step = vi.spyOn(LongWork.prototype, 'step');
+  const result = await work();
+  const values = step.mock.calls.map(([value]) => value?.length ?? 0);
+  step.mockRestore();
+  return { result, keys: values.length, bytes: values.reduce((sum, each) => sum + each, 0) };
+}
+
+function holdVersion(isHeld: boolean): void {
+  doors.cluster.upgrade = isHeld ? { from: ClusterVersion.v0_4, waitsFor: ['node-2'] } : undefined;
+  doors.cluster.version += 1;
+}
+
+test('the best match comes first, also in a transaction and on a late page', async () => {
+  await client.last('SELECT 1|FT.CREATE i SCHEMA title TEXT body TEXT');
+  await fill(200, "'body', 'password ' .. string.rep('filler ', i)");
+  await client.call('HSET', '~last', 'title', 'reset password');
+  expect(await search('reset|password', 'LIMIT 0 3')).toEqual([201, '~last', '{p}1', '{p}2']);
+  const late = 'FT.SEARCH i passwords LIMIT 150 2 WITHSCORES RETURN 1 title';
+  expect(await client.line(late)).toEqual([201, '{p}150', expect.any(String), [], '{p}151', expect.any(String), []]);
+  expect(await client.last(`MULTI|${late}|EXEC`)).toEqual([await client.line(late)]);
+});
+
+test.for([
+  ['BM25STD', (Math.LN2 * 2 * 2.2) / (2 + 1.2 * (0.25 + 0.75 * 1.5))],
+  ['TFIDF', Math.log2(3)],
+  ['TFIDF.DOCNORM', (2 * Math.log2(3)) / 3],
+  ['DISMAX', 2],
+  ['DOCSCORE', 1],
+] as const)('the score by %s', async ([scorer, score]) => {
+  await client.last('FT.CREATE i SCORE 0.5 SCHEMA t TEXT|HSET a t dog,dog,cat|HSET b t cat|HELLO 3');
+  const reply = await client.raw('FT.SEARCH', 'i', 'dog', 'WITHSCORES', 'SCORER', scorer);
+  expect(Number(/\+score\r\n,(.*)\r\n/.exec(reply)?.[1])).toBeCloseTo(score / 2, 9);
+});
+
+test('the count and the first page of * read a few keys, and leave out what has expired', async () => {
+  await client.last('DEBUG SET-ACTIVE-EXPIRE 0|FT.CREATE i SCHEMA n NUMERIC');
+  await fill(2_000, "'n', i");
+  await client.last('PEXPIRE {p}1 1000|HPEXPIRE {p}10 1000 FIELDS 1 n|HSET a n x m 1|HPEXPIRE a 1000 FIELDS 1 n');
+  doors.clock.offset_ms += 2_000;
+  const { result, keys } = await readsOf(() => search('*', 'LIMIT 0 2'));
+  expect(result).toEqual([1_999, 'a', '{p}100']);
+  expect(keys).toBeLessThan(50);
+});
+
+test('a vector search reads few texts, even the first, and a search for words no vectors', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT v VECTOR HNSW 6 TYPE FLOAT32 DIM 256 DISTANCE_METRIC L2');
+  await fill(300, "'v', string.rep(struct.pack('<f', i), 256), 't', string.rep('.', 16000) .. 'word'");
+  const nearest = () => search('*=>[KNN 2 @v $b]', 'PARAMS 2 b', blobOf(new Array(256).fill(7.2)));
+  expect((await readsOf(nearest)).bytes).toBeLessThan(300 * 2_000);
+  const { result, keys } = await readsOf(nearest);
+  expect(result).toEqual([2, '{p}7', '{p}8']);
+  expect(keys).toBeLessThan(20);
+  await fill(300, "'t', 'word'");
+  expect((await readsOf(() => search('word'))).bytes).toBeLessThan(300 * 200);
+});
+
+test('a list of 20,000 tags is answered', async () => {
+  await client.last('FT.CREATE i SCHEMA g TAG|HSET a g 19999|HSET b g 20000');
+  expect(await search(`@g:{${Array.from({ length: 20_000 }, (_, at) => at).join('|')}}`)).toEqual([1, 'a']);
+});
+
+test('a wide range is counted exactly beside a writer, by a leader that forgets, without room, and without the part', async () => {
+  await client.line('FT.CREATE i SCHEMA n NUMERIC');
+  await fill(15_000, "'m', 1");
+  await fill(4_500, "'n', i");
+  const writer = await doors.single();
+  const count = () => search('@n:[-inf +inf]', 'LIMIT 0 0');
+  let reply: Decoded | undefined;
+  for (let [round, sign] = [0, 1]; round < 4; round += 1) {
+    reply = undefined;
+    void count().then((value) => (reply = value));
+    // Each write moves entries from one end of the range to the other.
+    for (; reply === undefined; sign = -sign) await fill(5, `'n', ${sign} * 9999 * (-1) ^ i`, writer);
+    expect(reply).toEqual([4_500]);
+  }
+  const { use } = DerivedStates.prototype;
+  vi.spyOn(DerivedStates.prototype, 'use')
+    .mockImplementationOnce(use)
+    .mockImplementationOnce(use)
+    .mockReturnValueOnce(undefined);
+  expect([await count(), gatheringMemory.used_bytes]).toEqual([[4_500], 0]);
+  gatheringMemory.limit_bytes = 0;
+  expect(await count()).toEqual([4_500]);
+  let pieces = 0;
+  vi.spyOn(SearchIndexes.prototype, 'isSection').mockImplementation(() => ++pieces < 10);
+  expect(await count()).toEqual([4_500]);
+}, 60_000);
+
+test('an index of cluster version 4 answers while it is rebuilt, and is then removed', async () => {
+  const formats = () =>
+    [...doors.cluster.entries()].flatMap(([key, value]) => (key[3] === '\x14' ? JSON.parse(String(value)).format : []));
+  holdVersion(true);
+  await client.line('FT.CREATE i SCHEMA t TEXT v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2');
+  await fill(1_500, "'v', struct.pack('<f', i), 't', string.rep('w' .. math.floor(i / 3) .. ' ', 1 + i % 3)");
+  const answers = async () => [await search('w1'), await search('*=>[KNN 1 @v $b]', 'PARAMS 2 b', blobOf([77]))];
+  expect(await answers()).toEqual([
+    [3, '{p}3', '{p}4', '{p}5'],
+    [1, '{p}77'],
+  ]);
+  expect([await search('w1', 'WITHSCORES'), formats()]).toEqual([
+    expect.stringMatching(/^-ERR WITHSCORES .* 0\.5/),
+    [1],
+  ]);
+
+  const stuck = vi.spyOn(IndexPart.prototype, 'buildPosition').mockImplementation(function (this: IndexPart) {
+    return this.format === 1 ? undefined : '';
+  });
+  holdVersion(false);
+  await client.last('FT.CREATE j PREFIX 1 x SCHEMA t TEXT|FT.DROPINDEX j');
+  await expect.poll(() => formats().sort(), WAIT).toEqual([1, 2]);
+  await client.line('DEL {p}77');
+  const expected = [
+    [3, '{p}5', '{p}4', '{p}3'],
+    [1, '{p}76'],
+  ];
+  expect(await answers()).toEqual(expected);
+  stuck.mockRestore();
+  await expect.poll(formats, WAIT).toEqual([2]);
+  expect(await answers()).toEqual(expected);
+}, 60_000);
+
+test('a fuzzy word skips no word that fits it', () => {
+  const prng = new Prng(1);
+  const draw = () => Array.from({ length: 1 + prng.below(6) }, () => prng.pick([...'abö語'])).join('');
+  for (let round = 0; round < 100; round += 1) {
+    const [word, edits, others] = [draw(), 1 + prng.below(3), Array.from({ length: 100 }, draw)];
+    const fuzzy = new FuzzyWord(toUtf8(word), edits);
+    const misfits = others.flatMap((each) => fuzzy.misfitOf(toUtf8(each)) ?? []);
+    const left = others.filter((each) => !misfits.some((start) => `${toUtf8(each)}\0`.startsWith(start)));
+    expect(left).toEqual(others.filter((each) => isWithinEdits(word, each, edits)));
+  }
+});
