@@ -34,6 +34,8 @@ export interface PagedReadOwner {
 const AHEAD_MAX = threshold('cql.read.partsAhead', 16);
 /** Parts that are begun in one turn of the event loop: those that this node leads are read at once. */
 const PARTS_A_TURN = threshold('cql.read.partsPerTurn', 100);
+/** A vector search needs all its parts, and those that were read ahead are lost when a page ends. */
+const PAGES_OF_SEARCH = 8;
 
 /** One part: a row read of one tablet, or what has come of it. */
 class Part implements RowOwner {
@@ -84,6 +86,8 @@ export class PagedRead {
   #head = 0;
   #begun = 0;
   readonly #ahead_min: number;
+  readonly #partsPerTurn: number;
+  readonly #bytes_max: number;
   #bytes = 0;
   #isOver = false;
   #isAdvancing = false;
@@ -107,8 +111,11 @@ export class PagedRead {
     this.#staleRead = staleRead;
     const first = from?.read ?? 0;
     for (let i = first; i < reads.length; i += 1) this.#addParts(i, i === first ? (from?.after ?? null) : null);
+    const isSearch = reads[0]?.nearest !== undefined;
+    this.#partsPerTurn = isSearch ? 1 : PARTS_A_TURN.value;
+    this.#bytes_max = (isSearch ? PAGES_OF_SEARCH : 1) * PAGE_BYTES_MAX.value;
     // Several partitions have a row or two each as a rule, unless they have filled a page. Of tablets the first may fill it.
-    this.#ahead_min = reads.length > 1 && from === null ? AHEAD_MAX.value : 1;
+    this.#ahead_min = (isSearch || reads.length > 1) && from === null ? AHEAD_MAX.value : 1;
   }
 
   start(): void {
@@ -202,7 +209,7 @@ export class PagedRead {
     part.bytes += page.bytes.length;
     if (page.last !== null) part.after = page.last;
     part.more = page.more;
-    part.isDone = !page.more || part.rowCount >= this.#limit - this.rowCount || part.bytes >= PAGE_BYTES_MAX.value;
+    part.isDone = !page.more || part.rowCount >= this.#limit - this.rowCount || part.bytes >= this.#bytes_max;
   }
 
   /** Gives out what is done and begins what may be begun. Not recursive: parts that are read here are done within `submit`. */
@@ -214,7 +221,7 @@ export class PagedRead {
       // Each part that has not filled the page lets one more be under way, which doubles them with each round trip.
       const ahead = Math.min(AHEAD_MAX.value, this.#ahead_min + this.#head);
       if (this.#isOver || this.#begun >= this.#parts.length || this.#begun >= this.#head + ahead) break;
-      if (begun === PARTS_A_TURN.value) {
+      if (begun === this.#partsPerTurn) {
         this.#services.clock.endOfTurn(() => this.#advance());
         break;
       }
@@ -240,7 +247,7 @@ export class PagedRead {
       this.#bytes += part.bytes;
       const isWhole = !part.more;
       if (isWhole) this.#head += 1;
-      if (this.rowCount >= this.#limit || this.#bytes >= PAGE_BYTES_MAX.value || !isWhole) {
+      if (this.rowCount >= this.#limit || this.#bytes >= this.#bytes_max || !isWhole) {
         this.next = this.#nextAfter(part, isWhole);
         this.#end();
       }

@@ -48,6 +48,10 @@ export class LongKeys implements Transaction {
     return this.#inner.isOnReserve === true;
   }
 
+  get derived(): Transaction['derived'] {
+    return this.#inner.derived;
+  }
+
   get disk(): Transaction['disk'] {
     return this.#inner.disk;
   }
@@ -80,6 +84,8 @@ export class LongKeys implements Transaction {
       this.#inner.put(this.#listed(fork), NOTHING);
     }
     this.put(this.#rest(key), value);
+    // The tablet sees only its parts.
+    this.derived?.written(key);
   }
 
   delete(key: ByteKey): void {
@@ -87,6 +93,7 @@ export class LongKeys implements Transaction {
     else if (this.#inner.get(forkOf(key)) !== undefined) {
       this.delete(this.#rest(key));
       this.#prune(forkOf(key));
+      this.derived?.written(key);
     }
   }
 

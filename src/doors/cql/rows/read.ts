@@ -10,6 +10,7 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
+import type { Cell } from '../types/composite.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import type { PartitionSource, Position, Predicate, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
 import { isOfStatics } from './index-entries.ts';
@@ -27,6 +28,7 @@ import {
   spaceBytes,
 } from './layout.ts';
 import { loadRow, loadStatics } from './load-row.ts';
+import { type NearestReader, nearestPiece } from './nearest-read.ts';
 import { NearestRows } from './nearest-rows.ts';
 import { PageWriter } from './page-writer.ts';
 import { passes } from './predicates.ts';
@@ -41,6 +43,9 @@ export const PAGE_BYTES_MAX = threshold('cql.read.pageBytes', 1024 * 1024, 64);
 export const KEYS_MAX = threshold('cql.read.keys', 10_000);
 /** In keys of a scan. Rows that are gone fill no page, so that many parts of a read may pass over them in one turn. */
 const GONE_ROW_COST = 16;
+/** A vector search may load so many bytes for each of `KEYS_MAX`, and a row counts as this many more. */
+const PROBED_BYTES_PER_KEY = 1_024;
+const PROBED_ROW_BYTES = 3_072;
 
 const view = new RowView();
 const page = new PageWriter();
@@ -94,7 +99,7 @@ function needsStatics(read: RowRead): boolean {
   return read.staticOnly || read.projection.hasStatics || read.filter.some(({ column }) => column.kind === 'static');
 }
 
-class RowReader implements StepReader {
+class RowReader implements StepReader, NearestReader {
   looked = 0;
   readonly #transaction: Transaction;
   readonly #read: RowRead;
@@ -105,6 +110,8 @@ class RowReader implements StepReader {
   /** Where this step has begun. A read without indexes is one step. */
   #after: Position | null;
   #keysMax = KEYS_MAX.value;
+  /** The work of `probe`, in bytes. */
+  #probed = 0;
   #more = false;
   /** The row that this step has looked at last. */
   #last = '';
@@ -134,7 +141,7 @@ class RowReader implements StepReader {
   }
 
   run(): RowPage {
-    if (this.#read.limit > 0) {
+    if (this.#read.limit > 0 && (this.#nearest === undefined || !this.#readNearest())) {
       if (this.#indexes === undefined) this.scan();
       else this.#indexes.run(this);
     }
@@ -388,6 +395,33 @@ class RowReader implements StepReader {
       this.#partitionRows += 1;
     }
     this.#noteLast(view.key);
+  }
+
+  // ---- for nearest-read.ts
+
+  /** False when it has given out nothing, and the piece is to be read in another way. */
+  #readNearest(): boolean {
+    const piece = nearestPiece(this.#transaction, this.#read, this.#indexes, this);
+    for (const row of piece?.rows ?? [])
+      if (this.#nearest?.admit(this.probe(row)) !== undefined) view.write(this.#read.projection, page);
+    view.enterPartition('');
+    const last = piece?.last ?? piece?.rows.at(-1);
+    if (last !== undefined) this.#noteLast(last);
+    this.#more = piece?.last !== undefined;
+    return piece !== undefined;
+  }
+
+  get hasProbedEnough(): boolean {
+    return this.#probed > KEYS_MAX.value * PROBED_BYTES_PER_KEY;
+  }
+
+  probe(row: ByteKey): Cell {
+    this.#enterPartition(row.slice(0, partitionEnd(this.#read.table, row)), false);
+    const isThere = loadRow(this.#transaction, view, row) && view.exists;
+    this.#probed +=
+      PROBED_ROW_BYTES + (isThere ? view.row.bytes.length + PROBED_BYTES_PER_KEY * view.elements.count : 0);
+    const isMatch = isThere && this.#isInRanges() && this.#isInSlices() && passes(view, this.#filter);
+    return isMatch ? view.value((this.#nearest as NearestRows).column) : null;
   }
 
   // ---- for index-read.ts

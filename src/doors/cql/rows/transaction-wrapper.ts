@@ -19,6 +19,10 @@ export class TransactionWrapper implements Transaction {
     this.inner = inner;
   }
 
+  get derived(): Transaction['derived'] {
+    return this.inner.derived;
+  }
+
   get disk(): Transaction['disk'] {
     return this.inner.disk;
   }

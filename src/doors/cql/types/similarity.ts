@@ -4,9 +4,15 @@ export type Similarity = (typeof SIMILARITIES)[number];
 
 const viewOf = (bytes: Buffer): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
+export function elementsOf(vector: Buffer): Float64Array {
+  const [values, elements] = [viewOf(vector), new Float64Array(vector.length / 4)];
+  for (let at = 0; at < elements.length; at += 1) elements[at] = values.getFloat32(4 * at);
+  return elements;
+}
+
 /** Compares vectors of the same length with `vector`. The cosine with a vector of zeros is NaN. */
 export function similarityTo(similarity: Similarity, vector: Buffer): (other: Buffer) => number {
-  const own = Float64Array.from({ length: vector.length / 4 }, (_, at) => vector.readFloatBE(4 * at));
+  const own = elementsOf(vector);
   if (similarity === 'euclidean') return (other) => 1 / (1 + squaredDistance(own, viewOf(other)));
   const ownSquare = own.reduce((sum, value) => sum + value * value, 0);
   return (other) => {
