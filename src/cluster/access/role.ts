@@ -1,8 +1,21 @@
 /** Roles: who may log in, with what, and what they may do. One role serves all doors. */
 import type { ScramVerifier } from './scram.ts';
 
+/** They are stored from cluster version 5 on. */
+export const MASK_PERMISSIONS = ['UNMASK', 'SELECT_MASKED'] as const;
+
 /** What may be done to a resource, in CQL's words. */
-export const PERMISSIONS = ['CREATE', 'ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE', 'DESCRIBE', 'EXECUTE'] as const;
+export const PERMISSIONS = [
+  'CREATE',
+  'ALTER',
+  'DROP',
+  'SELECT',
+  'MODIFY',
+  'AUTHORIZE',
+  'DESCRIBE',
+  'EXECUTE',
+  ...MASK_PERMISSIONS,
+] as const;
 export type Permission = (typeof PERMISSIONS)[number];
 
 /** A path from the general to the particular: `data`, `data/shop`, `data/shop/orders`, `roles`, `roles/anna`, `functions/shop`. */

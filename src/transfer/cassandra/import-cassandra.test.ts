@@ -81,6 +81,22 @@ describe('folkmoot import cassandra://', { timeout: 180_000 }, () => {
     expect(await target.query('SELECT * FROM imported.folkmoot_import')).toEqual([expect.stringMatching(/^error/)]);
   });
 
+  // Cassandra has masks switched off by default, and no functions in JavaScript.
+  it.skipIf(process.env['CASSANDRA'])('copies masks, with the default for one that it cannot copy', async () => {
+    await source.run(
+      "CREATE FUNCTION imported.f(v int) CALLED ON NULL INPUT RETURNS int LANGUAGE javascript AS '1'",
+      `CREATE TABLE imported.masks (k int PRIMARY KEY, a text MASKED WITH mask_inner(1, null, ''''), z int MASKED WITH f(),
+        b blob MASKED WITH mask_replace(0x01), c timestamp MASKED WITH mask_replace(5))`,
+    );
+    onTestFinished(async () => void (await source.run('DROP TABLE imported.masks', 'DROP FUNCTION imported.f')));
+    expect(await run('imported/masks')).toBe(false);
+    const text = 'SELECT * FROM system_schema.column_masks';
+    expect(await target.run(text)).toEqual([
+      ...(await source.run(text)).slice(0, 3),
+      expect.stringContaining('mask_default'),
+    ]);
+  });
+
   it('takes out of collections what the source has removed since the last run', async () => {
     const change = async (text: string): Promise<void> =>
       expect((await source.query(text)).join(), text).not.toMatch(/error/);

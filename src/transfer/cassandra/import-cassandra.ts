@@ -141,9 +141,20 @@ class Importer {
     );
     for (const table of tables.filter(({ name }) => names.includes(name))) {
       if (!(await this.#make(table.create))) continue;
-      await this.#copyTable(table, `${keyspace}.${table.name}`, notes, await this.#checkedId(keyspace, table));
+      const name = `${keyspace}.${table.name}`;
+      const id = await this.#checkedId(keyspace, table);
+      await this.#copyMasks(table, name);
+      await this.#copyTable(table, name, notes, id);
       for (const text of table.dependents) await this.#make(text);
     }
+  }
+
+  async #copyMasks({ qualified, columns }: SourceTable, name: string): Promise<void> {
+    const masked = columns.filter(({ mask }) => mask !== undefined);
+    if (masked.length > 0)
+      this.#print(`${name}: has masked columns; unless the source's user has UNMASK, masked values are copied`);
+    for (const column of masked)
+      await this.#make(`ALTER TABLE ${qualified} ALTER ${column.name} MASKED WITH ${column.mask}`);
   }
 
   /** Fields are copied by their position, so a type that is there already must have the same ones in the same order. */

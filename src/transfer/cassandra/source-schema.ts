@@ -2,6 +2,7 @@
 
 import { printPropertyMap, quoteName, quoteString } from '../../doors/cql/language/print-expression.ts';
 import type { CqlServer } from './server.ts';
+import { readMasks } from './source-masks.ts';
 
 export interface SourceColumn {
   /** In quotes. */
@@ -11,6 +12,8 @@ export interface SourceColumn {
   readonly isDescending: boolean;
   /** What has write times of its own in it: its elements, or these fields. */
   readonly parts: 'elements' | 'entries' | readonly string[] | null;
+  /** What follows its MASKED WITH. */
+  readonly mask?: string | undefined;
 }
 
 export interface SourceTable {
@@ -20,6 +23,7 @@ export interface SourceTable {
   /** Those of the key in its order. */
   readonly columns: readonly SourceColumn[];
   readonly isCounter: boolean;
+  /** Masked columns get the default mask, which stays if the target refuses their own. */
   readonly create: string;
   /** Its indexes and views. */
   readonly dependents: readonly string[];
@@ -55,12 +59,16 @@ export async function readKeyspace(source: CqlServer, keyspace: string): Promise
   const types = await read('types', 'type_name, field_names, field_types');
   const indexes = await read('indexes', 'table_name, index_name, options');
   const views = await read('views', 'view_name, base_table_name, include_all_columns, where_clause');
+  const masks = await readMasks(source, keyspace);
   const qualify = (name: string): string => `${quoteName(keyspace)}.${quoteName(name)}`;
   const columnsOf = (name: string): SourceColumn[] =>
     columns
       .filter(({ table_name, type }) => table_name === name && type !== 'empty')
       .sort((a, b) => a.position - b.position)
-      .map((row) => sourceColumn(row, types));
+      .map((row) => ({
+        ...sourceColumn(row, types),
+        mask: masks.find(({ table, column }) => table === name && column === row.column_name)?.call,
+      }));
   // ScyllaDB shows the view that it keeps an index in.
   const isOfIndex = (view: string): boolean => indexes.some(({ index_name }) => view === `${index_name}_index`);
   return {
@@ -115,7 +123,10 @@ function sourceTable(
           ...ofKind(stored, 'static').map((column) => ({ ...column, kind: 'regular' })),
         ]
       : stored;
-  const definitions = columns.map(({ name, type, kind }) => `${name} ${type}${kind === 'static' ? ' STATIC' : ''}`);
+  const definitions = columns.map(
+    ({ name, type, kind, mask }) =>
+      `${name} ${type}${kind === 'static' ? ' STATIC' : ''}${mask === undefined ? '' : ' MASKED WITH DEFAULT'}`,
+  );
   const options = [
     ...(isCompact ? ['COMPACT STORAGE'] : []),
     ...orderOf(columns),

@@ -24,20 +24,6 @@ beforeAll(async () => {
 });
 afterAll(() => door.stop());
 
-const rowsOf = (lines: readonly string[]): string[] => lines.filter((line) => line.startsWith('='));
-
-async function pagesOf(query: string, size: number): Promise<string[][]> {
-  const pages: string[][] = [];
-  let state: Buffer | null = null;
-  do {
-    const { lines, pagingState } = await client.page(query, size, state);
-    expect(lines.join()).not.toMatch(/^error/);
-    pages.push(rowsOf(lines));
-    state = pagingState;
-  } while (state !== null);
-  return pages;
-}
-
 test.each([
   'SELECT p, count(*) FROM t GROUP BY p',
   'SELECT p, c, sum(d) FROM t GROUP BY p, c',
@@ -47,10 +33,10 @@ test.each([
   'SELECT p, c, count(*) FROM t WHERE v = 1 GROUP BY p, c',
   'SELECT keyspace_name, table_name, count(*) FROM system_schema.columns GROUP BY keyspace_name, table_name PER PARTITION LIMIT 3',
 ])('%s', async (query) => {
-  const whole = rowsOf(await client.query(query));
+  const whole = await client.run(query);
   expect(whole.length).toBeGreaterThan(2);
   for (const size of [1, 2]) {
-    const pages = await pagesOf(query, size);
+    const pages = await client.pages(query, size);
     expect(pages[0]).toHaveLength(size);
     expect(pages.flat()).toEqual(whole);
   }

@@ -5,6 +5,8 @@ import { Prng } from '../../../base/prng.ts';
 import { TestClock } from '../../../base/test-clock.test-support.ts';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
 import { AccessControl } from '../../../cluster/access/access-control.ts';
+import { ACCESS_SECTION, putInitialAccess } from '../../../cluster/access/access-records.ts';
+import type { Role } from '../../../cluster/access/role.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { NEWEST_VERSION } from '../../../cluster/cluster-version.ts';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
@@ -28,7 +30,7 @@ export interface TestDoor {
   readonly clock: TestClock;
   readonly catalog: MemoryCatalog;
   readonly door: CqlDoor;
-  connect(): Promise<WireClient>;
+  connect(user?: string): Promise<WireClient>;
   stop(): Promise<void>;
 }
 
@@ -47,12 +49,12 @@ async function load({ records, keys }: StoredData, catalog: MemoryCatalog, rig: 
   }
 }
 
-/** With `stored` it is the door of a cluster that an earlier release has formed. */
+/** With `stored` it is the door of a cluster that an earlier release has formed. With `roles` clients have to log in. */
 export async function startDoor(
   tablets = 8,
   stored?: StoredData,
   nodes = 1,
-  options: Pick<ListenOptions, 'memory'> = {},
+  { roles, ...options }: Pick<ListenOptions, 'memory'> & { readonly roles?: readonly Role[] } = {},
 ): Promise<TestDoor> {
   const clock = new TestClock();
   const catalog = new MemoryCatalog();
@@ -60,6 +62,10 @@ export async function startDoor(
   const router = rig.router(1);
   if (stored === undefined) rig.formedVersion = NEWEST_VERSION;
   else await load(stored, catalog, rig);
+  if (roles !== undefined) {
+    catalog.serve(ACCESS_SECTION, (_request, records) => putInitialAccess(records, { authentication: true, roles }));
+    await catalog.change(ACCESS_SECTION, null);
+  }
   const access = new AccessControl({ catalog, clock, logger: silentLogger });
   const doors = rig.routers.map((each) =>
     makeCqlDoor({
@@ -84,8 +90,8 @@ export async function startDoor(
     rig,
     router,
     door,
-    connect: async () => {
-      const client = await WireClient.connect('127.0.0.1', door.port);
+    connect: async (user) => {
+      const client = await WireClient.connect('127.0.0.1', door.port, user);
       clients.push(client);
       return client;
     },

@@ -53,12 +53,38 @@ export interface Page {
   readonly pagingState: Cell;
 }
 
+/** Throws where the answer is an error. */
+export function rowsOf(lines: readonly string[]): string[] {
+  const error = lines.find((line) => line.startsWith('error'));
+  if (error !== undefined) throw new Error(error);
+  return lines.filter((line) => line.startsWith('='));
+}
+
 export class WireClient extends FrameConnection {
-  static async connect(host: string, port: number): Promise<WireClient> {
-    const client = new WireClient(host, port, { user: 'cassandra', password: 'cassandra' });
+  static async connect(host: string, port: number, user = 'cassandra'): Promise<WireClient> {
+    const client = new WireClient(host, port, { user, password: 'cassandra' });
     const refusal = await client.ready;
     if (refusal !== undefined) throw new Error(refusal.text);
     return client;
+  }
+
+  /** The rows of the last statement. Rejects if one of them is refused. */
+  async run(...texts: readonly string[]): Promise<string[]> {
+    let rows: string[] = [];
+    for (const text of texts) rows = rowsOf(await this.query(text));
+    return rows;
+  }
+
+  /** The rows of each page. */
+  async pages(text: string, size: number): Promise<string[][]> {
+    const pages: string[][] = [];
+    let state: Cell = null;
+    do {
+      const { lines, pagingState } = await this.page(text, size, state);
+      pages.push(rowsOf(lines));
+      state = pagingState;
+    } while (state !== null);
+    return pages;
   }
 
   /** Lines that say what came back. `stamp`: of the request, as drivers send it. */

@@ -732,6 +732,7 @@ export interface GrantPermissions {
   readonly kind: 'grantPermissions' | 'revokePermissions';
   /** Those named (ALL names every one) that the kind of resource has; never empty. */
   readonly permissions: readonly Permission[];
+  readonly isAll: boolean;
   readonly resource: Resource;
   readonly grantee: string;
 }

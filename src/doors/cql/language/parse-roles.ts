@@ -219,12 +219,13 @@ function parseGrantOrRevoke(
     input.expect(direction);
     return { kind: `${verb}Role`, role, grantee: input.role() };
   }
+  const isAll = input.kind === 'ALL';
   const named = parsePermissions(input);
   input.expect('ON');
   const resource = parseResource(input);
   input.expect(direction);
   const grantee = input.role();
-  return { kind: `${verb}Permissions`, permissions: applicablePermissions(named, resource), resource, grantee };
+  return { kind: `${verb}Permissions`, permissions: applicablePermissions(named, resource), isAll, resource, grantee };
 }
 
 function parsePermissions(input: TokenStream): readonly Permission[] {

@@ -2,7 +2,16 @@
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Permission, roleIn } from '../../../cluster/access/role.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
-import type { CreateAggregate, CreateFunction, QualifiedName, Resource, Statement } from '../language/ast.ts';
+import type {
+  AlterTable,
+  CreateAggregate,
+  CreateFunction,
+  CreateTable,
+  QualifiedName,
+  Resource,
+  Statement,
+} from '../language/ast.ts';
+import { declaredMasks, isBuiltInMask } from '../schema/ddl-masks.ts';
 import type { Schema } from '../schema/model.ts';
 import { findTable } from '../schema/model.ts';
 import type { Requester } from '../session/engine.ts';
@@ -61,7 +70,17 @@ function needsOf(statement: Statement, keyspace: string | null, schema: Schema):
     if (isForConditions && !hasConditions) continue;
     needs.push({ permission, resource: resourceOf(on, statement, keyspace, schema) });
   }
+  if (statement.kind === 'createTable' || statement.kind === 'alterTable')
+    needs.push(...maskNeeds(statement, keyspace));
   return 'orReplace' in statement ? [...needs, ...routineNeeds(statement, keyspace, schema)] : needs;
+}
+
+/** Whoever makes a user's function a mask needs EXECUTE on it, since readers do not. */
+function maskNeeds(statement: CreateTable | AlterTable, keyspace: string | null): Need[] {
+  const functions = `functions/${statement.table.keyspace ?? keyspace ?? ''}`;
+  return declaredMasks(statement)
+    .filter((mask) => !isBuiltInMask(mask))
+    .map((mask) => ({ permission: 'EXECUTE', resource: `${functions}/${mask.function.name}` }));
 }
 
 /** Beside CREATE: a new overload may take over calls of others, and an aggregate calls functions. */

@@ -112,8 +112,8 @@ test('who makes something may do everything with it; what is gone leaves no perm
   await run('CREATE TABLE t (a int PRIMARY KEY)', 'anna');
   await addRole(newRole('ben', { permissions: { 'data/ks': ['SELECT'], 'data/ks/t': ['MODIFY'], data: ['CREATE'] } }));
   expect(access.roles.get('anna')?.permissions).toEqual({
-    'data/ks': ['CREATE', 'ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE'],
-    'data/ks/t': ['ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE'],
+    'data/ks': ['CREATE', 'ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE', 'UNMASK', 'SELECT_MASKED'],
+    'data/ks/t': ['ALTER', 'DROP', 'SELECT', 'MODIFY', 'AUTHORIZE', 'UNMASK', 'SELECT_MASKED'],
   });
   await run('DROP TABLE t', 'anna');
   expect(Object.keys(access.roles.get('anna')?.permissions ?? {})).toEqual(['data/ks']);

@@ -7,10 +7,12 @@ import { randomUUID } from 'node:crypto';
 import type { Clock } from '../../../base/clock.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
+import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { Statement as Syntax } from '../language/ast.ts';
 import { type DdlRequest, errorOfRefusal } from '../schema/ddl.ts';
+import { declaredMasks } from '../schema/ddl-masks.ts';
 import { findTable } from '../schema/model.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { replicationWarning } from '../schema/replication.ts';
@@ -72,6 +74,10 @@ async function carryOut(
 ): Promise<DdlReply> {
   if (text.length > TEXT_LENGTH_MAX) {
     throw invalidRequest(`A statement on the schema has at most ${TEXT_LENGTH_MAX} characters`);
+  }
+  if (declaredMasks(syntax).length > 0) {
+    const obstacle = versionObstacle(options.router.view(), ClusterVersion.v0_5, 'MASKED WITH');
+    if (obstacle !== null) throw invalidRequest(obstacle);
   }
   if (syntax.kind === 'createFunction') await checkBody(syntax);
   if (syntax.kind.startsWith('create')) await removeStalePermissions(options.access, options.schema);

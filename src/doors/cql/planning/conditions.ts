@@ -5,11 +5,12 @@ import type { Condition, Conditions } from '../language/ast.ts';
 import { OPERATORS } from '../language/relation-operators.ts';
 import type { Operator, Predicate } from '../rows/commands.ts';
 import { columnOf } from '../schema/column-of.ts';
-import type { Column, Table } from '../schema/model.ts';
+import type { Column, Schema, Table } from '../schema/model.ts';
 import { type Cell, splitCollection } from '../types/composite.ts';
 import { type DataType, isCollection, isMultiCell, listOf, Native, typeText } from '../types/data-type.ts';
 import { type Evaluable, type Evaluation, UNSET } from '../types/value.ts';
 import { fieldKey, fieldPlace } from './assignments.ts';
+import { TableMasks } from './masking/table-masks.ts';
 import type { PrepareContext } from './prepare-context.ts';
 
 interface ColumnCondition {
@@ -24,15 +25,29 @@ interface ColumnCondition {
 export class ConditionPlan {
   readonly existence: 'exists' | 'notExists' | null;
   readonly columns: readonly Column[];
+  /** Null unless the table has masks. */
+  readonly masks: TableMasks | null;
   readonly #conditions: readonly ColumnCondition[];
 
-  private constructor(existence: 'exists' | 'notExists' | null, conditions: readonly ColumnCondition[]) {
+  private constructor(
+    existence: 'exists' | 'notExists' | null,
+    conditions: readonly ColumnCondition[],
+    table: Table,
+    schema: Schema,
+  ) {
     this.existence = existence;
     this.#conditions = conditions;
     // Static ones are shown last.
     const columns = [...new Set(conditions.map(({ column }) => column))];
     const isStatic = ({ kind }: Column): boolean => kind === 'static';
     this.columns = [...columns.filter((column) => !isStatic(column)), ...columns.filter(isStatic)];
+    this.masks = table.hasMasks
+      ? new TableMasks(
+          table,
+          schema,
+          columns.map(({ name }) => name),
+        )
+      : null;
   }
 
   /** Null without IF. */
@@ -45,10 +60,12 @@ export class ConditionPlan {
           ? 'Conditional updates are not supported on counter tables'
           : 'Conditions on counters are not supported',
       );
-    if (isExistence) return new ConditionPlan(conditions, []);
+    if (isExistence) return new ConditionPlan(conditions, [], table, context.schema);
     return new ConditionPlan(
       null,
       conditions.map((condition) => planned(condition, table, context)),
+      table,
+      context.schema,
     );
   }
 

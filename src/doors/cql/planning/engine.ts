@@ -9,7 +9,7 @@ import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { defectError } from '../defect.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
-import type { Batch, Describe, Statement as Syntax } from '../language/ast.ts';
+import type { Batch, Describe, Select, Statement as Syntax } from '../language/ast.ts';
 import { parse } from '../language/parse.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
 import { type BatchRequest, Consistency, type QueryOptions } from '../protocol/messages.ts';
@@ -20,6 +20,7 @@ import { DESCRIPTION_TABLE, describe } from '../schema/describe.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
 import type { SystemContext } from '../schema/system/context.ts';
 import { isEstimateTable } from '../schema/system/estimate-tables.ts';
+import { columnsOfRelation } from '../schema/view-filter.ts';
 import { writeOrderOf } from '../schema/write-order.ts';
 import type { ColumnSpec, Requester, ResultSink, Statement, StatementEngine } from '../session/engine.ts';
 import { statementId } from '../session/statements.ts';
@@ -29,6 +30,8 @@ import { timeUuidOf } from '../types/time-uuid.ts';
 import type { Evaluation, Value } from '../types/value.ts';
 import { checkAccess } from './authorization.ts';
 import { changeSchema } from './change-schema.ts';
+import { decryptState, encryptingStates, maskingConditions } from './masking/masked-results.ts';
+import { TableMasks } from './masking/table-masks.ts';
 import { type ModificationPlan, type PlannedMutation, planModification } from './modification.ts';
 import { checkPosition } from './paging-state.ts';
 import { PrepareContext } from './prepare-context.ts';
@@ -57,8 +60,18 @@ export interface EngineOptions {
   readonly system: (requester: Requester) => SystemContext;
 }
 
+interface Query {
+  readonly select: SelectPlan;
+  readonly callsFunctions: boolean;
+}
+
+/** The second plan of a SELECT on a table with masks, for users without UNMASK. */
+interface MaskedQuery extends Query {
+  readonly masks: TableMasks;
+}
+
 type Plan =
-  | { readonly kind: 'select'; readonly select: SelectPlan; readonly callsFunctions: boolean }
+  | ({ readonly kind: 'select'; readonly masked: MaskedQuery | null } & Query)
   | { readonly kind: 'modification'; readonly modification: ModificationPlan }
   | { readonly kind: 'batch'; readonly type: Batch['type']; readonly modifications: readonly ModificationPlan[] }
   | { readonly kind: 'setting'; readonly setting: SettingPlan }
@@ -70,6 +83,8 @@ interface Planned extends Statement {
   readonly plan: Plan;
   /** As in `PrepareContext`. */
   readonly called: readonly string[];
+  /** It runs functions of users, which may be those of masks. */
+  readonly needsSandbox: boolean;
   readonly keyspace: string | null;
   readonly markers: readonly (string | undefined)[];
 }
@@ -109,6 +124,7 @@ export class Engine implements StatementEngine {
       result: plan.kind === 'select' ? plan.select.selection.columns : null,
       syntax: statement,
       called: [...context.called],
+      needsSandbox: context.called.size > 0 || masksCallFunctions(plan),
       plan,
       keyspace,
       markers,
@@ -143,7 +159,7 @@ export class Engine implements StatementEngine {
         return { modification: statement.plan.modification, at: this.#evaluation(values) };
       });
       checkWriteConsistency(batch, parts);
-      this.#write(batch.type, parts, batch.timestamp, sink);
+      this.#write(batch.type, parts, batch.timestamp, this.#batchSink(parts, requester, sink));
     } catch (error) {
       sink.error(this.#errorOf(error, 'BATCH'));
     }
@@ -172,16 +188,18 @@ export class Engine implements StatementEngine {
     switch (plan.kind) {
       case 'select':
         checkReadConsistency(options.consistency);
-        this.#select(plan, at, options, requester, sink);
+        if (plan.masked?.masks.applyTo(requester.user, this.#options.access))
+          this.#selectMasked(plan.masked, at, options, requester, sink);
+        else this.#select(plan, at, options, requester, sink);
         return;
       case 'modification':
         checkWriteConsistency(options, [plan]);
-        this.#modify(plan.modification, at, options.timestamp, sink);
+        this.#modify(plan.modification, at, options.timestamp, this.#writeSink(plan.modification, requester, sink));
         return;
       case 'batch': {
         const parts = plan.modifications.map((modification) => ({ modification, at }));
         checkWriteConsistency(options, parts);
-        this.#write(plan.type, parts, options.timestamp, sink);
+        this.#write(plan.type, parts, options.timestamp, this.#batchSink(parts, requester, sink));
         return;
       }
       case 'setting':
@@ -203,13 +221,34 @@ export class Engine implements StatementEngine {
     checkAccess(access, requester, syntax, keyspace, schema.schema, called);
   }
 
-  #select(
-    plan: Extract<Plan, { kind: 'select' }>,
+  /** The sink for a write, which masks what a failed condition shows. Throws Unauthorized. */
+  #writeSink({ conditions }: ModificationPlan, { user }: Requester, sink: ResultSink): ResultSink {
+    const masks = conditions?.masks;
+    if (!masks?.applyTo(user, this.#options.access)) return sink;
+    return maskingConditions(sink, masks, this.#environment, this.#errorOfSelect);
+  }
+
+  /** Every statement is checked. Conditions are all on one table, so the masks of any of them will do. */
+  #batchSink(parts: readonly { modification: ModificationPlan }[], requester: Requester, sink: ResultSink): ResultSink {
+    let chosen = sink;
+    for (const { modification } of parts)
+      if (modification.conditions !== null) chosen = this.#writeSink(modification, requester, sink);
+    return chosen;
+  }
+
+  #selectMasked(
+    query: MaskedQuery,
     at: Evaluation,
     options: QueryOptions,
     requester: Requester,
     sink: ResultSink,
   ): void {
+    const { secret } = query.masks;
+    const pagingState = options.pagingState && decryptState(options.pagingState, secret);
+    this.#select(query, at, { ...options, pagingState }, requester, encryptingStates(sink, secret));
+  }
+
+  #select(plan: Query, at: Evaluation, options: QueryOptions, requester: Requester, sink: ResultSink): void {
     const { warning, isOneRow } = plan.select;
     if (warning !== undefined) sink.warn(warning);
     // A page of one row is full, and has another one behind it.
@@ -219,7 +258,7 @@ export class Engine implements StatementEngine {
   }
 
   #selectPage(
-    { select: plan, callsFunctions }: Extract<Plan, { kind: 'select' }>,
+    { select: plan, callsFunctions }: Query,
     at: Evaluation,
     { pageSize: asked, pagingState }: QueryOptions,
     requester: Requester,
@@ -314,10 +353,11 @@ export class Engine implements StatementEngine {
       sink.keyspace(syntax.keyspace);
     } else if (syntax.kind === 'describe') this.#describe(syntax, requester, keyspace, sink);
     else {
-      const { access, schema } = this.#options;
+      const { access, schema, router } = this.#options;
       const { user, remote: from } = requester;
       access.audit?.record({ event: 'statement', door: 'cql', user, from, text: withoutValues(text) });
-      if (isRoleStatement(syntax)) executeRoleStatement(syntax, access, schema.schema, requester, keyspace, sink);
+      if (isRoleStatement(syntax))
+        executeRoleStatement(syntax, { access, schema: schema.schema, view: router.view() }, requester, keyspace, sink);
       else changeSchema(this.#options, { syntax, text, keyspace }, user, sink);
     }
   }
@@ -337,7 +377,7 @@ export class Engine implements StatementEngine {
 }
 
 function lacksSandbox(statement: Statement): boolean {
-  return (statement as Planned).called.length > 0 && !sandbox.isLoaded;
+  return (statement as Planned).needsSandbox && !sandbox.isLoaded;
 }
 
 function planOf(statement: Syntax, context: PrepareContext): Plan {
@@ -345,7 +385,7 @@ function planOf(statement: Syntax, context: PrepareContext): Plan {
     return { kind: 'setting', setting: new SettingPlan(statement, context) };
   switch (statement.kind) {
     case 'select':
-      return { kind: 'select', select: new SelectPlan(statement, context), callsFunctions: context.called.size > 0 };
+      return planSelect(statement, context);
     case 'insert':
     case 'insertJson':
     case 'update':
@@ -367,6 +407,28 @@ function planOf(statement: Syntax, context: PrepareContext): Plan {
     default:
       return { kind: 'other' };
   }
+}
+
+function planSelect(statement: Select, context: PrepareContext): Plan {
+  const select = new SelectPlan(statement, context);
+  const callsFunctions = context.called.size > 0;
+  const { table, search, buckets } = select;
+  if (!table.hasMasks) return { kind: 'select', select, callsFunctions, masked: null };
+  // The vector of ANN OF and the start of floor() probe a column as WHERE does.
+  const probed = [search, buckets].flatMap((each) => each?.column.name ?? []);
+  const masks = new TableMasks(table, context.schema, [...statement.where.flatMap(columnsOfRelation), ...probed]);
+  const masked = {
+    masks,
+    select: new SelectPlan(statement, context, masks.maskers),
+    callsFunctions: callsFunctions || masks.callsFunctions,
+  };
+  return { kind: 'select', select, callsFunctions, masked };
+}
+
+function masksCallFunctions(plan: Plan): boolean {
+  if (plan.kind === 'select') return plan.masked?.callsFunctions === true;
+  const writes = plan.kind === 'batch' ? plan.modifications : plan.kind === 'modification' ? [plan.modification] : [];
+  return writes.some(({ conditions }) => conditions?.masks?.callsFunctions);
 }
 
 function checkBatch({ using, type, statements }: Batch): void {

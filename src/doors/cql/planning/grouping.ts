@@ -20,7 +20,9 @@ export class Grouping {
   /** Places in the projection. */
   readonly #grouped: readonly number[];
   readonly #partitionKey: readonly number[];
+  readonly #bucketed: number;
   #group: Group | null = null;
+  #bucket: Cell = null;
   #first: readonly Cell[] = [];
   readonly #last: Cell[] = [];
   /** The partition of the group that ended last, and how many of its groups were given out. */
@@ -29,10 +31,11 @@ export class Grouping {
 
   /** `after`: where the page before has ended. */
   constructor(plan: SelectPlan, at: RowEvaluation, after: Position | null) {
-    const { table, selection, groupBy } = plan;
+    const { table, selection, groupBy, buckets } = plan;
     this.#plan = plan;
     this.#at = at;
-    this.#grouped = groupBy.map((column) => selection.placeOf(column));
+    this.#grouped = groupBy.filter((column) => column !== buckets?.column).map((column) => selection.placeOf(column));
+    this.#bucketed = buckets === undefined ? -1 : selection.placeOf(buckets.column);
     this.#partitionKey = table.partitionKey.map((column) => selection.placeOf(column));
     if (after === null) return;
     this.#partition = partitionValues(table, spaceBytes(table.space) + after.row);
@@ -41,7 +44,13 @@ export class Grouping {
 
   /** Whether the current row is the first behind the open group. */
   get isAtBoundary(): boolean {
-    return this.#group !== null && !this.#grouped.every((place) => isSame(this.#at.cells[place], this.#first[place]));
+    if (this.#group === null) return false;
+    const hasSameKey = this.#grouped.every((place) => isSame(this.#at.cells[place], this.#first[place]));
+    return !hasSameKey || !isSame(this.#currentBucket(), this.#bucket);
+  }
+
+  #currentBucket(): Cell {
+    return this.#plan.buckets?.of(this.#at.cells[this.#bucketed] ?? null, this.#at) ?? null;
   }
 
   /** Adds the current row. */
@@ -51,6 +60,7 @@ export class Grouping {
     if (this.#group === null) {
       this.#group = this.#plan.selection.group(this.#at);
       this.#first = [...cells];
+      this.#bucket = this.#currentBucket();
     }
     this.#group.add(this.#at);
   }
@@ -58,7 +68,7 @@ export class Grouping {
   /** Ends the open group. Null when there is none, or PER PARTITION LIMIT leaves it out. */
   end(): EndedGroup | null {
     // Without GROUP BY there is a row about all rows, also where there is none.
-    const group = this.#group ?? (this.#grouped.length === 0 ? this.#plan.selection.group(this.#at) : null);
+    const group = this.#group ?? (this.#plan.groupBy.length === 0 ? this.#plan.selection.group(this.#at) : null);
     if (group === null) return null;
     try {
       return this.#resultOf(group);

@@ -7,7 +7,7 @@ import type { ColumnSpec } from '../session/engine.ts';
 import type { DataType } from '../types/data-type.ts';
 import type { Expression } from '../types/expressions/expression.ts';
 import { type ExpressionScope, makeExpression, type SelectableOnly } from '../types/expressions/make-expression.ts';
-import { findFunctions } from '../types/functions/all.ts';
+import { findFunctions, yieldsToUsers } from '../types/functions/all.ts';
 import type { Evaluable, Receiver } from '../types/value.ts';
 import { isAggregateName } from './aggregates.ts';
 import { scalarOf } from './routines/callable.ts';
@@ -74,22 +74,21 @@ export class PrepareContext {
       isSelection,
       resolveType: (syntax) =>
         resolveType(syntax, keyspace, (own, name) => this.schema.keyspaces.get(own)?.types.get(name)),
-      functions: (own, name) => [
-        ...findFunctions(own, name, this.#tokenTypes),
-        ...this.routines({ keyspace: own, name }, keyspace)
-          .filter((routine) => routine.kind === 'function')
-          .map(scalarOf),
-      ],
+      functions: (own, name) => {
+        const routines = this.routines({ keyspace: own, name }, keyspace);
+        if (routines.length === 0) return findFunctions(own, name, this.#tokenTypes);
+        return routines.filter((routine) => routine.kind === 'function').map(scalarOf);
+      },
       isAggregate: (own, name) => (own === undefined || own === 'system') && isAggregateName(name),
       settleMarker: (index, receiver) => this.settle(index, receiver),
     };
     return selectable === undefined ? scope : { ...scope, selectable };
   }
 
-  /** Those of users that a name means in a statement on this keyspace. Without a keyspace of its own, what is built in comes first. */
+  /** Those of users that a name means in a statement on this keyspace. Without a keyspace of its own, most built-in ones come first. */
   routines({ keyspace: own, name }: Omit<QualifiedName, 'at'>, keyspace: string): readonly Routine[] {
-    if (own === undefined && (isAggregateName(name) || findFunctions(own, name, this.#tokenTypes).length > 0))
-      return [];
+    const isBuiltIn = isAggregateName(name) || findFunctions(own, name, this.#tokenTypes).length > 0;
+    if (own === undefined && isBuiltIn && !yieldsToUsers(name)) return [];
     const found = this.schema.keyspaces.get(own ?? keyspace)?.routines.filter((routine) => routine.name === name) ?? [];
     if (found.length > 0) this.called.add(`functions/${own ?? keyspace}/${name}`);
     return found;

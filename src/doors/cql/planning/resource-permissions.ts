@@ -1,7 +1,7 @@
 /** Permissions that come and go with what they are on: who makes a keyspace or a table may do everything with it, and nobody keeps permissions on what is gone. */
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Grant } from '../../../cluster/access/access-records.ts';
-import type { Permission, Role } from '../../../cluster/access/role.ts';
+import { MASK_PERMISSIONS, type Permission, type Role } from '../../../cluster/access/role.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { ClusterView } from '../../../cluster/view.ts';
 import type { Schema } from '../schema/model.ts';
@@ -37,7 +37,8 @@ export async function followChange(
     );
   } else if (change.change === 'CREATED' && user !== '') {
     const permissions = target === 'KEYSPACE' ? ON_KEYSPACES : isRoutine ? ON_ROUTINES : ON_TABLES;
-    await give(access, { name: user, resource, permissions }, view);
+    const onMasks = !isRoutine && hasVersion(view, ClusterVersion.v0_5) ? MASK_PERMISSIONS : [];
+    await give(access, { name: user, resource, permissions: [...permissions, ...onMasks] }, view);
   }
 }
 

@@ -2,9 +2,18 @@
 
 import { FolkmootError } from '../../../base/errors.ts';
 import type { AccessControl, RoleEdit } from '../../../cluster/access/access-control.ts';
-import { newRole, PERMISSIONS, type Permission, type Role, roleIn } from '../../../cluster/access/role.ts';
+import {
+  MASK_PERMISSIONS,
+  newRole,
+  PERMISSIONS,
+  type Permission,
+  type Role,
+  roleIn,
+} from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
 import { CatalogUnavailable, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
+import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
+import type { ClusterView } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type {
   AlterRole,
@@ -22,7 +31,6 @@ import type { Schema } from '../schema/model.ts';
 import type { ColumnSpec, Requester, ResultSink } from '../session/engine.ts';
 import { type Cell, packCollection } from '../types/composite.ts';
 import { type DataType, mapOf, Native } from '../types/data-type.ts';
-
 import { resourcePath, resourceText } from './authorization.ts';
 import { ResultWriter } from './result-writer.ts';
 
@@ -35,6 +43,12 @@ type RoleStatement =
   | ListUsers
   | GrantPermissions
   | ListPermissions;
+
+interface RoleContext {
+  readonly access: AccessControl;
+  readonly schema: Schema;
+  readonly view: ClusterView;
+}
 
 const KINDS: ReadonlySet<Statement['kind']> = new Set([
   'createRole',
@@ -59,12 +73,12 @@ export function isRoleStatement(statement: Statement): statement is RoleStatemen
  */
 export function executeRoleStatement(
   statement: RoleStatement,
-  access: AccessControl,
-  schema: Schema,
+  cluster: RoleContext,
   requester: Requester,
   keyspace: string | null,
   sink: ResultSink,
 ): void {
+  const { access } = cluster;
   const asking = new Asking(access, requester);
   switch (statement.kind) {
     case 'listRoles':
@@ -101,7 +115,7 @@ export function executeRoleStatement(
       return;
     case 'grantPermissions':
     case 'revokePermissions':
-      changePermissions(statement, asking, schema, keyspace, sink);
+      changePermissions(statement, asking, cluster, keyspace, sink);
   }
 }
 
@@ -265,15 +279,14 @@ function changeMembership({ kind, role, grantee }: GrantRole, access: AccessCont
 function changePermissions(
   statement: GrantPermissions,
   asking: Asking,
-  schema: Schema,
+  { schema, view }: RoleContext,
   keyspace: string | null,
   sink: ResultSink,
 ): void {
   const resource = resourcePath(statement.resource, keyspace);
   checkResource(resource, schema, asking.access);
-  const permissions = known(statement.permissions);
-  if (statement.kind === 'grantPermissions')
-    for (const permission of permissions) asking.mustBeAllowed(permission, resource);
+  const permissions =
+    statement.kind === 'grantPermissions' ? granted(statement, resource, asking, view, sink) : statement.permissions;
   tell(
     asking.access.change((roles) => {
       const before = roles.get(statement.grantee);
@@ -296,6 +309,27 @@ function changePermissions(
   );
 }
 
+/**
+ * Release 0.4 accepted the permissions on masks and left them out. So they are still left out below cluster version 5, and from a
+ * GRANT ALL by a user who lacks them, as the owners of older tables do.
+ */
+function granted(
+  { permissions, isAll }: GrantPermissions,
+  resource: string,
+  asking: Asking,
+  view: ClusterView,
+  sink: ResultSink,
+): Permission[] {
+  const given = permissions.filter((permission) => {
+    if (!MASK_PERMISSIONS.some((each) => each === permission)) return true;
+    const obstacle = versionObstacle(view, ClusterVersion.v0_5, `${permission} was not granted. It`);
+    if (obstacle !== null && !isAll) sink.warn(obstacle);
+    return obstacle === null && (!isAll || asking.isAllowed(permission, resource));
+  });
+  for (const permission of given) asking.mustBeAllowed(permission, resource);
+  return given;
+}
+
 function checkResource(resource: string, schema: Schema, access: AccessControl): void {
   const [kind, first, second] = resource.split('/');
   if (kind === 'mbeans') throw invalidRequest('There are no MBeans here');
@@ -309,11 +343,6 @@ function checkResource(resource: string, schema: Schema, access: AccessControl):
   if (keyspace === undefined || !isThere) {
     throw invalidRequest(`Resource ${resourceText(resource)} doesn't exist`);
   }
-}
-
-/** Those that there are here. */
-function known(permissions: readonly string[]): Permission[] {
-  return PERMISSIONS.filter((permission) => permissions.includes(permission));
 }
 
 // --- LIST
@@ -399,7 +428,6 @@ function listPermissions(
         : `You are not authorized to view ${of}'s permissions`,
     );
   }
-  const wanted = known(permissions);
   const path = resource === undefined ? undefined : resourcePath(resource, keyspace);
   const names = of === undefined ? [...access.roles.keys()] : [...access.rolesOf(of)];
   const writer = new ResultWriter();
@@ -408,7 +436,7 @@ function listPermissions(
       const isAsked = path === undefined || held === path || (isRecursive && path.startsWith(`${held}/`));
       if (!isAsked) continue;
       for (const permission of list)
-        if (wanted.includes(permission))
+        if (permissions.includes(permission))
           writer.row([text(name), text(name), text(resourceText(held)), text(permission)]);
     }
   }

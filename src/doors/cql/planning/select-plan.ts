@@ -12,7 +12,9 @@ import { hasDecimals } from '../types/decimal-scales.ts';
 import { tokenToBigInt } from '../types/token.ts';
 import type { Evaluable, Evaluation } from '../types/value.ts';
 import { limitOf } from './column-values.ts';
+import { type Buckets, planGroups } from './group-by.ts';
 import { positionItems } from './group-position.ts';
+import type { Maskers } from './masking/masker.ts';
 import type { PrepareContext } from './prepare-context.ts';
 import { Selection } from './selection.ts';
 import { VectorSearch } from './vector-search.ts';
@@ -29,6 +31,8 @@ export class SelectPlan {
   readonly where: Where;
   /** Columns by whose values groups are made, in their order; empty without GROUP BY. */
   readonly groupBy: readonly Column[];
+  /** Set where the last of them is the argument of a function. */
+  readonly buckets: Buckets | undefined;
   /** Rows of several partitions are put in order here. */
   readonly order: readonly { readonly column: Column; readonly isDescending: boolean }[];
   readonly search: VectorSearch | undefined;
@@ -40,14 +44,17 @@ export class SelectPlan {
   readonly #reversed: boolean;
   readonly #distinct: boolean;
 
-  constructor(statement: Select, context: PrepareContext) {
+  /** With `maskers` the selection sees masked values. Rows are found, grouped and ordered by their clear ones. */
+  constructor(statement: Select, context: PrepareContext, maskers?: Maskers) {
     const table = context.table(statement.table);
     this.table = table;
     this.where = new Where(table, statement.where, context, {
       kind: 'select',
       allowFiltering: statement.allowFiltering,
     });
-    this.groupBy = groupColumns(statement, table, this.where);
+    const groups = planGroups(statement.groupBy, this.where, context);
+    this.groupBy = groups.columns;
+    this.buckets = groups.buckets;
     this.search = VectorSearch.of(statement, table, context);
     this.#allowsFiltering = statement.allowFiltering;
     const { reversed, order } = this.#ordering(this.search === undefined ? statement.orderBy : []);
@@ -60,7 +67,7 @@ export class SelectPlan {
       ...(this.groupBy.length === 0 ? [] : positionItems(table)),
       ...compared.map(({ column }) => ({ column, what: 'value' as const })),
     ];
-    this.selection = new Selection(table, statement.selectors, statement.isJson, extra, context);
+    this.selection = new Selection(table, statement.selectors, statement.isJson, extra, context, maskers);
     if (this.#distinct) checkDistinct(this.selection.selected, table, this.where, this.groupBy);
     this.#limit =
       statement.limit === undefined ? null : context.valueFor(statement.limit, table, '[limit]', Native.int);
@@ -201,33 +208,6 @@ function sortedPartitions(table: Table, partitions: readonly (readonly Buffer[])
     }
     return 0;
   });
-}
-
-/** They follow the primary key, of which columns that are given by `=` may be left out. */
-function groupColumns({ groupBy }: Select, table: Table, where: Where): Column[] {
-  const keys = [...table.partitionKey, ...table.clustering];
-  let next = 0;
-  const columns = groupBy.map((node) => {
-    if (node.kind !== 'column') throw invalidRequest('Group by is currently only supported on columns');
-    const column = columnOf(table, node.name);
-    if (column.kind !== 'partition_key' && column.kind !== 'clustering') {
-      throw invalidRequest(
-        `Group by is currently only supported on the columns of the PRIMARY KEY, got ${column.name}`,
-      );
-    }
-    for (;;) {
-      const key = keys[next++];
-      if (key === column) return column;
-      if (key === undefined || (where.partitionValue(key) === undefined && !where.isGiven(key))) {
-        throw invalidRequest(
-          'Group by currently only support groups of columns following their declared order in the PRIMARY KEY',
-        );
-      }
-    }
-  });
-  if (columns.length > 0 && next < table.partitionKey.length)
-    throw invalidRequest('Group by is not supported on only a part of the partition key');
-  return columns;
 }
 
 function checkDistinct(selected: readonly Column[], table: Table, where: Where, groupBy: readonly Column[]): void {

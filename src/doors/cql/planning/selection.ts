@@ -19,6 +19,7 @@ import { makeExpression, type SelectableOnly } from '../types/expressions/make-e
 import { jsonName, jsonText } from '../types/text.ts';
 import { Evaluable, type Evaluation, type Receiver, UNSET } from '../types/value.ts';
 import { type Accumulator, type Aggregate, isAggregateName, makeAggregate } from './aggregates.ts';
+import type { Masker, Maskers } from './masking/masker.ts';
 import type { PrepareContext } from './prepare-context.ts';
 import { aggregateOf, packerOf, scalarOf } from './routines/callable.ts';
 
@@ -62,6 +63,7 @@ export class Selection {
     isJson: boolean,
     extra: readonly Wanted[],
     context: PrepareContext,
+    maskers?: Maskers,
   ) {
     const wanted = new WantedItems();
     const all =
@@ -70,7 +72,7 @@ export class Selection {
             (column): Selector => ({ selectable: { kind: 'column', name: column.name }, alias: undefined }),
           )
         : selectors;
-    const maker = new OutputMaker(table, wanted, context);
+    const maker = new OutputMaker(table, wanted, context, maskers);
     this.#outputs = all.map((selector) => maker.output(selector));
     this.#aggregates = maker.aggregates;
     this.isAggregate = this.#aggregates.length > 0;
@@ -180,6 +182,27 @@ class ItemValue extends Evaluable {
   }
 }
 
+/** An item behind its column's mask. It is no `ItemValue`, so rows that have it are never passed on as they are read. */
+class MaskedValue extends Evaluable {
+  override readonly isConstant = false;
+  override readonly type: DataType;
+  readonly #place: number;
+  readonly #masker: Masker;
+
+  constructor({ type, place }: ItemValue, masker: Masker) {
+    super();
+    this.type = type;
+    this.#place = place;
+    this.#masker = masker;
+  }
+
+  override evaluate(at: Evaluation): Cell {
+    const clear = (at as RowEvaluation).cells[this.#place];
+    // An aggregate over no rows has no cells.
+    return clear === undefined ? null : this.#masker(clear, at.environment);
+  }
+}
+
 /** The result of an aggregate over a group. */
 class AggregateValue extends Evaluable {
   override readonly isConstant = false;
@@ -256,11 +279,13 @@ class OutputMaker {
   readonly #table: Table;
   readonly #wanted: WantedItems;
   readonly #context: PrepareContext;
+  readonly #maskers: Maskers | undefined;
 
-  constructor(table: Table, wanted: WantedItems, context: PrepareContext) {
+  constructor(table: Table, wanted: WantedItems, context: PrepareContext, maskers: Maskers | undefined) {
     this.#table = table;
     this.#wanted = wanted;
     this.#context = context;
+    this.#maskers = maskers;
   }
 
   output({ selectable, alias }: Selector): Output {
@@ -353,7 +378,9 @@ class OutputMaker {
   #column(name: string): Expression {
     const column = columnOf(this.#table, name);
     const place = this.#wanted.place({ column, what: 'value' });
-    return new KnownExpression(name, new ItemValue(column.type, place));
+    const item = new ItemValue(column.type, place);
+    const masker = this.#maskers?.get(name);
+    return new KnownExpression(name, masker === undefined ? item : new MaskedValue(item, masker));
   }
 
   #free(expression: Expression): Evaluable {

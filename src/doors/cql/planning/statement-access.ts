@@ -50,7 +50,11 @@ const OF_BASE = 'a view has the permissions of its base table';
 const SUPERUSERS = 'superusers are changed by superusers alone';
 
 export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAccess>> = {
-  select: needs('SELECT', 'the table', 'every user reads the tables of the system that drivers need'),
+  select: needs(
+    'SELECT',
+    'the table',
+    'every user reads the tables of the system that drivers need; masked columns need UNMASK to be seen, and that or SELECT_MASKED to be compared',
+  ),
   insert: WRITING,
   insertJson: WRITING,
   update: WRITING,

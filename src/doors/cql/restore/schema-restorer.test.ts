@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { SectionContent } from '../../../cluster/backup/restore-steps.ts';
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
+import { tableText } from '../schema/create-text.ts';
 import { serveSchema } from '../schema/ddl.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { SchemaRig } from '../schema/schema.test-support.ts';
@@ -33,6 +34,18 @@ test('a name that leaves no room for that of a type is refused before anything i
   const content = await backupOf(`CREATE TYPE ${'t'.repeat(1_000)} (a int)`);
   const run = async () => (await begin(new SchemaRig(), oneKeyspace(content, 'ks', 'k'.repeat(48))))();
   await expect(run()).rejects.toThrow('cannot name');
+});
+
+test('the masks of a renamed keyspace use its own types and functions', async () => {
+  const content = await backupOf(
+    'CREATE TYPE a (n int)',
+    "CREATE FUNCTION f(x a, y a) CALLED ON NULL INPUT RETURNS a LANGUAGE javascript AS 'y'",
+    'CREATE TABLE t (k int PRIMARY KEY, v frozen<a> MASKED WITH ks.f({n: 1}))',
+  );
+  const rig = new SchemaRig();
+  await (await begin(rig, oneKeyspace(content, 'ks', 'copy')))();
+  expect(tableText(rig.table('t', 'copy'), false, false)).toContain('MASKED WITH copy.f({n: 1})');
+  expect((await rig.refusal('DROP FUNCTION copy.f')).message).toContain('column masks');
 });
 
 test('types, functions and views of a renamed keyspace are its own', async () => {

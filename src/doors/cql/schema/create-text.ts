@@ -1,7 +1,9 @@
 /** Parts of the schema as the statements that make them, set as Cassandra 4.1 sets them: tools compare these texts. */
 import { type DataType, quotedName, quotedTypeName, typeText } from '../types/data-type.ts';
+import { literalText } from '../types/text.ts';
 import { targetText } from './ddl-indexes.ts';
 import type { Column, DroppedColumn, Index, Keyspace, Table, UserTypeDefinition, View } from './model.ts';
+import { maskArguments } from './model.ts';
 import { TABLE_OPTIONS } from './options.ts';
 import { LOCATOR } from './replication.ts';
 import { dashed } from './system/cluster-tables.ts';
@@ -71,10 +73,8 @@ export function viewText(table: View): string {
 function definitionsText(table: Table, dropped: readonly DroppedColumn[]): string {
   const { partitionKey, clustering, statics, regulars } = table;
   const isSingle = partitionKey.length === 1 && clustering.length === 0;
-  const line = ({ name, type, kind }: Column | DroppedColumn): string => {
-    const suffix = kind === 'static' ? ' static' : isSingle && kind === 'partition_key' ? ' PRIMARY KEY' : '';
-    return `${INDENT}${quotedName(name)} ${typeText(type)}${suffix}`;
-  };
+  const line = (column: Column | DroppedColumn): string =>
+    `${INDENT}${columnText(table, column)}${isSingle && column.kind === 'partition_key' ? ' PRIMARY KEY' : ''}`;
   // A column that has come back is first made as it was, then dropped, then added.
   const isBack = (name: string): boolean => dropped.some((column) => column.name === name);
   const lines = [
@@ -83,6 +83,16 @@ function definitionsText(table: Table, dropped: readonly DroppedColumn[]): strin
   ].map(line);
   if (!isSingle) lines.push(`${INDENT}PRIMARY KEY (${primaryKeyText(partitionKey, clustering)})`);
   return lines.join(',\n');
+}
+
+function columnText(
+  { keyspace }: Table,
+  { name, type, kind, mask }: Pick<Column, 'name' | 'type' | 'kind' | 'mask'>,
+): string {
+  const text = `${quotedName(name)} ${typeText(type)}${kind === 'static' ? ' static' : ''}`;
+  if (mask === undefined) return text;
+  const args = maskArguments(mask).map((argument) => literalText(argument.type, argument.cell));
+  return `${text} MASKED WITH ${qualified(mask.isBuiltIn ? 'system' : keyspace, mask.name)}(${args.join(', ')})`;
 }
 
 function primaryKeyText(partitionKey: readonly Column[], clustering: readonly Column[]): string {
@@ -96,12 +106,12 @@ function clusteringOrderText(clustering: readonly Column[]): string {
   return `CLUSTERING ORDER BY (${columns.join(', ')})`;
 }
 
-function dropTexts(table: Table, { name, kind, droppedAt_us }: DroppedColumn): string[] {
+function dropTexts(table: Table, { name, droppedAt_us }: DroppedColumn): string[] {
   const start = `ALTER TABLE ${qualified(table.keyspace, table.name)}`;
   const drop = `${start} DROP ${quotedName(name)} USING TIMESTAMP ${droppedAt_us};`;
   const back = table.byName.get(name);
   if (back === undefined) return [drop];
-  return [drop, `${start} ADD ${quotedName(name)} ${typeText(back.type)}${kind === 'static' ? ' static' : ''};`];
+  return [drop, `${start} ADD ${columnText(table, back)};`];
 }
 
 function optionTexts({ options }: Table): string[] {

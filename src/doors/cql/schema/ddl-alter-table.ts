@@ -1,9 +1,12 @@
 /** ALTER TABLE. */
+
+import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
 import type { AlterTable, ColumnDefinition, Properties, TableAlteration } from '../language/ast.ts';
 import { isCounter, sameType, typeText } from '../types/data-type.ts';
 import { checkCompactAlteration } from './compact-storage.ts';
 import { keyspaceNameOf } from './ddl-keyspaces.ts';
+import { withMasks } from './ddl-masks.ts';
 import { COLUMN_ID_MAX, COLUMNS_MAX, columnType, STATIC_WITHOUT_CLUSTERING } from './ddl-tables.ts';
 import { followBase } from './ddl-views.ts';
 import { hasTtl, tableOptions } from './options.ts';
@@ -22,18 +25,23 @@ export function alterTable(statement: AlterTable, context: DdlContext): DdlReply
   }
   if (record.view !== undefined)
     throw invalidRequest('Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead');
-  const after = altered(record, statement.action, records.now_ms, typesIn(records));
+  const after = altered(record, statement.action, records);
   if (after === record) return null;
   followBase(records, record, after);
   putTable(records, after);
   return { change: 'UPDATED', target: 'TABLE', keyspace, name };
 }
 
-function altered(table: TableRecord, action: TableAlteration, now_ms: number, find: FindsType): TableRecord {
+function altered(table: TableRecord, action: TableAlteration, records: CatalogRecords): TableRecord {
+  const { now_ms } = records;
+  const find = typesIn(records);
   if (table.compact) checkCompactAlteration(table, action);
   switch (action.kind) {
     case 'add':
-      return action.columns.reduce((after, column) => withColumn(after, column, action.ifNotExists, find), table);
+      return action.columns.reduce((after, column) => {
+        const added = withColumn(after, column, action.ifNotExists, find);
+        return added === after || column.mask === undefined ? added : withMasks(added, [column], records);
+      }, table);
     case 'drop': {
       const as_of_us = action.timestamp === undefined ? undefined : Number(action.timestamp);
       return action.columns.reduce(
@@ -51,7 +59,10 @@ function altered(table: TableRecord, action: TableAlteration, now_ms: number, fi
       if (table.compact) return { ...table, compact: false };
       throw invalidRequest('Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE');
     case 'mask':
-      throw invalidRequest('Column masking is not supported, because it belongs to Cassandra 5');
+      if (table.columns.some(({ name }) => name === action.column))
+        return withMasks(table, [{ name: action.column, mask: action.mask }], records);
+      if (action.ifExists) return table;
+      throw invalidRequest(`Column with name '${action.column}' doesn't exist on table '${table.name}'`);
   }
 }
 

@@ -6,6 +6,7 @@ import { printType } from '../language/print-expression.ts';
 import { type DataType, freeze, sameType } from '../types/data-type.ts';
 import { constantOf } from './constant-term.ts';
 import { isValidName, keyspaceNameOf, keyspaceOfName } from './ddl-keyspaces.ts';
+import { tablesMaskedBy } from './ddl-masks.ts';
 import type { Routine, UserAggregate, UserFunction } from './model.ts';
 import { typesIn } from './records.ts';
 import { findRoutine, partsOf, routineChange, routineKey, routineName, routineRecord, routinesIn } from './routines.ts';
@@ -119,6 +120,9 @@ export function dropRoutine(statement: DropFunction, context: DdlContext): DdlRe
   );
   if (users.length > 0)
     throw invalidRequest(`Function '${name}' is still referenced by aggregates ${users.map(routineName).join(', ')}`);
+  const masked = tablesMaskedBy(routine, context.records);
+  if (masked.length > 0)
+    throw invalidRequest(`Function '${name}' is still referenced by column masks in tables ${masked.join(', ')}`);
   context.records.delete(routineKey(routine));
   return routineChange('DROPPED', routineRecord(routine));
 }

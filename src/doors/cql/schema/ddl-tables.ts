@@ -6,6 +6,7 @@ import type { ColumnDefinition, CreateTable, DropTable, PrimaryKey, Truncate } f
 import { type DataType, isCounter, isMultiCell, typeText } from '../types/data-type.ts';
 import { madeCompact } from './compact-storage.ts';
 import { isValidName, keyspaceNameOf, keyspaceOfName, NAME_LENGTH_MAX, sweepTable } from './ddl-keyspaces.ts';
+import { withMasks } from './ddl-masks.ts';
 import type { ColumnKind } from './model.ts';
 import { hasTtl, tableOptions } from './options.ts';
 import {
@@ -41,13 +42,14 @@ export function createTable(statement: CreateTable, context: DdlContext): DdlRep
   if (given !== undefined && records.entries('table/').some(([, other]) => (other as TableRecord).id === given)) {
     throw invalidRequest(`Cannot create table ${keyspace}.${name}: there is a table with id ${given}`);
   }
-  const record = newTable(statement, keyspace, given ?? context.uuid, typesIn(records));
+  const table = newTable(statement, keyspace, given ?? context.uuid, typesIn(records));
+  const record = withMasks(table, statement.columns, records);
   const columns = context.keysByValue ? keyedByValue(record.columns, keyspace, typesIn(records)) : record.columns;
   records.put(tableKey(keyspace, name), { ...record, columns, space: newSpace(records), version: records.nextVersion });
   return { change: 'CREATED', target: 'TABLE', keyspace, name };
 }
 
-/** The table that a statement describes, without a space. */
+/** The table that a statement describes, without a space and without masks. */
 export function newTable(statement: CreateTable, keyspace: string, id: string, find: FindsType): TableRecord {
   const { name } = statement.table;
   checkTableName(keyspace, name);
@@ -114,12 +116,7 @@ function idOption(statement: CreateTable): string | undefined {
   return given.replaceAll('-', '').toLowerCase();
 }
 
-export function columnType({ name, type, mask }: ColumnDefinition, keyspace: string, find: FindsType): DataType {
-  if (mask !== undefined) {
-    throw invalidRequest(
-      'Column masking is not supported, because it belongs to Cassandra 5; use a table of its own for what not everybody may see',
-    );
-  }
+export function columnType({ name, type }: ColumnDefinition, keyspace: string, find: FindsType): DataType {
   const resolved = resolveType(type, keyspace, find);
   if (resolved.kind === 'udt' && !resolved.frozen && resolved.fields.some((field) => isMultiCell(field.type))) {
     throw invalidRequest('Non-frozen UDTs with nested non-frozen collections are not supported');

@@ -6,6 +6,7 @@ import type { AlterView, CreateView, DropView } from '../language/ast.ts';
 import { printNames, printSelectable, printWhere } from '../language/print-expression.ts';
 import { columnOf } from './column-of.ts';
 import { keyspaceNameOf, keyspaceOfName, sweepTable } from './ddl-keyspaces.ts';
+import { maskedLike } from './ddl-masks.ts';
 import { checkKeyColumn, checkTableName, newSpace, tableExists } from './ddl-tables.ts';
 import type { Column, SlotRange, Table } from './model.ts';
 import { hasTtl, tableOptions } from './options.ts';
@@ -59,7 +60,7 @@ export function createView(statement: CreateView, context: DdlContext): DdlReply
     name,
     id: context.uuid,
     space: newSpace(records),
-    columns: [...(context.keysByValue ? viewKeyedByValue(key, base) : key), ...others],
+    columns: maskedLike(record, [...(context.keysByValue ? viewKeyedByValue(key, base) : key), ...others]),
     nextColumnId: record.nextColumnId,
     counter: false,
     dropped: [],
@@ -194,7 +195,7 @@ export function followBase(records: CatalogRecords, before: TableRecord, after: 
   for (const record of views) {
     const columns = record.columns.map((column) => ({ ...column, name: nameOf(column.name) }));
     if (record.view.hasAllColumns) columns.push(...added);
-    putTable(records, { ...record, columns, view: withRenamed(record.view, nameOf) });
+    putTable(records, { ...record, columns: maskedLike(after, columns), view: withRenamed(record.view, nameOf) });
   }
 }
 

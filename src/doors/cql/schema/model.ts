@@ -80,6 +80,28 @@ export interface Column {
   readonly isKeyedByValue?: true;
   /** The column was dropped as of this time of writing and has come back: what is older is not seen. */
   readonly newerThan_us?: number;
+  readonly mask?: Mask;
+}
+
+/** The function through which users without UNMASK see a column. */
+export interface Mask<Type = DataType> {
+  readonly name: string;
+  /** Otherwise it is a function in the table's keyspace. */
+  readonly isBuiltIn: boolean;
+  /** The first argument is the column's value. */
+  readonly argumentTypes: readonly Type[];
+  /** The values of the other arguments, in hexadecimal digits. */
+  readonly values: readonly (string | null)[];
+  /** A random key for paging states, in hexadecimal digits. No client is told it. */
+  readonly secret: string;
+}
+
+/** The arguments that follow the column's value. */
+export function maskArguments({ argumentTypes, values }: Mask): { type: DataType; cell: Buffer | null }[] {
+  return values.map((hex, i) => ({
+    type: argumentTypes[i + 1] as DataType,
+    cell: hex === null ? null : Buffer.from(hex, 'hex'),
+  }));
 }
 
 export interface Index {
@@ -170,6 +192,7 @@ export interface Table {
   readonly gcGrace_s: number;
   /** Its rows may have keys that were made before a user type had all its fields. */
   readonly hasOlderKeys: boolean;
+  readonly hasMasks: boolean;
   /** With a column that `isKeyedByValue`: a hidden cell for the clustering as it was written. It keeps no row alive. */
   readonly spelling: Column | undefined;
   /** Only in a table that came to be keyed by value later: slots whose rows may still have the keys of their spelling. */
@@ -191,6 +214,7 @@ export type TableParts = Omit<
   | 'defaultTtl_s'
   | 'gcGrace_s'
   | 'hasOlderKeys'
+  | 'hasMasks'
   | 'spelling'
 > & {
   readonly others: readonly Column[];
@@ -229,6 +253,7 @@ export function makeTable({ others, ...parts }: TableParts): Table {
     spelling: parts.clustering.some(({ isKeyedByValue }) => isKeyedByValue) ? SPELLING : undefined,
     isSystem: parts.space === 0,
     hasOlderKeys: columns.some(({ type }) => mayBeShorter(type)),
+    hasMasks: columns.some(({ mask }) => mask !== undefined),
     defaultTtl_s: Number(parts.options['default_time_to_live'] ?? 0),
     gcGrace_s: Number(parts.options['gc_grace_seconds'] ?? GC_GRACE_S),
     // Last: in an object that begins with a spread, V8 gives each table a hidden class of its own.

@@ -17,6 +17,7 @@ import {
   type ColumnKind,
   type Index,
   type Keyspace,
+  type Mask,
   makeTable,
   type Routine,
   type SlotRange,
@@ -62,6 +63,8 @@ export interface ColumnRecord {
   readonly byValue?: true;
   /** As in `Column`. */
   readonly newerThan_us?: number;
+  /** From cluster version 5 on. */
+  readonly mask?: Mask<string>;
 }
 
 export interface IndexRecord {
@@ -169,6 +172,10 @@ function viewOf(view: ViewDefinition<string>): ViewDefinition {
   return { ...view, filter };
 }
 
+function maskOf(mask: Mask<string>, keyspace: string, find: FindsType): Mask {
+  return { ...mask, argumentTypes: mask.argumentTypes.map((type) => parseStoredType(type, keyspace, find)) };
+}
+
 export function tableOf(record: TableRecord, find: FindsType, views: readonly View[] = []): Table {
   checkFormat(record.format);
   const { keyspace, name } = record;
@@ -182,6 +189,7 @@ export function tableOf(record: TableRecord, find: FindsType, views: readonly Vi
     ...(entry.optional ? { isOptional: true } : {}),
     ...(entry.byValue ? { isKeyedByValue: true } : {}),
     ...(entry.newerThan_us === undefined ? {} : { newerThan_us: entry.newerThan_us }),
+    ...(entry.mask && { mask: maskOf(entry.mask, keyspace, find) }),
   });
   const ofKind = (kind: ColumnKind): Column[] =>
     record.columns.filter((entry) => entry.kind === kind).map((entry, i) => column(entry, i));

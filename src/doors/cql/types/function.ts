@@ -35,8 +35,10 @@ export interface FunctionFamily {
 export interface FunctionParameter {
   /** As error texts name it: `map`, `numeric_set_or_list`, a type. */
   readonly text: string;
-  /** The type of an argument; undefined where nothing tells it. */
-  infer(argument: Argument, receiver: DataType | undefined): DataType | undefined;
+  /** A call may end before it. */
+  readonly isOptional?: true;
+  /** The type of an argument; undefined where nothing tells it. `before`: the types of the arguments before it. */
+  infer(argument: Argument, receiver: DataType | undefined, before: readonly DataType[]): DataType | undefined;
   /** Undefined when the type is accepted, otherwise what is required: `a map argument`. */
   refusal(type: DataType): string | undefined;
 }

@@ -50,15 +50,16 @@ function refuse(error: CqlError): never {
 
 function memberOf(family: FunctionFamily, call: FunctionCall): ScalarFunction {
   const { parameters } = family;
-  if (call.args.length !== parameters.length) {
+  const missing = parameters.slice(call.args.length);
+  if (call.args.length > parameters.length || missing.some(({ isOptional }) => !isOptional)) {
     throw invalidRequest(
       `Invalid number of arguments for function ${family.keyspace}.${family.name}(${parameters.map(({ text }) => text).join(', ')})`,
     );
   }
   const types: DataType[] = [];
-  for (const [i, parameter] of parameters.entries()) {
+  for (const [i, parameter] of parameters.slice(0, call.args.length).entries()) {
     const argument = call.args[i] as Argument;
-    const type = parameter.infer(argument, call.receiver);
+    const type = parameter.infer(argument, call.receiver, types);
     if (type === undefined) {
       throw invalidRequest(
         `Cannot infer type of argument ${argument.text} in call to function ${signatureText(family)}: use type casts to disambiguate`,

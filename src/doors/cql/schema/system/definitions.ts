@@ -66,6 +66,9 @@ export const SYSTEM_TABLES: Readonly<Record<string, readonly string[]>> = {
     `CREATE TABLE aggregates (keyspace_name text, aggregate_name text, argument_types frozen<list<text>>, final_func text,
        initcond text, return_type text, state_func text, state_type text,
        PRIMARY KEY (keyspace_name, aggregate_name, argument_types)) WITH comment = 'user defined aggregate definitions'`,
+    `CREATE TABLE column_masks (keyspace_name text, table_name text, column_name text, function_argument_nulls frozen<list<boolean>>,
+       function_argument_types frozen<list<text>>, function_argument_values frozen<list<text>>, function_keyspace text,
+       function_name text, PRIMARY KEY (keyspace_name, table_name, column_name)) WITH comment = 'column dynamic data masks'`,
     `CREATE TABLE columns (keyspace_name text, table_name text, column_name text, clustering_order text, column_name_bytes blob,
        kind text, position int, type text, PRIMARY KEY (keyspace_name, table_name, column_name))
        WITH comment = 'column definitions'`,

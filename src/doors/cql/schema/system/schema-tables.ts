@@ -1,7 +1,9 @@
 /** `system_schema` and `system_virtual_schema`: how drivers learn the schema. */
 import { Native, typeText } from '../../types/data-type.ts';
+import { literalText, plainText } from '../../types/text.ts';
 import { tableFlags } from '../compact-storage.ts';
 import type { Column, ColumnKind, Keyspace, Routine, Schema, Table } from '../model.ts';
+import { maskArguments } from '../model.ts';
 import { SIMPLE_STRATEGY } from '../replication.ts';
 import { initialText } from '../routines.ts';
 import type { SystemRow } from './cells.ts';
@@ -79,6 +81,26 @@ function compactColumnRows(table: Table): SystemRow[] {
     hidden((count) => `column${count + 1}`, 'clustering', 'text'),
     value(table.isCounter ? 'counter' : 'blob'),
   ];
+}
+
+export function* columnMaskRows(table: Table): Iterable<SystemRow> {
+  for (const { name, mask } of [...table.columns].sort(byName)) {
+    if (mask === undefined) continue;
+    const args = maskArguments(mask);
+    yield {
+      keyspace_name: table.keyspace,
+      table_name: table.name,
+      column_name: name,
+      function_keyspace: mask.isBuiltIn ? 'system' : table.keyspace,
+      function_name: mask.name,
+      function_argument_types: args.map(({ type }) => typeText(type)),
+      function_argument_nulls: args.map(({ cell }) => cell === null),
+      function_argument_values: args.map(({ type, cell }) => {
+        if (cell === null) return '';
+        return type.kind === 'native' ? plainText(type.name, cell) : literalText(type, cell);
+      }),
+    };
+  }
 }
 
 export function* droppedColumnRows(table: Table): Iterable<SystemRow> {

@@ -22,6 +22,7 @@ import { VIRTUAL_KEYSPACES } from './names.ts';
 import {
   builtIndexRows,
   byName,
+  columnMaskRows,
   columnRows,
   droppedColumnRows,
   indexRows,
@@ -142,6 +143,8 @@ function sourceOf(table: Table): Source | undefined {
       return each(table, viewStatusRows);
     case 'system_views.view_backlog':
       return each(table, viewBacklogRows);
+    case 'system_schema.column_masks':
+      return ofTables(table, false, columnMaskRows);
     case 'system_schema.columns':
       return ofTables(table, false, columnRows);
     case 'system_schema.dropped_columns':

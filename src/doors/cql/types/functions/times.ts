@@ -63,7 +63,7 @@ export function toTimestamp(name: string, from: 'timeuuid' | 'date'): ScalarFunc
   );
 }
 
-function milliseconds(type: 'timeuuid' | 'timestamp' | 'date', value: Buffer): bigint {
+export function milliseconds(type: 'timeuuid' | 'timestamp' | 'date', value: Buffer): bigint {
   switch (type) {
     case 'timeuuid':
       return timeUuid_ms(value);
