@@ -178,7 +178,7 @@ test("a user's function is a mask, and its errors tell no values", async () => {
 
 test('nothing about masks is stored below cluster version 5, and whoever got ALL then can still grant ALL', async () => {
   const hold = (isHeld: boolean): void => {
-    door.rig.upgrade = isHeld ? { from: 4, to: 5, waitsFor: [], heldBy: ['node-1'] } : undefined;
+    door.rig.upgrade = isHeld ? { from: 4, waitsFor: [], heldBy: ['node-1'] } : undefined;
     door.rig.version += 1;
   };
   onTestFinished(() => hold(false));
