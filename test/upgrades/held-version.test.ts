@@ -17,6 +17,7 @@ import { RunningCommand } from '../support/command.ts';
 import { stalledAt, untilMigrated } from '../support/migration.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
+import { SearchedNotes } from '../support/searched-notes.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 import { withDoors } from '../support/with-doors.ts';
 
@@ -28,6 +29,7 @@ const KEYS = [0, 1, 2, 3, 4, 5, 6, 7];
 /** So much in each of these keys takes a migration more than one step. */
 const BALLAST = 'b'.repeat(700_000);
 
+const notes = new SearchedNotes();
 let nodes: StartedNodes;
 let members: NodeAddress[];
 let spares: [NodeAddress, NodeAddress];
@@ -44,6 +46,8 @@ const statusOf = ({ host, ports }: NodeAddress) =>
   new AdminClient({ host, port: ports.admin, ca: readFileSync(caFile()) }, WAIT_MS).status();
 const command = (script: string | undefined, { host, ports }: NodeAddress, ...args: string[]) =>
   new RunningCommand([...args, `--host=${host}:${ports.admin}`, `--ca=${caFile()}`], {}, undefined, script).ended;
+const withNotes = (at: NodeAddress, action: keyof SearchedNotes) =>
+  withDoors(doorsOf(at), 'admin', (redis) => notes[action](redis));
 const finish = (at: NodeAddress) => command(THIS_BUILD, at, 'upgrade', 'finish');
 const tlsOf = ({ host }: NodeAddress) => `--tls-dir=${folder(`certificates/${host}`)}`;
 const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
@@ -124,13 +128,15 @@ function startAlone(node: number, at: NodeAddress, script: string | undefined, .
   return nodes.start(node, at, [at], tlsOf(at), ...flags).ready(WAIT_MS);
 }
 
-/** One after the other, and each is written through. The next node reads all that was written so far. */
+/** One after the other, and each is written through. The next node reads all that was written so far, and both search. */
 async function roll(some: readonly number[], script: string | undefined, ...flags: string[]): Promise<void> {
   for (const node of some) {
     await nodes.stop(node);
     await start(node, script, ...flags).ready(WAIT_MS);
     await write(member(node));
-    await check(member((node + 1) % 3));
+    await withNotes(member(node), 'edit');
+    const next = member((node + 1) % 3);
+    await Promise.all([check(next), withNotes(next, 'check'), withNotes(member(node), 'check')]);
   }
 }
 
@@ -183,6 +189,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     await inShop(member(0), 'CREATE TABLE IF NOT EXISTS t (step int PRIMARY KEY)');
     if (hasPostgres) expect(await command(release, member(0), 'pg', 'move', 'shop')).toMatchObject({ code: 0 });
     await write(member(0));
+    await withNotes(member(0), 'create');
   }, 3 * WAIT_MS);
 
   afterAll(() => nodes.close());
@@ -208,6 +215,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject(held);
     expect((await command(THIS_BUILD, member(1), 'status')).stdout).toContain('cluster version 4 is held by node-1');
     expect(Object.keys(await versionFindings(member(1)))).toEqual(['version-held']);
+    await expect(withNotes(member(1), 'checkScores')).rejects.toThrow(/WITHSCORES.*held at 4/);
     heldSeal = { time_ms: await sealed, steps };
   });
 
@@ -238,6 +246,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     expect(await finish(member(0))).toMatchObject({ code: 0, stdout: expect.stringContaining('was finished already') });
     await write(member(0));
     for (const at of members) await check(at);
+    for (const action of ['edit', 'check', 'checkScores'] as const) await withNotes(member(1), action);
   });
 
   test('goes on with a migration in whose middle a node was killed', async () => {
