@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../src/base/prng.ts';
 import type { FaultKind } from './faults/fault.ts';
-import type { Swarm } from './swarm.ts';
+import { LSM_SEED_FIRST, type Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
 export const FOCUS_NAMES = [
@@ -12,6 +12,8 @@ export const FOCUS_NAMES = [
   'machines',
   'redis',
   'cql',
+  'redisSearch',
+  'cqlSearch',
   'links',
   'copies',
   'growth',
@@ -41,6 +43,8 @@ const ROTATION = [
   'reshapes',
 ] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
+/** On sorted files, these take two turns of the rotation from focuses that have four. All other seeds keep their meaning. */
+const LSM_TURNS: Readonly<Record<number, FocusName>> = { 16: 'redisSearch', 18: 'cqlSearch' };
 
 export interface Focus {
   /** Takes the place of what was drawn. */
@@ -52,6 +56,8 @@ export interface Focus {
   readonly damageShare?: number;
   /** One of these comes on top of the others. */
   readonly adds?: readonly FaultKind[];
+  /** How often it comes; once in a second or two when left out. */
+  readonly addedPerSecond?: number;
   /** The share of its seeds in which tablets are split and merged, too. */
   readonly reshapes?: number;
   /** Zones are lost, nodes replaced, and the factor changed (faults/placement.ts). */
@@ -67,7 +73,8 @@ export function focusOf(seed: number): Focus {
 }
 
 export function focusNameOf(seed: number): FocusName {
-  return ROTATION[seed % ROTATION.length] as FocusName;
+  const turn = seed % ROTATION.length;
+  return (seed >= LSM_SEED_FIRST ? LSM_TURNS[turn] : undefined) ?? (ROTATION[turn] as FocusName);
 }
 
 /** Few tablets under a light load: faults meet the group that matters, and a seed is cheap. */
@@ -96,6 +103,30 @@ function doorFocus(door: Swarm['door']): Focus {
   };
 }
 
+/** Small pieces and a slow network make a search last long enough for writes and faults to come between its pieces. */
+function searchFocus(door: Swarm['door']): Focus {
+  const focus = doorFocus(door);
+  const shape = (prng: Prng): Partial<Swarm> => ({
+    ...focus.shape(prng),
+    searches: true,
+    thresholdSeed: prng.uint32(),
+    tablets: prng.pick([1, 1, 2]),
+    latency_ms: 5,
+    jitter_ms: prng.pick([0, 1]),
+    // An index has many keys, so with tiny files and messages a seed would spend its time below the door.
+    storeSizes: { blockBytes: 1_024, fileBytes: 32 * 1024, runsMax: 5, quiet_ms: 3_000 },
+    storeChanges: 1_000,
+    chunkEntries: 1_000,
+    inFlightBytesMax: MIB,
+    window_bytes: MIB,
+    messagesInflight: 256,
+    message_bytes: MIB,
+    faultsFrom_ms: 1_500,
+  });
+  // A leader has to come back to a tablet for which it has kept something.
+  return { ...focus, shape, adds: ['transfer'], addedPerSecond: 3, reshapes: 0.7 };
+}
+
 const MIB = 1024 * 1024;
 const ONE_SMALL_DISK = [2, 1_024, 1_024, 1_024, 1_024].map((size) => size * MIB);
 
@@ -103,6 +134,8 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35, reshapes: 0.5 },
   redis: doorFocus('redis'),
   cql: doorFocus('cql'),
+  redisSearch: searchFocus('redis'),
+  cqlSearch: searchFocus('cql'),
   machines: {
     shape: (prng) => ({ ...small(prng, [2, 3, 3, 4]), tablets: prng.pick([2, 4]), balanceAfter_ms: 500 }),
     kinds: ['addNode', 'removeNode', 'diskFull', 'suspend', 'crash', 'drain'],

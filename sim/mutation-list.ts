@@ -5,6 +5,7 @@ import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
+import { SEARCH_MUTATIONS } from './search-mutations.ts';
 import { STORE_MUTATIONS } from './store-mutations.ts';
 
 const TURN = 'src/tablet/turn-driver.ts';
@@ -19,6 +20,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...ORDER_MUTATIONS,
   ...DISK_MUTATIONS,
   ...RESHAPE_MUTATIONS,
+  ...SEARCH_MUTATIONS,
   ...STORE_MUTATIONS,
   {
     name: 'cache-keeps-a-written-key',

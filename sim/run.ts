@@ -92,7 +92,7 @@ class Run {
     const focus = focusOf(options.seed);
     const storeSizes = options.seed >= LSM_SEED_FIRST ? drawStoreSizes(prng.fork()) : null;
     const coldShare = storeSizes === null ? 0 : new Prng(options.seed + 1).pick([0, 0.05, 0.3]);
-    const swarm = { ...drawSwarm(prng.fork(), focus.shape), storeSizes, coldShare };
+    const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, ...focus.shape(random) }));
     const drawn = drawSchedule(prng.fork(), swarm, focus);
     applySizes(swarm);
     this.#schedule = options.schedule ?? drawn;

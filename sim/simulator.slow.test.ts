@@ -8,8 +8,18 @@ import { runSeed } from './run.ts';
 import { shrink } from './shrink.ts';
 import { drawSwarm, LSM_SEED_FIRST } from './swarm.ts';
 
-/** Eight focuses on the model of LMDB, and two on sorted files. */
-const SEEDS = [5, 8, 10, 15, 16, 22, 24, 40, ...['filling', 'disks'].map(firstOnSortedFiles)];
+/** Eight focuses on the model of LMDB, and four on sorted files. */
+const SEEDS = [
+  5,
+  8,
+  10,
+  15,
+  16,
+  22,
+  24,
+  40,
+  ...['filling', 'disks', 'redisSearch', 'cqlSearch'].map(firstOnSortedFiles),
+];
 
 function firstOnSortedFiles(focus: string): number {
   let seed = LSM_SEED_FIRST;

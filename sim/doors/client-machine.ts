@@ -6,6 +6,7 @@ import type { Endpoint } from '../../src/clients/redis/cluster-client.ts';
 import { RespConnection, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 import { CqlSession } from '../../src/testing/torture/cql-session.ts';
 import type { Line } from '../../src/testing/torture/line.ts';
+import { NotDone, OutcomeOpen } from '../../src/testing/torture/outcome.ts';
 import { type RespLine, Session } from '../../src/testing/torture/session.ts';
 import type { World } from '../cluster/world.ts';
 import { EventKind, Lane } from '../world/scheduler.ts';
@@ -21,8 +22,10 @@ export class ClientMachine {
   readonly world: World;
   readonly prng: Prng;
   readonly #lane = new Lane(MACHINE, null);
+  readonly #timeout_ms: number;
 
-  constructor(world: World, prng: Prng) {
+  constructor(world: World, prng: Prng, timeout_ms = TIMEOUT_MS) {
+    this.#timeout_ms = timeout_ms;
     this.world = world;
     this.prng = prng;
   }
@@ -63,7 +66,7 @@ export class ClientMachine {
   }
 
   #sessionOptions(port: number): { endpoints: () => Endpoint[]; prng: Prng; timeout_ms: number } {
-    return { endpoints: () => this.endpoints(port), prng: this.prng, timeout_ms: TIMEOUT_MS };
+    return { endpoints: () => this.endpoints(port), prng: this.prng, timeout_ms: this.#timeout_ms };
   }
 
   #socket(host: string, port: number): Socket {
@@ -79,9 +82,20 @@ export class ClientMachine {
       },
       close,
       send: (...request) => {
-        const timeout = this.world.scheduler.plan(TIMEOUT_MS, EventKind.client, null, close);
+        const timeout = this.world.scheduler.plan(this.#timeout_ms, EventKind.client, null, close);
         return line.send(...request).finally(() => timeout.cancel());
       },
     };
+  }
+}
+
+/** False for the errors that a disturbed cluster may give. */
+export async function succeeds(work: Promise<void>): Promise<boolean> {
+  try {
+    await work;
+    return true;
+  } catch (error) {
+    if (error instanceof NotDone || error instanceof OutcomeOpen) return false;
+    throw error;
   }
 }

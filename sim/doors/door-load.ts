@@ -7,13 +7,12 @@ import type { Prng } from '../../src/base/prng.ts';
 import { judge } from '../../src/testing/torture/judge.ts';
 import { Load, type LoadClient, type Tally } from '../../src/testing/torture/load.ts';
 import { Meter } from '../../src/testing/torture/meter.ts';
-import { NotDone, OutcomeOpen } from '../../src/testing/torture/outcome.ts';
 import { TOKEN_LENGTH } from '../../src/testing/torture/workload.ts';
 import { workloadNamed } from '../../src/testing/torture/workloads/all.ts';
 import { makeTables } from '../../src/testing/torture/workloads/cql-tables.ts';
 import type { World } from '../cluster/world.ts';
 import { Violation } from '../oracles/violation.ts';
-import { ClientMachine } from './client-machine.ts';
+import { ClientMachine, succeeds } from './client-machine.ts';
 import { DOOR_PORTS } from './make-door.ts';
 import { checkMixedPipeline } from './mixed-pipeline.ts';
 import { checkRepeatedKeys } from './repeated-keys.ts';
@@ -164,16 +163,5 @@ export class DoorLoad {
         await this.#machine.pause(RETRY_MS);
       }
     }
-  }
-}
-
-/** False for the errors that a disturbed cluster may give. */
-async function succeeds(work: Promise<void>): Promise<boolean> {
-  try {
-    await work;
-    return true;
-  } catch (error) {
-    if (error instanceof NotDone || error instanceof OutcomeOpen) return false;
-    throw error;
   }
 }

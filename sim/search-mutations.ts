@@ -1,0 +1,33 @@
+/** Mistakes in searches, and in what leaders keep in memory for them. */
+import type { FocusName } from './focus.ts';
+import type { Mutation } from './mutation.ts';
+import { LSM_SEED_FIRST } from './swarm.ts';
+
+function mistake(name: string, focus: FocusName, file: string, find: string, replace = ''): Mutation {
+  return { name, focus, firstSeed: LSM_SEED_FIRST, edits: [{ file: `src/${file}`, find, replace }] };
+}
+
+export const SEARCH_MUTATIONS: readonly Mutation[] = [
+  mistake('vector-cache-outlives-its-term', 'redisSearch', 'tablet/tablet-transaction.ts', 'this.derived.dropAll();'),
+  mistake(
+    'vector-cache-ignores-writes',
+    'cqlSearch',
+    'doors/common/vectors/vector-cache.ts',
+    'chunk.changed.add(key)',
+    'chunk.changed',
+  ),
+  mistake(
+    'gathering-ignores-writes',
+    'redisSearch',
+    'doors/redis/search/gathering.ts',
+    'this.#add(key.slice(this.prefix.length))',
+    'return',
+  ),
+  mistake(
+    'divided-section-is-counted-again',
+    'redisSearch',
+    'doors/redis/execution/search-run.ts',
+    'this.start(section, { ...kept, matches: 0 })',
+    'this.start(section)',
+  ),
+];
