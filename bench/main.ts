@@ -8,7 +8,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   redis: 'rates, latency, memory, start and failover beside Redis',
   'redis-queues': 'streams, queues, pub/sub, scripts and BullMQ beside Redis',
   cutover: 'how long clients wait for import --follow, into the cluster and back',
-  search: 'FT.SEARCH as an index grows, and vector search',
+  search: 'FT.SEARCH as an index grows',
   'large-values': 'CPU and writes of small changes to large strings and documents',
   logins: 'CPU of a short connection with and without AUTH, beside Redis',
   sustained: 'writes that last long enough to reach the store',
@@ -22,7 +22,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   scale: 'what another machine adds, and what growing costs',
   sites: 'requests and failover over three distant sites',
   cql: 'the Cassandra door beside Apache Cassandra',
-  vectors: 'vector search at the Cassandra door',
+  vectors: 'vector search at both doors, beside pgvector',
   postgres: 'SQL through three nodes beside PgBouncer',
   'postgres-failover': 'how long nobody can write when a primary fails',
   'postgres-move': 'how long a move of a database holds its clients',
@@ -36,7 +36,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
 
 const [, , name = '--help'] = process.argv;
 if (Object.hasOwn(BENCHMARKS, name)) {
-  const program = new URL(name === 'vectors' ? '../vector-search.js' : `./${name}.js`, import.meta.url);
+  const program = new URL(`./${name}.js`, import.meta.url);
   // As if it had been started itself: it parses its own arguments, and may start itself again in a network namespace.
   process.argv.splice(1, 2, fileURLToPath(program));
   await import(program.href);

@@ -1,5 +1,5 @@
 /**
- * What searches cost as an index grows: `npm run bench -- search`. One node, since the leader alone answers; one client, which waits
+ * What searches cost as an index grows: `npm run bench -- search`. One client waits
  * for each reply. A second client reads a key meanwhile, and its longest wait is reported.
  */
 import { setTimeout as pause } from 'node:timers/promises';
@@ -9,10 +9,10 @@ import { Flags } from './options.ts';
 import { ask, connectRedis } from './servers/ask-redis.ts';
 
 const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and the building of the index.', {
-  documents: { default: '100000,1000000', help: 'the index grows to each in turn' },
-  vectors: { default: '100000', help: 'documents of the vector search' },
-  dimensions: { default: '384', help: 'of each vector' },
-  database: { default: '1', help: '0 is spread over the tablets' },
+  documents: { default: '10000,1000000', help: 'the index grows to each in turn' },
+  texts: { default: '10000', help: 'documents with a long text' },
+  nodes: { default: '3', help: 'of the cluster' },
+  database: { default: '0', help: '0 is spread over the tablets, and others are on one' },
   seconds: { default: '3', help: 'of each query' },
 });
 
@@ -20,7 +20,7 @@ const REPLY_TIMEOUT_MS = 120_000;
 const BATCH = 500;
 const SCHEMA = 'PREFIX 1 doc: SCHEMA owner TAG state TAG n NUMERIC title TEXT'.split(' ');
 
-const cluster = await createCluster({ nodes: 1, options: { postgres: 'off' } });
+const cluster = await createCluster({ nodes: flags.number('nodes'), options: { postgres: 'off' } });
 const { host, ports } = cluster.nodes[0] as (typeof cluster.nodes)[number];
 const connect = (): RespConnection => connectRedis({ host, port: ports.redisSingle }, REPLY_TIMEOUT_MS);
 const [client, bystander] = [connect(), connect()];
@@ -38,7 +38,7 @@ try {
     count = size;
     await measureQueries(size);
   }
-  await measureVectors(flags.number('vectors'), flags.number('dimensions'));
+  await measureTexts(flags.number('texts'));
 } finally {
   for (const connection of [client, bystander]) connection.close();
   await cluster.close();
@@ -104,10 +104,13 @@ async function measureBuild(size: number): Promise<void> {
 
 async function measureQueries(size: number): Promise<void> {
   const queries: readonly [name: string, matches: number, query: (n: number) => string][] = [
+    ['the count and first page of *', size, () => '*'],
     ['a tag', 10, (n) => `@owner:{o${n / 10}}`],
     ['that and a tag of half the documents', 5, (n) => `@state:{open} @owner:{o${n / 10}}`],
     ['a range of numbers', 100, (n) => `@n:[${n} ${n + 99}]`],
     ['a word', 100, (n) => `w${n / 100}`],
+    ['a tag and a word of all documents', 10, (n) => `@owner:{o${n / 10}} report`],
+    ['a range of a twentieth', size / 20, () => `@n:[1 ${size / 20}]`],
     ['a tag of half the documents', size / 2, () => '@state:{open}'],
   ];
   for (const [name, matches, query] of queries) {
@@ -127,18 +130,18 @@ async function measureQueries(size: number): Promise<void> {
   }
 }
 
-async function measureVectors(size: number, dimensions: number): Promise<void> {
-  const blob = (): string =>
-    Buffer.from(Float32Array.from({ length: dimensions }, Math.random).buffer).toString('latin1');
-  const schema = `PREFIX 1 v: SCHEMA group TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM ${dimensions} DISTANCE_METRIC COSINE`;
-  await ask(client, 'FT.CREATE', 'v', ...schema.split(' '));
-  await load(0, size, (n) => ['HSET', `v:${n}`, 'group', String(n % 100), 'v', blob()], 'with vectors');
-  for (const [name, filter] of [
-    ['all', '*'],
-    ['a hundredth', '@group:{7}'],
-  ]) {
-    const options = ['PARAMS', '2', 'b', blob(), 'NOCONTENT', 'DIALECT', '2'];
-    const run = () => ask(client, 'FT.SEARCH', 'v', `${filter}=>[KNN 10 @v $b]`, ...options);
-    await measure(size, `the ten nearest vectors among ${name}`, flags.number('seconds'), run);
+/** Texts of 150 words, whose frequencies fall as those of a language do. */
+async function measureTexts(size: number): Promise<void> {
+  const text = (): string => Array.from({ length: 150 }, () => `w${Math.floor(30_000 ** Math.random())}`).join(' ');
+  await ask(client, ...'FT.CREATE texts PREFIX 1 text: SCHEMA body TEXT'.split(' '));
+  await load(0, size, (n) => ['HSET', `text:${n}`, 'body', text()], 'with texts');
+  const many = Array.from({ length: 4_900 }, (_, at) => `x${at}`).join('|');
+  for (const [name, query] of [
+    ['any of five words', 'w50|w200|w1000|w3000|w9000'],
+    ['any of 4,900 absent words', many],
+  ] as const) {
+    const run = () => ask(client, 'FT.SEARCH', 'texts', query, 'DIALECT', '2');
+    const [matches] = (await run()) as unknown[];
+    await measure(size, `texts with ${name}: ${matches} matches`, flags.number('seconds'), run);
   }
 }
