@@ -49,9 +49,9 @@ export function nearestPiece(
   if (source.kind === 'partition' && slices !== null) return undefined;
   const { vector, similarity, count } = nearest;
   if (indexes?.leavesAtMost(breakEvenMatches(ASSUMED_ROWS, count)) === true) return undefined;
-  const span = spanOf(read);
-  const resumed = reader.afterKey === null ? '' : reader.afterKey + ROW_END;
-  const range = { lo: resumed > span.lo ? resumed : span.lo, hi: span.hi };
+  const { lo, hi } = spanOf(read);
+  const { afterKey } = reader;
+  const range = { lo: afterKey !== null && afterKey >= lo ? afterKey + ROW_END : lo, hi };
   const scoreOf = similarityTo(similarity, vector);
   const { keys, next, isRanked } = shortlist(transaction, sourceOf(table.space, nearest), range, {
     target: new QuantizedQuery(elementsOf(vector), METRICS[similarity]),

@@ -406,6 +406,8 @@ class RowReader implements StepReader, NearestReader {
       if (this.#nearest?.admit(this.probe(row)) !== undefined) view.write(this.#read.projection, page);
     view.enterPartition('');
     const last = piece?.last ?? piece?.rows.at(-1);
+    // A scan that goes on from here must not return to the static row.
+    this.#hasRows = last !== undefined;
     if (last !== undefined) this.#noteLast(last);
     this.#more = piece?.last !== undefined;
     return piece !== undefined;

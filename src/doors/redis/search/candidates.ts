@@ -23,6 +23,8 @@ import type { SearchRequest } from './search-request.ts';
 const FETCHED_REFS = threshold('redis.fetchedDocuments', 128);
 /** A plan with more entries for each document costs more than to read all records. */
 const ENTRIES_PER_DOCUMENT = 1 / 3;
+/** After a piece in which the distances did not help, so many read all records. The bound may be closer by then. */
+const PLAIN_PIECES = threshold('redis.plainPieces', 16);
 
 /** Where a piece has ended. Release 0.4 goes on from `source` and `position`. Its own sources from 0 on are in the order of terms. */
 export interface Cursor {
@@ -30,7 +32,9 @@ export interface Cursor {
   readonly position: string;
   /** In a part: how the next refs are found. */
   readonly way?: Way;
-  /** The name of the leader's `Gathering`. */
+  /** So many pieces go by the records before `way` is taken again. */
+  readonly plainPieces?: number;
+  /** The id of the leader's `Gathering`. */
   readonly gathering?: string;
   /** Among the keys: refs before this were met in a part that is gone. */
   readonly floor?: string;
@@ -75,6 +79,10 @@ export class Candidates {
     if (from.source === KEYS) return this.#keys(from.position, from.floor ?? '');
     if (part === undefined) return this.#keys('', from.position);
     const way = from.way ?? this.#firstWay(part);
+    if (from.plainPieces) {
+      const next = this.#records(part, from.position);
+      return next && { ...next, way, plainPieces: from.plainPieces - 1 };
+    }
     if (way === 'vectors') return this.#near(part, from.position);
     return way === 'terms' ? this.#planned(part, from) : this.#records(part, from.position);
   }
@@ -119,18 +127,20 @@ export class Candidates {
     const { keys: refs, next, isRanked, measured } = nearRefs(this.#place, this.#request, nearness, from);
     if (isRanked) for (const ref of refs) this.#offer(measured.get(ref));
     const stop = isRanked ? undefined : this.#offerRefs(part, (skipped, count) => refs.slice(skipped, skipped + count));
-    const position = stop ?? next;
+    if (stop === undefined) return next === undefined ? undefined : { source: PART, position: next, way: 'vectors' };
     // The distances have left more than a piece can read, so the filter may leave less.
-    const way = stop !== undefined && this.#request.plans().length > 0 ? 'terms' : 'vectors';
-    return position === undefined ? undefined : { source: PART, position, way };
+    if (this.#request.plans().length > 0) return { source: PART, position: stop, way: 'terms' };
+    return { source: PART, position: stop, way: 'vectors', plainPieces: PLAIN_PIECES.value };
   }
 
   #planned(part: IndexPart, from: Cursor): Cursor | undefined {
     const { transaction } = this.#place.keyspace;
     const { derived, term, sequence } = transaction;
-    const name = from.gathering ?? `gathering ${part.documents} ${transaction.now_ms} ${term} ${sequence}`;
+    const id = from.gathering ?? `${transaction.now_ms} ${term} ${sequence}`;
+    // The halves of a section inherit one id.
+    const name = `gathering ${part.documents} ${id}`;
     const known = from.gathering === undefined ? undefined : (derived?.use(name) as Gathering | undefined);
-    const isKnown = known?.prefix === part.documents && known.advance(from.position);
+    const isKnown = known?.advance(from.position) === true;
     const plan = (): Plan => cheapestPlan(transaction, part.entries, this.#request.plans());
     const gathering = isKnown ? known : new Gathering(part, plan(), from.position);
     gathering.usedAt_ms = transaction.now_ms;
@@ -142,7 +152,7 @@ export class Candidates {
     }
     if (next?.way !== 'terms') derived?.drop(name);
     else if (!isKnown) derived?.keep(name, gathering);
-    return next && { ...next, gathering: name };
+    return next && { ...next, gathering: id };
   }
 
   #gathered(part: IndexPart, gathering: Gathering, from: string): Cursor | undefined {

@@ -8,7 +8,7 @@
  *
  * A value of NUMERIC is its `scoreBytes`, of GEO those of latitude and longitude, of VECTOR a `storedVector`.
  *
- * A part of format 2 keeps two records (`split`). In the first, vectors are empty texts, and the fields are followed by as many again, which
+ * A part of format 2 keeps two records. In the main one, fields of type VECTOR have no values, and the fields are followed by as many again, which
  * have the vocabularies of those of type TEXT. The second has nothing but the vectors.
  */
 import { assert } from '../../../base/assert.ts';
@@ -153,15 +153,28 @@ export class Document implements DocumentFacts {
     return schema.textFields.reduce((sum, field) => sum + this.vocabulary(schema, field).wordCount, 0);
   }
 
-  /** The two records of a document that was just extracted. An opaque one stands for its vectors too. */
-  split(schema: Schema): [record: Buffer, vectors: Buffer | undefined] {
-    if (this.isUnfit || this.isOpaque) return [this.bytes, this.isOpaque ? this.bytes : undefined];
-    const values = schema.fields.map((field) => (this.has(field) ? this.texts(field) : undefined));
-    const vectors = schema.fields.map(({ vector, ordinal }) => vector && values[ordinal]);
-    const rest = values.map((texts, ordinal) => vectors[ordinal]?.map(() => '') ?? texts);
-    for (const field of schema.textFields)
-      if (this.has(field)) rest[values.length + field.ordinal] = [this.vocabulary(schema, field).text];
-    return [Document.of(this, rest).bytes, vectors.some(Boolean) ? Document.of(NO_FACTS, vectors).bytes : undefined];
+  /** This and the next two are for a document that was just extracted. */
+  hasSameRecord({ fields }: Schema, stored: Document, areVectorsApart: boolean): boolean {
+    if (this.bytes.compare(stored.bytes, 0, HEADER_BYTES, 0, HEADER_BYTES) !== 0) return false;
+    return fields.every((field) =>
+      areVectorsApart && field.vector ? this.has(field) === stored.has(field) : this.#hasSame(field, stored),
+    );
+  }
+
+  mainRecord(schema: Schema): Buffer {
+    if (this.isUnfit || this.isOpaque) return this.bytes;
+    const { fields, textFields } = schema;
+    const values = fields.map((field) => (!this.has(field) ? undefined : field.vector ? [] : this.texts(field)));
+    for (const field of textFields)
+      if (this.has(field)) values[fields.length + field.ordinal] = [this.vocabulary(schema, field).text];
+    return Document.of(this, values).bytes;
+  }
+
+  /** An opaque document stands for its vectors itself. */
+  vectorRecord({ fields }: Schema): Buffer | undefined {
+    if (this.isOpaque) return this.bytes;
+    const values = fields.map((field) => (field.vector && this.has(field) ? this.texts(field) : undefined));
+    return values.some(Boolean) ? Document.of(NO_FACTS, values).bytes : undefined;
   }
 
   vectors(field: Field): Buffer[] {

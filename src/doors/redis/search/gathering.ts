@@ -61,7 +61,10 @@ export class Gathering implements DerivedState, Cache {
 
   gather(transaction: Transaction, part: IndexPart, allowance: Allowance): void {
     for (let range = this.#ranges.at(-1); range !== undefined; range = this.#ranges.at(-1)) {
-      const next = walkEntries(transaction, part, range, this.#position, allowance, (ref) => this.#add(ref));
+      // A read that needs the disk ends the walk, which is then repeated.
+      const refs: string[] = [];
+      const next = walkEntries(transaction, part, range, this.#position, allowance, (ref) => refs.push(ref));
+      for (const ref of refs) this.#add(ref);
       this.size += 1;
       this.#position = next ?? '';
       if (next === undefined) this.#ranges.pop();

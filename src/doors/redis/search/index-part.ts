@@ -137,13 +137,20 @@ export class IndexPart {
   update(transaction: Transaction, key: string, document: Document | undefined): number {
     const ref = refOf(key);
     const before = this.record(transaction, ref);
-    if (document === undefined ? before === undefined : before?.bytes.equals(document.bytes)) return 0;
-    if (before !== undefined) document?.reuse(this.schema, before);
-    const after = document && this.#indexable(document);
-    const [record, vectors] = (this.format === 1 ? undefined : after?.split(this.schema)) ?? [after?.bytes];
-    if (this.#hasVectorRecords)
-      replace(transaction, this.vectors + ref, before && transaction.get(this.vectors + ref), vectors);
-    if (!replace(transaction, this.documents + ref, before?.bytes, record)) return 0;
+    if (before === undefined && document === undefined) return 0;
+    const isSame = before !== undefined && document?.hasSameRecord(this.schema, before, this.format > 1) === true;
+    const after = isSame ? document : document && this.#indexable(document, before);
+    if (this.#hasVectorRecords) {
+      const stored = before && transaction.get(this.vectors + ref);
+      replace(transaction, this.vectors + ref, stored, after?.vectorRecord(this.schema));
+    }
+    if (isSame) return 0;
+    replace(
+      transaction,
+      this.documents + ref,
+      before?.bytes,
+      this.format > 1 ? after?.mainRecord(this.schema) : after?.bytes,
+    );
     const added = this.#termsOf(after);
     const removed = [...this.#termsOf(before)].filter((term) => !added.delete(term));
     const entryOf = (term: string): ByteKey => this.entries + term + ref + String.fromCharCode(ref.length);
@@ -155,7 +162,8 @@ export class IndexPart {
   }
 
   /** The document itself, unless it has too many terms. A term takes at least a byte. */
-  #indexable(document: Document): Document {
+  #indexable(document: Document, before: Document | undefined): Document {
+    if (before !== undefined) document.reuse(this.schema, before);
     if (document.bytes.length <= TERMS_MAX || termsOf(this.schema, document).size <= TERMS_MAX) return document;
     const { key, expire_ms, valueBytes } = document;
     return Document.of({ key, expire_ms, valueBytes, freshUntil_ms: 0 }, []);
@@ -183,15 +191,8 @@ export class IndexPart {
   }
 }
 
-/** Whether that was a change. */
-function replace(
-  transaction: Transaction,
-  key: ByteKey,
-  before: Buffer | undefined,
-  after: Buffer | undefined,
-): boolean {
-  if (after === undefined ? before === undefined : before?.equals(after)) return false;
+function replace(transaction: Transaction, key: ByteKey, before: Buffer | undefined, after: Buffer | undefined): void {
+  if (after === undefined ? before === undefined : before?.equals(after)) return;
   if (after === undefined) transaction.delete(key);
   else transaction.put(key, after);
-  return true;
 }

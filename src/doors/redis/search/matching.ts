@@ -53,9 +53,18 @@ export class Candidate {
     );
   }
 
+  /** Throws when that is too much work. */
+  passes(condition: Condition): boolean {
+    const isMatch = this.matches(condition);
+    if (this.#work > WORK_MAX)
+      throw replyError(`ERR the query has too many conditions for the large document ${quoted(this.document.key)}`);
+    return isMatch;
+  }
+
+  /** Beyond `WORK_MAX` nothing matches, and so nothing more adds to a score. */
   matches(condition: Condition): boolean {
     const { document } = this;
-    this.#spend(CONDITION_WORK + ('field' in condition ? document.bytesOf(condition.field) : 0));
+    if (!this.#spend(CONDITION_WORK + ('field' in condition ? document.bytesOf(condition.field) : 0))) return false;
     switch (condition.kind) {
       case 'all':
       case 'optional':
@@ -128,7 +137,7 @@ export class Candidate {
       return count === 0 ? [] : [count];
     }
     const isFuzzy = text instanceof FuzzyWord;
-    this.#spend(FORM_WORK + this.document.bytesOf(field) * (isFuzzy ? FUZZY_WORK_PER_BYTE : 1));
+    if (!this.#spend(FORM_WORK + this.document.bytesOf(field) * (isFuzzy ? FUZZY_WORK_PER_BYTE : 1))) return [];
     return vocabulary.countsOf((word) => (isFuzzy ? text.fits(word) : fits(text, word)));
   }
 
@@ -139,10 +148,10 @@ export class Candidate {
     return line(this.#tokensOf(field)).includes(line(words));
   }
 
-  #spend(work: number): void {
+  /** Whether it may be done. */
+  #spend(work: number): boolean {
     this.#work += work;
-    if (this.#work > WORK_MAX)
-      throw replyError(`ERR the query has too many conditions for the large document ${quoted(this.document.key)}`);
+    return this.#work <= WORK_MAX;
   }
 
   #tokensOf(field: Field): readonly string[] {

@@ -65,7 +65,7 @@ export function nearRefs(
       if (document === undefined) return undefined;
       measured.set(refOf(key), document);
       const candidate = new Candidate(schema, document);
-      const distance = candidate.matches(query.condition) ? candidate.distance(measure) : undefined;
+      const distance = candidate.passes(query.condition) ? candidate.distance(measure) : undefined;
       reader.allowance.spend(
         0,
         candidate.costInBytes + (hasContent && distance !== undefined ? document.valueBytes : 0),

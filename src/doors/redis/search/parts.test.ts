@@ -92,6 +92,8 @@ test('a large document takes any number of words, and a limited number of condit
   await client.line('FT.CREATE i SCHEMA t TEXT');
   await client.call('HSET', 'k', 't', 'many words '.repeat(20_000));
   expect(await count(listOf(1_000, (at) => `-x${at}`).join(' '))).toEqual([1]);
+  const scored = `many|${listOf(1_000, (at) => `x${at}*`).join('|')}`;
+  expect(await client.call('FT.SEARCH', 'i', scored, 'NOCONTENT')).toEqual([1, 'k']);
   expect(await count(listOf(1_000, (at) => `-*x${at}*`).join(' '))).toMatch(/^-ERR the query .* `k`/);
 });
 

@@ -56,7 +56,7 @@ export function searchPiece(place: PiecePlace, { request, progress, bound, corpu
     endsAt: (ref) => start.isCounted === true && ranking.bound !== undefined && isBehindKey(ref, ranking.bound.key),
     visit(document) {
       const candidate = new Candidate(request.schema, document);
-      const hit = candidate.matches(query.condition) ? hitOf(request, candidate, corpus) : undefined;
+      const hit = candidate.passes(query.condition) ? hitOf(request, candidate, corpus) : undefined;
       candidates.allowance.spend(0, candidate.costInBytes);
       if (hit === undefined) return;
       if (!start.isCounted) matches += 1;

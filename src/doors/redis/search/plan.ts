@@ -20,8 +20,8 @@ const SCANNED_MAX = 1_024;
 const LATITUDE_MARGIN = 1e-9;
 /** What a fuzzy word is taken to cost for each edit, in entries. */
 const EDIT_ENTRIES = 1_000;
-/** A plan with more ranges is not counted, but taken to have an entry in each. */
-const COUNTED_RANGES_MAX = 512;
+/** Of a plan with more ranges, so many stand for all. */
+const COUNTED_RANGES_MAX = 128;
 
 export class Plan {
   /** They may overlap. */
@@ -31,18 +31,19 @@ export class Plan {
     this.ranges = [...ranges.filter(({ lo, hi }) => lo < hi), beginningWith(OPAQUE_TERM)];
   }
 
-  /** Undefined beyond `limit`. A range counts like an entry. */
-  size(transaction: Transaction, entries: string, limit: number): number | undefined {
-    let size = this.ranges.length;
-    if (size > COUNTED_RANGES_MAX) return 2 * size > limit ? undefined : 2 * size;
-    for (const { lo, hi, fuzzy } of this.ranges) {
+  /** Undefined beyond `size_max`. A range counts like an entry. */
+  size(transaction: Transaction, entries: string, size_max: number): number | undefined {
+    const stride = Math.ceil(this.ranges.length / COUNTED_RANGES_MAX);
+    const [ranges, limit] = [this.ranges.filter((_, at) => at % stride === 0), Math.floor(size_max / stride)];
+    let size = ranges.length;
+    for (const { lo, hi, fuzzy } of ranges) {
       if (size > limit) return undefined;
       if (fuzzy !== undefined) size += EDIT_ENTRIES * fuzzy.edits;
       else if (limit <= SCANNED_MAX) transaction.scan(entries + lo, entries + hi, false, () => ++size <= limit);
       else if (transaction.keyAt(entries + lo, entries + hi, limit - size) !== undefined) return undefined;
       else size += transaction.count(entries + lo, entries + hi);
     }
-    return size > limit ? undefined : size;
+    return size > limit ? undefined : size * stride;
   }
 }
 

@@ -41,7 +41,11 @@ export function tallyPiece(place: PiecePlace, request: SearchRequest, before: Ta
   const empty = { documents: 0, words: 0, entries: forms.map(() => 0) };
   if (before?.next !== undefined && 'cursor' in before.next)
     return ofDocuments(place, request, before, before.next.cursor);
-  if (part === undefined) return ofDocuments(place, request, empty, undefined);
+  if (part === undefined) {
+    const first = ofDocuments(place, request, empty, undefined);
+    // A search of listed keys must not cost as much as all keys.
+    return request.keys === undefined ? first : { ...first, next: undefined };
+  }
   if (before !== undefined) return ofEntries(keyspace.transaction, part, forms, before);
   const { documents, words } = part.counts(keyspace.transaction);
   if (documents < Math.min(SMALL_PART.documents, forms.length / SMALL_PART.formsPerDocument))
