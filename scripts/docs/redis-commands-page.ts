@@ -1,5 +1,6 @@
 /** Writes docs/reference/redis-commands.md from the table of commands, so that it cannot say what is not so. */
 
+import { CURSORS_MAX, PAGE_BYTES_MAX } from '../../src/doors/redis/execution/aggregate-cursors.ts';
 import { KEY_NAME_BYTES_MAX } from '../../src/doors/redis/execution/context.ts';
 import { ARGUMENT_BYTES_MAX, HELD_BYTES_MAX } from '../../src/doors/redis/execution/search-run.ts';
 import { QUEUED_BYTES_MAX, QUEUED_HEAP_BYTES } from '../../src/doors/redis/execution/transaction-state.ts';
@@ -17,6 +18,20 @@ import {
   SCRIPTS_MAX,
   SENT_PER_MINUTE_MAX,
 } from '../../src/doors/redis/scripting/script-store.ts';
+import {
+  IDLE_MS_MAX,
+  PIPELINE_BYTES_MAX,
+  STEPS_MAX,
+} from '../../src/doors/redis/search/aggregate/aggregate-request.ts';
+import {
+  AGGREGATION_BYTES_MAX,
+  MEMORY_SHARE,
+  ROW_WORK,
+  ROW_WORK_MAX,
+} from '../../src/doors/redis/search/aggregate/budget.ts';
+import { EXPRESSION_DEPTH_MAX } from '../../src/doors/redis/search/aggregate/expression.ts';
+import { LOADED_MAX } from '../../src/doors/redis/search/aggregate/loading.ts';
+import { UNBROKEN_WORK_MAX } from '../../src/doors/redis/search/aggregate/pipeline.ts';
 import { INDEXED_BYTES_MAX } from '../../src/doors/redis/search/extraction.ts';
 import { TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
 import { WORK_MAX } from '../../src/doors/redis/search/matching.ts';
@@ -26,7 +41,7 @@ import { RESULT_BYTES_MAX } from '../../src/doors/redis/search/ranking.ts';
 import { DEFINITION_BYTES_MAX, DIMENSIONS_MAX, FIELDS_MAX } from '../../src/doors/redis/search/schema.ts';
 import { RESULTS_MAX } from '../../src/doors/redis/search/search-request.ts';
 import { CLUSTER_SETTINGS, EFFECTIVE_SETTINGS } from '../../src/doors/redis/server/configuration.ts';
-import { INDEXES_MAX } from '../../src/doors/redis/server/search-indexes.ts';
+import { ALIASES_MAX, INDEXES_MAX } from '../../src/doors/redis/server/search-indexes.ts';
 import type { CommandSpec } from '../../src/doors/redis/table/command-spec.ts';
 
 const GROUP_TITLES: Readonly<Record<string, string>> = {
@@ -139,6 +154,28 @@ function limits(): string {
       'its different words, tags and numbers',
       String(TERMS_MAX),
       'the document is still found, but every search of its index reads it',
+    ],
+    ['aliases of search indexes', String(ALIASES_MAX), 'an error that names the limit'],
+    [
+      'steps of FT.AGGREGATE',
+      `${STEPS_MAX}, of ${PIPELINE_BYTES_MAX / 1_024} KB together; ${LOADED_MAX} loaded properties; ${EXPRESSION_DEPTH_MAX} levels in an expression`,
+      'the same',
+    ],
+    [
+      'its memory',
+      `1/${MEMORY_SHARE} of the node's, at most ${AGGREGATION_BYTES_MAX / MEBIBYTE} MB; twice that for all aggregations and cursors of a node`,
+      'the same',
+    ],
+    ['what one of its steps reads and makes for one row', `${ROW_WORK_MAX / MEBIBYTE} MB`, 'the same'],
+    [
+      'what all its steps read and make in a transaction or script',
+      `${UNBROKEN_WORK_MAX / MEBIBYTE} MB; a row counts at least ${ROW_WORK} bytes at each step`,
+      'an error',
+    ],
+    [
+      'its cursors',
+      `${CURSORS_MAX} on a node, each idle for ${IDLE_MS_MAX / 1_000} s; a page ends after ${PAGE_BYTES_MAX / MEBIBYTE} MB`,
+      '`Too many cursors`; `Cursor not found`',
     ],
     ['unsent bytes of a subscriber', '32 MB (`client-output-buffer-limit pubsub`, the hard limit)', 'closed'],
     [

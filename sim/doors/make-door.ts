@@ -28,6 +28,7 @@ export function makeDoor(world: World, { cluster, machine, main }: NodeProcess):
   if (door === 'cql') return makeCqlDoor({ ...shared, port: DOOR_PORTS.cql, clients_max: 10_000 });
   return new RedisDoor({
     ...shared,
+    rpc: cluster.rpc,
     catchUp: () => catalog.catchUp(ACCESS_SECTION),
     clusterPort: DOOR_PORTS.redis,
     singlePort: DOOR_PORTS.redisSingle,

@@ -4,8 +4,7 @@ import type { SectionContent } from '../cluster/backup/restore-steps.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { DATABASES_SECTION, physicalDatabasesIn } from '../doors/redis/execution/database-map.ts';
 import { type DatabaseMove, keyNameItems } from '../doors/redis/restore/key-items.ts';
-import type { IndexDefinition } from '../doors/redis/search/schema.ts';
-import { INDEXES_SECTION } from '../doors/redis/server/search-indexes.ts';
+import { aliasesIn, definitionsIn, INDEXES_SECTION } from '../doors/redis/server/search-indexes.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import type { Report } from './progress.ts';
 import type { KeySelection, Source } from './selection.ts';
@@ -71,18 +70,21 @@ export async function reportMissingIndexes(
   stage: Stage,
   moves: readonly NumberedMove[],
 ): Promise<void> {
-  const definitionsIn = (section: SectionContent) => section.map(([, definition]) => definition as IndexDefinition);
-  const atSeal = definitionsIn(stage.section(INDEXES_SECTION));
+  const section = stage.section(INDEXES_SECTION);
+  const atSeal = definitionsIn(section);
   if (atSeal.length === 0) return;
   const now = definitionsIn(await liveSection(link, INDEXES_SECTION));
   for (const { from, to, toNumber } of moves) {
     const present = new Set(now.filter(({ database }) => database === to).map(({ args }) => args[0]));
-    for (const { database, args } of atSeal) {
+    for (const definition of atSeal) {
+      const { database, args } = definition;
       if (database !== from || present.has(args[0])) continue;
       const command = ['FT.CREATE', ...args.map(forRedisCli)].join(' ');
       report(
         `warning: a search index of the backup is not restored. To make it in database ${toNumber}, run: ${command}`,
       );
+      for (const alias of aliasesIn(section, definition))
+        report(`For its alias, run: FT.ALIASADD ${forRedisCli(alias)} ${forRedisCli(args[0] as string)}`);
     }
   }
 }

@@ -54,6 +54,7 @@ function redisDoor({ options, budget, memory, cluster, clock, certificates, prng
   const { sentinel } = options.ports;
   return new RedisDoor({
     router: cluster,
+    rpc: cluster.rpc,
     access: cluster.access,
     catalog: cluster.catalog,
     catchUp: async () => (await cluster.catalog.catchUp(BACKUP_SECTION)) && cluster.catalog.catchUp(ACCESS_SECTION),

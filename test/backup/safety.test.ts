@@ -31,13 +31,16 @@ test('a full backup after an accident keeps the moments before it, and a restore
   const target = join(folder, 'accident');
   await node.redis.hset('key', 'state', 'before');
   await node.redis.call('FT.CREATE', 'by state', 'SCHEMA', 'state', 'TAG');
+  await node.redis.call('FT.ALIASADD', 'current', 'by state');
   const before = await backUp(node, target, '--keep=daily=7,weekly=4');
   await node.redis.flushall();
   await backUp(node, target, '--keep=daily=7,weekly=4');
   const restore = () => folkmoot('restore', target, node.hostFlag, '--keys=*', `--time=${before}`);
   expect(await restore()).toMatchObject({
     code: 0,
-    stdout: expect.stringContaining('in database 0, run: FT.CREATE "by state" SCHEMA state TAG\n'),
+    stdout: expect.stringContaining(
+      'in database 0, run: FT.CREATE "by state" SCHEMA state TAG\nFor its alias, run: FT.ALIASADD current "by state"\n',
+    ),
   });
   expect(await node.redis.hget('key', 'state')).toBe('before');
   await node.redis.call('FT.CREATE', 'by state', 'SCHEMA', 'state', 'TAG');

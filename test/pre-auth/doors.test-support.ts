@@ -6,6 +6,7 @@ import { silentLogger } from '../../src/base/log.ts';
 import { type RigRouter, RouterRig } from '../../src/cluster/routing/router-rig.test-support.ts';
 import type { CqlDoor } from '../../src/doors/cql/door.ts';
 import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
+import { rpcOver } from '../../src/doors/redis/door.test-support.ts';
 import { RedisDoor, type RedisDoorOptions } from '../../src/doors/redis/door.ts';
 import { adminUsers } from '../../src/node/admin-users.ts';
 import type { TestUsers } from './users.test-support.ts';
@@ -17,8 +18,10 @@ export async function openRedis(
   listening: Partial<RedisDoorOptions> = {},
 ): Promise<RedisDoor> {
   const cluster = await RouterRig.start({ clock, nodes: 1, tablets: 1 });
+  const router = cluster.routers[0] as RigRouter;
   const door = new RedisDoor({
-    router: cluster.routers[0] as RigRouter,
+    router,
+    rpc: rpcOver(router, clock),
     access,
     catalog,
     catchUp: () => catalog.catchUp(),

@@ -88,9 +88,10 @@ test('indexes survive export, import, backup and restore', async () => {
   await Promise.all([write(source.redis, 1, 1), write(source.redis, 2, 2)]);
   await source.redis.select(3);
   await line(source.redis, vectors);
+  await line(source.redis, 'FT.ALIASADD current empty');
   const stateOf = async (redis: Redis) => {
     await redis.select(3);
-    const other = await line(redis, 'FT.INFO empty');
+    const other = await line(redis, 'FT.INFO current');
     await redis.select(0);
     return [other, await line(redis, 'FT.INFO i'), await line(redis, 'FT.SEARCH i @parity:{1}')];
   };

@@ -1,10 +1,12 @@
 /** Doors over a test cluster, each with both ports open. */
 
+import type { Clock } from '../../base/clock.ts';
 import { silentLogger } from '../../base/log.ts';
 import { TestClock } from '../../base/test-clock.test-support.ts';
 import { AccessControl } from '../../cluster/access/access-control.ts';
 import { MemoryCatalog } from '../../cluster/catalog/memory-catalog.test-support.ts';
 import { type RigRouter, RouterRig } from '../../cluster/routing/router-rig.test-support.ts';
+import { Rpc } from '../../cluster/transport/rpc.ts';
 import { RedisDoor, type RedisDoorOptions } from './door.ts';
 import { RawClient } from './raw-client.test-support.ts';
 
@@ -19,6 +21,10 @@ export interface TestDoors {
   stop(): Promise<void>;
 }
 
+export function rpcOver(router: RigRouter, clock: Clock): Rpc {
+  return new Rpc({ clock, calls: router, self: () => router.id, versionOf: () => Number.POSITIVE_INFINITY });
+}
+
 export async function startDoors(
   nodes = 1,
   tablets = nodes === 1 ? 1 : 12,
@@ -31,8 +37,10 @@ export async function startDoors(
   const doors: RedisDoor[] = [];
   const clients: RawClient[] = [];
   for (let id = 1; id <= nodes; id += 1) {
+    const router = cluster.routers[id - 1] as RigRouter;
     const door = new RedisDoor({
-      router: cluster.routers[id - 1] as RigRouter,
+      router,
+      rpc: rpcOver(router, clock),
       access,
       catalog,
       catchUp: async () => true,

@@ -13,6 +13,7 @@ import type { AccessControl } from '../../cluster/access/access-control.ts';
 import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
+import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
 import type { DoorActivity, DoorTraffic, RequestCost } from '../common/door-activity.ts';
@@ -29,6 +30,7 @@ import { commandSpecs } from './commands/all.ts';
 import { Connection, type ConnectionContext } from './connection/connection.ts';
 import { ImmediateReads } from './connection/immediate-reads.ts';
 import { Evictor } from './eviction/evictor.ts';
+import { AggregateCursors } from './execution/aggregate-cursors.ts';
 import { DATABASES_SECTION, DatabaseMap } from './execution/database-map.ts';
 import { Executor } from './execution/executor.ts';
 import { INDEX_JOB } from './execution/index-sweeps.ts';
@@ -57,6 +59,7 @@ import { CommandTable } from './table/command-table.ts';
 
 export interface RedisDoorOptions extends ListenOptions {
   readonly router: Router;
+  readonly rpc: Rpc;
   readonly access: AccessControl;
   /** For the scripts and functions that all nodes know. */
   readonly catalog: Catalog;
@@ -87,6 +90,12 @@ const LOGIN_PATIENCE_MS = 60_000;
 /** They change nothing, and lack the flag `readonly` since they read no key. */
 const OBSERVING_COMMANDS =
   /^(ping|echo|time|info|role|lastsave|command(\|.+)?|pubsub\|.+|acl\|(whoami|cat|users|list|getuser)|client\|(list|info)|config\|get|slowlog\|(get|len)|memory\|stats|function\|list|cluster\|(info|nodes|slots|shards|keyslot|myid))$/;
+
+function randomHex(digits: number): string {
+  return randomBytes(Math.ceil(digits / 2))
+    .toString('hex')
+    .slice(0, digits);
+}
 
 export class RedisDoor implements Door {
   readonly name = 'redis';
@@ -176,12 +185,10 @@ export class RedisDoor implements Door {
       table,
       topology,
       scanShares: new ScanShares(router, topology, clock),
+      cursors: new AggregateCursors({ router, rpc: options.rpc, clock, indexes: executor.indexes, randomHex }),
       executor,
       deadline_ms,
-      randomHex: (digits) =>
-        randomBytes(Math.ceil(digits / 2))
-          .toString('hex')
-          .slice(0, digits),
+      randomHex,
       startedWall_ms: clock.wall_ms(),
       ports: () => ({ cluster: this.clusterPort, single: this.singlePort }),
     };
@@ -339,6 +346,7 @@ export class RedisDoor implements Door {
   async stop(): Promise<void> {
     this.#startUp.stop();
     this.#services.pubsub.stop();
+    this.#services.cursors.stop();
     this.#services.executor.blocking.stop();
     this.#background.stop();
     this.#evictor.stop();

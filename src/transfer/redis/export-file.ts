@@ -67,10 +67,11 @@ async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
     for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(job, number, keys);
   }
-  for (const { database: number, command } of await searchIndexesOf(source.server, job.print)) {
+  for (const { database: number, name, command, aliases } of await searchIndexesOf(source.server, job.print)) {
     const writer = new DumpWriter();
     writeDatabase(writer, number);
     writeIndex(writer, command);
+    for (const alias of aliases) writeIndex(writer, ['FT.ALIASUPDATE', alias, name]);
     job.indexes += 1;
     yield writer.toBuffer();
   }

@@ -13,7 +13,7 @@ import { FileWindow } from './file-window.ts';
 import { BATCH_KEYS, PROGRESS_MS, Tally } from './key-copier.ts';
 import { FOREIGN_INDEXES, LEFT_OUT, RDB_START, rdbCommands } from './rdb-commands.ts';
 import { ScratchMap } from './scratch-map.ts';
-import { createIndex } from './search-indexes.ts';
+import { createAlias, createIndex } from './search-indexes.ts';
 import { type RedisAddress, RedisServer } from './server.ts';
 import { requireSingleEndpoint } from './source.ts';
 import { spreadWarning } from './spread-warning.ts';
@@ -54,6 +54,8 @@ class FileImporter {
   reading: string;
   isRdb: boolean;
   readonly #path: string;
+  /** The search indexes that have been made, each as its database and name. */
+  readonly #indexes = new Set<string>();
   readonly #target: RedisServer;
   readonly #print: (line: string) => void;
   /** The commands of an AOF that had keys of several slots, in small letters. */
@@ -158,6 +160,7 @@ class FileImporter {
       else if (words[0] === LEFT_OUT) this.tally.fail(words[1] as string, { text: words[2] as string });
       else if (words[0] === FOREIGN_INDEXES) this.#print(FOREIGN_INDEXES_WARNING);
       else if (words[0] === 'FT.CREATE') await this.#createIndex(database, words);
+      else if (words[0] === 'FT.ALIASUPDATE') await this.#createAlias(database, words);
       else if (!isExpiredKey(words)) batch.push(words);
       for (const word of words) bytes += word.length;
     }
@@ -167,7 +170,16 @@ class FileImporter {
   async #createIndex(database: number, command: readonly string[]): Promise<void> {
     const server = this.#target;
     const text = await createIndex({ server, number: server.address.database ?? database }, command);
-    if (text !== undefined) this.tally.fail(`FT.CREATE ${command[1]}`, { text });
+    if (text === undefined) this.#indexes.add(`${database} ${command[1]}`);
+    else this.tally.fail(`FT.CREATE ${command[1]}`, { text });
+  }
+
+  async #createAlias(database: number, [, alias = '', index = '']: readonly string[]): Promise<void> {
+    const to = { server: this.#target, number: this.#target.address.database ?? database };
+    const text = this.#indexes.has(`${database} ${index}`)
+      ? await createAlias(to, alias, index)
+      : 'its index was left out';
+    if (text !== undefined) this.tally.fail(`FT.ALIASUPDATE ${alias}`, { text });
   }
 
   #checkDatabases(databases: readonly number[]): void {

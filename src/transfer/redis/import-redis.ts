@@ -33,7 +33,7 @@ export async function importRedis(job: RedisImport): Promise<boolean> {
   try {
     await source.discover();
     await requireSingleEndpoint(target);
-    for (const failure of await transfer.copyIndexes()) job.print(`will be left out: ${failure}`);
+    await transfer.prepareIndexes();
     if (!(await (job.follow === undefined ? copyOnce(transfer) : follow(transfer, job.follow)))) return false;
     job.print('Every key of the source is in the target, with the same value.');
     await transfer.reportSurplus();

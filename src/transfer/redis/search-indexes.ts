@@ -4,8 +4,21 @@ import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import type { Database } from './key-copier.ts';
 import type { RedisServer } from './server.ts';
 
-/** Of FT.INFO's `index_definition`, with the option of each. Those that the door lacks are passed on, so that it refuses them. */
-const OPTIONS = { key_type: 'ON', filter: 'FILTER', default_language: 'LANGUAGE', default_score: 'SCORE' };
+/**
+ * The entries of FT.INFO's `index_definition` whose option has another name. Every other entry is passed on in capitals, so that the
+ * door refuses what it lacks.
+ */
+const OPTIONS: Readonly<Record<string, string>> = {
+  key_type: 'ON',
+  default_language: 'LANGUAGE',
+  default_score: 'SCORE',
+};
+/** Old releases of Redis report these values for an index that was made without the option. */
+const DEFAULTS: Readonly<Record<string, string>> = {
+  language_field: '__language',
+  score_field: '__score',
+  payload_field: '__payload',
+};
 const VECTOR_OPTIONS = {
   data_type: 'TYPE',
   dim: 'DIM',
@@ -26,6 +39,15 @@ function pairsOf(value: RespValue | undefined): Map<string, RespValue> {
 
 function optionsOf(given: ReadonlyMap<string, RespValue>, names: Readonly<Record<string, string>>): string[] {
   return Object.entries(names).flatMap(([name, option]) => (given.has(name) ? [option, String(given.get(name))] : []));
+}
+
+function definitionArguments(definition: ReadonlyMap<string, RespValue>): string[] {
+  // `indexes_all` only makes a search for all documents faster.
+  const given = [...definition].filter(
+    ([name, value]) => name !== 'prefixes' && name !== 'indexes_all' && value !== DEFAULTS[name],
+  );
+  const options = given.flatMap(([name, value]) => [OPTIONS[name] ?? name.toUpperCase(), String(value)]);
+  return [...options, 'PREFIX', ...counted(listOf(definition.get('prefixes')))];
 }
 
 function fieldArguments(attribute: RespValue): string[] {
@@ -49,8 +71,7 @@ export function createCommand(name: string, reply: RespValue): string[] {
   const definition = pairsOf(info.get('index_definition'));
   const stopWords = listOf(info.get('stopwords_list')).map(String).sort();
   return [
-    ...['FT.CREATE', name, ...optionsOf(definition, OPTIONS)],
-    ...['PREFIX', ...counted(listOf(definition.get('prefixes')))],
+    ...['FT.CREATE', name, ...definitionArguments(definition), ...listOf(info.get('index_options')).map(String)],
     ...(info.has('stopwords_list') ? ['STOPWORDS', ...counted(stopWords)] : []),
     ...['SCHEMA', ...listOf(info.get('attributes')).flatMap(fieldArguments)],
   ];
@@ -58,7 +79,38 @@ export function createCommand(name: string, reply: RespValue): string[] {
 
 export interface SearchIndex {
   readonly database: number;
+  readonly name: string;
   readonly command: readonly string[];
+  readonly documents: number;
+  readonly aliases: readonly string[];
+  readonly hasSynonyms: boolean;
+  /** What the index may have without the server telling it. */
+  readonly unknowns: readonly string[];
+}
+
+/** From the replies of FT.INFO, FT.ALIASLIST and FT.SYNDUMP. A Folkmoot has nothing that it does not tell. */
+export function describeIndex(
+  name: string,
+  [info = null, aliases, synonyms]: readonly RespValue[],
+  isFolkmoot: boolean,
+): Omit<SearchIndex, 'database'> {
+  const command = createCommand(name, info);
+  const isDenied = aliases instanceof RespError && aliases.prefix === 'NOPERM';
+  const hidesWords = !isFolkmoot && command.includes('TEXT');
+  const unknowns = [
+    ...(!Array.isArray(aliases) && (isDenied || !isFolkmoot) ? ['aliases'] : []),
+    ...(hidesWords && !Array.isArray(synonyms) ? ['synonyms'] : []),
+    ...(hidesWords ? ['PHONETIC fields'] : []),
+  ];
+  const documents = Number(pairsOf(info).get('num_docs'));
+  return {
+    name,
+    command,
+    documents,
+    aliases: listOf(aliases).map(String),
+    hasSynonyms: listOf(synonyms).length > 0,
+    unknowns,
+  };
 }
 
 /** Those of the databases that the server's address names. A server without search has none. `warn` is told what the user may not read. */
@@ -69,8 +121,9 @@ export async function searchIndexesOf(server: RedisServer, warn: (line: string) 
       ['INFO', 'cluster'],
     ]),
   );
+  const isFolkmoot = info.includes('server_name:folkmoot');
   // Redis has indexes only in database 0, and lists those in every database.
-  const count = info.includes('server_name:folkmoot') && !info.includes('cluster_enabled:1') ? DATABASE_COUNT : 1;
+  const count = isFolkmoot && !info.includes('cluster_enabled:1') ? DATABASE_COUNT : 1;
   const isDenied = (reply: RespValue | undefined, what: string): boolean => {
     const isSo = reply instanceof RespError && reply.prefix === 'NOPERM';
     if (isSo) warn(`warning: ${what} cannot be copied: ${reply.text}`);
@@ -82,9 +135,10 @@ export async function searchIndexesOf(server: RedisServer, warn: (line: string) 
     const [names] = await server.batch(database, [['FT._LIST']]);
     if (isDenied(names, 'search indexes') || !Array.isArray(names)) break;
     for (const name of names.map(String)) {
-      const [reply] = await server.batch(database, [['FT.INFO', name]]);
-      if (!isDenied(reply, indexLabel(name)) && Array.isArray(reply))
-        indexes.push({ database, command: createCommand(name, reply) });
+      const questions = ['FT.INFO', 'FT.ALIASLIST', 'FT.SYNDUMP'].map((command) => [command, name]);
+      const replies = await server.batch(database, questions);
+      if (!isDenied(replies[0], indexLabel(name)) && Array.isArray(replies[0]))
+        indexes.push({ database, ...describeIndex(name, replies, isFolkmoot) });
     }
   }
   return indexes;
@@ -103,7 +157,44 @@ export async function createIndex(to: Database, command: readonly string[]): Pro
   return comparable(existing) === comparable(command) ? undefined : 'the target has another one of that name';
 }
 
+/** As `createIndex`. An alias of that name is moved. */
+export async function createAlias(to: Database, alias: string, index: string): Promise<string | undefined> {
+  const [reply] = await to.server.batch(to.number, [['FT.ALIASUPDATE', alias, index]]);
+  return reply instanceof RespError ? reply.text : undefined;
+}
+
+/** What the user should know of an index. A loss is certain, and makes the import fail. */
+export interface Finding {
+  readonly isLoss: boolean;
+  readonly text: string;
+}
+
+/** What a copy of the index lacks, or may lack. */
+export function omissionsOf({ name, hasSynonyms, unknowns }: Omit<SearchIndex, 'database'>): Finding[] {
+  const label = indexLabel(name);
+  const doubt = `the source does not tell whether ${label} has ${unknowns.join(' or ')}; if so, they are not copied`;
+  return [
+    ...(hasSynonyms ? [{ isLoss: true, text: `the synonyms of ${label}` }] : []),
+    ...(unknowns.length > 0 ? [{ isLoss: false, text: doubt }] : []),
+  ];
+}
+
+/** `targetInfo` is the reply of FT.INFO. Counts also differ by keys that expire or that only the target has, which is no loss. */
+export function compareCounts(
+  { name, documents }: Pick<SearchIndex, 'name' | 'documents'>,
+  targetInfo: RespValue | undefined,
+): Finding[] {
+  if (targetInfo instanceof RespError)
+    return [{ isLoss: false, text: `the documents of ${indexLabel(name)} cannot be counted: ${targetInfo.text}` }];
+  const info = pairsOf(targetInfo);
+  const [found, unfit] = [Number(info.get('num_docs')), Number(info.get('hash_indexing_failures'))];
+  if (found === documents) return [];
+  const text = `${indexLabel(name)} has ${documents} documents in the source and ${found} in the target`;
+  const isLoss = found < documents && unfit > 0;
+  return [{ isLoss, text: isLoss ? `${text}, which cannot index the values of ${unfit} keys` : text }];
+}
+
 /** Servers differ in what they report of the options that change no result. */
 function comparable(command: readonly string[]): string {
-  return command.join('\0').replace(/\0LANGUAGE\0english|\0UNF/g, '');
+  return command.join('\0').replace(/\0LANGUAGE\0english|\0(UNF|NOOFFSETS|NOHL|NOFIELDS|NOFREQS|MAXTEXTFIELDS)/g, '');
 }

@@ -1,6 +1,15 @@
 /** The two ends of an import from a running server, and what is done for them besides copying keys. */
 import type { Database } from './key-copier.ts';
-import { createIndex, indexLabel, type SearchIndex, searchIndexesOf } from './search-indexes.ts';
+import {
+  compareCounts,
+  createAlias,
+  createIndex,
+  type Finding,
+  indexLabel,
+  omissionsOf,
+  type SearchIndex,
+  searchIndexesOf,
+} from './search-indexes.ts';
 import type { RedisServer } from './server.ts';
 import type { Primary, Source } from './source.ts';
 import { commandsRunBy, spreadWarning } from './spread-warning.ts';
@@ -11,7 +20,7 @@ export class Transfer {
   readonly print: (line: string) => void;
   /** The databases of the source that have been met. */
   readonly databases = new Set<number>();
-  /** By their JSON. */
+  /** By the JSON of their database and command. */
   readonly #copiedIndexes = new Map<string, SearchIndex>();
 
   constructor(source: Source, target: RedisServer, print: (line: string) => void) {
@@ -35,31 +44,51 @@ export class Transfer {
   /** At the cutover, or after the copy. It may be repeated. Resolves with false when something was left out. */
   async afterKeys(): Promise<boolean> {
     const hasFunctions = await this.#copyFunctions();
-    const failures = await this.copyIndexes();
-    for (const failure of failures) this.print(`left out: ${failure}`);
-    return hasFunctions && failures.length === 0;
+    const findings = await this.#copyIndexes();
+    for (const index of this.#copiedIndexes.values()) findings.push(...(await this.#finishIndex(index)));
+    for (const { isLoss, text } of findings) this.print(`${isLoss ? 'left out' : 'warning'}: ${text}`);
+    return hasFunctions && !findings.some(({ isLoss }) => isLoss);
   }
 
-  /**
-   * Before the keys, so that the indexes are complete at the cutover, and then again. It may be repeated. Resolves with what was
-   * left out.
-   */
-  async copyIndexes(): Promise<string[]> {
+  /** Before the keys, so that the indexes are complete at the cutover. */
+  async prepareIndexes(): Promise<void> {
+    for (const { isLoss, text } of await this.#copyIndexes())
+      this.print(`${isLoss ? 'will be left out' : 'warning'}: ${text}`);
+  }
+
+  /** It may be repeated. */
+  async #copyIndexes(): Promise<Finding[]> {
     const indexes = new Map(
-      (await searchIndexesOf(this.#first, this.print)).map((index) => [JSON.stringify(index), index]),
+      (await searchIndexesOf(this.#first, this.print)).map((index) => [
+        JSON.stringify([index.database, index.command]),
+        index,
+      ]),
     );
-    for (const [text, { database, command }] of this.#copiedIndexes) {
+    for (const [text, { database, name }] of this.#copiedIndexes) {
       if (indexes.has(text)) continue;
-      await this.target.batch(this.targetOf(database).number, [['FT.DROPINDEX', command[1] as string]]);
+      await this.target.batch(this.targetOf(database).number, [['FT.DROPINDEX', name]]);
       this.#copiedIndexes.delete(text);
     }
-    const failures: string[] = [];
+    const findings: Finding[] = [];
     for (const [text, index] of indexes) {
       const reason = await createIndex(this.targetOf(index.database), index.command);
       if (reason === undefined) this.#copiedIndexes.set(text, index);
-      else failures.push(`${indexLabel(index.command[1] as string)}: ${reason}`);
+      else findings.push({ isLoss: true, text: `${indexLabel(index.name)}: ${reason}` });
+      findings.push(...omissionsOf(index));
     }
-    return failures;
+    return findings;
+  }
+
+  /** Aliases are copied only now, since the source may move or remove them until the cutover. */
+  async #finishIndex(index: SearchIndex): Promise<Finding[]> {
+    const to = this.targetOf(index.database);
+    const [info] = await to.server.batch(to.number, [['FT.INFO', index.name]]);
+    const findings = compareCounts(index, info);
+    for (const alias of index.aliases) {
+      const reason = await createAlias(to, alias, index.name);
+      if (reason !== undefined) findings.push({ isLoss: true, text: `the alias ${JSON.stringify(alias)}: ${reason}` });
+    }
+    return findings;
   }
 
   async reportSurplus(): Promise<void> {

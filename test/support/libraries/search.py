@@ -69,15 +69,18 @@ def redis_om():
 
 
 def redisvl():
+    from langchain_redis import RedisChatMessageHistory
     from redisvl.extensions.cache.llm import SemanticCache
     from redisvl.extensions.message_history import MessageHistory
+    from redisvl.extensions.router import Route, SemanticRouter
     from redisvl.index import SearchIndex
-    from redisvl.query import FilterQuery, VectorQuery
+    from redisvl.query import AggregateHybridQuery, FilterQuery, TextQuery, VectorQuery
     from redisvl.query.filter import Num, Tag
     from redisvl.utils.vectorize import CustomVectorizer
 
     fields = [
         {"name": "owner", "type": "tag"},
+        {"name": "text", "type": "text"},
         {"name": "number", "type": "numeric"},
         {"name": "vector", "type": "vector", "attrs": {"dims": 2, "algorithm": "hnsw", "distance_metric": "l2"}},
     ]
@@ -88,19 +91,35 @@ def redisvl():
     documents = SearchIndex.from_existing("json", redis_url=url)
     cache = SemanticCache("answers", vectorizer=CustomVectorizer(embed), distance_threshold=0.01, ttl=3600, redis_url=url)
     history = MessageHistory("chat", redis_url=url)
+    routes = [Route(name=name, references=[f"topic {ALL + at}"], distance_threshold=0.01) for at, name in enumerate(("even", "odd"))]
+    router = SemanticRouter("topics", routes, CustomVectorizer(embed), redis_url=url)
+    messages = RedisChatMessageHistory("ann", redis_url=url, key_prefix="messages:")
 
     def work(n):
         for index, vector in ((hashes, blob(n, 1)), (documents, [n, 1])):
-            keys = index.load([{"owner": "team-a", "number": n, "vector": vector}])
+            keys = index.load([{"owner": "team-a", "text": f"report case{n}", "number": n, "vector": vector}])
             nearest = VectorQuery([n, 3], "vector", filter_expression=Tag("owner") == "team-a", num_results=1)
             same(index.query(nearest), [{"id": keys[0], "vector_distance": "4"}])
+            # Every document has the first word, so only the scores put this one first. The hybrid query's vector is nearer to the one before.
+            words = {"text": f"report case{n}", "text_field_name": "text", "return_fields": ["number"], "stopwords": None}
+            hybrid = AggregateHybridQuery(vector=[n - 0.51, 1], vector_field_name="vector", alpha=0.3, **words)
+            for query in (TextQuery(text_weights={f"case{n}": 2}, **words), hybrid):
+                same(index.query(query)[0]["number"], str(n))
+        same(router(f"about {n}").name, None)
+        router.add_route_references(routes[n % 2].name, f"topic {n}")
+        same(router(f"about {n}").name, routes[n % 2].name)
+        messages.add_user_message(f"order item{n}")
+        same([hit["content"] for hit in messages.search_messages(f"order item{n}", limit=1)], [f"order item{n}"])
         same(cache.check(f"question {n}"), [])
         cache.store(f"question {n}", str(n))
         same([hit["response"] for hit in cache.check(f"the same question {n}")], [str(n)])
         history.add_message({"role": "user", "content": str(n)})
 
     def found():
-        query = FilterQuery(Num("number") >= 0, return_fields=["number"], sort_by="number")
+        # This reads the keys with a cursor.
+        for index in (hashes, documents):
+            index.update_by_filter(Tag("owner") == "team-a", {"owner": "team-b"}, batch_size=4)
+        query = FilterQuery((Num("number") >= 0) & (Tag("owner") == "team-b"), return_fields=["number"], sort_by="number")
         loaded = [[int(hit["number"]) for page in index.paginate(query, 4) for hit in page] for index in (hashes, documents)]
         answers = cache.check("question 0", num_results=ALL, distance_threshold=2)
         said = history.get_recent(ALL, as_text=True)

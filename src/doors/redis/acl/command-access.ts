@@ -17,7 +17,8 @@ const KEYLESS: Readonly<Record<Subject, string>> = {
     client|setname client|trackinginfo discard echo exec multi ping readonly readwrite select unwatch wait waitaof debug|sleep`,
   'all keys':
     'client|tracking cluster|countkeysinslot cluster|getkeysinslot dbsize flushall flushdb keys randomkey scan swapdb debug|populate',
-  indexes: 'ft.create ft.dropindex ft.info ft.search ft._list',
+  indexes: `
+    ft.aggregate ft.aliasadd ft.aliasdel ft.aliaslist ft.aliasupdate ft.create ft.cursor ft.dropindex ft.info ft.search ft.tagvals ft._list`,
   channels: `
     psubscribe publish pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub punsubscribe subscribe
     unsubscribe`,

@@ -42,6 +42,8 @@ import * as pubsub from './pubsub.ts';
 import * as refused from './refused.ts';
 import * as scripting from './scripting.ts';
 import * as search from './search.ts';
+import * as searchAggregate from './search-aggregate.ts';
+import * as searchAliases from './search-aliases.ts';
 import * as searchSteps from './search-steps.ts';
 import * as config from './server-config.ts';
 import { debug } from './server-debug.ts';
@@ -123,6 +125,8 @@ const families: readonly Readonly<Record<string, unknown>>[] = [
   jsonScalars,
   jsonArrays,
   search,
+  searchAggregate,
+  searchAliases,
   search.refusedSearchCommands,
   transactions,
   connection,

@@ -22,19 +22,20 @@ import { changeErrorText, changesAll } from './scripting.ts';
 import { countsIn, indexesOf, placeOf } from './search-steps.ts';
 
 const merging = new ReplyWriter();
-const shared = { group: 'search', since: '8.0.0', categories: ['search'] } as const;
+export const shared = { group: 'search', since: '8.0.0', categories: ['search'] } as const;
 const ID_DIGITS = 12;
 /** Programs compare these errors as a whole, so they go without ERR. */
 const INDEX_EXISTS = 'Index already exists';
 const NOTHING_TO_DROP = 'Unknown index name';
 
-const wordsFrom = (request: Request, first: number): string[] => request.rest(first).map((word) => word.latin1Slice());
+export const wordsFrom = (request: Request, first: number): string[] =>
+  request.rest(first).map((word) => word.latin1Slice());
 
-function open({ door, physicalDatabase, user }: ClientConnection, request: Request): Schema {
+export function open({ door, physicalDatabase, user }: ClientConnection, request: Request): Schema {
   return door.executor.indexes.open(physicalDatabase, request.string(1), user);
 }
 
-function openInDatabase(context: CommandContext): Schema {
+export function openInDatabase(context: CommandContext): Schema {
   return indexesOf(context).open(databaseOf(context.slot), context.request.string(1), context.user);
 }
 
@@ -184,9 +185,7 @@ export const dropIndex = {
     // redis-py sends an empty argument in the place of DD.
     const option = request.count > 2 ? request.word(2) : '';
     if (request.count > 3 || (option !== 'DD' && option !== '')) throw replyError(ErrorText.syntax);
-    const name = request.string(1);
-    if (!indexes.definitions(connection.physicalDatabase).some(({ args }) => args[0] === name))
-      throw replyError(NOTHING_TO_DROP);
+    if (indexes.find(connection.physicalDatabase, request.string(1)) === undefined) throw replyError(NOTHING_TO_DROP);
     const schema = open(connection, request);
     if (option === 'DD') indexes.requireRights(schema, connection.user, 'write');
     const drop = async (): Promise<Buffer> => {
@@ -198,9 +197,8 @@ export const dropIndex = {
   },
 } as const satisfies CommandSpec;
 
-const UNSUPPORTED =
-  `AGGREGATE ALIASADD ALIASDEL ALIASUPDATE ALTER CONFIG CURSOR DICTADD DICTDEL DICTDUMP EXPLAIN EXPLAINCLI HYBRID
-  PROFILE SPELLCHECK SUGADD SUGDEL SUGGET SUGLEN SYNDUMP SYNUPDATE TAGVALS`.split(/\s+/);
+const UNSUPPORTED = `ALTER CONFIG DICTADD DICTDEL DICTDUMP EXPLAIN EXPLAINCLI HYBRID
+  PROFILE SPELLCHECK SUGADD SUGDEL SUGGET SUGLEN SYNDUMP SYNUPDATE`.split(/\s+/);
 
 export const refusedSearchCommands: Readonly<Record<string, CommandSpec>> = Object.fromEntries(
   UNSUPPORTED.map((word) => {

@@ -31,7 +31,11 @@ const Mark = {
   end: 255,
 } as const;
 const SEARCH_MODULE = 'ft_index0';
-const INDEX_FIELD = 'folkmoot-search-index';
+/** Our auxiliary fields, by the command whose arguments each holds. */
+const INDEX_FIELDS = new Map([
+  ['FT.CREATE', 'folkmoot-search-index'],
+  ['FT.ALIASUPDATE', 'folkmoot-search-alias'],
+]);
 export const FILE_END = Buffer.of(Mark.end);
 /** Hints that are of no use here, with the number of lengths in each. */
 const HINT_LENGTHS = new Map<number, number>([
@@ -48,7 +52,7 @@ export type FileRecord =
   | { readonly type: 'expiry'; readonly moment_ms: number }
   | { readonly type: 'database'; readonly number: number }
   | { readonly type: 'library'; readonly code: string }
-  /** A search index of the current database. Without a command: all those of Redis's module, whose form is its own. */
+  /** A search index or alias of the current database. Without a command: all those of Redis's module, whose form is its own. */
   | { readonly type: 'index'; readonly command?: string[] }
   | { readonly type: 'hint' | 'end' };
 
@@ -119,14 +123,15 @@ function readModuleData(reader: RdbReader): FileRecord {
 
 function readAuxiliary(reader: RdbReader): FileRecord {
   const [name, value] = [reader.string(), reader.string()];
-  if (name !== INDEX_FIELD) return { type: 'hint' };
-  return { type: 'index', command: ['FT.CREATE', ...new URLSearchParams(value).values()] };
+  const command = [...INDEX_FIELDS].find(([, field]) => field === name)?.[0];
+  if (command === undefined) return { type: 'hint' };
+  return { type: 'index', command: [command, ...new URLSearchParams(value).values()] };
 }
 
-/** `command`: FT.CREATE. It is an auxiliary field, which Redis passes over. */
+/** `command`: FT.CREATE or FT.ALIASUPDATE. It is an auxiliary field, which Redis passes over. */
 export function writeIndex(writer: DumpWriter, command: readonly string[]): void {
   writer.byte(Mark.auxiliary);
-  writer.text(INDEX_FIELD);
+  writer.text(INDEX_FIELDS.get(command[0] as string) as string);
   writer.text(new URLSearchParams(command.slice(1).map((word): [string, string] => ['w', word])).toString());
 }
 

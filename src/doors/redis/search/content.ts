@@ -11,7 +11,7 @@ import type { SearchRequest } from './search-request.ts';
 import { toUtf8 } from './words.ts';
 
 /** From this dialect on, a value of a JSON document is the list of all that its path finds. */
-const LIST_DIALECT = 3;
+export const LIST_DIALECT = 3;
 const DISTANCE_DIGITS = 12;
 
 export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: StoredKey, hit: Hit): Hit['content'] {

@@ -258,7 +258,7 @@ test('tags and words that differ only far from their start, or in bytes that are
 });
 
 test.for([
-  ['FT.AGGREGATE i *', 'FT.AGGREGATE'],
+  ['FT.HYBRID i *', 'FT.HYBRID'],
   ['FT.SEARCH i * WITHSCORES', 'WITHSCORES'],
   ['FT.SEARCH i %dog%', 'fuzzy'],
   ['FT.SEARCH i dog=>{$weight:2}', 'weight'],

@@ -7,6 +7,7 @@ import type { Lease } from '../../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../../cluster/view.ts';
 import type { Acl } from '../acl/acl.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
+import type { AggregateCursors } from '../execution/aggregate-cursors.ts';
 import type { Executor } from '../execution/executor.ts';
 import type { ScanShares } from '../execution/scan-shares.ts';
 import type { Topology } from '../execution/topology.ts';
@@ -39,6 +40,7 @@ export interface DoorServices {
   readonly table: CommandTable<ClientConnection>;
   readonly topology: Topology;
   readonly scanShares: ScanShares;
+  readonly cursors: AggregateCursors;
   readonly executor: Executor;
   readonly scripts: Scripts;
   readonly pubsub: PubSub;

@@ -1,11 +1,13 @@
 /**
  * The search indexes of the cluster. Their definitions are records of the catalog; from these follow the parts that each tablet
- * should have (search/index-part.ts).
+ * should have (search/index-part.ts). From cluster version 5 on, the same section has a record for each alias, so that one change removes
+ * an index with its aliases. An alias always names an index that exists. If an index has the name of an alias, the name means the index.
  */
 import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { type SlotSpan, sectionsOf, type TabletView } from '../../../cluster/view.ts';
 import type { Topology } from '../execution/topology.ts';
+import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { databaseSlotsIn, isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { replyError } from '../protocol/errors.ts';
 import { quoted } from '../search/arguments.ts';
@@ -15,8 +17,20 @@ import { schemaOf } from '../search/tablet-parts.ts';
 
 export const INDEXES_SECTION = 'redis-indexes';
 export const INDEXES_MAX = 1_000;
+export const ALIASES_MAX = 2_000;
 
-type IndexChange = { readonly create: IndexDefinition } | { readonly drop: readonly string[] };
+interface Alias {
+  readonly database: number;
+  readonly alias: string;
+  /** The name of the index. */
+  readonly index: string;
+}
+
+export interface AliasChange extends Alias {
+  readonly action: 'ADD' | 'UPDATE' | 'DEL';
+}
+
+type IndexChange = { readonly create: IndexDefinition } | { readonly drop: readonly string[] } | AliasChange;
 
 /** As acl/permissions.ts has it. */
 interface Permissions {
@@ -27,6 +41,21 @@ interface Permissions {
 type PermissionsOf = (user: string) => Permissions | null | undefined;
 
 const recordKey = (database: number, name: string): string => `${database} ${name}`;
+const ALIAS_PREFIX = 'alias ';
+const aliasKey = (database: number, name: string): string => ALIAS_PREFIX + recordKey(database, name);
+
+/** The keys and records of the section. */
+type Entries = Iterable<readonly [string, unknown]>;
+
+export function definitionsIn(entries: Entries): IndexDefinition[] {
+  return [...entries].flatMap(([key, record]) => (key.startsWith(ALIAS_PREFIX) ? [] : (record as IndexDefinition)));
+}
+
+export function aliasesIn(entries: Entries, { database, args }: IndexDefinition): string[] {
+  const prefix = aliasKey(database, '');
+  const aliases = [...entries].flatMap(([key, record]) => (key.startsWith(prefix) ? (record as Alias) : []));
+  return aliases.flatMap(({ alias, index }) => (index === args[0] ? alias : [])).sort();
+}
 
 const rangeOf = ({ slotFirst, slotLast }: SlotSpan): SlotRange => ({ first: slotFirst, last: slotLast });
 
@@ -46,18 +75,47 @@ export class SearchIndexes {
     return this.#catalog.section(INDEXES_SECTION).version;
   }
 
+  get #records(): ReadonlyMap<string, unknown> {
+    return this.#catalog.section(INDEXES_SECTION).records;
+  }
+
   /** Of a physical database; left out: of all. */
   definitions(database?: number): IndexDefinition[] {
-    const all = [...this.#catalog.section(INDEXES_SECTION).records.values()] as IndexDefinition[];
+    const all = definitionsIn(this.#records);
     return database === undefined ? all : all.filter((each) => each.database === database);
+  }
+
+  /** By its name or by an alias. */
+  find(database: number, name: string): IndexDefinition | undefined {
+    const named = (index: string) => this.#records.get(recordKey(database, index)) as IndexDefinition | undefined;
+    return named(name) ?? named(this.aliased(database, name) ?? name);
+  }
+
+  /** False once the index has been dropped, even if another one has its name. */
+  has({ database, args, id }: IndexDefinition): boolean {
+    return this.find(database, args[0] as string)?.id === id;
+  }
+
+  /** The name of the index that the alias stands for. */
+  aliased(database: number, alias: string): string | undefined {
+    return (this.#records.get(aliasKey(database, alias)) as Alias | undefined)?.index;
+  }
+
+  aliasesOf(definition: IndexDefinition): string[] {
+    return aliasesIn(this.#records, definition);
+  }
+
+  /** For commands in a transaction or script, which have no router at hand. */
+  requireUpgraded(feature: string, version: ClusterVersion): void {
+    requireUpgraded(this.#topology, feature, version);
   }
 
   /** Throws for an index that is not there, or whose keys the user may not read. `user` null: anybody. */
   open(database: number, name: string, user: string | null): Schema {
-    const definition = this.#catalog.section(INDEXES_SECTION).records.get(recordKey(database, name));
+    const definition = this.find(database, name);
     // Clients look for one or the other of these phrases.
     if (definition === undefined) throw replyError(`ERR Unknown index name ${quoted(name)}: no such index`);
-    const schema = schemaOf(definition as IndexDefinition);
+    const schema = schemaOf(definition);
     this.requireRights(schema, user, 'read');
     return schema;
   }
@@ -75,6 +133,10 @@ export class SearchIndexes {
 
   async drop(definitions: readonly IndexDefinition[]): Promise<void> {
     await this.#catalog.change(INDEXES_SECTION, { drop: definitions.map(({ id }) => id) });
+  }
+
+  async changeAlias(change: AliasChange): Promise<void> {
+    await this.#catalog.change(INDEXES_SECTION, change);
   }
 
   /** The range, cut where sections begin. Each result has a part of its own. */
@@ -117,14 +179,41 @@ export class SearchIndexes {
 }
 
 function apply(change: IndexChange, records: CatalogRecords): void {
-  const entries = records.entries() as [string, IndexDefinition][];
-  if ('drop' in change) {
-    for (const [key, { id }] of entries) if (change.drop.includes(id)) records.delete(key);
+  if ('create' in change) applyCreate(change.create, records);
+  else if ('drop' in change) applyDrop(change.drop, records);
+  else applyAlias(change, records);
+}
+
+function applyCreate(definition: IndexDefinition, records: CatalogRecords): void {
+  const [database, name] = [definition.database, definition.args[0] as string];
+  // A new index of that name would take the searches that go to the alias.
+  if ((records.get(recordKey(database, name)) ?? records.get(aliasKey(database, name))) !== undefined)
+    throw new CatalogRefusal('Index already exists');
+  if (definitionsIn(records.entries()).length >= INDEXES_MAX)
+    throw new CatalogRefusal(`a cluster has at most ${INDEXES_MAX} search indexes`);
+  records.put(recordKey(database, name), definition);
+}
+
+function applyDrop(ids: readonly string[], records: CatalogRecords): void {
+  const dropped = definitionsIn(records.entries()).filter(({ id }) => ids.includes(id));
+  const keys = new Set(dropped.map(({ database, args }) => recordKey(database, args[0] as string)));
+  for (const [key, { database, index }] of records.entries(ALIAS_PREFIX) as [string, Alias][])
+    if (keys.has(recordKey(database, index))) records.delete(key);
+  for (const key of keys) records.delete(key);
+}
+
+function applyAlias({ action, database, alias, index }: AliasChange, records: CatalogRecords): void {
+  const key = aliasKey(database, alias);
+  const exists = records.get(key) !== undefined;
+  if (action === 'DEL') {
+    if (!exists) throw new CatalogRefusal('Alias does not exist');
+    records.delete(key);
     return;
   }
-  const { database, args } = change.create;
-  const key = recordKey(database, args[0] as string);
-  if (records.get(key) !== undefined) throw new CatalogRefusal('Index already exists');
-  if (entries.length >= INDEXES_MAX) throw new CatalogRefusal(`a cluster has at most ${INDEXES_MAX} search indexes`);
-  records.put(key, change.create);
+  if (records.get(recordKey(database, index)) === undefined)
+    throw new CatalogRefusal('Unknown index name (or name is an alias itself)');
+  if (exists && action === 'ADD') throw new CatalogRefusal('Alias already exists');
+  if (!exists && records.entries(ALIAS_PREFIX).length >= ALIASES_MAX)
+    throw new CatalogRefusal(`a cluster has at most ${ALIASES_MAX} aliases of search indexes`);
+  records.put(key, { database, alias, index } satisfies Alias);
 }

@@ -26,6 +26,13 @@ ft.create: index [ON (HASH|JSON)] [PREFIX count prefix...] [STOPWORDS count [wor
 ft.search: index query [NOCONTENT] [VERBATIM] [INKEYS count key...] [RETURN count name...] [SORTBY field [ASC|DESC]] ${LIMIT} [PARAMS count argument...] [TIMEOUT milliseconds] [DIALECT dialect]
 ft.info: index
 ft.dropindex: index [DD]
+ft.aggregate: index query [VERBATIM] [ADDSCORES] [SCORER scorer] [LOAD count name...] [APPLY expression AS name]... [FILTER expression]... [GROUPBY count [property...] [REDUCE function count [argument...] [AS name]]...]... [SORTBY count argument... [MAX count]] ${LIMIT} [WITHCURSOR [COUNT count] [MAXIDLE milliseconds]] [PARAMS count argument...] [TIMEOUT milliseconds] [DIALECT dialect]
+ft.cursor: (READ|DEL) index cursor [COUNT count]
+ft.tagvals: index field
+ft.aliasadd: alias index
+ft.aliasupdate: alias index
+ft.aliasdel: alias
+ft.aliaslist: index
 get getdel digest strlen incr decr type dump ttl pttl expiretime pexpiretime persist hgetall hkeys hvals hlen llen scard: key
 smembers zcard xlen xinfo|groups object|encoding object|freq object|idletime object|refcount debug|object: key
 del unlink exists touch mget watch sinter sunion sdiff pfcount: key...

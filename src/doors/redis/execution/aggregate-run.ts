@@ -1,0 +1,59 @@
+/** Drives the pipeline of an aggregation on the node of its client: it waits for matches, and gives other clients their turns. */
+import type { Clock } from '../../../base/clock.ts';
+import type { Prng } from '../../../base/prng.ts';
+import type { Router } from '../../../cluster/view.ts';
+import { replyError } from '../protocol/errors.ts';
+import { Budget } from '../search/aggregate/budget.ts';
+import { type Page, type PageOptions, Pipeline } from '../search/aggregate/pipeline.ts';
+import type { Plan } from '../search/aggregate/plan.ts';
+import type { Hit } from '../search/ranking.ts';
+import type { Schema } from '../search/schema.ts';
+
+interface Services {
+  readonly router: Pick<Router, 'scheduler'>;
+  readonly clock: Clock;
+  readonly prng: Prng;
+}
+
+export class AggregateRun {
+  readonly schema: Schema;
+  readonly #services: Services;
+  readonly #matches: AsyncGenerator<readonly Hit[]>;
+  readonly #budget = new Budget();
+  readonly #pipeline: Pipeline;
+  readonly #timeout_ms: number;
+
+  constructor(services: Services, plan: Plan, matches: AsyncGenerator<readonly Hit[]>) {
+    this.schema = plan.search.schema;
+    this.#services = services;
+    this.#matches = matches;
+    this.#pipeline = new Pipeline(plan, this.#budget, services.prng);
+    this.#timeout_ms = plan.search.timeout_ms || Number.POSITIVE_INFINITY;
+  }
+
+  /** TIMEOUT counts for each page. Rejects with `ReplyError`. The run closes itself after an error and after its last page. */
+  async page(options: PageOptions, isAwaited: () => boolean): Promise<Page> {
+    const { router, clock } = this.#services;
+    const end_ms = clock.monotonic_ms() + this.#timeout_ms;
+    try {
+      for (const page = this.#pipeline.page(options); ; ) {
+        const { done, value } = page.next();
+        if (done && value.isLast) this.close();
+        if (done) return value;
+        if (value === 'matches') this.#pipeline.feed(await this.#matches.next());
+        else await new Promise((run) => router.scheduler.plan({ name: 'redis_search', run }));
+        if (this.#budget.isClosed || !isAwaited()) throw replyError('ERR the aggregation was given up');
+        if (clock.monotonic_ms() > end_ms) throw replyError('ERR Timeout limit was reached');
+      }
+    } catch (error) {
+      this.close();
+      throw error;
+    }
+  }
+
+  /** It may be repeated. A page that is being made fails. */
+  close(): void {
+    this.#budget.close();
+    void this.#matches.return(undefined);
+  }
+}

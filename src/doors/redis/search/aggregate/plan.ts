@@ -1,0 +1,100 @@
+/** Turns a request into a search and the steps that its matches go through. Every name is resolved before anything is read. */
+import { replyError } from '../../protocol/errors.ts';
+import { Arguments, quoted } from '../arguments.ts';
+import { LIST_DIALECT } from '../content.ts';
+import type { Schema } from '../schema.ts';
+import { SearchRequest } from '../search-request.ts';
+import { tagsOf, toUtf8 } from '../words.ts';
+import type { AggregateRequest, Clause } from './aggregate-request.ts';
+import { compileExpression, type Expression, property, type Scope } from './expression.ts';
+import { grouping } from './grouping.ts';
+import { jsonList, Loading } from './loading.ts';
+import { parseReducer } from './reducers.ts';
+import { type Layout, ROWS, VALUES } from './replies.ts';
+import { parseSortKey, type SortKey, sorting } from './sorting.ts';
+import { applying, filtering, limiting, type Step } from './steps.ts';
+import { bytesOf, detached, textOf } from './values.ts';
+
+/** Estimates of the memory for a byte of an expression once it is compiled, and for a condition of the query. */
+const COMPILED_BYTES = 100;
+const CONDITION_BYTES = 400;
+
+export interface Plan {
+  readonly search: SearchRequest;
+  readonly loading: Loading;
+  readonly steps: readonly Step[];
+  readonly layout: Layout;
+  /** The memory of the plan itself, which a cursor keeps. */
+  readonly bytes: number;
+}
+
+/** Throws `ReplyError`. */
+export function planAggregation(schema: Schema, request: AggregateRequest): Plan {
+  const loading = new Loading(new SearchRequest(schema, request.searchArgs), request.hasScores);
+  if (request.loadsAll) loading.loadAll();
+  for (const { source, name } of request.loads) loading.load(source, name);
+  const steps: Step[] = [];
+  let scope: Scope = (name) => loading.reader(name);
+  for (const clause of request.clauses) {
+    steps.push(stepOf(clause, scope));
+    scope = scopeAfter(clause, scope);
+  }
+  const search = loading.search();
+  const bytes = COMPILED_BYTES * request.pipelineBytes + CONDITION_BYTES * search.query.size + 4 * bytesOf(search.args);
+  return { search, loading, steps, layout: ROWS, bytes };
+}
+
+function stepOf(clause: Clause, scope: Scope): Step {
+  switch (clause.kind) {
+    case 'APPLY':
+      return applying(compileExpression(clause.expression, scope), clause.name);
+    case 'FILTER':
+      return filtering(compileExpression(clause.expression, scope));
+    case 'LIMIT':
+      return limiting(clause.limit);
+    case 'SORTBY': {
+      const keys: SortKey[] = [];
+      for (const args = new Arguments(clause.keys); !args.isDone; ) keys.push(parseSortKey(args, scope));
+      return sorting(keys, clause.limit);
+    }
+    case 'GROUPBY':
+      return grouping(
+        new Map(clause.names.map((name) => [name, scope(name)])),
+        new Map(clause.reductions.map(({ name, reducer, args }) => [name, parseReducer(reducer, args, scope)])),
+      );
+  }
+}
+
+function scopeAfter(clause: Clause, before: Scope): Scope {
+  if (clause.kind === 'APPLY') return (name) => (name === clause.name ? property(name) : before(name));
+  if (clause.kind !== 'GROUPBY') return before;
+  const names = new Set<string>();
+  for (const name of [...clause.names, ...clause.reductions.map((reduction) => reduction.name)]) {
+    if (names.has(name)) throw replyError(`ERR Property ${quoted(name)} specified more than once`);
+    names.add(name);
+  }
+  return (name) => {
+    if (!names.has(name)) throw replyError(`ERR Property ${quoted(name)} not loaded nor in pipeline`);
+    return property(name);
+  };
+}
+
+/** FT.TAGVALS groups all documents by their tags. Throws `ReplyError`. */
+export function planTagValues(schema: Schema, name: string): Plan {
+  const field = schema.field(name);
+  if (field?.type !== 'TAG') throw replyError(field === undefined ? 'ERR No such field' : 'ERR Not a tag field');
+  const loading = new Loading(new SearchRequest(schema, ['*', 'DIALECT', String(LIST_DIALECT)]), false);
+  loading.load(name, name);
+  const read = property(name);
+  const tags: Expression = (row, budget) => {
+    const text = textOf(read(row, budget));
+    const texts = schema.isJson ? jsonList(text, budget).map((value) => toUtf8(String(value ?? ''))) : [text ?? ''];
+    return texts.flatMap((each) => tagsOf(each, field.separator, field.flags.has('CASESENSITIVE'))).map(detached);
+  };
+  const steps = [
+    grouping(new Map([[name, tags]]), new Map()),
+    filtering(read),
+    sorting([{ read, isDescending: false }], { offset: 0, count: Number.POSITIVE_INFINITY }),
+  ];
+  return { search: loading.search(), loading, steps, layout: VALUES, bytes: 0 };
+}
