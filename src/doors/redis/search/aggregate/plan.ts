@@ -16,7 +16,7 @@ import { applying, filtering, limiting, type Step } from './steps.ts';
 import { bytesOf, detached, textOf } from './values.ts';
 
 /** Estimates of the memory for a byte of an expression once it is compiled, and for a condition of the query. */
-const COMPILED_BYTES = 100;
+const COMPILED_BYTES = 160;
 const CONDITION_BYTES = 400;
 
 export interface Plan {

@@ -17,7 +17,7 @@ const NUMBER_TEXT_BYTES_MAX = 400;
 const IDENTITY_BYTES_MAX = 256;
 const VALUE_BYTES = 32;
 const ENTRY_BYTES = 64;
-const ROW_BYTES = 200;
+const ROW_BYTES = 256;
 
 export const isList = (value: Value): value is readonly Value[] => typeof value === 'object';
 
