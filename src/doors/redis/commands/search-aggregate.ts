@@ -2,8 +2,7 @@
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { AggregateRun } from '../execution/aggregate-run.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { ARGUMENT_BYTES_MAX } from '../execution/search-run.ts';
-import { allMatches, allMatchesInDatabase } from '../execution/tmp-matches.ts';
+import { ARGUMENT_BYTES_MAX, allMatches } from '../execution/search-run.ts';
 import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -16,7 +15,7 @@ import type { ClientConnection } from '../server/connection-view.ts';
 import type { CommandSpec } from '../table/command-spec.ts';
 import { changesAll } from './scripting.ts';
 import { open, openInDatabase, shared, wordsFrom } from './search.ts';
-import { indexesOf } from './search-steps.ts';
+import { allMatchesInDatabase, indexesOf } from './search-steps.ts';
 
 const FEATURE = 'aggregations';
 

@@ -7,7 +7,7 @@ import { quoted } from '../arguments.ts';
 import { LIST_DIALECT } from '../content.ts';
 import type { Hit } from '../ranking.ts';
 import type { Field } from '../schema.ts';
-import { SearchRequest } from '../search-request.ts';
+import type { SearchRequest } from '../search-request.ts';
 import { fold, fromUtf8, toUtf8 } from '../words.ts';
 import type { Budget } from './budget.ts';
 import { type Expression, property } from './expression.ts';
@@ -72,11 +72,10 @@ export class Loading {
 
   /** The search that returns all that has been loaded or named so far. */
   search(): SearchRequest {
-    const { schema, args } = this.#search;
     const sources = [...this.#columns.values()].map(({ source }) => source).filter((source) => source !== KEY);
     const returned = sources.flatMap((source) => [source, 'AS', source]);
     const content = this.#isWholeHash ? [] : ['RETURN', String(returned.length), ...returned];
-    return new SearchRequest(schema, [...args, ...content, ...(this.#hasScores ? ['WITHSCORES'] : [])]);
+    return this.#search.with([...content, ...(this.#hasScores ? ['WITHSCORES'] : [])]);
   }
 
   rowOf({ key, score, content }: Hit): Row {
