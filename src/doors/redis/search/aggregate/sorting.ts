@@ -1,0 +1,60 @@
+/** SORTBY. It keeps only the rows that its limit needs, in a heap, which unlike `Array.sort` can pause after any row. */
+import { Heap } from '../../../../base/heap.ts';
+import type { Arguments } from '../arguments.ts';
+import { type Expression, propertyName, type Scope } from './expression.ts';
+import { isSignal, type Limit, type Step } from './steps.ts';
+import { bytesOf, type Row, rowBytes, sortOrder, type Value } from './values.ts';
+
+export interface SortKey {
+  readonly read: Expression;
+  readonly isDescending: boolean;
+}
+
+interface Entry {
+  readonly row: Row;
+  readonly values: readonly Value[];
+  readonly bytes: number;
+}
+
+export function parseSortKey(args: Arguments, scope: Scope): SortKey {
+  const read = scope(propertyName(args.text('the order')));
+  return { read, isDescending: !args.accept('ASC') && args.accept('DESC') };
+}
+
+export function sorting(keys: readonly SortKey[], { offset, count }: Limit): Step {
+  return function* (rows, { budget }) {
+    const heap = new Heap(comesLater(keys));
+    for (const row of rows) {
+      if (isSignal(row)) {
+        yield row;
+        continue;
+      }
+      const values = keys.map(({ read }) => read(row, budget));
+      const bytes = rowBytes(row) + bytesOf(values);
+      budget.hold(bytes);
+      heap.push({ row, values, bytes });
+      if (heap.size > offset + count) budget.release((heap.pop() as Entry).bytes);
+      if (budget.endRow(bytes)) yield 'pause';
+    }
+    const reversed: Entry[] = [];
+    while (heap.size > offset) {
+      const entry = heap.pop() as Entry;
+      reversed.push(entry);
+      if (budget.endRow(entry.bytes)) yield 'pause';
+    }
+    for (let entry = reversed.pop(); entry !== undefined; entry = reversed.pop()) {
+      yield entry.row;
+      budget.release(entry.bytes);
+    }
+  };
+}
+
+function comesLater(keys: readonly SortKey[]): (a: Entry, b: Entry) => boolean {
+  return (a, b) => {
+    for (let at = 0; at < keys.length; at += 1) {
+      const order = sortOrder(a.values[at], b.values[at], (keys[at] as SortKey).isDescending);
+      if (order !== 0) return order > 0;
+    }
+    return a.row.id > b.row.id;
+  };
+}
