@@ -1,7 +1,7 @@
 """Real embeddings for `npm run bench -- vectors --file=OUT`: python3 embed.py /usr/share/wordnet/data.noun OUT [COUNT]
 
 The texts are definitions of Princeton University's WordNet 3.0 (Debian: wordnet-base), and the model is all-MiniLM-L6-v2.
-It needs onnxruntime, tokenizers, huggingface_hub and numpy from PyPI.
+It needs onnxruntime, tokenizers 0.21, huggingface_hub and numpy from PyPI.
 """
 import random
 import sys

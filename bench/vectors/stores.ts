@@ -91,6 +91,7 @@ async function cql(dimensions: number): Promise<VectorStore> {
   const client = new cassandra.Client({
     contactPoints: [nodes.contactPoint],
     localDataCenter: 'datacenter1',
+    credentials: { username: 'cassandra', password: 'cassandra' },
     socketOptions: { readTimeout: TIMEOUT_MS },
   });
   // The driver's own encoding of a vector takes longer than to store it.

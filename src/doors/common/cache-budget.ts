@@ -1,43 +1,49 @@
 /**
- * Memory that caches share. A full budget empties only caches that are idle, and otherwise refuses: searches read their caches from end
+ * Memory that cached things share. A full budget evicts only those that are idle, and otherwise refuses: searches read their caches from end
  * to end, so evicting what was used least recently would evict just what is needed next.
  */
-export interface Cache {
-  readonly usedAt_ms: number;
-  /** It gives up all that it holds. */
+export interface Cached {
+  /** The budget has forgotten it, and it gives up all that it holds. */
   evict(): void;
 }
-
-const IDLE_MS = 10_000;
 
 export class CacheBudget {
   limit_bytes: number;
   used_bytes = 0;
-  readonly #held = new Map<Cache, number>();
+  readonly #idle_ms: number;
+  /** In the order of their use. */
+  readonly #held = new Map<Cached, { bytes: number; usedAt_ms: number }>();
 
-  constructor(limit_bytes: number) {
+  constructor(limit_bytes: number, idle_ms: number) {
     this.limit_bytes = limit_bytes;
+    this.#idle_ms = idle_ms;
   }
 
-  /** Whether the cache, which is in use, may hold so many bytes more. */
-  take(cache: Cache, bytes: number): boolean {
+  use(cached: Cached, now_ms: number): void {
+    const held = this.#held.get(cached);
+    if (held === undefined) return;
+    held.usedAt_ms = now_ms;
+    this.#held.delete(cached);
+    this.#held.set(cached, held);
+  }
+
+  /** Whether it may hold so many bytes more. */
+  take(cached: Cached, bytes: number, now_ms: number): boolean {
+    this.use(cached, now_ms);
     const fits = (): boolean => this.used_bytes + bytes <= this.limit_bytes;
-    for (const other of this.#held.keys()) {
-      if (fits()) break;
-      if (Math.abs(cache.usedAt_ms - other.usedAt_ms) < IDLE_MS) continue;
+    for (const [other, { usedAt_ms }] of fits() ? [] : this.#held) {
+      if (fits() || Math.abs(now_ms - usedAt_ms) < this.#idle_ms) break;
       this.release(other);
       other.evict();
     }
     if (!fits()) return false;
-    this.release(cache, -bytes);
+    this.used_bytes += bytes;
+    this.#held.set(cached, { bytes: bytes + (this.#held.get(cached)?.bytes ?? 0), usedAt_ms: now_ms });
     return true;
   }
 
-  /** Without `bytes`: all that it holds. */
-  release(cache: Cache, bytes = this.#held.get(cache) ?? 0): void {
-    const left = (this.#held.get(cache) ?? 0) - bytes;
-    this.used_bytes -= bytes;
-    if (left === 0) this.#held.delete(cache);
-    else this.#held.set(cache, left);
+  release(cached: Cached): void {
+    this.used_bytes -= this.#held.get(cached)?.bytes ?? 0;
+    this.#held.delete(cached);
   }
 }

@@ -9,6 +9,7 @@ import { Consistency } from '../../doors/cql/protocol/messages.ts';
 import { type RawStatement, Refusal } from './raw-connection.ts';
 import { type ReadTarget, RowCopier } from './row-copier.ts';
 import type { CqlServer } from './server.ts';
+import { readMasks } from './source-masks.ts';
 import { readKeyspace, type SourceColumn, type SourceKeyspace, type SourceTable } from './source-schema.ts';
 
 export interface CassandraImport {
@@ -143,18 +144,28 @@ class Importer {
       if (!(await this.#make(table.create))) continue;
       const name = `${keyspace}.${table.name}`;
       const id = await this.#checkedId(keyspace, table);
-      await this.#copyMasks(table, name);
+      if (!(await this.#copyMasks(keyspace, table))) continue;
       await this.#copyTable(table, name, notes, id);
       for (const text of table.dependents) await this.#make(text);
     }
   }
 
-  async #copyMasks({ qualified, columns }: SourceTable, name: string): Promise<void> {
+  /** False when a column would be left in the clear. */
+  async #copyMasks(keyspace: string, { qualified, columns, name: table }: SourceTable): Promise<boolean> {
+    const name = `${keyspace}.${table}`;
     const masked = columns.filter(({ mask }) => mask !== undefined);
     if (masked.length > 0)
       this.#print(`${name}: has masked columns; unless the source's user has UNMASK, masked values are copied`);
-    for (const column of masked)
-      await this.#make(`ALTER TABLE ${qualified} ALTER ${column.name} MASKED WITH ${column.mask}`);
+    for (const column of masked) {
+      const alter = `ALTER TABLE ${qualified} ALTER ${column.name} MASKED WITH`;
+      if (await this.#make(`${alter} ${column.mask}`)) continue;
+      const masks = await readMasks(this.#target, keyspace);
+      const hasMask = masks.some((each) => each.table === table && quoteName(each.column) === column.name);
+      if (hasMask || (await this.#make(`${alter} DEFAULT`))) continue;
+      this.#print(`${name}: its rows are not copied, since ${column.name} cannot be masked`);
+      return false;
+    }
+    return true;
   }
 
   /** Fields are copied by their position, so a type that is there already must have the same ones in the same order. */

@@ -73,7 +73,9 @@ function nearestIn({ disk }: Transaction, window: Window, query: NearestQuery): 
   while (mayBeNear(rows.peek())) {
     const keys = [window.keyOf(rows.pop() as number)];
     if (disk?.isLikely === true) {
-      while (keys.length < FETCHED_KEYS && mayBeNear(rows.peek())) keys.push(window.keyOf(rows.pop() as number));
+      // Each wait for the disk repeats the piece, so the batches double.
+      const size = Math.max(FETCHED_KEYS, query.count, measured.size);
+      while (keys.length < size && mayBeNear(rows.peek())) keys.push(window.keyOf(rows.pop() as number));
       disk.fetch(keys.flatMap(query.readsOf));
     }
     for (const key of keys) {

@@ -10,11 +10,11 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { DerivedState } from '../../../tablet/derived-states.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { type Cache, CacheBudget } from '../cache-budget.ts';
+import { CacheBudget, type Cached } from '../cache-budget.ts';
 import { type Metric, normalized } from './quantization.ts';
 import { type KeyVectors, VectorBlock } from './vector-block.ts';
 
-export const vectorMemory = new CacheBudget(PROCESS_MEMORY_BYTES / 6);
+export const vectorMemory = new CacheBudget(PROCESS_MEMORY_BYTES / 6, 60_000);
 
 const BLOCK_VECTORS = threshold('vectors.block', 256);
 /** A block also ends when it has cost so much work. */
@@ -52,12 +52,11 @@ export interface BlockRead {
   readonly work: number;
 }
 
-export class VectorCache implements DerivedState, Cache {
+export class VectorCache implements DerivedState {
   readonly prefix: ByteKey;
   readonly idle_ms_max = DAY_MS;
-  usedAt_ms = 0;
   readonly #source: VectorSource;
-  #chunks: Chunk[] = [];
+  readonly #chunks: (Chunk & Cached)[] = [];
   #work = 0;
 
   private constructor(source: VectorSource) {
@@ -65,14 +64,13 @@ export class VectorCache implements DerivedState, Cache {
     this.#source = source;
   }
 
-  static of({ derived, now_ms }: Transaction, source: VectorSource): VectorCache {
+  static of({ derived }: Transaction, source: VectorSource): VectorCache {
     const name = `vectors ${source.prefix} ${source.name} ${source.metric} ${source.dimensions}`;
     let cache = derived?.use(name) as VectorCache | undefined;
     if (cache === undefined) {
       cache = new VectorCache(source);
       derived?.keep(name, cache);
     }
-    cache.usedAt_ms = now_ms;
     return cache;
   }
 
@@ -108,10 +106,6 @@ export class VectorCache implements DerivedState, Cache {
       this.written(block.keyOf(row));
   }
 
-  evict(): void {
-    this.#chunks = [];
-  }
-
   end(): void {
     this.#remove(0, this.#chunks.length);
   }
@@ -129,13 +123,14 @@ export class VectorCache implements DerivedState, Cache {
 
   /** Undefined when the chunk has outgrown its centre, or is empty, and has been removed. */
   #refreshed(transaction: Transaction, at: number): Chunk | undefined {
-    const old = this.#chunks[at] as Chunk;
+    const old = this.#chunks[at] as Chunk & Cached;
+    vectorMemory.use(old, transaction.now_ms);
     if (old.changed.size === 0) return old;
     const block = old.block.with([...old.changed].sort().map((key) => this.#entryOf(key, transaction.get(key))));
     this.#work += 4 * block.bytes;
     this.#remove(at, 1);
     if (block.length === 0 || block.length > 2 * old.firstLength) return undefined;
-    return this.#insert(at, { ...old, block, changed: new Set() });
+    return this.#insert(transaction, { ...old, block, changed: new Set() });
   }
 
   #load(transaction: Transaction, at: number, lo: ByteKey, end: ByteKey): Chunk {
@@ -156,7 +151,7 @@ export class VectorCache implements DerivedState, Cache {
     const chunk = { lo, hi, block, firstLength: block.length, changed: new Set<ByteKey>() };
     const before = this.#chunks[at - 1];
     if (block.length === 0 && before?.hi === lo) before.hi = hi;
-    else if (transaction.derived !== undefined) this.#insert(at, chunk);
+    else if (this.#work > 0) this.#insert(transaction, chunk);
     return chunk;
   }
 
@@ -167,12 +162,15 @@ export class VectorCache implements DerivedState, Cache {
     return [key, vectors.map((vector) => vector && normalized(vector, metric))];
   }
 
-  #insert(at: number, chunk: Chunk): Chunk {
-    if (vectorMemory.take(this, chunk.block.bytes)) this.#chunks.splice(at, 0, chunk);
+  #insert({ derived, now_ms }: Transaction, chunk: Chunk): Chunk {
+    const { lo } = chunk;
+    const kept = { ...chunk, evict: () => this.#remove(this.#indexOf(lo), 1) };
+    if (derived !== undefined && vectorMemory.take(kept, chunk.block.bytes, now_ms))
+      this.#chunks.splice(this.#indexOf(lo), 0, kept);
     return chunk;
   }
 
   #remove(at: number, count: number): void {
-    for (const { block } of this.#chunks.splice(at, count)) vectorMemory.release(this, block.bytes);
+    for (const chunk of this.#chunks.splice(at, count)) vectorMemory.release(chunk);
   }
 }

@@ -124,6 +124,7 @@ test.for([1, 2, 3, 4, 5, 6, 7, 8, 9])(
         if (prng.chance(0.2)) transaction.delete(prng.pick(keys));
         else transaction.put(prng.pick(keys), Buffer.from(JSON.stringify(Array.from({ length: prng.below(3) }, draw))));
       }
+      transaction.now_ms += prng.pick([0, 0, 70_000]);
       if (prng.chance(0.1)) transaction.deleteRange(...range());
       const [[lo, hi], query, count] = [range(), Float64Array.from(draw()), 1 + prng.below(5)];
       const found = listed(lo, hi, query, count, () => prng.chance(0.02));
@@ -162,13 +163,11 @@ test('a search waits for a write in flight that only the cache tells it of', () 
   transaction.endLineage();
 });
 
-test('a full budget empties an idle cache, and no busy one', () => {
-  const budget = new CacheBudget(10);
-  const [first, second] = [
-    { usedAt_ms: 0, evict: vi.fn() },
-    { usedAt_ms: 0, evict: vi.fn() },
-  ];
-  expect([budget.take(first, 6), budget.take(second, 6)]).toEqual([true, false]);
-  second.usedAt_ms = 60_000;
-  expect([budget.take(second, 6), first.evict.mock.calls.length, budget.used_bytes]).toEqual([true, 1, 6]);
+test('a full budget evicts what is idle, and nothing that is in use', () => {
+  const budget = new CacheBudget(10, 100);
+  const [busy, idle, late] = [{ evict: vi.fn() }, { evict: vi.fn() }, { evict: vi.fn() }];
+  expect([busy, idle, late].map((each) => budget.take(each, 4, 0))).toEqual([true, true, false]);
+  budget.use(busy, 90);
+  expect([budget.take(late, 4, 150), budget.take(late, 4, 150), budget.used_bytes]).toEqual([true, false, 8]);
+  expect([busy, idle].map(({ evict }) => evict.mock.calls.length)).toEqual([0, 1]);
 });

@@ -90,6 +90,7 @@ test.each([
   ['k, floor(t, 1h, v)', 'only one clustering column as parameter, got: t,v'],
   ['k, now()', 'must have one clustering column'],
   ['k, max(t)', 'Aggregate functions are not supported'],
+  ['k, floor(t, 1h, current_timestamp() - 2d)', 'Only monotonic functions'],
   ['k, t, abs(c)', 'Only monotonic functions'],
   ['k, floor(t, -1h)', 'Negative durations'],
 ])('GROUP BY %s is refused', async (groups, text) => {

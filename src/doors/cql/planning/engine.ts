@@ -244,6 +244,10 @@ export class Engine implements StatementEngine {
     sink: ResultSink,
   ): void {
     const { secret } = query.masks;
+    if (secret === undefined) {
+      this.#select(query, at, options, requester, sink);
+      return;
+    }
     const pagingState = options.pagingState && decryptState(options.pagingState, secret);
     this.#select(query, at, { ...options, pagingState }, requester, encryptingStates(sink, secret));
   }

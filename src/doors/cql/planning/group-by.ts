@@ -86,5 +86,14 @@ function bucketsOf(call: Call<Selectable>, table: Table, context: PrepareContext
 function isMonotonic(node: Selectable | undefined, table: Table, context: PrepareContext): boolean {
   if (node?.kind !== 'call') return node?.kind === 'column';
   const isBuiltIn = context.routines(node.function, table.keyspace).length === 0;
-  return isBuiltIn && MONOTONIC.test(node.function.name) && isMonotonic(node.arguments[0], table, context);
+  const [first, ...others] = node.arguments;
+  return isBuiltIn && MONOTONIC.test(node.function.name) && others.every(isFixed) && isMonotonic(first, table, context);
+}
+
+/** The same for all rows and pages: it has no column, and no call without arguments, which is how the clock is read. */
+function isFixed(node: unknown): boolean {
+  if (typeof node !== 'object' || node === null) return true;
+  const part = node as Selectable;
+  if (part.kind === 'column' || (part.kind === 'call' && part.arguments.length === 0)) return false;
+  return Object.values(node).every(isFixed);
 }

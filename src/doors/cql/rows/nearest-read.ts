@@ -2,6 +2,7 @@
  * One piece of ORDER BY ... ANN OF, by the vector search of both doors. Its quantized vectors are made from the rows themselves. A position
  * is a row, as in any read, so the next piece may scan or use an index instead.
  */
+import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { type Metric, QuantizedQuery } from '../../common/vectors/quantization.ts';
@@ -19,9 +20,17 @@ const METRICS: Record<Similarity, Metric> = { cosine: 'COSINE', euclidean: 'L2',
 /** A section does not know how many rows it has. */
 const ASSUMED_ROWS = 10_000;
 
+/** After a piece in which the distances did not help, so many do without them. */
+const PLAIN_PIECES = threshold('cql.read.plainPieces', 16);
+const PAUSES_MAX = 64;
+
 const row = new StoredRow();
+/** By tablet and search: how many plain pieces are left. A position has no room for that, and a wrong number changes no result. */
+const pauses = new WeakMap<object, Map<string, number>>();
 
 export interface NearestReader {
+  /** Of the section. */
+  readonly slotFirst: number;
   readonly afterKey: ByteKey | null;
   /** It has loaded as many rows as one piece may. */
   readonly hasProbedEnough: boolean;
@@ -47,25 +56,47 @@ export function nearestPiece(
   if (nearest?.column.kind !== 'regular' || transaction.derived === undefined || !hasEntriesInRowOrder(table))
     return undefined;
   if (source.kind === 'partition' && slices !== null) return undefined;
+  const ofTablet = pauses.get(transaction.derived) ?? new Map<string, number>();
+  const name = `${reader.slotFirst} ${nearest.vector.subarray(0, 64).toString('hex')}`;
+  const pause = reader.afterKey === null ? 0 : (ofTablet.get(name) ?? 0);
+  const isPlain = pause > 0 || indexes?.leavesAtMost(breakEvenMatches(ASSUMED_ROWS, nearest.count)) === true;
+  const piece = isPlain ? undefined : rankedPiece(transaction, read, nearest, reader);
+  if (ofTablet.size >= PAUSES_MAX) ofTablet.clear();
+  if (piece === undefined)
+    pauses.set(transaction.derived, ofTablet.set(name, pause > 0 ? pause - 1 : PLAIN_PIECES.value));
+  else ofTablet.delete(name);
+  return piece;
+}
+
+function rankedPiece(
+  transaction: Transaction,
+  read: RowRead,
+  nearest: Nearest,
+  reader: NearestReader,
+): NearestPiece | undefined {
   const { vector, similarity, count } = nearest;
-  if (indexes?.leavesAtMost(breakEvenMatches(ASSUMED_ROWS, count)) === true) return undefined;
   const { lo, hi } = spanOf(read);
   const { afterKey } = reader;
   const range = { lo: afterKey !== null && afterKey >= lo ? afterKey + ROW_END : lo, hi };
   const scoreOf = similarityTo(similarity, vector);
-  const { keys, next, isRanked } = shortlist(transaction, sourceOf(table.space, nearest), range, {
-    target: new QuantizedQuery(elementsOf(vector), METRICS[similarity]),
-    count,
-    bound: Number.POSITIVE_INFINITY,
-    isSpent: () => reader.hasProbedEnough,
-    readsOf: (key) => [key],
-    measure(key) {
-      const other = reader.probe(key.slice(0, -1));
-      const score = other?.length === vector.length ? scoreOf(other) : Number.NaN;
-      if (Number.isNaN(score)) return undefined;
-      return similarity === 'euclidean' ? 1 / score - 1 : 2 - 2 * score;
+  const { keys, next, isRanked } = shortlist(
+    transaction,
+    sourceOf(read.table.space, reader.slotFirst, nearest),
+    range,
+    {
+      target: new QuantizedQuery(elementsOf(vector), METRICS[similarity]),
+      count,
+      bound: Number.POSITIVE_INFINITY,
+      isSpent: () => reader.hasProbedEnough,
+      readsOf: (key) => [key],
+      measure(key) {
+        const other = reader.probe(key.slice(0, -1));
+        const score = other?.length === vector.length ? scoreOf(other) : Number.NaN;
+        if (Number.isNaN(score)) return undefined;
+        return similarity === 'euclidean' ? 1 / score - 1 : 2 - 2 * score;
+      },
     },
-  });
+  );
   if (!isRanked || keys.length > read.limit) return undefined;
   const last = next === undefined ? undefined : lastRowIn(transaction, range.lo, next);
   return next !== undefined && last === undefined ? undefined : { rows: keys.map((key) => key.slice(0, -1)), last };
@@ -81,7 +112,11 @@ function lastRowIn(transaction: Transaction, lo: ByteKey, hi: ByteKey): ByteKey 
 }
 
 /** Cells that have expired count too: the row is asked before it is given out. */
-function sourceOf(space: number, { column: { id }, vector: { length }, similarity }: Nearest): VectorSource {
+function sourceOf(
+  space: number,
+  slotFirst: number,
+  { column: { id }, vector: { length }, similarity }: Nearest,
+): VectorSource {
   const vectorsOf = (value: Buffer): Float64Array[] => {
     if (isElementValue(value)) return [];
     row.parse(value);
@@ -92,7 +127,8 @@ function sourceOf(space: number, { column: { id }, vector: { length }, similarit
   };
   return {
     prefix: spaceBytes(space),
-    name: String(id),
+    // Only its own section can read a row with a long key.
+    name: `${id} ${slotFirst}`,
     dimensions: length / 4,
     metric: METRICS[similarity],
     vectorsOf,

@@ -101,6 +101,7 @@ function needsStatics(read: RowRead): boolean {
 
 class RowReader implements StepReader, NearestReader {
   looked = 0;
+  readonly slotFirst: number;
   readonly #transaction: Transaction;
   readonly #read: RowRead;
   readonly #indexes: IndexRead | undefined;
@@ -133,6 +134,7 @@ class RowReader implements StepReader, NearestReader {
   constructor(transaction: Transaction, read: RowRead, slotFirst: number) {
     this.#transaction = transaction;
     this.#read = read;
+    this.slotFirst = slotFirst;
     this.#indexes = IndexRead.of(transaction, read, slotFirst);
     this.#filter = this.#indexes?.filter ?? read.filter;
     this.#after = read.after;
@@ -420,8 +422,9 @@ class RowReader implements StepReader, NearestReader {
   probe(row: ByteKey): Cell {
     this.#enterPartition(row.slice(0, partitionEnd(this.#read.table, row)), false);
     const isThere = loadRow(this.#transaction, view, row) && view.exists;
-    this.#probed +=
-      PROBED_ROW_BYTES + (isThere ? view.row.bytes.length + PROBED_BYTES_PER_KEY * view.elements.count : 0);
+    const { elements, statics, staticElements } = view;
+    this.#probed += PROBED_ROW_BYTES + PROBED_BYTES_PER_KEY * (elements.count + staticElements.count);
+    this.#probed += view.row.bytes.length + elements.bytes() + statics.bytes.length + staticElements.bytes();
     const isMatch = isThere && this.#isInRanges() && this.#isInSlices() && passes(view, this.#filter);
     return isMatch ? view.value((this.#nearest as NearestRows).column) : null;
   }

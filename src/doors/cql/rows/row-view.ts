@@ -43,6 +43,10 @@ export class ElementList {
     this.count = count + 1;
   }
 
+  bytes(): number {
+    return this.values.slice(0, this.count).reduce((sum, { length }) => sum + length, 0);
+  }
+
   /** For a scan from the end. */
   reverse(): void {
     for (let low = 0, high = this.count - 1; low < high; low += 1, high -= 1) {

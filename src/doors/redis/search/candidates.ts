@@ -143,7 +143,6 @@ export class Candidates {
     const isKnown = known?.advance(from.position) === true;
     const plan = (): Plan => cheapestPlan(transaction, part.entries, this.#request.plans());
     const gathering = isKnown ? known : new Gathering(part, plan(), from.position);
-    gathering.usedAt_ms = transaction.now_ms;
     let next: Cursor | undefined;
     try {
       next = this.#gathered(part, gathering, from.position);

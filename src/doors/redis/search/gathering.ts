@@ -10,24 +10,24 @@ import { PROCESS_MEMORY_BYTES } from '../../../base/process-memory.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { DerivedState } from '../../../tablet/derived-states.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
-import { type Cache, CacheBudget } from '../../common/cache-budget.ts';
+import { CacheBudget, type Cached } from '../../common/cache-budget.ts';
 import type { Allowance } from './allowance.ts';
 import { walkEntries } from './entry-walk.ts';
 import type { IndexPart } from './index-part.ts';
 import type { Plan } from './plan.ts';
 import type { TermRange } from './terms.ts';
 
-export const gatheringMemory = new CacheBudget(PROCESS_MEMORY_BYTES / 32);
+const IDLE_MS = 10_000;
+export const gatheringMemory = new CacheBudget(PROCESS_MEMORY_BYTES / 32, IDLE_MS);
 
 /** A ref keeps its whole entry in memory. */
 const REF_BYTES = 96;
 /** So much is taken from the budget at a time, and the first is free. */
 const STEP_BYTES = 65_536;
 
-export class Gathering implements DerivedState, Cache {
+export class Gathering implements DerivedState, Cached {
   readonly prefix: ByteKey;
-  readonly idle_ms_max = 10_000;
-  usedAt_ms = 0;
+  readonly idle_ms_max = IDLE_MS;
   /** How many entries and ranges it has read. */
   size = 0;
   /** It has had no room, and is of no use. */
@@ -40,6 +40,7 @@ export class Gathering implements DerivedState, Cache {
   /** Those that have left the heap. A piece may be repeated, so they stay until the position has passed them. */
   #taken: string[] = [];
   #unpaid_bytes = 0;
+  #usedAt_ms = 0;
 
   constructor(part: IndexPart, plan: Plan, floor: string) {
     this.prefix = part.documents;
@@ -60,6 +61,8 @@ export class Gathering implements DerivedState, Cache {
   }
 
   gather(transaction: Transaction, part: IndexPart, allowance: Allowance): void {
+    this.#usedAt_ms = transaction.now_ms;
+    gatheringMemory.use(this, this.#usedAt_ms);
     for (let range = this.#ranges.at(-1); range !== undefined; range = this.#ranges.at(-1)) {
       // A read that needs the disk ends the walk, which is then repeated.
       const refs: string[] = [];
@@ -105,7 +108,7 @@ export class Gathering implements DerivedState, Cache {
     this.#refs.push(ref);
     this.#unpaid_bytes += REF_BYTES + ref.length;
     if (this.#unpaid_bytes < STEP_BYTES) return;
-    if (!gatheringMemory.take(this, this.#unpaid_bytes)) this.evict();
+    if (!gatheringMemory.take(this, this.#unpaid_bytes, this.#usedAt_ms)) this.evict();
     this.#unpaid_bytes = 0;
   }
 }

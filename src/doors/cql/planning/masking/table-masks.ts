@@ -10,8 +10,8 @@ export class TableMasks {
   readonly maskers: Maskers;
   /** Whether one of them is a function of a user. */
   readonly callsFunctions: boolean;
-  /** The key that encrypts paging states. */
-  readonly secret: Buffer;
+  /** The key that encrypts paging states, which contain primary keys. Undefined when no column of those is masked. */
+  readonly secret: Buffer | undefined;
   readonly #table: Table;
   readonly #compared: readonly string[];
 
@@ -21,7 +21,8 @@ export class TableMasks {
     assert(masked[0] !== undefined, 'the table has a mask');
     this.maskers = new Map(masked.map(({ name, mask }) => [name, maskerOf(mask, table.keyspace, schema)]));
     this.callsFunctions = masked.some(({ mask }) => !mask.isBuiltIn);
-    this.secret = Buffer.from(masked[0].mask.secret, 'hex');
+    const ofKey = [...table.partitionKey, ...table.clustering].find(({ mask }) => mask !== undefined)?.mask;
+    this.secret = ofKey && Buffer.from(ofKey.secret, 'hex');
     this.#table = table;
     this.#compared = masked.map(({ name }) => name).filter((name) => compared.includes(name));
   }
