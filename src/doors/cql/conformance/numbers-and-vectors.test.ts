@@ -138,8 +138,41 @@ it('a write reads no collection that it leaves alone, whatever indexes and views
   expect(await run('SELECT v FROM w WHERE s CONTAINS 2')).toEqual(['1']);
 });
 
-it('a range that no index serves is warned of', async () => {
-  await run('CREATE TABLE r (p int PRIMARY KEY, v int)', "CREATE INDEX ON r (v) USING 'sai'");
-  expect((await client.query('SELECT p FROM r WHERE v > 1')).join()).toContain('reads the whole table');
-  expect(await client.query('SELECT p FROM r WHERE v = 1')).toEqual(['p int']);
+const SASI = "'org.apache.cassandra.index.sasi.SASIIndex'";
+
+it('a condition that no index serves is warned of', async () => {
+  await run(
+    'CREATE TABLE r (p int PRIMARY KEY, v int, t text)',
+    "CREATE INDEX ON r (v) USING 'sai'",
+    `CREATE CUSTOM INDEX ON r (t) USING ${SASI}`,
+  );
+  expect((await client.query("SELECT p FROM r WHERE t LIKE 'a%'")).join()).toContain('reads the whole table');
+  for (const where of ['v = 1', 'v > 1'])
+    expect(await client.query(`SELECT p FROM r WHERE ${where}`)).toEqual(['p int']);
+});
+
+it('options without an effect are accepted with a warning', async () => {
+  const index = (column: string, options: string, using = "'sai'"): string =>
+    `CREATE CUSTOM INDEX ON unused (${column}) USING ${using} WITH OPTIONS = {${options}}`;
+  for (const [text, ...warnings] of [
+    [
+      'CREATE TABLE unused (p int PRIMARY KEY, a text, b text, v vector<float, 2>) WITH cdc = true',
+      'cdc has no effect',
+    ],
+    ["ALTER TABLE unused WITH comment = 'other'"],
+    ['ALTER TABLE unused WITH cdc = false'],
+    ['ALTER TABLE unused WITH cdc = TRUE', 'cdc has no effect'],
+    [
+      index('a', "'case_sensitiv': 'false', 'ascii': 'true', 'index_analyzer': 'x'"),
+      ': case_sensitiv, index_analyzer.',
+    ],
+    [index('b', "'case_sensitive': 'false'")],
+    [index('v', "'similarity_function': 'cosine', 'source_model': 'bert'"), ': source_model.'],
+    [index('a', "'mode': 'CONTAINS', 'case_sensitive': 'false'", SASI), ': case_sensitive.'],
+    [index('a', "'ascii': 'true'", "'legacy_local_table'"), ': ascii. It takes none'],
+  ] as const) {
+    expect(await client.query(text), text).toEqual(
+      [...warnings, 'schema '].map((part) => expect.stringContaining(part)),
+    );
+  }
 });

@@ -16,6 +16,7 @@ import { CQL_SECTION } from '../schema/records.ts';
 import { replicationWarning } from '../schema/replication.ts';
 import type { DdlReply } from '../schema/schema-change.ts';
 import type { SchemaRegistry } from '../schema/schema-registry.ts';
+import { unusedOptionsWarning } from '../schema/unused-options.ts';
 import { isFormedForTimestamps } from '../schema/write-order.ts';
 import type { ResultSink } from '../session/engine.ts';
 import { followChange, removeStalePermissions } from './resource-permissions.ts';
@@ -93,6 +94,9 @@ async function carryOut(
   );
   if (syntax.kind === 'createKeyspace' || syntax.kind === 'alterKeyspace')
     warnOfReplication(options, change.keyspace, sink);
+  const table = findTable(options.schema.schema, change.keyspace, change.name);
+  const unused = table && unusedOptionsWarning(syntax, table);
+  if (unused !== undefined) sink.warn(unused);
   if (syntax.kind === 'createIndex' || syntax.kind === 'createView') {
     if (await isBuiltInTime(options, change.keyspace, change.name)) await options.catalog.change(CQL_SECTION, NOTHING);
     else sink.warn(STILL_BUILDING[syntax.kind]);

@@ -89,7 +89,7 @@ export class SelectPlan {
   get warning(): string | undefined {
     if ((this.table.view?.unbuilt.length ?? 0) > 0) return 'The view is still being built, and may lack rows';
     if (this.where.filtersAllRows && !this.#allowsFiltering && this.search === undefined)
-      return 'The query reads the whole table: an index finds rows only by =, CONTAINS and CONTAINS KEY';
+      return 'The query reads the whole table: an index finds rows only by =, ranges, CONTAINS and CONTAINS KEY';
     if (!this.isGathered) return undefined;
     if (!this.where.looksAtPartitionKey) return 'Aggregation query used without partition key';
     if (this.where.hasPartitionIn) return 'Aggregation query used on multiple partition keys (IN restriction)';

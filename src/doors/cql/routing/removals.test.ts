@@ -10,6 +10,7 @@ import { indexWorkHead, momentOfExpiryKey, Space, tombstoneHead } from '../rows/
 import { WrittenStamps } from '../rows/written-stamps.ts';
 import { afterPrefix } from '../types/key-format.ts';
 import { DeletionSweep } from './deletion-sweep.ts';
+import { keysRead } from './keys-read.test-support.ts';
 
 const PATIENCE = { timeout: 60_000, interval: 200 };
 const INDEX = 'CREATE INDEX ON t (v)';
@@ -40,33 +41,6 @@ async function start(version = 4, tablets = 1) {
     return rig.elected();
   };
   return { ...door, run, elect, stored, rowKeys: () => stored(spaceBytes(TABLE_SPACE_FIRST), '\xff').length };
-}
-
-/** The most keys that one transaction reads during `work`, and the keys of all together. */
-async function keysRead(work: () => Promise<unknown>): Promise<{ most: number; all: number }> {
-  const { prototype } = LeaderTransaction;
-  const { begin, get, scan } = prototype;
-  let [keys, most, all] = [0, 0, 0];
-  const count = (): void => {
-    most = Math.max(most, ++keys);
-    all += 1;
-  };
-  prototype.begin = function (refusal) {
-    keys = 0;
-    begin.call(this, refusal);
-  };
-  prototype.get = function (key) {
-    count();
-    return get.call(this, key);
-  };
-  prototype.scan = function (lo, hi, reverse, visit) {
-    scan.call(this, lo, hi, reverse, (key, value) => {
-      count();
-      return visit(key, value);
-    });
-  };
-  await work().finally(() => Object.assign(prototype, { begin, get, scan }));
-  return { most, all };
 }
 
 const longestRead = async (work: () => Promise<unknown>): Promise<number> => (await keysRead(work)).most;

@@ -26,7 +26,7 @@ export interface RowRead {
   readonly source: PartitionSource | TokenSource | IndexSource;
   /** Which rows of each partition, in the order of keys and apart from each other; null for all. */
   readonly slices: readonly Slice[] | null;
-  /** Rows that do not hold are left out. All must hold. */
+  /** Rows that do not hold are left out. All must hold. The leader uses the indexes that it has for them. */
   readonly filter: readonly Predicate[];
   readonly projection: Projection;
   /** Within partitions, from the last row to the first. Only for a `PartitionSource`. */

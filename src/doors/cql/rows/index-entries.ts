@@ -16,10 +16,11 @@ import { indexedType } from '../schema/index-kinds.ts';
 import type { Column, Index, Table } from '../schema/model.ts';
 import { packFields, splitCollection } from '../types/composite.ts';
 import type { DataType } from '../types/data-type.ts';
-import { encodeKeyPart } from '../types/key-format.ts';
+import { hasDecimals, SCALE_BYTES } from '../types/decimal-scales.ts';
+import { afterPrefix, encodeKeyPart } from '../types/key-format.ts';
 import { foldText } from '../types/text-folding.ts';
 import type { Predicate } from './commands.ts';
-import { boundedPart, ROW_AREA, rowKey, SPACE_BYTES, STATIC_AREA, spaceBytes } from './layout.ts';
+import { boundedPart, PART_BYTES_KEPT, ROW_AREA, rowKey, SPACE_BYTES, STATIC_AREA, spaceBytes } from './layout.ts';
 import type { RowView } from './row-view.ts';
 import { storedSpellings } from './stored-spellings.ts';
 import { tabletHead } from './tablet-keys.ts';
@@ -64,6 +65,26 @@ export function entriesHeads(
     indexed,
     hasHead,
   );
+}
+
+/** The keys between which all entries within these bounds are. Long values that begin like a bound are included. */
+export function entriesWithin(
+  index: Index,
+  bounds: readonly Predicate[],
+  slotFirst: number,
+): [lo: ByteKey, hi: ByteKey] {
+  const head = tabletHead(index.space, slotFirst);
+  let [lo, hi] = [head, afterPrefix(head)];
+  for (const { column, operator, values } of bounds) {
+    const value = values[0] as Buffer;
+    const spelled = encodeKeyPart(column.type, value);
+    const part = hasDecimals(column.type) && value.length > 0 ? spelled.slice(0, -SCALE_BYTES) : spelled;
+    const equal = head + part.slice(0, PART_BYTES_KEPT);
+    const isIncluded = operator === '<=' || operator === '>=' || part.length > PART_BYTES_KEPT;
+    if (operator === '>' || operator === '>=') lo = isIncluded ? equal : afterPrefix(equal);
+    else hi = isIncluded ? afterPrefix(equal) : equal;
+  }
+  return [lo, hi];
 }
 
 /** Whether the value is the one asked for, its row tells. */

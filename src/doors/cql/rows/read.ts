@@ -5,14 +5,15 @@
  * Whether there are more rows is known by meeting the next one, not by having given out as many as were asked for.
  */
 
+import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { Table } from '../schema/model.ts';
-import { afterPrefix, mayGoOn } from '../types/key-format.ts';
-import type { IndexSource, PartitionSource, Position, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
-import { firstKey } from './first-key.ts';
-import { entriesHeads, rowOfEntry } from './index-entries.ts';
+import { afterPrefix } from '../types/key-format.ts';
+import type { PartitionSource, Position, Predicate, RowPage, RowRead, Slice, TokenSource } from './commands.ts';
+import { isOfStatics } from './index-entries.ts';
+import { IndexRead, type StepReader } from './index-read.ts';
 import {
   compareRows,
   headOfToken,
@@ -28,7 +29,7 @@ import {
 import { loadRow, loadStatics } from './load-row.ts';
 import { NearestRows } from './nearest-rows.ts';
 import { PageWriter } from './page-writer.ts';
-import { matches, passes } from './predicates.ts';
+import { passes } from './predicates.ts';
 import { collectionsAmong } from './projection.ts';
 import { isElementValue } from './row-value.ts';
 import { RowView } from './row-view.ts';
@@ -38,8 +39,6 @@ import { WHOLE_PARTITION } from './slices.ts';
 export const PAGE_BYTES_MAX = threshold('cql.read.pageBytes', 1024 * 1024, 64);
 /** Keys looked at in one transaction: others wait meanwhile. */
 export const KEYS_MAX = threshold('cql.read.keys', 10_000);
-/** Entries of an index taken at a time, since rows cannot be read while it is scanned. */
-const ENTRIES_AT_A_TIME = threshold('cql.read.indexEntries', 128);
 /** In keys of a scan. Rows that are gone fill no page, so that many parts of a read may pass over them in one turn. */
 const GONE_ROW_COST = 16;
 
@@ -91,18 +90,23 @@ function readOne(
 
 function needsStatics(read: RowRead): boolean {
   if (read.table.statics.length === 0) return false;
+  if (read.source.kind === 'index' && read.source.predicate.column.kind === 'static') return true;
   return read.staticOnly || read.projection.hasStatics || read.filter.some(({ column }) => column.kind === 'static');
 }
 
-class RowReader {
+class RowReader implements StepReader {
+  looked = 0;
   readonly #transaction: Transaction;
   readonly #read: RowRead;
-  readonly #slotFirst: number;
+  readonly #indexes: IndexRead | undefined;
+  readonly #filter: readonly Predicate[];
   readonly #needsStatics: boolean;
   readonly #nearest: NearestRows | undefined;
-  #looked = 0;
+  /** Where this step has begun. A read without indexes is one step. */
+  #after: Position | null;
+  #keysMax = KEYS_MAX.value;
   #more = false;
-  /** The row that was looked at last. */
+  /** The row that this step has looked at last. */
   #last = '';
   #lastPartitionRows = 0;
   /** Rows of the partition that were given out, and whether it has any that live. */
@@ -113,6 +117,8 @@ class RowReader {
   /** The row is known and its elements may follow. */
   #isOpen = false;
   #isInStatics = false;
+  /** This step finds its rows by their slices. */
+  #isBySlices = false;
   /** In a scan from the end elements come before their row. */
   readonly #heldKeys: ByteKey[] = [];
   readonly #heldValues: Buffer[] = [];
@@ -120,31 +126,44 @@ class RowReader {
   constructor(transaction: Transaction, read: RowRead, slotFirst: number) {
     this.#transaction = transaction;
     this.#read = read;
-    this.#slotFirst = slotFirst;
+    this.#indexes = IndexRead.of(transaction, read, slotFirst);
+    this.#filter = this.#indexes?.filter ?? read.filter;
+    this.#after = read.after;
     this.#needsStatics = needsStatics(read);
     this.#nearest = read.nearest && new NearestRows(read.nearest);
   }
 
   run(): RowPage {
-    const { source, after, table } = this.#read;
-    const afterKey = after === null ? null : spaceBytes(table.space) + after.row;
     if (this.#read.limit > 0) {
-      if (source.kind === 'partition') this.#readPartition(source.partition, afterKey);
-      else if (source.kind === 'tokens') this.#readTokens(source, afterKey);
-      else this.#readIndex(source, afterKey);
+      if (this.#indexes === undefined) this.scan();
+      else this.#indexes.run(this);
     }
-    const last = this.#last === '' ? after : this.#position();
-    return page.take(last, this.#more);
+    return page.take(this.#position(), this.#more);
   }
 
-  #position(): Position {
+  scan(): void {
+    const { source } = this.#read;
+    assert(source.kind !== 'index', 'a read that names an index uses it');
+    if (source.kind === 'tokens') this.#readTokens(source, this.afterKey);
+    else {
+      this.#enterPartition(source.partition, this.#after !== null);
+      this.#readSlices(this.afterKey);
+    }
+  }
+
+  get afterKey(): ByteKey | null {
+    return this.#after === null ? null : spaceBytes(this.#read.table.space) + this.#after.row;
+  }
+
+  #position(): Position | null {
+    if (this.#last === '') return this.#after;
     return { row: this.#last.slice(SPACE_BYTES), partitionRows: this.#lastPartitionRows };
   }
 
   // ---- one partition
 
-  #readPartition(partition: ByteKey, afterKey: ByteKey | null): void {
-    this.#enterPartition(partition, afterKey !== null);
+  #readSlices(afterKey: ByteKey | null): void {
+    this.#isBySlices = true;
     const { reversed } = this.#read;
     const slices = this.#read.slices ?? [WHOLE_PARTITION];
     for (let i = 0; i < slices.length; i += 1) {
@@ -159,7 +178,7 @@ class RowReader {
   #enterPartition(partition: ByteKey, again: boolean): void {
     view.enterPartition(partition);
     this.#beginPartition();
-    const { after } = this.#read;
+    const after = this.#after;
     if (again && after !== null) {
       this.#hasRows = after.partitionRows >= 0;
       this.#partitionRows = Math.max(0, after.partitionRows);
@@ -190,8 +209,8 @@ class RowReader {
     if (afterKey !== null && reversed && afterKey + ROW_VALUE < hi) hi = afterKey + ROW_VALUE;
     if (afterKey !== null && !reversed && afterKey + ROW_END > lo) lo = afterKey + ROW_END;
     if (lo >= hi || this.#isTired()) return;
-    const looked = this.#looked;
-    this.#looked += 1;
+    const looked = this.looked;
+    this.looked += 1;
     if (reversed) {
       this.#transaction.scan(lo, hi, true, this.#onReversed);
       this.#heldKeys.length = 0;
@@ -201,8 +220,8 @@ class RowReader {
       this.#finishRow();
     }
     // Many slices without rows are work, too. A read goes on from the start of one as from a row, which must not reach into the next.
-    const isLikeRow = above === undefined || slice.lo + ROW_END <= above.lo;
-    if (this.#looked === looked + 1 && isLikeRow && this.#isBeyond(start + slice.lo, afterKey))
+    const isLikeRow = slice.lo !== '' && (above === undefined || slice.lo + ROW_END <= above.lo);
+    if (this.looked === looked + 1 && isLikeRow && this.#isBeyond(start + slice.lo, afterKey))
       this.#noteLast(start + slice.lo);
   }
 
@@ -213,7 +232,7 @@ class RowReader {
 
   #readRow(key: ByteKey): void {
     if (this.#isPartitionFull() || this.#mustStop()) return;
-    this.#looked += 1;
+    this.looked += 1;
     this.#isOpen = this.#load(key);
     if (this.#isOpen) this.#finishRow();
     else this.#noteLast(key);
@@ -221,7 +240,7 @@ class RowReader {
 
   #load(row: ByteKey): boolean {
     const isStored = loadRow(this.#transaction, view, row);
-    this.#looked += view.elements.count;
+    this.looked += view.elements.count;
     return isStored;
   }
 
@@ -248,7 +267,7 @@ class RowReader {
   }
 
   readonly #onForward = (key: ByteKey, value: Buffer): boolean => {
-    this.#looked += 1;
+    this.looked += 1;
     if (isElementValue(value)) {
       if (this.#isOpen) view.elements.add(key, view.key.length, value);
       else if (this.#isInStatics) view.staticElements.add(key, view.partition.length + 1, value);
@@ -276,7 +295,7 @@ class RowReader {
   };
 
   readonly #onReversed = (key: ByteKey, value: Buffer): boolean => {
-    this.#looked += 1;
+    this.looked += 1;
     if (isElementValue(value)) {
       this.#heldKeys.push(key);
       this.#heldValues.push(value);
@@ -303,14 +322,18 @@ class RowReader {
   /** There is another row, and it is not looked at any more. */
   #mustStop(): boolean {
     if (this.#isTired()) return true;
-    const isOver = page.rowCount >= this.#read.limit || page.size >= PAGE_BYTES_MAX.value;
+    const isOver = this.#isPageFull();
     if (isOver) this.#more = true;
     return isOver;
   }
 
+  #isPageFull(): boolean {
+    return page.rowCount >= this.#read.limit || page.size >= PAGE_BYTES_MAX.value;
+  }
+
   /** Others have waited long enough. */
   #isTired(): boolean {
-    const isOver = this.#looked > KEYS_MAX.value && this.#last !== '';
+    const isOver = this.looked > this.#keysMax && this.#last !== '';
     if (isOver) this.#more = true;
     return isOver;
   }
@@ -320,17 +343,21 @@ class RowReader {
     this.#isOpen = false;
     if (view.exists) {
       this.#hasRows = true;
-      if (this.#isInSlices() && passes(view, this.#read.filter) && this.#isNearEnough()) {
+      if (this.#isInRanges() && this.#isInSlices() && passes(view, this.#filter) && this.#isNearEnough()) {
         view.write(this.#read.projection, page);
         this.#partitionRows += 1;
       }
-    } else this.#looked += GONE_ROW_COST;
+    } else this.looked += GONE_ROW_COST;
     this.#noteLast(view.key);
+  }
+
+  #isInRanges(): boolean {
+    return this.#indexes === undefined || this.#indexes.admits(view);
   }
 
   #isNearEnough(): boolean {
     if (this.#nearest === undefined) return true;
-    this.#looked += this.#nearest.costInKeys;
+    this.looked += this.#nearest.costInKeys;
     return this.#nearest.admit(view.value(this.#nearest.column)) !== undefined;
   }
 
@@ -341,8 +368,8 @@ class RowReader {
 
   /** For rows that were not found by their slices. */
   #isInSlices(): boolean {
-    const { source, slices } = this.#read;
-    if (slices === null || source.kind === 'partition') return true;
+    const { slices } = this.#read;
+    if (slices === null || this.#isBySlices) return true;
     const clustering = view.key.slice(view.partition.length + 1);
     const stored = clustering + ROW_VALUE;
     return slices.some(({ lo, hi, isRow }) =>
@@ -356,114 +383,73 @@ class RowReader {
     if (!view.hasStatics || this.#mustStop()) return;
     view.enterStaticOnly(rowKey(view.partition, null));
     this.#hasRows = true;
-    const { source, filter } = this.#read;
-    // The entry that has led here may be stale: its value has expired, or a large deletion has left it behind.
-    if (passes(view, filter) && (source.kind !== 'index' || matches(view, source.predicate))) {
+    if (this.#isInRanges() && passes(view, this.#filter)) {
       view.write(this.#read.projection, page);
       this.#partitionRows += 1;
     }
     this.#noteLast(view.key);
   }
 
-  // ---- an index
+  // ---- for index-read.ts
 
-  #readIndex(source: IndexSource, afterKey: ByteKey | null): void {
-    const { table } = this.#read;
-    const isStatic = source.predicate.column.kind === 'static';
-    const heads = entriesHeads(this.#transaction, source.index, source.predicate, this.#slotFirst);
-    const { partition } = source;
-    let lo = (partition ?? headOfToken(table.space, source.first)).slice(SPACE_BYTES);
-    const hi = afterPrefix(partition ?? headOfToken(table.space, source.last)).slice(SPACE_BYTES);
-    if (afterKey !== null) {
-      const begun = afterKey.slice(0, partitionEnd(table, afterKey));
-      this.#enterPartition(begun, true);
-      // An index on a static column has one entry for all rows of a partition.
-      if (isStatic) {
-        this.#readIndexed(source, rowKey(begun, null), afterKey);
-        if (this.#more) return;
-      }
-      const resumed = `${(isStatic ? rowKey(begun, null) : afterKey).slice(SPACE_BYTES)}\x00`;
-      if (resumed > lo) lo = resumed;
-    }
-    while (lo < hi) {
-      const rows = this.#indexedRows(heads, lo, hi);
-      this.#fetch(rows);
-      for (const row of rows) {
-        if (this.#mustStop()) return;
-        this.#readIndexed(source, row, null);
-        if (this.#more) return;
-      }
-      if (rows.length < ENTRIES_AT_A_TIME.value) {
-        this.#endPartition();
-        return;
-      }
-      lo = this.#behind(rows.at(-1) as ByteKey).slice(SPACE_BYTES);
-    }
+  get hasAdvanced(): boolean {
+    return this.#last !== '';
   }
 
-  /** Has the rows read from the disk at once. Rather than begin anew for them, the read ends with what it has. */
-  #fetch(rows: readonly ByteKey[]): void {
-    const { disk } = this.#transaction;
-    if (disk?.isLikely !== true) return;
-    const keys = rows.slice(0, this.#read.limit - page.rowCount).map((row) => row + ROW_VALUE);
-    if (this.#last === '') disk.fetch(keys);
-    else if (!disk.prefetch(keys)) this.#looked += KEYS_MAX.value;
+  get hasMore(): boolean {
+    return this.#more;
   }
 
-  /** Where an index is read on after this row. The entries of a deleted range stay for a while, and are skipped with it. */
-  #behind(row: ByteKey): ByteKey {
-    const { hasOlderKeys, clustering } = this.#read.table;
-    // Entries are not in the order of such rows (`compareRows`).
-    if (hasOlderKeys || clustering.some(({ type, isDescending }) => isDescending && mayGoOn(type))) return `${row}\x00`;
-    const end = afterPrefix(view.partition);
-    const next = firstKey(this.#transaction, row, end)?.slice(0, -1) ?? end;
-    return next > row ? next : `${row}\x00`;
+  get mayGoOn(): boolean {
+    return this.looked <= KEYS_MAX.value && !this.#isPageFull();
   }
 
-  /** The next rows that have an entry behind one of `heads`, in their order. */
-  #indexedRows(heads: readonly ByteKey[], lo: ByteKey, hi: ByteKey): ByteKey[] {
-    const rows: ByteKey[] = [];
-    for (const head of heads) {
-      const enough = rows.length + ENTRIES_AT_A_TIME.value;
-      this.#transaction.scan(
-        head + lo,
-        head + hi,
-        false,
-        (entry, value) => rows.push(rowOfEntry(this.#read.table, entry, value)) < enough,
-      );
-    }
-    return heads.length === 1 ? rows : [...new Set(rows)].sort().slice(0, ENTRIES_AT_A_TIME.value);
+  get rowsWanted(): number {
+    return this.#read.limit - page.rowCount;
   }
 
-  #readIndexed({ predicate }: IndexSource, row: ByteKey, afterKey: ByteKey | null): void {
-    const { table } = this.#read;
-    this.#looked += 1;
+  beginStep(keysMax: number): void {
+    this.#after = this.#position();
+    this.#last = '';
+    this.#more = false;
+    this.#isBySlices = false;
+    this.#keysMax = Math.min(keysMax, KEYS_MAX.value);
+    view.enterPartition('');
+  }
+
+  endPiece(): void {
+    this.#more = true;
+    this.looked = KEYS_MAX.value + 1;
+  }
+
+  visitRow(row: ByteKey): boolean {
+    if (this.#mustStop()) return false;
     if (view.partition === '' || !row.startsWith(view.partition)) {
-      this.#endPartition();
-      if (this.#more) return;
-      this.#enterPartition(row.slice(0, partitionEnd(table, row)), false);
+      const partition = row.slice(0, partitionEnd(this.#read.table, row));
+      this.#enterPartition(partition, this.#afterKeyIn(partition) !== null);
     }
-    if (row[view.partition.length] === STATIC_AREA) {
-      if (!this.#needsStatics) loadStatics(this.#transaction, view);
-      if (matches(view, predicate)) this.#readSlices(afterKey);
-      else if (afterKey === null) this.#passOver(row);
-    } else if (!this.#isPartitionFull() && this.#load(row) && matches(view, predicate)) {
-      this.#isOpen = true;
-      this.#finishRow();
-    } else this.#passOver(row);
+    const isLoaded = !this.#isPartitionFull() && this.#load(row);
+    this.looked += isLoaded ? 1 : GONE_ROW_COST;
+    this.#isOpen = isLoaded;
+    if (isLoaded) this.#finishRow();
+    else this.#noteLast(row);
+    return isLoaded;
   }
 
-  #passOver(row: ByteKey): void {
-    this.#looked += GONE_ROW_COST;
-    this.#noteLast(row);
+  visitPartition(partition: ByteKey, predicates: readonly Predicate[]): void {
+    if (this.#mustStop()) return;
+    const afterKey = this.#afterKeyIn(partition);
+    this.#enterPartition(partition, afterKey !== null);
+    if (afterKey === null) this.#noteLast(rowKey(partition, null));
+    if (passes(view, predicates)) this.#readSlices(afterKey);
+    else this.looked += GONE_ROW_COST;
   }
 
-  #readSlices(afterKey: ByteKey | null): void {
-    const slices = this.#read.slices ?? [WHOLE_PARTITION];
-    for (const [at, slice] of slices.entries()) {
-      this.#readSlice(slice, slices[at + 1], afterKey);
-      if (this.#more || this.#isFull) return;
-    }
-    this.#endPartition();
+  /** The row that the step goes on from, if it is in this partition. Only the first partition of a step can have it. */
+  #afterKeyIn(partition: ByteKey): ByteKey | null {
+    const afterKey = this.hasAdvanced ? null : this.afterKey;
+    if (afterKey === null || !afterKey.startsWith(partition)) return null;
+    // Up to 0.4, a piece could end with the entry of a row without clustering, which is before all rows.
+    return isOfStatics(this.#read.table, afterKey, partition) ? rowKey(partition, null) : afterKey;
   }
 }

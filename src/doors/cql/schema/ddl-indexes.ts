@@ -108,7 +108,7 @@ function checkClass(name: string | undefined): void {
   );
 }
 
-function optionsOf(properties: Properties): Record<string, string> {
+export function optionsOf(properties: Properties): Record<string, string> {
   const options = properties.get('options');
   return options === undefined || typeof options === 'string' ? {} : Object.fromEntries(options);
 }

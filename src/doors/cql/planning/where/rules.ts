@@ -5,13 +5,13 @@
  *   tokens      a range of the ring
  *   partition   `=` or IN on every column of the partition key
  *   clustering  `=` or IN on the first clustering columns, then bounds on the next: exactly the rows of a partition that are meant
- *   indexed     what an index answers instead of a look at all rows; SELECT only
- *   filters     the rest, which is looked at row by row; SELECT only
+ *   indexed     the first `=`, CONTAINS or CONTAINS KEY that an index answers; SELECT only
+ *   filters     the rest, which is looked at row by row, and for which the leader may use further indexes; SELECT only
  *
  * What may be asked without ALLOW FILTERING, what excludes what, and the texts are Cassandra's.
  */
 import { invalidRequest } from '../../errors.ts';
-import { hasRanges, indexFor, isAttachedClass, sasiIndexOn, serves } from '../../schema/index-kinds.ts';
+import { hasRanges, indexFor, isAttachedClass, rangeIndexFor, sasiIndexOn, serves } from '../../schema/index-kinds.ts';
 import type { Column, Index, Table } from '../../schema/model.ts';
 import type { Restriction, WhereUse } from './restriction.ts';
 
@@ -56,7 +56,9 @@ export function applyRules(table: Table, restrictions: readonly Restriction[], u
   const rules = { tokens, partition, clustering, index: found?.index ?? null, indexed, filters };
   if (!use.allowFiltering && !unplaced.every((each) => hasAttachedIndex(table, each))) refuseFiltering(table, rules);
   for (const filter of filters) checkFilter(filter);
-  return rules;
+  // The leader cannot tell from slices which index would find their rows.
+  const sliced = unplaced.filter((each) => each !== indexed && clustering.includes(each) && hasIndex(table, each));
+  return { ...rules, filters: [...filters, ...sliced] };
 }
 
 /** Empty unless the whole key is given: a part of it finds no partition. */
@@ -206,6 +208,12 @@ function findIndex(
     if (index !== undefined) return { index, restriction };
   }
   return null;
+}
+
+/** Whether an index finds the rows of this restriction. */
+export function hasIndex(table: Table, { columns: [column, other], operator, key }: Restriction): boolean {
+  if (column === undefined || other !== undefined) return false;
+  return (indexFor(table, column, operator, key !== null) ?? rangeIndexFor(table, column, operator)) !== undefined;
 }
 
 /** SAI and SASI indexes answer ranges, too, and any number of relations together; SASI also LIKE. */

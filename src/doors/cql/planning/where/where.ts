@@ -14,7 +14,7 @@ import { keyValues } from '../column-values.ts';
 import type { PrepareContext } from '../prepare-context.ts';
 import { restrictionsOf } from './relations.ts';
 import type { Restriction, WhereUse } from './restriction.ts';
-import { applyRules, isExact, type WhereRules } from './rules.ts';
+import { applyRules, hasIndex, isExact, type WhereRules } from './rules.ts';
 import {
   namedPartitions,
   namedRows,
@@ -145,7 +145,9 @@ export class Where {
 
   /** Rows are looked at one by one, in the whole table. */
   get filtersAllRows(): boolean {
-    return !this.hasPartition && this.index === null && this.#rules.filters.length > 0;
+    const { filters } = this.#rules;
+    if (this.hasPartition || this.index !== null || filters.length === 0) return false;
+    return !filters.some((filter) => hasIndex(this.table, filter));
   }
 
   /** The clustering of each row, as part of a key; for those who name rows. `rest`: of columns that are left out. */
