@@ -3,16 +3,18 @@
  *
  * A shop reads ticket numbers from its input. It claims each with a condition, books it with a logged batch, and prints
  * `sold N` or `taken N`; after an error it tries again. At the end it pages through its orders and prints their `total`.
+ * LangChain's vector store works beside the shops.
  */
 
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { type Cluster, createCluster } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
-import { GO_PACKAGES, goWith, jarsOf, pythonWith, RUST_SHOP } from '../support/probes.ts';
+import { CQL_LIBRARIES, GO_PACKAGES, goWith, jarsOf, pythonWith, RUST_SHOP } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 
 const SHOP = fileURLToPath(new URL('../support/shop', import.meta.url));
+const STORE = fileURLToPath(new URL('../support/libraries/cassandra_store.py', import.meta.url));
 const JARS = jarsOf('examples/java');
 const python = pythonWith('cassandra');
 const go = goWith('gocql/gocql');
@@ -42,10 +44,12 @@ const PATIENCE_MS = 180_000;
 let cluster: Cluster;
 let server: CqlServer;
 const shops = new Map<string, Program>();
+let store: Program | undefined;
 
 /** In each round all shops compete for one ticket, and each has one to itself. */
 function offer(round: number): void {
   for (const [at, shop] of [...shops.values()].entries()) shop.send(`${10 * round}\n${10 * round + at + 1}`);
+  store?.send(String(round));
 }
 
 function allPrinted(pattern: RegExp): Promise<void> {
@@ -69,19 +73,25 @@ beforeAll(async () => {
   for (const { name, isHere, command } of SELLERS) {
     if (isHere) shops.set(name, new Program('env', [...command, port, leader.host, ...others]));
   }
+  if (CQL_LIBRARIES !== undefined)
+    store = new Program('env', [`PYTHONPATH=${CQL_LIBRARIES}`, 'python3', STORE, port, leader.host, ...others]);
 
   offer(0);
+  await store?.printed(/found 0/);
   await allPrinted(/sold/);
   for (let round = 1; round < ROUNDS - 10; round += 1) offer(round);
   await allPrinted(/ 30\n/);
   await cluster.kill(leader);
   for (let round = ROUNDS - 10; round < ROUNDS; round += 1) offer(round);
   for (const shop of shops.values()) shop.process.stdin?.end();
+  store?.process.stdin?.end();
+  await store?.printed(/left.*\n/);
   await allPrinted(/total \d+\n/);
 }, 3 * PATIENCE_MS);
 
 afterAll(async () => {
   for (const shop of shops.values()) shop.process.kill();
+  store?.process.kill();
   server?.close();
   await cluster?.close();
 });
@@ -100,3 +110,8 @@ for (const { name, isHere } of SELLERS) {
     expect(tickets.sort((a, b) => a.id - b.id)).toEqual(sold.map((id) => ({ id, paid: true })));
   });
 }
+
+test.skipIf(CQL_LIBRARIES === undefined)(
+  `LangChain's vector store finds the nearest of all acknowledged documents by their metadata${needs(CQL_LIBRARIES !== undefined, 'what .ci/run installs')}`,
+  () => expect(store?.stdout).toContain(`found ${ROUNDS - 1}\nleft 5 10 20 25 35 40 50 55\n`),
+);

@@ -134,6 +134,7 @@ export const RUST_SHOP = installed('node_modules/.cargo-target/debug/shop');
 export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
 /** The folder of Keycloak 26.7, after `kc.sh build --db=postgres`; empty without it. */
 export const KEYCLOAK = process.env['KEYCLOAK'] ?? '';
+export const CQL_LIBRARIES = installed('node_modules/.cql-libraries');
 export const CQLSH = installed('node_modules/.cqlsh');
 export const LANGCHAIN = installed('node_modules/.langchain');
 export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
