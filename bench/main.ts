@@ -22,6 +22,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   scale: 'what another machine adds, and what growing costs',
   sites: 'requests and failover over three distant sites',
   cql: 'the Cassandra door beside Apache Cassandra',
+  'cql-indexes': 'CQL queries with two indexed conditions, and with ranges',
   vectors: 'vector search at the Cassandra door',
   postgres: 'SQL through three nodes beside PgBouncer',
   'postgres-failover': 'how long nobody can write when a primary fails',
