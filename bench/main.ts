@@ -23,6 +23,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   sites: 'requests and failover over three distant sites',
   cql: 'the Cassandra door beside Apache Cassandra',
   vectors: 'vector search at both doors, beside pgvector',
+  'cql-indexes': 'CQL queries with two indexed conditions, and with ranges',
   postgres: 'SQL through three nodes beside PgBouncer',
   'postgres-failover': 'how long nobody can write when a primary fails',
   'postgres-move': 'how long a move of a database holds its clients',

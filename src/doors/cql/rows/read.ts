@@ -458,7 +458,7 @@ class RowReader implements StepReader, NearestReader {
 
   endPiece(): void {
     this.#more = true;
-    this.looked = Number.POSITIVE_INFINITY;
+    this.looked = KEYS_MAX.value + 1;
   }
 
   visitRow(row: ByteKey): boolean {
