@@ -67,7 +67,8 @@ export async function* allMatches(
   for (const open = run.start(); open.length > 0; ) {
     const steps = await Promise.all(open.splice(0, STREAMED_SECTIONS.value).map((walk) => run.step(walk, request)));
     open.unshift(...steps.flatMap(({ next }) => next));
-    for (const { hits } of steps) yield hits;
+    // They go as one batch, so that an idle cursor holds no matches that its budget has not counted.
+    yield steps.flatMap(({ hits }) => hits);
   }
 }
 
