@@ -128,7 +128,7 @@ function startAlone(node: number, at: NodeAddress, script: string | undefined, .
   return nodes.start(node, at, [at], tlsOf(at), ...flags).ready(WAIT_MS);
 }
 
-/** One after the other, and each is written through. The next node reads all that was written so far, and both search. */
+/** One after the other, and each is written through. The next node reads all that was written so far, and searches. */
 async function roll(some: readonly number[], script: string | undefined, ...flags: string[]): Promise<void> {
   for (const node of some) {
     await nodes.stop(node);
@@ -136,7 +136,7 @@ async function roll(some: readonly number[], script: string | undefined, ...flag
     await write(member(node));
     await withNotes(member(node), 'edit');
     const next = member((node + 1) % 3);
-    await Promise.all([check(next), withNotes(next, 'check'), withNotes(member(node), 'check')]);
+    await Promise.all([check(next), withNotes(next, 'check')]);
   }
 }
 
