@@ -142,7 +142,7 @@ function limits(): string {
     ],
     [
       'its results',
-      `${RESULTS_MAX} with the offset, ${RESULT_BYTES_MAX / MEBIBYTE} MB; ${HELD_BYTES_MAX / MEBIBYTE} MB for all searches of a node`,
+      `${RESULTS_MAX} with the offset, ${RESULT_BYTES_MAX / MEBIBYTE} MB; ${HELD_BYTES_MAX / MEBIBYTE} MB for all searches of a node; at most a sixth and a third of its memory`,
       'an error that names the limit',
     ],
     [

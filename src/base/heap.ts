@@ -1,13 +1,10 @@
 /** A binary heap, which gives the least item first. */
 export class Heap<Item> {
-  readonly #items: Item[];
+  readonly #items: Item[] = [];
   readonly #isLess: (a: Item, b: Item) => boolean;
 
-  /** It takes `items` as its own. */
-  constructor(isLess: (a: Item, b: Item) => boolean, items: Item[] = []) {
+  constructor(isLess: (a: Item, b: Item) => boolean) {
     this.#isLess = isLess;
-    this.#items = items;
-    for (let at = (items.length >> 1) - 1; at >= 0; at -= 1) this.#sink(at, items[at] as Item);
   }
 
   get size(): number {
@@ -27,15 +24,15 @@ export class Heap<Item> {
   }
 
   pop(): Item | undefined {
-    const [least] = this.#items;
+    const least = this.peek();
     const last = this.#items.pop();
-    if (this.#items.length > 0) this.#sink(0, last as Item);
+    if (this.#items.length > 0) this.#sink(last as Item);
     return least;
   }
 
-  #sink(from: number, item: Item): void {
+  #sink(item: Item): void {
     const items = this.#items;
-    let at = from;
+    let at = 0;
     for (let child = 2 * at + 1; child < items.length; child = 2 * at + 1) {
       if (child + 1 < items.length && this.#isLess(items[child + 1] as Item, items[child] as Item)) child += 1;
       if (!this.#isLess(items[child] as Item, item)) break;

@@ -7,6 +7,7 @@ import type { Liveness } from '../cluster/liveness/liveness.ts';
 import { misplacedTablets } from '../cluster/placement/balance.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { RequestWindow } from '../doors/common/request-window.ts';
+import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { clusterStatus } from './cluster-status-of.ts';
@@ -51,6 +52,11 @@ export function registerDiskMetrics(metrics: Metrics, disk: DiskUsage): void {
 export function registerMemoryMetrics(metrics: Metrics, window: RequestWindow): void {
   metrics.gauge('folkmoot_memory_budget_bytes', 'Memory of the machine or cgroup', () => PROCESS_MEMORY_BYTES);
   metrics.gauge('folkmoot_memory_used_bytes', 'Memory in use, without the page cache', usedMemory_bytes);
+  metrics.gauge(
+    'folkmoot_memory_vector_bytes',
+    'Memory of the vectors that searches keep',
+    () => vectorMemory.used_bytes,
+  );
   metrics.gauge('folkmoot_memory_waiting_clients', 'Connections that wait for memory', () => window.waitingCount);
 }
 

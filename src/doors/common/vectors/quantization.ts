@@ -103,7 +103,9 @@ export class QuantizedVectors {
 
   /** Once for a row. `vector` is `normalized`; an undefined one may have any distance. */
   set(row: number, vector: Float64Array | undefined): void {
-    const [{ centre }, codes, facts] = [this, this.#codes, this.#facts];
+    const { centre } = this;
+    const codes = this.#codes;
+    const facts = this.#facts;
     if (vector === undefined) {
       facts[row * FACTS + Fact.error] = Number.NaN;
       return;
@@ -114,12 +116,14 @@ export class QuantizedVectors {
       if (offset > largest) largest = offset;
     }
     const step = Math.max(largest / CODE_MAX, SQUARES.min);
-    const [scale, start] = [1 / step, row * this.#rowLength];
+    const scale = 1 / step;
+    const start = row * this.#rowLength;
     let reach = 0;
     let squares = 0;
     let errors = 0;
     for (let at = 0; at < centre.length; at += 1) {
-      const code = Math.floor(((vector[at] as number) - (centre[at] as number)) * scale + 0.5);
+      // Rounds, at a part of the cost of `Math.round`.
+      const code = ((((vector[at] as number) - (centre[at] as number)) * scale + 128.5) | 0) - 128;
       const kept = (centre[at] as number) + code * step;
       const error = (vector[at] as number) - kept;
       codes[start + at] = code;
@@ -143,7 +147,8 @@ export class QuantizedVectors {
       into.fill(Number.NEGATIVE_INFINITY, start, start + this.length);
       return;
     }
-    const [facts, products] = [this.#facts, dotProducts(query.code, this.#codes)];
+    const facts = this.#facts;
+    const products = dotProducts(query.code, this.#codes);
     const { step, squares, metric } = query;
     const length = Math.sqrt(squares);
     const withCentre = product(query.vector, this.centre) + SUM_ERROR * length * this.#centreLength;

@@ -9,13 +9,9 @@ import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { QuantizedQuery } from './quantization.ts';
-import type { VectorBlock } from './vector-block.ts';
-import { VectorCache, type VectorSource } from './vector-cache.ts';
+import type { VectorSource } from './vector-cache.ts';
+import { Window } from './window.ts';
 
-/** In bytes of quantized vectors: a few milliseconds. */
-const PIECE_WORK = threshold('vectors.pieceWork', 16 * 1_048_576, 2_048);
-/** What a vector costs beside its bytes. */
-const ROW_WORK = 128;
 const LISTED_MAX = threshold('vectors.listedKeys', 1_000);
 const FETCHED_KEYS = 32;
 
@@ -56,28 +52,24 @@ export function shortlist(
   range: KeyRange,
   query: NearestQuery,
 ): Shortlist {
-  const window = new Window(transaction, source, range, query);
+  const window = new Window(transaction, source, range, query.target);
   const nearest = query.count <= LISTED_MAX.value ? nearestIn(transaction, window, query) : undefined;
   if (nearest !== undefined) return { keys: nearest.sort(), next: window.next, isRanked: true };
-  const keys = [...new Set(window.rows.slice(0, LISTED_MAX.value).map((row) => window.keyOf(row)))];
-  return { keys, next: window.rows.length > LISTED_MAX.value ? `${keys.at(-1)}\0` : window.next, isRanked: false };
+  const keys = window.keysWithin(query.bound, LISTED_MAX.value);
+  return { keys, next: keys.length === LISTED_MAX.value ? `${keys.at(-1)}\0` : window.next, isRanked: false };
 }
 
 /** Undefined when that takes more than a piece: a filter refuses the near ones, or too many are about equally near. */
 function nearestIn({ disk }: Transaction, window: Window, query: NearestQuery): ByteKey[] | undefined {
-  const rows = new Heap((a: number, b: number) => (bounds[a] as number) < (bounds[b] as number), window.rows.slice());
   const nearest = new Heap((a: number, b: number) => a > b);
   const measured = new Map<ByteKey, number | undefined>();
   let { bound } = query;
-  const mayBeNear = (row: number | undefined): boolean => row !== undefined && (bounds[row] as number) <= bound;
-  while (mayBeNear(rows.peek())) {
-    const keys = [window.keyOf(rows.pop() as number)];
-    if (disk?.isLikely === true) {
-      // Each wait for the disk repeats the piece, so the batches double.
-      const size = Math.max(FETCHED_KEYS, query.count, measured.size);
-      while (keys.length < size && mayBeNear(rows.peek())) keys.push(window.keyOf(rows.pop() as number));
-      disk.fetch(keys.flatMap(query.readsOf));
-    }
+  for (;;) {
+    // Each wait for the disk repeats the piece, so the batches double.
+    const isCold = disk?.isLikely === true;
+    const keys = window.takeNearest(bound, isCold ? Math.max(FETCHED_KEYS, query.count, measured.size) : 1);
+    if (keys.length === 0) break;
+    if (isCold) disk.fetch(keys.flatMap(query.readsOf));
     for (const key of keys) {
       if (measured.has(key)) continue;
       if (query.isSpent()) return undefined;
@@ -90,51 +82,4 @@ function nearestIn({ disk }: Transaction, window: Window, query: NearestQuery): 
     }
   }
   return [...measured].flatMap(([key, distance]) => (distance !== undefined && distance <= bound ? key : []));
-}
-
-/** The least distances of the rows of the present window. */
-let bounds = new Float64Array(0);
-
-/** The blocks that one piece compares, with their rows numbered through. */
-class Window {
-  /** Those that are in the range and may be within the bound, in order. */
-  readonly rows: number[] = [];
-  readonly next: ByteKey | undefined;
-  readonly #blocks: { readonly block: VectorBlock; readonly start: number }[] = [];
-  #length = 0;
-
-  constructor(transaction: Transaction, source: VectorSource, range: KeyRange, query: NearestQuery) {
-    const cache = VectorCache.of(transaction, source);
-    let { lo } = range;
-    for (let spent = 0; lo < range.hi && spent < PIECE_WORK.value; ) {
-      const { block, hi, work } = cache.read(transaction, { lo, hi: range.hi });
-      const first = lo === range.lo ? block.rowOf(lo) : 0;
-      this.#add(block, first, hi > range.hi ? block.rowOf(range.hi) : block.length, query);
-      spent += work + ROW_WORK * block.length;
-      lo = hi;
-    }
-    this.next = lo < range.hi ? lo : undefined;
-  }
-
-  keyOf(row: number): ByteKey {
-    const { block, start } = this.#blocks.findLast((each) => each.start <= row) as {
-      block: VectorBlock;
-      start: number;
-    };
-    return block.keyOf(row - start);
-  }
-
-  #add(block: VectorBlock, first: number, end: number, { target, bound }: NearestQuery): void {
-    const start = this.#length;
-    this.#blocks.push({ block, start });
-    this.#length += block.length;
-    if (bounds.length < this.#length) {
-      const larger = new Float64Array(2 * this.#length);
-      larger.set(bounds);
-      bounds = larger;
-    }
-    block.vectors.bounds(target, bounds, start);
-    for (let row = start + first; row < start + end; row += 1)
-      if ((bounds[row] as number) <= bound) this.rows.push(row);
-  }
 }

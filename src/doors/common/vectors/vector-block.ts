@@ -6,6 +6,8 @@ import { centreOf, QuantizedVectors } from './quantization.ts';
 export type KeyVectors = readonly [key: ByteKey, vectors: readonly (Float64Array | undefined)[]];
 
 const OBJECT_BYTES = 1_024;
+/** The mean of so many is close enough to that of all. */
+const CENTRE_VECTORS = 32;
 
 export class VectorBlock {
   readonly vectors: QuantizedVectors;
@@ -22,7 +24,8 @@ export class VectorBlock {
   /** `entries` are in order. */
   static of(entries: readonly KeyVectors[], dimensions: number): VectorBlock {
     const known = entries.flatMap(([, vectors]) => vectors.filter((vector) => vector !== undefined));
-    return new VectorBlock(centreOf(known, dimensions), 0, 0).with(entries);
+    const sample = known.filter((_, at) => at % Math.ceil(known.length / CENTRE_VECTORS) === 0);
+    return new VectorBlock(centreOf(sample, dimensions), 0, 0).with(entries);
   }
 
   get length(): number {

@@ -22,8 +22,20 @@ const BLOCK_WORK = 16 * 1_048_576;
 /** With more changed keys, a chunk is dropped. */
 const CHANGED_MAX = threshold('vectors.changedKeys', 64);
 /** Work is counted in bytes of quantized vectors that are compared. These are the prices of reading from the store. */
-const Work = { key: 4_096, byte: 4, dimension: 24 } as const;
+const Work = { key: 4_096, byte: 4, dimension: 64 } as const;
 const DAY_MS = 86_400_000;
+
+/** Has the vectors of one block until they are quantized. An array for each would cost more than the quantizing. */
+let scratch: Float64Array | undefined;
+let scratchUsed = 0;
+
+function roomFor(dimensions: number): Float64Array {
+  scratch ??= new Float64Array(Math.floor(BLOCK_WORK / Work.dimension));
+  scratchUsed += dimensions;
+  return scratchUsed > scratch.length
+    ? new Float64Array(dimensions)
+    : scratch.subarray(scratchUsed - dimensions, scratchUsed);
+}
 
 /** Where a door has its vectors. */
 export interface VectorSource {
@@ -33,8 +45,8 @@ export interface VectorSource {
   readonly name: string;
   readonly dimensions: number;
   readonly metric: Metric;
-  /** New arrays, which depend on nothing but the value. Undefined stands for a vector that the value does not tell. */
-  vectorsOf(value: Buffer): (Float64Array | undefined)[];
+  /** They depend on nothing but the value, and are written into what `room` gives. Undefined stands for one that the value does not tell. */
+  vectorsOf(value: Buffer, room: () => Float64Array): (Float64Array | undefined)[];
 }
 
 interface Chunk extends KeyRange {
@@ -78,6 +90,7 @@ export class VectorCache implements DerivedState {
   read(transaction: Transaction, { lo, hi }: KeyRange): BlockRead {
     assert(lo < hi && lo.startsWith(this.prefix), 'vectors are read under the prefix that is watched');
     this.#work = 0;
+    scratchUsed = 0;
     const at = this.#indexOf(lo);
     const found = this.#chunks[at];
     const known = found !== undefined && found.lo <= lo ? this.#refreshed(transaction, at) : undefined;
@@ -157,7 +170,7 @@ export class VectorCache implements DerivedState {
 
   #entryOf(key: ByteKey, value: Buffer | undefined): KeyVectors {
     const { metric, dimensions } = this.#source;
-    const vectors = value === undefined ? [] : this.#source.vectorsOf(value);
+    const vectors = value === undefined ? [] : this.#source.vectorsOf(value, () => roomFor(dimensions));
     this.#work += Work.key + Work.byte * (value?.length ?? 0) + Work.dimension * dimensions * vectors.length;
     return [key, vectors.map((vector) => vector && normalized(vector, metric))];
   }

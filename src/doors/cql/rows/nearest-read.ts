@@ -117,12 +117,12 @@ function sourceOf(
   slotFirst: number,
   { column: { id }, vector: { length }, similarity }: Nearest,
 ): VectorSource {
-  const vectorsOf = (value: Buffer): Float64Array[] => {
+  const vectorsOf: VectorSource['vectorsOf'] = (value, room) => {
     if (isElementValue(value)) return [];
     row.parse(value);
     const place = row.places[row.find(id)];
     return place !== undefined && value.readInt32BE(place) === length
-      ? [elementsOf(value.subarray(place + 4, place + 4 + length))]
+      ? [elementsOf(value.subarray(place + 4, place + 4 + length), room())]
       : [];
   };
   return {

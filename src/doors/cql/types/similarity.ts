@@ -4,8 +4,8 @@ export type Similarity = (typeof SIMILARITIES)[number];
 
 const viewOf = (bytes: Buffer): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
-export function elementsOf(vector: Buffer): Float64Array {
-  const [values, elements] = [viewOf(vector), new Float64Array(vector.length / 4)];
+export function elementsOf(vector: Buffer, elements: Float64Array = new Float64Array(vector.length / 4)): Float64Array {
+  const values = viewOf(vector);
   for (let at = 0; at < elements.length; at += 1) elements[at] = values.getFloat32(4 * at);
   return elements;
 }

@@ -35,9 +35,9 @@ function requiredRange(condition: Condition): Nearness | undefined {
 
 function sourceOf({ vectors }: IndexPart, field: Field): VectorSource {
   const shape = field.vector as VectorShape;
-  const vectorsOf = (value: Buffer): (Float64Array | undefined)[] => {
+  const vectorsOf: VectorSource['vectorsOf'] = (value, room) => {
     const record = new Document(value);
-    return record.isOpaque ? [undefined] : record.vectors(field).map((vector) => storedElements(shape, vector));
+    return record.isOpaque ? [undefined] : record.vectors(field).map((vector) => storedElements(shape, vector, room()));
   };
   return { prefix: vectors, name: field.name, dimensions: shape.dimensions, metric: shape.metric, vectorsOf };
 }

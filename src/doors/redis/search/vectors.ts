@@ -61,11 +61,11 @@ export function storedVector({ type }: VectorShape, elements: ArrayLike<number>)
   return bytes.latin1Slice();
 }
 
-export function storedElements({ type, dimensions }: VectorShape, stored: Buffer): Float64Array {
-  const [view, elements, isWide] = [viewOf(stored), new Float64Array(dimensions), type === 'FLOAT64'];
-  for (let at = 0; at < dimensions; at += 1)
-    elements[at] = isWide ? view.getFloat64(at * 8, true) : view.getFloat32(at * 4, true);
-  return elements;
+export function storedElements({ type }: VectorShape, stored: Buffer, into: Float64Array): Float64Array {
+  const view = viewOf(stored);
+  if (type === 'FLOAT64') for (let at = 0; at < into.length; at += 1) into[at] = view.getFloat64(at * 8, true);
+  else for (let at = 0; at < into.length; at += 1) into[at] = view.getFloat32(at * 4, true);
+  return into;
 }
 
 export function storedBlob(shape: VectorShape, blob: string): string {
@@ -94,7 +94,8 @@ export class Target {
   distanceTo(stored: Buffer): number {
     const { type, metric } = this.#shape;
     const isWide = type === 'FLOAT64';
-    const [view, elements] = [viewOf(stored), this.#elements];
+    const view = viewOf(stored);
+    const elements = this.#elements;
     let product = 0;
     let squares = 0;
     let apart = 0;

@@ -26,7 +26,11 @@ export function fold(text: string): string {
   if (!BEYOND_ASCII.test(text)) return text.toLowerCase();
   const bytes = Buffer.from(text, 'latin1');
   if (isUtf8(bytes)) return toUtf8(bytes.toString().toLowerCase());
-  return text.replace(/[A-Z]/g, (letter) => letter.toLowerCase());
+  for (let at = 0; at < bytes.length; at += 1) {
+    const byte = bytes[at] as number;
+    if (byte >= 0x41 && byte <= 0x5a) bytes[at] = byte + 0x20;
+  }
+  return bytes.latin1Slice();
 }
 
 export const unescaped = (text: string): string => (text.includes('\\') ? text.replace(/\\([\s\S])/g, '$1') : text);
