@@ -120,6 +120,8 @@ describe('numbers', () => {
 
   test('floats are read as strtold reads them', () => {
     expect(parseFloatText('1e3')).toBe(1000);
+    // A pattern that can divide these digits in many ways takes minutes to refuse them.
+    expect(parseFloatText(`${'1'.repeat(2 ** 20)}x`)).toBeUndefined();
     expect(parseFloatText('.5')).toBe(0.5);
     expect(parseFloatText('inf')).toBe(Number.POSITIVE_INFINITY);
     for (const text of ['', ' 1', '1 ', 'abc', 'nan', '1e', '1..2']) expect(parseFloatText(text)).toBeUndefined();

@@ -53,7 +53,7 @@ export function parseLooseFloat(text: string): number | undefined {
   return trimmed.startsWith('-') ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
 }
 
-const FLOAT_TEXT = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?$/;
+const FLOAT_TEXT = /^[+-]?(\d+(?:\.\d*)?|\.\d+)([eE][+-]?\d+)?$/;
 const HEX_TEXT = /^[+-]?0[xX]([0-9a-fA-F]+)$/;
 
 /** What `strtold` accepts when it has to take all of the text; undefined when it would not. May be infinite, never NaN. */
