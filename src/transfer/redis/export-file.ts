@@ -67,12 +67,16 @@ async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
     for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(job, number, keys);
   }
-  for (const { database: number, name, command, aliases } of await searchIndexesOf(source.server, job.print)) {
+  const indexes = await searchIndexesOf(source.server, job.print);
+  job.indexes = indexes.length;
+  // Aliases come last, since FT.CREATE refuses the name of one.
+  const aliases = indexes.flatMap((index) =>
+    index.aliases.map((alias) => ({ ...index, command: ['FT.ALIASUPDATE', alias, index.name] })),
+  );
+  for (const { database: number, command } of [...indexes, ...aliases]) {
     const writer = new DumpWriter();
     writeDatabase(writer, number);
     writeIndex(writer, command);
-    for (const alias of aliases) writeIndex(writer, ['FT.ALIASUPDATE', alias, name]);
-    job.indexes += 1;
     yield writer.toBuffer();
   }
   yield FILE_END;

@@ -11,6 +11,7 @@ import { startRedis } from '../../doors/redis/differential/redis-server.test-sup
 import { startDoors, type TestDoors } from '../../doors/redis/door.test-support.ts';
 import type { RawClient } from '../../doors/redis/raw-client.test-support.ts';
 import { Outcome } from '../../tablet/operation.ts';
+import { exportRdbFile } from './export-file.ts';
 import { importRedisFile } from './import-file.ts';
 import { parseRedisUrl } from './server.ts';
 
@@ -159,4 +160,15 @@ test('an RDB file and an AOF are told apart by their content, and may be packed 
 test('a file without keys gets a warning', async () => {
   expect(await load(write('a.aof', ''))).toBe(true);
   expect(printed.join('\n')).toMatch(/warning: .*a.aof has no keys/);
+});
+
+test('an alias is not taken for the index of the same name', async () => {
+  const path = join(folder, 'indexes.rdb');
+  await target.last('FT.CREATE a SCHEMA n TAG|FT.CREATE b SCHEMA n TAG|FT.ALIASADD b a');
+  await exportRdbFile(parseRedisUrl(`redis://127.0.0.1:${target.socket.remotePort}/0`, 0), path, () => {});
+  await target.line('FT.DROPINDEX b');
+  expect.soft(await load(path)).toBe(false);
+  await target.line('FT.DROPINDEX a');
+  expect(await load(path)).toBe(true);
+  expect([await target.line('FT._LIST'), await target.line('FT.ALIASLIST a')]).toEqual([['a', 'b'], ['b']]);
 });

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { startDoors } from '../../doors/redis/door.test-support.ts';
-import { createCommand, describeIndex, omissionsOf, searchIndexesOf } from './search-indexes.ts';
+import { compareCounts, createCommand, describeIndex, omissionsOf, searchIndexesOf } from './search-indexes.ts';
 import { parseRedisUrl, RedisServer } from './server.ts';
 import { Source } from './source.ts';
 import { Transfer } from './transfer.ts';
@@ -35,7 +35,7 @@ test('an index that the user may not read is named', async () => {
   expect(warnings).toEqual([expect.stringContaining('the search index "b" cannot be copied: NOPERM')]);
 });
 
-test('every option of the source is passed on, and what the source keeps apart or hides is named', () => {
+test('every option that changes an answer is passed on, and what the source keeps apart or hides is named', () => {
   const definition = 'key_type HASH language_field lang score_field __score payload_field p indexes_all false'.split(
     ' ',
   );
@@ -43,14 +43,17 @@ test('every option of the source is passed on, and what the source keeps apart o
   const info = ['index_options', ['NOFREQS'], 'index_definition', definition, 'attributes', attributes];
   const unknown = new RespError('ERR unknown command');
   const index = describeIndex('i', [info, unknown, ['car', ['group']]], false);
-  expect(index.command.join(' ')).toBe(
-    'FT.CREATE i ON HASH LANGUAGE_FIELD lang PAYLOAD_FIELD p PREFIX 0 NOFREQS SCHEMA t AS t TEXT',
-  );
+  expect(index.command.join(' ')).toBe('FT.CREATE i ON HASH LANGUAGE_FIELD lang PREFIX 0 NOFREQS SCHEMA t AS t TEXT');
   expect(omissionsOf(index)).toEqual([
     { isLoss: true, text: 'the synonyms of the search index "i"' },
     { isLoss: false, text: expect.stringContaining('"i" has aliases or PHONETIC fields') },
   ]);
   expect(omissionsOf(describeIndex('i', [info, unknown, unknown], true))).toEqual([]);
+});
+
+test('a key that neither side can index does not turn an expired one into a loss', () => {
+  const info = (documents: number) => ['num_docs', documents, 'hash_indexing_failures', 1];
+  expect(compareCounts(describeIndex('i', [info(5)], false), info(4))).toMatchObject([{ isLoss: false }]);
 });
 
 test('the cutover copies aliases, and fails if the target cannot index a document of the source', async () => {

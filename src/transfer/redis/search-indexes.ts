@@ -17,8 +17,9 @@ const OPTIONS: Readonly<Record<string, string>> = {
 const DEFAULTS: Readonly<Record<string, string>> = {
   language_field: '__language',
   score_field: '__score',
-  payload_field: '__payload',
 };
+/** These change neither what a search finds nor its order. */
+const NEEDLESS = ['indexes_all', 'payload_field'];
 const VECTOR_OPTIONS = {
   data_type: 'TYPE',
   dim: 'DIM',
@@ -42,9 +43,8 @@ function optionsOf(given: ReadonlyMap<string, RespValue>, names: Readonly<Record
 }
 
 function definitionArguments(definition: ReadonlyMap<string, RespValue>): string[] {
-  // `indexes_all` only makes a search for all documents faster.
   const given = [...definition].filter(
-    ([name, value]) => name !== 'prefixes' && name !== 'indexes_all' && value !== DEFAULTS[name],
+    ([name, value]) => name !== 'prefixes' && !NEEDLESS.includes(name) && value !== DEFAULTS[name],
   );
   const options = given.flatMap(([name, value]) => [OPTIONS[name] ?? name.toUpperCase(), String(value)]);
   return [...options, 'PREFIX', ...counted(listOf(definition.get('prefixes')))];
@@ -82,6 +82,8 @@ export interface SearchIndex {
   readonly name: string;
   readonly command: readonly string[];
   readonly documents: number;
+  /** How often the server could not index a key. */
+  readonly failures: number;
   readonly aliases: readonly string[];
   readonly hasSynonyms: boolean;
   /** What the index may have without the server telling it. */
@@ -107,6 +109,7 @@ export function describeIndex(
     name,
     command,
     documents,
+    failures: Number(pairsOf(info).get('hash_indexing_failures') ?? 0),
     aliases: listOf(aliases).map(String),
     hasSynonyms: listOf(synonyms).length > 0,
     unknowns,
@@ -153,6 +156,7 @@ export async function createIndex(to: Database, command: readonly string[]): Pro
   const name = command[1] as string;
   const [info] = await to.server.batch(to.number, [['FT.INFO', name]]);
   if (!Array.isArray(info)) return reply.text;
+  if (pairsOf(info).get('index_name') !== name) return 'the target has an alias of that name';
   const existing = createCommand(name, info);
   return comparable(existing) === comparable(command) ? undefined : 'the target has another one of that name';
 }
@@ -181,7 +185,7 @@ export function omissionsOf({ name, hasSynonyms, unknowns }: Omit<SearchIndex, '
 
 /** `targetInfo` is the reply of FT.INFO. Counts also differ by keys that expire or that only the target has, which is no loss. */
 export function compareCounts(
-  { name, documents }: Pick<SearchIndex, 'name' | 'documents'>,
+  { name, documents, failures }: Pick<SearchIndex, 'name' | 'documents' | 'failures'>,
   targetInfo: RespValue | undefined,
 ): Finding[] {
   if (targetInfo instanceof RespError)
@@ -190,8 +194,9 @@ export function compareCounts(
   const [found, unfit] = [Number(info.get('num_docs')), Number(info.get('hash_indexing_failures'))];
   if (found === documents) return [];
   const text = `${indexLabel(name)} has ${documents} documents in the source and ${found} in the target`;
-  const isLoss = found < documents && unfit > 0;
-  return [{ isLoss, text: isLoss ? `${text}, which cannot index the values of ${unfit} keys` : text }];
+  if (found < documents && unfit > 0)
+    return [{ isLoss: unfit > failures, text: `${text}, which cannot index the values of ${unfit} keys` }];
+  return [{ isLoss: false, text }];
 }
 
 /** Servers differ in what they report of the options that change no result. */
