@@ -1,4 +1,5 @@
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { CURSORS_MAX } from '../execution/aggregate-cursors.ts';
@@ -85,6 +86,11 @@ test('the values of JSON documents keep their types, and FT.TAGVALS lists tags',
   expect(await aggregate('LOAD * FILTER !exists(@tags)', 'j')).toBe('1|$ {"n":9}');
   expect(await client.line('FT.TAGVALS j tags')).toEqual(['x', 'y']);
   expect(await client.line('FT.TAGVALS i tags')).toEqual(['a', 'b', 'c']);
+  await client.line('FT.CREATE e SCHEMA tags TAG INDEXEMPTY');
+  expect(await client.line('FT.TAGVALS e tags')).toEqual(['a', 'b', 'c']);
+  await client.call('HSET', 'p:4', 'tags', '');
+  expect(await client.line('FT.TAGVALS e tags')).toEqual(['', 'a', 'b']);
+  expect(await client.line('FT.TAGVALS i tags')).toEqual(['a', 'b']);
 });
 
 test('rows carry the scores and distances of the search', async () => {
@@ -135,6 +141,16 @@ test('a cursor gives each key once while its reader changes the documents, howev
     [line, isOpen] = [`FT.CURSOR READ i ${id}`, id !== 0];
   }
   expect([keys.length, new Set(keys).size]).toEqual([2_500, 2_500]);
+});
+
+test('the reads of a cursor in one pipeline follow each other', async () => {
+  for (const reader of [client, await doors.single(2)]) {
+    const id = await openCursor('SORTBY 1 @__key ');
+    const replies = await Promise.all(
+      ['READ', 'READ', 'DEL'].map((action) => reader.call('FT.CURSOR', action, 'i', id)),
+    );
+    expect(replies).toEqual([[[1, ['__key', 'p:2']], id], [[1, ['__key', 'p:3']], id], 'OK']);
+  }
 });
 
 test('a cursor is only for its user, as long as that may read its index', async () => {
@@ -199,6 +215,26 @@ test('an alias gives no rights, and only those who may read its index change it'
   );
   for (const line of ['FT.SEARCH a *', 'FT.ALIASUPDATE a j', 'FT.ALIASDEL a', 'FT.ALIASADD b i', 'FT.ALIASLIST i'])
     expect(await client.line(line), line).toMatch(/^-NOPERM/);
+});
+
+test('rights count for the index that an alias names when the change is made', async () => {
+  await client.last('FT.CREATE j PREFIX 1 q: SCHEMA n TAG|ACL SETUSER u on nopass +@search ~q:*');
+  const user = await doors.single(2);
+  await user.last('AUTH u x|FT.CREATE k PREFIX 1 q: SCHEMA n TAG');
+  const change = vi.spyOn(MemoryCatalog.prototype, 'change');
+  onTestFinished(() => change.mockRestore());
+  for (const [alias, index, reply] of [
+    ['a', 'i', '-NOPERM'],
+    ['b', 'k', 'OK'],
+  ]) {
+    // Another change overtakes that of the user on its way to the catalog.
+    change.mockImplementationOnce(async function (this: MemoryCatalog, ...args) {
+      await client.line(`FT.ALIASADD ${alias} ${index}`);
+      return this.change(...args);
+    });
+    expect(await user.line(`FT.ALIASUPDATE ${alias} j`)).toContain(reply);
+  }
+  expect(await client.line('FT.ALIASLIST j')).toEqual(['b']);
 });
 
 test('aggregations and aliases wait until no node of 0.4 may return', async () => {

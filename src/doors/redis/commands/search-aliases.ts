@@ -26,11 +26,9 @@ function aliasCommand(action: AliasChange['action'], summary: string): CommandSp
       if (request.length(1) > INDEX_NAME_BYTES_MAX)
         throw replyError(`ERR an alias has at most ${INDEX_NAME_BYTES_MAX} bytes`);
       const alias = request.string(1);
-      const before = indexes.aliased(database, alias);
-      if (before !== undefined) indexes.open(database, before, user);
       const index = action === 'DEL' ? '' : request.string(2);
       if (action !== 'DEL') indexes.open(database, index, user);
-      const changed = indexes.changeAlias({ action, database, alias, index }).then(() => Constant.ok);
+      const changed = indexes.changeAlias({ action, database, alias, index }, user).then(() => Constant.ok);
       changesAll(pending, changed);
     },
   };

@@ -30,7 +30,12 @@ export interface AliasChange extends Alias {
   readonly action: 'ADD' | 'UPDATE' | 'DEL';
 }
 
-type IndexChange = { readonly create: IndexDefinition } | { readonly drop: readonly string[] } | AliasChange;
+interface CheckedAliasChange extends AliasChange {
+  /** The index that the alias named when the user's rights were checked. If it names another, the refusal has that as its detail. */
+  readonly before: string | undefined;
+}
+
+type IndexChange = { readonly create: IndexDefinition } | { readonly drop: readonly string[] } | CheckedAliasChange;
 
 /** As acl/permissions.ts has it. */
 interface Permissions {
@@ -88,7 +93,7 @@ export class SearchIndexes {
   /** By its name or by an alias. */
   find(database: number, name: string): IndexDefinition | undefined {
     const named = (index: string) => this.#records.get(recordKey(database, index)) as IndexDefinition | undefined;
-    return named(name) ?? named(this.aliased(database, name) ?? name);
+    return named(name) ?? named(this.#aliased(database, name) ?? name);
   }
 
   /** False once the index has been dropped, even if another one has its name. */
@@ -97,7 +102,7 @@ export class SearchIndexes {
   }
 
   /** The name of the index that the alias stands for. */
-  aliased(database: number, alias: string): string | undefined {
+  #aliased(database: number, alias: string): string | undefined {
     return (this.#records.get(aliasKey(database, alias)) as Alias | undefined)?.index;
   }
 
@@ -135,8 +140,18 @@ export class SearchIndexes {
     await this.#catalog.change(INDEXES_SECTION, { drop: definitions.map(({ id }) => id) });
   }
 
-  async changeAlias(change: AliasChange): Promise<void> {
-    await this.#catalog.change(INDEXES_SECTION, change);
+  /** The user must be allowed to read the index that loses the alias. */
+  async changeAlias(change: AliasChange, user: string): Promise<void> {
+    for (let before = this.#aliased(change.database, change.alias); ; ) {
+      if (before !== undefined) this.open(change.database, before, user);
+      try {
+        await this.#catalog.change(INDEXES_SECTION, { ...change, before } satisfies CheckedAliasChange);
+        return;
+      } catch (error) {
+        if (!(error instanceof CatalogRefusal) || typeof error.detail !== 'string') throw error;
+        before = error.detail;
+      }
+    }
   }
 
   /** The range, cut where sections begin. Each result has a part of its own. */
@@ -207,9 +222,11 @@ function applyDrop(ids: readonly string[], records: CatalogRecords): void {
   for (const key of keys) records.delete(key);
 }
 
-function applyAlias({ action, database, alias, index }: AliasChange, records: CatalogRecords): void {
+function applyAlias({ action, database, alias, index, before }: CheckedAliasChange, records: CatalogRecords): void {
   const key = aliasKey(database, alias);
-  const exists = records.get(key) !== undefined;
+  const current = (records.get(key) as Alias | undefined)?.index;
+  const exists = current !== undefined;
+  if (exists && current !== before) throw new CatalogRefusal('the alias has moved', current);
   if (action === 'DEL') {
     if (!exists) throw new CatalogRefusal('Alias does not exist');
     records.delete(key);

@@ -92,11 +92,16 @@ export class AggregateRequest {
 
   #sortBy(args: Arguments): void {
     const keys = args.list('SORTBY');
-    const most = args.accept('MAX') ? args.count('MAX') : 0;
+    // node-redis counts MAX and its number among the keys.
+    const rest = keys.at(-2) === 'MAX' ? new Arguments(keys.splice(-2)) : args;
+    const most = rest.accept('MAX') ? rest.count('MAX') : 0;
     const before = this.#arrangement();
-    if (before?.kind === 'LIMIT') this.clauses.splice(this.clauses.indexOf(before), 1);
-    const { offset, count } = before?.kind === 'LIMIT' ? before.limit : SORTED_DEFAULT;
-    this.clauses.push({ kind: 'SORTBY', keys, limit: { offset, count: most || count } });
+    if (before?.kind === 'SORTBY')
+      throw replyError('ERR Multiple SORTBY steps are not allowed. Sort multiple fields in a single step');
+    if (keys.length === 0 && most === 0) return;
+    const { offset, count } = before?.limit ?? SORTED_DEFAULT;
+    const at = before === undefined ? this.clauses.length : this.clauses.indexOf(before);
+    this.clauses[at] = { kind: 'SORTBY', keys, limit: { offset, count: most || count } };
   }
 
   #limit(limit: Limit): void {
@@ -105,7 +110,7 @@ export class AggregateRequest {
     else before.limit = limit;
   }
 
-  /** As in Redis, SORTBY and LIMIT form one step, in either order, unless a GROUPBY stands between them. */
+  /** As in Redis, SORTBY and LIMIT form one step in the place of the first of them, unless a GROUPBY stands between them. */
   #arrangement(): Extract<Clause, { limit: Limit }> | undefined {
     const last = this.clauses.findLast(({ kind }) => kind !== 'APPLY' && kind !== 'FILTER');
     return last !== undefined && 'limit' in last ? last : undefined;

@@ -26,6 +26,10 @@ export class Budget {
   #turnStart = 0;
   #isClosed = false;
 
+  get bytes(): number {
+    return this.#bytes;
+  }
+
   get work(): number {
     return this.#work;
   }

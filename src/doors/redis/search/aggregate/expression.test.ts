@@ -22,13 +22,16 @@ test.for<[string, Value]>([
   ['@t * 2', undefined],
   ['@digits > 9 && @digits < "9"', 1],
   ['1 || 0 && 0', 1],
+  ['!@t == "other"', 1],
+  ['!@n > 9 && !!@n', 1],
+  ['!0 && 0', 0],
   ['!(@t == \'Hello\') || @t != "Hello"', 0],
   ['@absent < 1 || @absent >= 1 || @absent != NULL', 0],
   ["'it\\'s \\n'", "it's \\n"],
   ['case(exists(@absent), 1, exists(@t) + 1)', 2],
   ['floor(1.5) + CEIL(1.5) + abs(-1) + sqrt(16) + log2(8) + log(exp(0))', 11],
   ['format("%s %s %s%% %s", upper("ä"), lower(@t), 1/3, @absent)', toUtf8('Ä hello 0.333333333333% (null)')],
-  ['format("%s|%s", substr(@t, 1, 3), substr(@t, -2, -1))', 'ell|lo'],
+  ['format("%s|%s", substr(@t, 1, 3), substr(@t, -4, -2))', 'ell|el'],
   ['contains(@t, "l") + startswith(@t, "He") + strlen(@t)', 8],
   ['split(" a, b c ,,")', ['a', 'b c']],
   ['split("-a-;b|c", ";|", "-")', ['a', 'b', 'c']],
@@ -60,7 +63,8 @@ test.for([
 });
 
 test('depth and work are bounded, and a long chain is not deep', () => {
-  for (const opening of ['(', '-', '2^', 'abs(']) expect(() => evaluate(opening.repeat(30_000))).toThrow('64 levels');
+  for (const opening of ['(', '!', '-', '2^', 'abs('])
+    expect(() => evaluate(opening.repeat(30_000))).toThrow('64 levels');
   expect(evaluate(`${'1+'.repeat(60_000)}1`)).toBe(60_001);
   for (const text of [`format(""${', @long'.repeat(40)})`, 'contains(@long, @long)', 'split(@long, @long)'])
     expect(() => evaluate(text)).toThrow('for one row');

@@ -44,6 +44,9 @@ const LEVELS: readonly Readonly<Record<string, Operator>>[] = [
   { '*': times, '/': arithmetic((a, b) => a / b), '%': arithmetic((a, b) => a % b) },
 ];
 
+/** As in Redis, `!` binds looser than comparisons, so `!@a == 1` means `!(@a == 1)`. */
+const NEGATED_LEVEL = LEVELS.findIndex((operators) => '==' in operators);
+
 const PREFIXES = new Map<string, (value: Value) => Value>([
   ['!', (value) => Number(!isTrue(value))],
   ['-', (value) => times(-1, value)],
@@ -125,8 +128,8 @@ class Parser {
   #prefixed(): Expression {
     const operate = PREFIXES.get(this.#token);
     if (operate === undefined) return this.#operand();
-    this.#take();
-    const operand = this.#nested(() => this.#prefixed());
+    const isNegation = this.#take() === '!';
+    const operand = this.#nested(() => (isNegation ? this.#chain(NEGATED_LEVEL) : this.#prefixed()));
     return (row, budget) => paid(operate(operand(row, budget)), budget);
   }
 

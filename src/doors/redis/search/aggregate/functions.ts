@@ -101,10 +101,10 @@ function occurrences(text: string, part: string, budget: Budget): number {
   return count;
 }
 
-/** A negative offset counts from the end, and a negative count takes the rest. */
+/** A negative offset counts from the end, and a negative count leaves out so many bytes there. Redis does so even for -1, unlike its manual. */
 function substring(text: string | undefined, offset: number | undefined, count: number | undefined): Value {
   if (text === undefined || offset === undefined || count === undefined) return undefined;
-  return detached(text.slice(offset).slice(0, count < 0 ? undefined : count));
+  return detached(text.slice(offset).slice(0, count));
 }
 
 /** Empty parts are left out. */

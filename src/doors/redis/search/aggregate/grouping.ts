@@ -22,13 +22,16 @@ export function grouping(keys: ReadonlyMap<string, Expression>, reducers: Readon
   return function* (rows, run) {
     const { budget } = run;
     const groups = new Map<string, Group>();
+    let held = 0;
     for (const row of rows) {
       if (isSignal(row)) {
         yield row;
         continue;
       }
       const values = readers.map((read) => read(row, budget));
+      const before = budget.bytes;
       for (const each of combinations(values, budget)) addTo(groupOf(groups, each, starters, run), row, budget);
+      held += budget.bytes - before;
       if (budget.endRow()) yield 'pause';
     }
     run.total = groups.size;
@@ -41,6 +44,7 @@ export function grouping(keys: ReadonlyMap<string, Expression>, reducers: Readon
       if (budget.endRow()) yield 'pause';
       yield { id, values: new Map(names.map((name, at) => [name, values[at]])) };
     }
+    budget.release(held);
   };
 }
 

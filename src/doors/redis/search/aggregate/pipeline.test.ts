@@ -37,6 +37,50 @@ test('SORTBY gives what a full sort gives', () => {
   }
 });
 
+test.for<[string, number]>([
+  ['SORTBY 1 @n', 10],
+  ['SORTBY 0', 30],
+  ['SORTBY 0 MAX 12', 12],
+  ['LOAD * SORTBY 3 @n MAX 12', 12],
+  ['LIMIT 0 5 FILTER @n>2 SORTBY 1 @n', 2],
+])('%s gives %i of 30 rows', ([line, count]) => {
+  expect(run(line, matches(30)).split('\r')[0]).toBe(`*${1 + count}`);
+});
+
+test('a second SORTBY is refused, since the first would leave it only ten rows', () => {
+  expect(() => planOf('SORTBY 1 @n SORTBY 1 @t LIMIT 0 30')).toThrow('Multiple SORTBY steps');
+});
+
+test('the sum of no numbers is not a number', () => {
+  expect(run('GROUPBY 0 REDUCE SUM 1 @t', matches(2))).toContain('nan');
+});
+
+test('QUANTILE gives what a full sort gives, and passes over NaN', () => {
+  const prng = new Prng(76);
+  for (let round = 0; round < 100; round += 1) {
+    const numbers = Array.from({ length: 1 + prng.below(40) }, () => 1 + prng.below(30));
+    const share = prng.below(11) / 10;
+    const hits = [0, ...numbers].map((n) => [hitOf(n)]).values();
+    const reply = run(`APPLY @n*@n/@n AS m GROUPBY 0 REDUCE QUANTILE 2 @m ${share} AS q`, hits);
+    const rank = Math.max(1, Math.ceil(share * numbers.length));
+    expect(Number(reply.match(/^\d+/m))).toBe(numbers.sort((a, b) => a - b)[rank - 1]);
+  }
+});
+
+test.for(['GROUPBY 1 @n REDUCE TOLIST 1 @t SORTBY 1 @n', 'SORTBY 1 @n LIMIT 4990 10'])(
+  'a cursor of %s holds only the rows that are to come',
+  (line) => {
+    const budget = new Budget();
+    const pipeline = new Pipeline(planOf(line), budget, new Prng(1));
+    const batches = matches(5_000);
+    for (const signal of pipeline.page({ resp3: false, rows_max: 1 }))
+      if (signal === 'matches') pipeline.feed(batches.next());
+    const held = heldByAggregations();
+    budget.close();
+    expect(held).toBeLessThan(50_000);
+  },
+);
+
 test('LIMIT ends the search, and an aggregation that cannot pause ends too', () => {
   expect(run('LOAD 1 n LIMIT 2 1', matches(Number.POSITIVE_INFINITY))).toBe('*2\r\n:3\r\n*2\r\n$1\r\nn\r\n$1\r\n2\r\n');
   expect(() => run('FILTER !@t', matches(Number.POSITIVE_INFINITY, LONG))).toThrow('too long for a transaction');

@@ -88,12 +88,17 @@ export function planTagValues(schema: Schema, name: string): Plan {
   const read = property(name);
   const tags: Expression = (row, budget) => {
     const text = textOf(read(row, budget));
-    const texts = schema.isJson ? jsonList(text, budget).map((value) => toUtf8(String(value ?? ''))) : [text ?? ''];
-    return texts.flatMap((each) => tagsOf(each, field.separator, field.flags.has('CASESENSITIVE'))).map(detached);
+    const values = schema.isJson
+      ? jsonList(text, budget).map((value) => (value === null ? undefined : toUtf8(String(value))))
+      : [text];
+    return values
+      .flatMap((each) => (each === undefined ? [] : tagsOf(each, field.separator, field.flags.has('CASESENSITIVE'))))
+      .filter((tag) => tag !== '' || field.flags.has('INDEXEMPTY'))
+      .map(detached);
   };
   const steps = [
     grouping(new Map([[name, tags]]), new Map()),
-    filtering(read),
+    filtering((row, budget) => Number(read(row, budget) !== undefined)),
     sorting([{ read, isDescending: false }], { offset: 0, count: Number.POSITIVE_INFINITY }),
   ];
   return { search: loading.search(), loading, steps, layout: VALUES, bytes: 0 };

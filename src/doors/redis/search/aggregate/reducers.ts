@@ -1,4 +1,5 @@
 /** The reducers of GROUPBY. All are exact, also those that Redis estimates. */
+import { Heap } from '../../../../base/heap.ts';
 import { replyError } from '../../protocol/errors.ts';
 import { Arguments, quoted, unsupported } from '../arguments.ts';
 import { type Expression, propertyName, type Scope } from './expression.ts';
@@ -18,10 +19,10 @@ type Parser = (read: Expression, rest: Arguments, scope: Scope) => Reducer;
 
 /** Those whose first argument is a property. */
 const PARSERS: Readonly<Record<string, Parser>> = {
-  SUM: (read) => folding(read, 0, (sum, number) => sum + number),
+  SUM: (read) => summing(read, (sum) => sum),
   MIN: (read) => folding(read, Number.POSITIVE_INFINITY, Math.min),
   MAX: (read) => folding(read, Number.NEGATIVE_INFINITY, Math.max),
-  AVG: average,
+  AVG: (read) => summing(read, (sum, count) => sum / count),
   STDDEV: deviation,
   QUANTILE: (read, rest) => quantile(read, numberOf(rest.text('QUANTILE'))),
   COUNT_DISTINCT: distinctCount,
@@ -60,7 +61,8 @@ function folding(read: Expression, start: number, combine: (folded: number, numb
   };
 }
 
-function average(read: Expression): Reducer {
+/** As in Redis, a group without numbers gives NaN. */
+function summing(read: Expression, finish: (sum: number, count: number) => number): Reducer {
   return ({ budget }) => {
     let [count, sum] = [0, 0];
     const add = (row: Row): void => {
@@ -69,7 +71,7 @@ function average(read: Expression): Reducer {
       count += 1;
       sum += number;
     };
-    return { add, result: () => sum / count };
+    return { add, result: () => (count === 0 ? Number.NaN : finish(sum, count)) };
   };
 }
 
@@ -89,19 +91,24 @@ function deviation(read: Expression): Reducer {
   };
 }
 
-/** By the nearest rank, so the result is one of the numbers. */
+const isLess = (a: number, b: number): boolean => a < b;
+const isGreater = (a: number, b: number): boolean => a > b;
+
+/** By the nearest rank, so the result is one of the numbers. Two heaps meet at that rank, because a sort at the end could not pause. */
 function quantile(read: Expression, share: number | undefined): Reducer {
   if (share === undefined || share < 0 || share > 1) throw replyError('ERR Percentage must be between 0.0 and 1.0');
   return ({ budget }) => {
-    const numbers: number[] = [];
+    const [lower, upper] = [new Heap(isGreater), new Heap(isLess)];
     const add = (row: Row): void => {
       const number = numberOf(read(row, budget));
-      if (number === undefined) return;
+      if (number === undefined || Number.isNaN(number)) return;
       budget.hold(bytesOf(number));
-      numbers.push(number);
+      (number <= (lower.peek() ?? number) ? lower : upper).push(number);
+      const rank = Math.max(1, Math.ceil(share * (lower.size + upper.size)));
+      if (lower.size > rank) upper.push(lower.pop() as number);
+      if (lower.size < rank) lower.push(upper.pop() as number);
     };
-    const rank = (): number => Math.max(1, Math.ceil(share * numbers.length));
-    return { add, result: () => new Float64Array(numbers).sort()[rank() - 1] ?? Number.NaN };
+    return { add, result: () => lower.peek() ?? Number.NaN };
   };
 }
 

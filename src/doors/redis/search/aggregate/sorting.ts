@@ -37,9 +37,10 @@ export function sorting(keys: readonly SortKey[], { offset, count }: Limit): Ste
       if (budget.endRow(bytes)) yield 'pause';
     }
     const reversed: Entry[] = [];
-    while (heap.size > offset) {
+    while (heap.size > 0) {
       const entry = heap.pop() as Entry;
-      reversed.push(entry);
+      if (heap.size >= offset) reversed.push(entry);
+      else budget.release(entry.bytes);
       if (budget.endRow(entry.bytes)) yield 'pause';
     }
     for (let entry = reversed.pop(); entry !== undefined; entry = reversed.pop()) {
