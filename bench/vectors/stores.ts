@@ -52,13 +52,15 @@ async function threeNodes() {
   };
 }
 
-async function redis(dimensions: number, database: number): Promise<VectorStore> {
+async function redis(dimensions: number, database: number, isApproximate = false): Promise<VectorStore> {
   const { client, ...nodes } = await threeNodes();
   const blobOf = (vector: Float32Array): string => Buffer.from(vector.buffer).toString('latin1');
   await ask(client, 'SELECT', String(database));
   await ask(
     client,
-    ...`FT.CREATE i SCHEMA g TAG v VECTOR HNSW 6 TYPE FLOAT32 DIM ${dimensions} DISTANCE_METRIC COSINE`.split(' '),
+    ...`FT.CREATE i SCHEMA g TAG v VECTOR HNSW ${isApproximate ? '8 APPROXIMATE TRUE' : '6'} TYPE FLOAT32 DIM ${dimensions} DISTANCE_METRIC COSINE`.split(
+      ' ',
+    ),
   );
   return {
     ...nodes,
@@ -86,7 +88,7 @@ async function redis(dimensions: number, database: number): Promise<VectorStore>
   };
 }
 
-async function cql(dimensions: number): Promise<VectorStore> {
+async function cql(dimensions: number, isApproximate: boolean): Promise<VectorStore> {
   const nodes = await threeNodes();
   const client = new cassandra.Client({
     contactPoints: [nodes.contactPoint],
@@ -100,7 +102,8 @@ async function cql(dimensions: number): Promise<VectorStore> {
     client.execute(text, values, { prepare: true, isIdempotent: true });
   await run("CREATE KEYSPACE b WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}");
   await run(`CREATE TABLE b.t (k int PRIMARY KEY, g int, v vector<float, ${dimensions}>)`);
-  for (const column of ['g', 'v']) await run(`CREATE INDEX ON b.t (${column}) USING 'sai'`);
+  await run("CREATE INDEX ON b.t (g) USING 'sai'");
+  await run(`CREATE INDEX ON b.t (v) USING 'sai' WITH OPTIONS = {'approximate': '${isApproximate}'}`);
   return {
     ...nodes,
     load: (vectors) =>
@@ -167,7 +170,9 @@ async function usearch(dimensions: number, isExact: boolean): Promise<VectorStor
 export const STORES: Readonly<Record<string, (dimensions: number, folder: string) => Promise<VectorStore>>> = {
   redis: (dimensions) => redis(dimensions, 0),
   'redis-one-tablet': (dimensions) => redis(dimensions, 1),
-  cql,
+  'redis-approximate': (dimensions) => redis(dimensions, 0, true),
+  cql: (dimensions) => cql(dimensions, false),
+  'cql-approximate': (dimensions) => cql(dimensions, true),
   pgvector,
   'usearch-exact': (dimensions) => usearch(dimensions, true),
   'usearch-hnsw': (dimensions) => usearch(dimensions, false),

@@ -24,6 +24,7 @@ const VECTOR_OPTIONS = {
   data_type: 'TYPE',
   dim: 'DIM',
   distance_metric: 'DISTANCE_METRIC',
+  approximate: 'APPROXIMATE',
   M: 'M',
   ef_construction: 'EF_CONSTRUCTION',
 };

@@ -1,8 +1,9 @@
 /**
- * One piece of an exact vector search, for both doors: which of the next keys of a range can be among the nearest. The quantized vectors
+ * One piece of a vector search, for both doors: which of the next keys of a range can be among the nearest. The quantized vectors
  * give each key a least distance. The keys are measured exactly in that order, until no other can be nearer.
  *
  * Invariant: a key before `next` is left out only if it is no match, is beyond the bound, or is farther than `count` keys of the list.
+ * In an approximate search that is only likely.
  */
 import { Heap } from '../../../base/heap.ts';
 import { threshold } from '../../../base/thresholds.ts';

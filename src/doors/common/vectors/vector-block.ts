@@ -22,10 +22,10 @@ export class VectorBlock {
   }
 
   /** `entries` are in order. */
-  static of(entries: readonly KeyVectors[], dimensions: number): VectorBlock {
+  static of(entries: readonly KeyVectors[], dimensions: number, before?: VectorBlock): VectorBlock {
     const known = entries.flatMap(([, vectors]) => vectors.filter((vector) => vector !== undefined));
     const sample = known.filter((_, at) => at % Math.ceil(known.length / CENTRE_VECTORS) === 0);
-    return new VectorBlock(centreOf(sample, dimensions), 0, 0).with(entries);
+    return new VectorBlock(centreOf(sample, dimensions, before?.vectors.centre), 0, 0).with(entries);
   }
 
   get length(): number {

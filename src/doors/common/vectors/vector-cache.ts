@@ -95,7 +95,7 @@ export class VectorCache implements DerivedState {
     const found = this.#chunks[at];
     const known = found !== undefined && found.lo <= lo ? this.#refreshed(transaction, at) : undefined;
     const chunk = known ?? this.#load(transaction, at, lo, hi);
-    return { block: chunk.block, hi: chunk.hi, work: this.#work + chunk.block.bytes };
+    return { block: chunk.block, hi: chunk.hi, work: this.#work };
   }
 
   written(key: ByteKey): void {
@@ -160,9 +160,9 @@ export class VectorCache implements DerivedState {
       if (entry[1].length > 0) entries.push(entry);
       return true;
     });
-    const block = VectorBlock.of(entries, this.#source.dimensions);
-    const chunk = { lo, hi, block, firstLength: block.length, changed: new Set<ByteKey>() };
     const before = this.#chunks[at - 1];
+    const block = VectorBlock.of(entries, this.#source.dimensions, before?.block);
+    const chunk = { lo, hi, block, firstLength: block.length, changed: new Set<ByteKey>() };
     if (block.length === 0 && before?.hi === lo) before.hi = hi;
     else if (this.#work > 0) this.#insert(transaction, chunk);
     return chunk;

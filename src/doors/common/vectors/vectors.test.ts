@@ -5,8 +5,8 @@ import { Overlay } from '../../../storage/overlay/overlay.ts';
 import { SortedStore } from '../../../storage/sorted-store.test-support.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { CacheBudget } from '../cache-budget.ts';
-import { compileProducts, plainProducts } from './dot-products.ts';
-import { type Metric, normalized, QuantizedQuery } from './quantization.ts';
+import { compile, PRODUCTS, plainProducts } from './kernels.ts';
+import { type Metric, normalized, QuantizedQuery, QuantizedVectors } from './quantization.ts';
 import { shortlist } from './shortlist.ts';
 import { VectorBlock } from './vector-block.ts';
 import { vectorMemory } from './vector-cache.ts';
@@ -35,7 +35,7 @@ function boundsOf(metric: Metric, query: Float64Array, vectors: readonly Float64
 }
 
 test('the vector instructions give the plain products', () => {
-  const [prng, products] = [new Prng(1), compileProducts()];
+  const [prng, products] = [new Prng(1), compile(PRODUCTS)];
   for (const [length, rows] of [
     [32, 0],
     [32, 1],
@@ -80,13 +80,13 @@ test.for(METRICS)('bounds by %s are close, also where all vectors share one larg
   expect(Math.max(...gaps)).toBeLessThan(0.006);
 });
 
-function tablet(metric: Metric) {
+function tablet(metric: Metric, dimensions = 3, isApproximate = false) {
   const overlay = new Overlay(new SortedStore());
   const transaction = new LeaderTransaction(overlay, { wall_ms: () => 0 });
   transaction.begin();
   const vectorsOf = (value?: Buffer) =>
     (JSON.parse(String(value ?? '[]')) as number[][]).map((each) => Float64Array.from(each));
-  const source = { prefix: PREFIX, name: '', dimensions: 3, metric, vectorsOf };
+  const source = { prefix: PREFIX, name: '', dimensions, metric, vectorsOf };
   const distanceOf = (key: string, query: Float64Array) =>
     Math.min(...vectorsOf(transaction.get(key)).map((each) => distance(metric, query, each)));
   const ranked = (keys: string[], query: Float64Array, count: number) =>
@@ -96,7 +96,7 @@ function tablet(metric: Metric) {
       .sort(([a], [b]) => a - b)
       .slice(0, count);
   const listed = (lo: string, hi: string, query: Float64Array, count: number, isSpent = () => false): string[] => {
-    const target = new QuantizedQuery(query, metric);
+    const target = new QuantizedQuery(query, metric, isApproximate);
     const measure = (key: string) => ranked([key], query, 1)[0]?.[0];
     const { keys, next } = shortlist(
       transaction,
@@ -142,6 +142,28 @@ test.for([1, 2, 3, 4, 5, 6, 7, 8, 9])(
     expect(vectorMemory.used_bytes).toBe(0);
   },
 );
+
+test.for(METRICS)('an approximate search by %s finds nearly all, and compares few codes', (metric) => {
+  const prng = new Prng(4);
+  const { transaction, ranked, listed } = tablet(metric, 100, true);
+  const centres = Array.from({ length: 40 }, () => Array.from({ length: 100 }, () => prng.below(100) - 45));
+  const draw = () => prng.pick(centres).map((element) => element + prng.below(30));
+  const keys = Array.from({ length: 1_000 }, (_, at) => PREFIX + at);
+  const write = (key: string) => transaction.put(key, Buffer.from(JSON.stringify([draw()])));
+  for (const key of keys) write(key);
+  const compared = vi.spyOn(QuantizedVectors.prototype, 'likelyBounds');
+  let found = 0;
+  for (let round = 0; round < 10; round += 1) {
+    write(prng.pick(keys));
+    const query = Float64Array.from(draw());
+    const list = listed(PREFIX, `${PREFIX}z`, query, 10);
+    found += ranked(keys, query, 10).filter(([, key]) => list.includes(key)).length;
+  }
+  expect(found).toBeGreaterThanOrEqual(95);
+  expect(compared.mock.calls.reduce((sum, [, , { length }]) => sum + length, 0)).toBeLessThan(5_000);
+  compared.mockRestore();
+  transaction.endLineage();
+});
 
 test('a search waits for a write in flight that only the cache tells it of', () => {
   const { overlay, transaction, listed } = tablet('L2');

@@ -11,6 +11,9 @@ import { VectorCache, type VectorSource } from './vector-cache.ts';
 const PIECE_WORK = threshold('vectors.pieceWork', 16 * 1_048_576, 2_048);
 /** What a vector costs beside its bytes. */
 const ROW_WORK = 128;
+/** Of the bytes of a block, for an approximate search. */
+const SIGNS_SHARE = 1 / 4;
+const REFINED_ALONE_MAX = threshold('vectors.refinedRows', 8);
 
 let scratch = new Float64Array(0);
 
@@ -23,16 +26,21 @@ interface Rows {
   /** The place of the least bound, and that bound. */
   nearest: number;
   least: number;
+  /** Until then, the bounds are those of the signs, but for the places in `refined`. */
+  isRefined: boolean;
+  refined: Set<number> | undefined;
 }
 
 export class Window {
   /** Undefined at the end of the range. */
   readonly next: ByteKey | undefined;
+  readonly #target: QuantizedQuery;
   readonly #inOrder: Rows[] = [];
   /** Few rows are ever taken, so only the nearest of each block are ordered. */
   readonly #byDistance = new Heap<Rows>((a, b) => a.least < b.least);
 
   constructor(transaction: Transaction, source: VectorSource, range: KeyRange, target: QuantizedQuery) {
+    this.#target = target;
     const cache = VectorCache.of(transaction, source);
     let { lo } = range;
     for (let spent = 0, start = 0; lo < range.hi && spent < PIECE_WORK.value; ) {
@@ -47,11 +55,13 @@ export class Window {
         bounds: scratch.subarray(start + first, start + end),
         nearest: 0,
         least: Number.NaN,
+        isRefined: target.likelyCosines === undefined,
+        refined: undefined,
       };
       this.#inOrder.push(rows);
       this.#queue(rows);
       start += block.length;
-      spent += work + ROW_WORK * block.length;
+      spent += work + ROW_WORK * block.length + (rows.isRefined ? 1 : SIGNS_SHARE) * block.bytes;
       lo = hi;
     }
     this.next = lo < range.hi ? lo : undefined;
@@ -62,8 +72,11 @@ export class Window {
     const keys: ByteKey[] = [];
     while (keys.length < count && (this.#byDistance.peek()?.least ?? Number.NaN) <= bound) {
       const rows = this.#byDistance.pop() as Rows;
-      keys.push(rows.block.keyOf(rows.first + rows.nearest));
-      rows.bounds[rows.nearest] = Number.NaN;
+      const { block, first, bounds, nearest } = rows;
+      if (rows.isRefined || rows.refined?.has(nearest)) {
+        keys.push(block.keyOf(first + nearest));
+        bounds[nearest] = Number.NaN;
+      } else this.#refine(rows);
       this.#queue(rows);
     }
     return keys;
@@ -76,6 +89,18 @@ export class Window {
       for (let at = 0; at < bounds.length && keys.size < count; at += 1)
         if (!((bounds[at] as number) > bound)) keys.add(block.keyOf(first + at));
     return [...keys];
+  }
+
+  /** The nearest row, or all that are left once the signs have proved of little use in this block. */
+  #refine(rows: Rows): void {
+    const { block, first, bounds, nearest } = rows;
+    rows.refined ??= new Set();
+    const [from, to] = rows.refined.size < REFINED_ALONE_MAX.value ? [nearest, nearest + 1] : [0, bounds.length];
+    const taken = to - from > 1 ? [...rows.refined].filter((at) => Number.isNaN(bounds[at])) : [];
+    block.vectors.likelyBounds(this.#target, first + from, bounds.subarray(from, to));
+    for (const at of taken) bounds[at] = Number.NaN;
+    rows.refined.add(nearest);
+    rows.isRefined = to - from === bounds.length;
   }
 
   #queue(rows: Rows): void {

@@ -1,4 +1,4 @@
-/** ORDER BY ... ANN OF. The result is exact: the leader of each tablet finds its nearest rows (rows/nearest-read.ts). */
+/** ORDER BY ... ANN OF. The leader of each tablet finds its nearest rows (rows/nearest-read.ts). */
 
 import { invalidRequest } from '../errors.ts';
 import type { Select } from '../language/ast.ts';

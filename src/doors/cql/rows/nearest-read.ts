@@ -8,6 +8,7 @@ import type { Transaction } from '../../../tablet/operation.ts';
 import { type Metric, QuantizedQuery } from '../../common/vectors/quantization.ts';
 import { breakEvenMatches, shortlist } from '../../common/vectors/shortlist.ts';
 import type { VectorSource } from '../../common/vectors/vector-cache.ts';
+import { isApproximate } from '../schema/index-kinds.ts';
 import type { Cell } from '../types/composite.ts';
 import { elementsOf, type Similarity, similarityTo } from '../types/similarity.ts';
 import type { Nearest, RowRead } from './commands.ts';
@@ -84,7 +85,7 @@ function rankedPiece(
     sourceOf(read.table.space, reader.slotFirst, nearest),
     range,
     {
-      target: new QuantizedQuery(elementsOf(vector), METRICS[similarity]),
+      target: new QuantizedQuery(elementsOf(vector), METRICS[similarity], isApproximate(read.table, nearest.column)),
       count,
       bound: Number.POSITIVE_INFINITY,
       isSpent: () => reader.hasProbedEnough,

@@ -11,7 +11,7 @@ const SASI_OPTIONS = ['mode', 'analyzed', 'analyzer_class'] as const;
 /** The options that each sort of index knows. Others are accepted with a warning. */
 const INDEX_OPTIONS = {
   attached: ['case_sensitive', 'normalize', 'ascii'],
-  vector: ['similarity_function'],
+  vector: ['similarity_function', 'approximate'],
   sasi: SASI_OPTIONS,
   sasiFolding: [...SASI_OPTIONS, 'case_sensitive', 'normalize_lowercase', 'normalize_uppercase'],
   sasiDelimiter: [...SASI_OPTIONS, 'delimiter'],
@@ -138,4 +138,9 @@ export function indexedType(type: DataType, index: Pick<Index, 'kind'>): DataTyp
     default:
       return type;
   }
+}
+
+/** Whether an index on this vector column allows a search to miss some of the nearest rows. */
+export function isApproximate({ indexes }: Table, { name }: Column): boolean {
+  return indexes.some(({ column, options }) => column === name && options['approximate']?.toLowerCase() === 'true');
 }

@@ -75,6 +75,8 @@ export const create = {
     const { indexes } = door.executor;
     requireUpgraded(door.router, 'search indexes', ClusterVersion.v0_4);
     const schema = new Schema({ id: door.randomHex(ID_DIGITS), database, args: wordsFrom(request, 1) });
+    if (schema.fields.some(({ vector }) => vector?.isApproximate))
+      requireUpgraded(door.router, 'APPROXIMATE', ClusterVersion.v0_5);
     indexes.requireRights(schema, user, 'read');
     // What that step does not get done, the background does.
     const begin = () => onTablets(connection, schema, '@FT.BUILD').catch(() => undefined);

@@ -23,6 +23,8 @@ import type { SearchRequest } from './search-request.ts';
 const FETCHED_REFS = threshold('redis.fetchedDocuments', 128);
 /** A plan with more entries for each document costs more than to read all records. */
 const ENTRIES_PER_DOCUMENT = 1 / 3;
+/** And each condition makes a record cost so many entries more. */
+const ENTRIES_PER_CONDITION = 1 / 32;
 /** After a piece in which the distances did not help, so many read all records. The bound may be closer by then. */
 const PLAIN_PIECES = threshold('redis.plainPieces', 16);
 
@@ -160,8 +162,9 @@ export class Candidates {
     const onward = transaction.derived === undefined ? 'records' : 'terms';
     gathering.gather(transaction, part, this.allowance);
     if (gathering.isEvicted) return at(from, 'records');
+    const recordCost = ENTRIES_PER_DOCUMENT + ENTRIES_PER_CONDITION * this.#request.query.size;
     if (!gathering.isComplete)
-      return at(from, gathering.size > ENTRIES_PER_DOCUMENT * part.counts(transaction).documents ? 'records' : onward);
+      return at(from, gathering.size > recordCost * part.counts(transaction).documents ? 'records' : onward);
     const position = this.#offerRefs(part, (skipped, count) => gathering.refs(skipped, count));
     return position === undefined ? undefined : at(position, onward);
   }

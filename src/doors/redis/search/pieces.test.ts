@@ -4,6 +4,7 @@ import { Prng } from '../../../base/prng.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { DerivedStates } from '../../../tablet/derived-states.ts';
 import { LongWork } from '../../../tablet/long-work.ts';
+import { QuantizedVectors } from '../../common/vectors/quantization.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
 import { SearchIndexes } from '../server/search-indexes.ts';
@@ -93,6 +94,30 @@ test('a vector search reads few texts, even the first, and a search for words no
   expect(keys).toBeLessThan(20);
   await fill(300, "'t', 'word'");
   expect((await readsOf(() => search('word'))).bytes).toBeLessThan(300 * 200);
+});
+
+test('a long list of rare words is tested on its candidates alone', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT');
+  await fill(1_000, "'t', 'w' .. i");
+  const { result, keys } = await readsOf(() =>
+    search(Array.from({ length: 2_000 }, (_, at) => `w${1_000 + at}`).join('|')),
+  );
+  expect([result, keys < 100]).toEqual([[1, '{p}1000'], true]);
+});
+
+test('only a field that says APPROXIMATE is searched so, from cluster version 5 on', async () => {
+  const shape = 'TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2';
+  const create = `FT.CREATE i SCHEMA v VECTOR HNSW 6 ${shape} v AS w VECTOR FLAT 8 ${shape} APPROXIMATE TRUE`;
+  holdVersion(true);
+  expect(await client.line(create)).toMatch(/^-ERR APPROXIMATE .* 0\.5/);
+  holdVersion(false);
+  expect(String(await client.last(`${create}|FT.INFO i`))).toContain('approximate,TRUE');
+  await fill(100, "'v', struct.pack('<f', i)");
+  const likely = vi.spyOn(QuantizedVectors.prototype, 'likelyBounds');
+  for (const field of ['v', 'w']) {
+    expect(await search(`*=>[KNN 1 @${field} $b]`, 'PARAMS 2 b', blobOf([7]))).toEqual([1, '{p}7']);
+    expect(likely.mock.calls.length > 0).toBe(field === 'w');
+  }
 });
 
 test('a list of 20,000 tags is answered', async () => {

@@ -12,7 +12,7 @@ import { fold, unescaped } from './words.ts';
 
 export const WILDCARD = /w'/y;
 const INFINITY = Number.POSITIVE_INFINITY;
-/** They tune an approximate search. Ours is exact. */
+/** They tune a graph, and there is none. */
 const TUNING = ['EF_RUNTIME', 'EPSILON', 'HYBRID_POLICY', 'BATCH_SIZE', 'SHARD_K_RATIO'];
 
 /** After the opening brace. `counted` is called for each tag with a star: the others are one set. */

@@ -114,7 +114,12 @@ function optionsOf({ identifier, name, type, separator, vector }: Field, weight:
   const { algorithm, dimensions, metric, tuning } = vector;
   const graph = { M: Number(tuning.get('M') ?? 16), ef_construction: Number(tuning.get('EF_CONSTRUCTION') ?? 200) };
   const shape = { algorithm, data_type: vector.type, dim: dimensions, distance_metric: metric };
-  return { ...common, ...shape, ...(algorithm === 'HNSW' ? graph : {}) };
+  return {
+    ...common,
+    ...shape,
+    ...(algorithm === 'HNSW' ? graph : {}),
+    ...(vector.isApproximate ? { approximate: 'TRUE' } : {}),
+  };
 }
 
 /** A function writes its part itself. */

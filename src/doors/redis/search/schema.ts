@@ -35,7 +35,7 @@ export type FieldFlag = (typeof FLAGS)[FieldType][number];
 
 export interface VectorOptions extends VectorShape {
   readonly algorithm: string;
-  /** What tunes an approximate search, by its name in capitals. It is only reported. */
+  /** What tunes a graph, by its name in capitals. It is only reported. */
   readonly tuning: ReadonlyMap<string, string>;
 }
 
@@ -157,10 +157,12 @@ function vectorOptions(args: Arguments): VectorOptions {
   const given = new Arguments(args.list(algorithm));
   const tuning = new Map<string, string>();
   let [type, metric, dimensions] = ['', '', 0];
+  let approximate: string | undefined;
   while (!given.isDone) {
     const option = given.text(algorithm).toUpperCase();
     if (option === 'TYPE') type = given.text(option).toUpperCase();
     else if (option === 'DISTANCE_METRIC') metric = given.text(option).toUpperCase();
+    else if (option === 'APPROXIMATE') approximate = given.text(option).toUpperCase();
     else if (option === 'DIM') dimensions = given.count(option);
     else if (TUNING.includes(option)) tuning.set(option, numberText(given, option));
     else throw replyError(`ERR Bad arguments for algorithm ${algorithm}: ${quoted(option)}`);
@@ -169,5 +171,6 @@ function vectorOptions(args: Arguments): VectorOptions {
   if (!Object.hasOwn(ELEMENT_TYPES, type)) throw needs(`a TYPE of ${Object.keys(ELEMENT_TYPES).join(', ')}`);
   if (!METRICS.some((each) => each === metric)) throw needs(`a DISTANCE_METRIC of ${METRICS.join(', ')}`);
   if (dimensions < 1 || dimensions > DIMENSIONS_MAX) throw needs(`a DIM from 1 to ${DIMENSIONS_MAX}`);
-  return { algorithm, tuning, dimensions, type, metric } as VectorOptions;
+  if (approximate !== undefined && approximate !== 'TRUE') throw needs('APPROXIMATE TRUE, or no such option');
+  return { algorithm, tuning, dimensions, type, metric, isApproximate: approximate !== undefined } as VectorOptions;
 }

@@ -16,6 +16,8 @@ import type { TermRange } from './terms.ts';
 /** Entries are counted so many at a time, which costs as much as to read so many documents. */
 const COUNTED_MAX = threshold('redis.countedEntries', 16_384);
 const COUNT_COST = 256;
+/** Fewer are counted with one seek. */
+const SCANNED_MAX = threshold('redis.scannedEntries', 16);
 /** A count from this on is used again, until there has been one write for so many of its entries. */
 const REMEMBERED_MIN = 1_024;
 const ENTRIES_PER_WRITE = 64;
@@ -117,6 +119,10 @@ function countEntries(
   const counts = remembered.get(part);
   const known = counts?.get(lo + hi);
   if (known !== undefined && part.writes < known.until) return known;
+  let few = 0;
+  transaction.scan(lo, hi, false, () => ++few < SCANNED_MAX.value);
+  allowance.spend(SEEK_COST);
+  if (few < SCANNED_MAX.value) return { count: few, next: undefined };
   const next = transaction.keyAt(lo, hi, COUNTED_MAX.value)?.slice(part.entries.length);
   const count = next === undefined ? transaction.count(lo, hi) : COUNTED_MAX.value;
   allowance.spend(2 * SEEK_COST + (COUNT_COST * count) / COUNTED_MAX.value);

@@ -35,6 +35,7 @@ export interface VectorShape {
   readonly type: keyof typeof ELEMENT_TYPES;
   readonly dimensions: number;
   readonly metric: (typeof METRICS)[number];
+  readonly isApproximate: boolean;
 }
 
 export const blobBytes = ({ type, dimensions }: VectorShape): number => ELEMENT_TYPES[type].bytes * dimensions;
@@ -86,7 +87,7 @@ export class Target {
   }
 
   quantized(): QuantizedQuery {
-    this.#quantized ??= new QuantizedQuery(this.#elements, this.#shape.metric);
+    this.#quantized ??= new QuantizedQuery(this.#elements, this.#shape.metric, this.#shape.isApproximate);
     return this.#quantized;
   }
 
