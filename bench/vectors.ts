@@ -91,6 +91,7 @@ try {
     stores.set(name, store);
     await prepare(name, store);
   }
+  for (const [name, store] of stores) note('a search after a rest, ms', name, await median_ms(store));
   for (let round = 0; round < flags.number('rounds'); round += 1)
     for (const [name, store] of stores) note('a search, ms', name, await median_ms(store));
   const times = figures.get('a search, ms') ?? new Map();

@@ -138,7 +138,7 @@ export class QuantizedVectors {
   readonly length: number;
   readonly #rowLength: number;
   readonly #codes: Int8Array;
-  /** A bit for each element of a code. */
+  /** A bit for each element, set where it is below the centre's. */
   readonly #signs: Int32Array;
   readonly #facts: Float64Array;
 
@@ -177,12 +177,14 @@ export class QuantizedVectors {
     let errors = 0;
     let signs = 0;
     for (let at = 0; at < centre.length; at += 1) {
+      const steps = ((vector[at] as number) - (centre[at] as number)) * scale;
       // Rounds, at a part of the cost of `Math.round`.
-      const code = ((((vector[at] as number) - (centre[at] as number)) * scale + 128.5) | 0) - 128;
+      const code = ((steps + 128.5) | 0) - 128;
       const kept = (centre[at] as number) + code * step;
       const error = (vector[at] as number) - kept;
       codes[start + at] = code;
-      signs |= (code >>> 31) << at;
+      // Also that of an element whose code is 0, and without a branch.
+      signs |= ((steps * 2 ** 23) >>> 31) << at;
       if ((at & 31) === 31 || at === centre.length - 1) {
         this.#signs[(start + at) >> 5] = signs;
         signs = 0;

@@ -41,6 +41,10 @@ export class Candidate {
     return this.#work / WORK_PER_BYTE + this.document.costInBytes;
   }
 
+  get isOverworked(): boolean {
+    return this.#work > WORK_MAX;
+  }
+
   get wordCount(): number {
     this.#wordCount ??= this.document.wordCount(this.#schema);
     return this.#wordCount;
@@ -56,7 +60,7 @@ export class Candidate {
   /** Throws when that is too much work. */
   passes(condition: Condition): boolean {
     const isMatch = this.matches(condition);
-    if (this.#work > WORK_MAX)
+    if (this.isOverworked)
       throw replyError(`ERR the query has too many conditions for the large document ${quoted(this.document.key)}`);
     return isMatch;
   }
@@ -151,7 +155,7 @@ export class Candidate {
   /** Whether it may be done. */
   #spend(work: number): boolean {
     this.#work += work;
-    return this.#work <= WORK_MAX;
+    return !this.isOverworked;
   }
 
   #tokensOf(field: Field): readonly string[] {

@@ -58,12 +58,13 @@ export function scoreOf({ schema, query, scorer }: Scored, candidate: Candidate,
     const count = candidate.weightedCount(word) ?? 0;
     return count > 0 ? scorer.ofWord(count, corpus.frequencies[word.ordinal] as number, corpus, candidate) : 0;
   };
+  const ofPart = (part: Condition): number | undefined => of(part) ?? (candidate.isOverworked ? 0 : undefined);
   /** Undefined when it does not match. */
   const of = (condition: Condition): number | undefined => {
     switch (condition.kind) {
       case 'and':
       case 'or':
-        return joined(condition.kind, condition.parts.map(of), scorer);
+        return joined(condition.kind, condition.parts.map(ofPart), scorer);
       case 'optional':
         return of(condition.part) ?? 0;
       case 'weighted': {
