@@ -5,6 +5,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { createCluster } from 'folkmoot/testing';
 import type { RespConnection } from '#built/clients/redis/resp-connection';
+import { settle } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { ask, connectRedis } from './servers/ask-redis.ts';
 
@@ -36,6 +37,10 @@ try {
     if (count === 0) await measureBuild(size);
     else await load(count, size, documentOf, 'with the index');
     count = size;
+    await settle(
+      cluster.nodes.map(({ pid }) => pid as number),
+      60_000,
+    );
     await measureQueries(size);
   }
   await measureTexts(flags.number('texts'));

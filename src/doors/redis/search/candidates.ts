@@ -22,7 +22,7 @@ import type { SearchRequest } from './search-request.ts';
 /** So many documents are read from the disk at once. */
 const FETCHED_REFS = threshold('redis.fetchedDocuments', 128);
 /** A plan with more entries for each document costs more than to read all records. */
-const ENTRIES_PER_DOCUMENT = 1 / 3;
+const ENTRIES_PER_DOCUMENT = 2;
 /** And each condition makes a record cost so many entries more. */
 const ENTRIES_PER_CONDITION = 1 / 32;
 /** After a piece in which the distances did not help, so many read all records. The bound may be closer by then. */

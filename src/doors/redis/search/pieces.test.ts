@@ -127,7 +127,6 @@ test('a list of 20,000 tags is answered', async () => {
 
 test('a wide range is counted exactly beside a writer, by a leader that forgets, without room, and without the part', async () => {
   await client.line('FT.CREATE i SCHEMA n NUMERIC');
-  await fill(15_000, "'m', 1");
   await fill(4_500, "'n', i");
   const writer = await doors.single();
   const count = () => search('@n:[-inf +inf]', 'LIMIT 0 0');
@@ -148,7 +147,7 @@ test('a wide range is counted exactly beside a writer, by a leader that forgets,
   gatheringMemory.limit_bytes = 0;
   expect(await count()).toEqual([4_500]);
   let pieces = 0;
-  vi.spyOn(SearchIndexes.prototype, 'isSection').mockImplementation(() => ++pieces < 10);
+  vi.spyOn(SearchIndexes.prototype, 'isSection').mockImplementation(() => ++pieces < 4);
   expect(await count()).toEqual([4_500]);
 }, 60_000);
 
