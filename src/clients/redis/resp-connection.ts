@@ -146,7 +146,10 @@ export class RespConnection {
   }
 
   #deliver(value: RespValue): void {
-    this.#waiting[this.#taken]?.resolve(value);
+    const waiter = this.#waiting[this.#taken];
+    // A message to a subscriber in RESP2 answers no command.
+    if (waiter === undefined) return;
+    waiter.resolve(value);
     this.#taken += 1;
     if (this.#taken < 1_024) return;
     this.#waiting.splice(0, this.#taken);
