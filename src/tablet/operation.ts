@@ -39,6 +39,8 @@ export const Outcome = {
   refused: 5,
   /** A write that certainly had no effect: the disks of too many replicas have no room. Trying again is of use only when they have. */
   full: 6,
+  /** A write that certainly had no effect: the cluster is a standby. */
+  readOnly: 7,
 } as const;
 export type Outcome = (typeof Outcome)[keyof typeof Outcome];
 
@@ -113,6 +115,8 @@ export interface Transaction {
   readonly isStoreBehind?: boolean;
   /** A write would be refused as `overloaded`. */
   readonly isOverloaded?: boolean;
+  /** The cluster is a standby: a write would be refused as `readOnly`, and keys change without passing through a door. */
+  readonly isReadOnly?: boolean;
   readonly disk?: DiskAccess | undefined;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */
   get(key: ByteKey): Buffer | undefined;

@@ -47,6 +47,7 @@ export class LeaderTransaction implements Transaction {
   roomBytes = Number.POSITIVE_INFINITY;
   isOnReserve = false;
   isStoreBehind = false;
+  isReadOnly = false;
   /** Of the keys that may be written, which are `space u32 | slot u16 | ...`. */
   slotFirst = 0;
   slotLast = 0xffff;
@@ -167,7 +168,7 @@ export class LeaderTransaction implements Transaction {
     assert(this.#active, 'a transaction is used outside execute');
     const slot = (key.charCodeAt(4) << 8) | key.charCodeAt(5);
     assert(this.slotFirst <= slot && slot <= this.slotLast, 'a tablet writes keys of its own slots');
-    if (this.#refusal !== Outcome.done) throw new RefusedError('the tablet has no room for writes', this.#refusal);
+    if (this.#refusal !== Outcome.done) throw new RefusedError('the tablet takes no writes now', this.#refusal);
     this.wrote = true;
     this.disk.blocks();
     if (this.batch === null) {

@@ -301,7 +301,7 @@ export class Tablet {
    * while the store is slow. Not for work that is bounded in itself and goes on when it is answered: removing what has expired at the
    * pace of clients would leave ever more of it.
    */
-  submit(operation: TabletOperation, isPaced = true): void {
+  submit(operation: TabletOperation, isPaced = true, isReadOnly = false): void {
     if (!this.serving) {
       operation.complete(Outcome.notLeader);
       return;
@@ -311,7 +311,8 @@ export class Tablet {
     transaction.isOnReserve = usesReserve;
     transaction.isStoreBehind = this.writeDelay_ms > 0 || isLarge(this.overlay, this.#limits);
     transaction.roomBytes = this.entryBytesMax;
-    transaction.begin(this.#refusal(usesReserve));
+    transaction.isReadOnly = isReadOnly;
+    transaction.begin(isReadOnly ? Outcome.readOnly : this.#refusal(usesReserve));
     const { work } = this.#host;
     work.begin(this.raft);
     try {
@@ -354,10 +355,11 @@ export class Tablet {
   }
 
   /** Evaluates a read on a serving leader. True when its result may be given out at once; otherwise it is to be submitted. */
-  readNow(read: TabletRead): boolean {
+  readNow(read: TabletRead, isReadOnly = false): boolean {
     const transaction = this.#transaction;
     const { work } = this.#host;
     transaction.isOnReserve = false;
+    transaction.isReadOnly = isReadOnly;
     transaction.beginRead();
     work.begin(this.raft);
     try {

@@ -65,6 +65,8 @@ export interface Seal extends Omit<SealRef, 'place'> {
   readonly writtenBy: string;
   /** Only a cluster of at least this version can take its data. Releases before 0.4 leave it out. */
   readonly clusterVersion?: number;
+  /** How many promotions of standbys the data has gone through; left out for none. */
+  readonly generation?: number;
   /** How long replies were held. */
   readonly pause_ms: number;
   readonly parts: Readonly<Record<string, SealPart>>;

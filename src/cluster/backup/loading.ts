@@ -4,6 +4,7 @@
  *
  *   space 31 | first slot of the section   ->   `LoadCursor` as JSON
  */
+import type { ByteKey } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Catalog } from '../catalog/catalog.ts';
 import { RESTORE_SPACE, slotKey } from '../routing/key-spaces.ts';
@@ -26,8 +27,20 @@ export interface Loader {
   taken?(transaction: Transaction, items: readonly Item[]): number;
   /** Removes what `Loaded.unfinished` has named, since the rest will never come. */
   discard?(transaction: Transaction, unfinished: unknown): void;
+  /**
+   * On the leader of a standby's tablet, in the transaction that applies the primary's writes, before them. Gives what is to hear of
+   * them, if anything.
+   */
+  follow?(transaction: Transaction, span: TabletSpan): FollowedWrites | undefined;
   /** Of doors whose data the catalog does not list. */
   hasData?(transaction: Transaction, span: TabletSpan): boolean;
+}
+
+/** Hears of the stored keys of all doors, each just before it changes. */
+export interface FollowedWrites {
+  written(key: ByteKey): void;
+  rangeDeleted(lo: ByteKey, hi: ByteKey): void;
+  committed(): void;
 }
 
 export interface Loaded {

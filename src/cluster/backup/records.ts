@@ -1,5 +1,6 @@
 /** What the catalog says about backups: the newest seal, and a restore that has begun and not ended. */
 import type { Catalog } from '../catalog/catalog.ts';
+import { COPYING_TEXT, phaseOf } from '../catalog/standby-record.ts';
 import type { Schedule, SealName } from './schedules.ts';
 
 export const BACKUP_SECTION = 'backup';
@@ -41,7 +42,12 @@ export function openRestore(catalog: Catalog): RestoreRecord | undefined {
 
 /** Whether clients must be kept out. */
 export function isRestoring(catalog: Catalog): boolean {
-  return openRestore(catalog)?.plan.isWhole === true;
+  return openRestore(catalog)?.plan.isWhole === true || phaseOf(catalog) === 'copying';
+}
+
+/** Why they are kept out. */
+export function restoringText(catalog: Catalog): string {
+  return phaseOf(catalog) === 'copying' ? COPYING_TEXT : RESTORING_TEXT;
 }
 
 export const RESTORING_TEXT =

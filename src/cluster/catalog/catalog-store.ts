@@ -55,6 +55,10 @@ export class TransactionRecords implements CatalogRecords {
     return this.#version + 1;
   }
 
+  get isChanged(): boolean {
+    return this.#changes.size + this.#counters.size > 0;
+  }
+
   get(key: string): unknown {
     if (this.#changes.has(key)) return this.#changes.get(key);
     const value = readRecord(this.#transaction, this.#section, key);

@@ -29,6 +29,8 @@ const EXPIRE_INTERVAL_MS = 20;
 
 export class SlotRouter {
   readonly load = new SlotLoad();
+  /** Set while the cluster takes no writes. A replica with a gap is between two states that may be read. */
+  standby: { hasGap(replica: Tablet): boolean } | null = null;
   readonly #clock: Clock;
   readonly #self: () => NodeId;
   readonly #leaders: LeaderTable;
@@ -104,10 +106,12 @@ export class SlotRouter {
       // A node, or a leader whose transfer has failed, serves again without an event: what has waited for it comes first.
       if (this.#waitingCount > 0) this.leaderChanged(place.tablet);
       this.load.count(operation.slot);
-      replica.submit(operation);
+      replica.submit(operation, true, this.standby !== null);
       return;
     }
-    if (operation.staleRead && this.#mayServe() && replica?.readApplied(operation)) return;
+    const readsHere =
+      operation.staleRead && replica !== undefined && this.#mayServe() && !this.standby?.hasGap(replica);
+    if (readsHere && replica.readApplied(operation)) return;
     const leader = this.#leaderElsewhere(place);
     if (leader !== 0) operation.elsewhere(leader);
     else this.#wait(place.tablet, operation);
@@ -124,7 +128,7 @@ export class SlotRouter {
   readNow(slot: number, read: TabletRead): boolean {
     const place = this.#places[slot];
     if (place === undefined || this.#waitingCount > 0 || !this.#servesHere(place)) return false;
-    const isFinal = (place.replica as Tablet).readNow(read);
+    const isFinal = (place.replica as Tablet).readNow(read, this.standby !== null);
     if (isFinal) this.load.count(slot);
     return isFinal;
   }
@@ -160,7 +164,7 @@ export class SlotRouter {
 
   #servesHere({ replica }: Place): boolean {
     if (replica?.serving !== true) return false;
-    if (this.#mayServe()) return true;
+    if (this.#mayServe()) return this.standby === null || !this.standby.hasGap(replica);
     this.#wasBarred = true;
     return false;
   }

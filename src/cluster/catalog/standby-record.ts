@@ -1,0 +1,89 @@
+/**
+ * What the catalog says about a cluster's part in a pair of regions (docs/internals/standby.md). A cluster without this record is a
+ * primary of generation 0. From cluster version 5.
+ */
+import type { Transaction } from '../../tablet/operation.ts';
+import { TransactionRecords } from './catalog-store.ts';
+
+export const STANDBY_SECTION = 'standby';
+export const STANDBY_KEY = 'state';
+
+/**
+ * A change of the phase is in force on every node when it is answered.
+ *
+ *   copying     It has no restore point yet. The doors are closed, as during a restore.
+ *   following   It serves reads, and applies one step after the other.
+ *   promoting   No step begins any more, so the moment of the promotion is settled.
+ *   primary     It takes writes.
+ *   demoting    A planned switch has begun: writes are refused, and those under way are ending.
+ *   demoted     No write is under way. Its backup goes on, until the other cluster has been promoted.
+ */
+export type Phase = 'copying' | 'following' | 'promoting' | 'primary' | 'demoting' | 'demoted';
+
+/** A restore point in the target that is followed. */
+export interface Point {
+  /** The name of its seal. */
+  readonly seal: string;
+  readonly time_ms: number;
+  /** Of the cluster that has made it. */
+  readonly clusterId: string;
+  readonly generation: number;
+  /** Where the log of that cluster's metadata ended. */
+  readonly metadataIndex: number;
+  /** The highest term of its tablets. */
+  readonly term: number;
+  /** What `SqlFollower.stage` has given. */
+  readonly sql: unknown;
+}
+
+/** The way from one restore point to a later one. All of it is staged in this cluster before any of it is applied. */
+export interface Step {
+  /** Ascends; one that is given up leaves its number unused. */
+  readonly number: number;
+  readonly to: Point;
+  /** It takes the whole lineage of `to`, in place of all that the cluster has. */
+  readonly isCopy: boolean;
+  /** From here on it is finished without the target, and a promotion includes it. */
+  readonly isStaged: boolean;
+}
+
+export interface StandbyRecord {
+  readonly phase: Phase;
+  /** What it follows or has followed: an absolute path, or `s3://BUCKET/PREFIX`. */
+  readonly target: string;
+  /** How many promotions its data has gone through. */
+  readonly generation: number;
+  /** The last one that is wholly applied. Null while it copies, and while a former primary still has its own data. */
+  readonly point: Point | null;
+  readonly step: Step | null;
+  /** The last number that a step was given. */
+  readonly steps: number;
+}
+
+interface Sections {
+  section(name: string): { readonly records: ReadonlyMap<string, unknown> };
+}
+
+export function standbyRecordOf(catalog: Sections): StandbyRecord | undefined {
+  return catalog.section(STANDBY_SECTION).records.get(STANDBY_KEY) as StandbyRecord | undefined;
+}
+
+export function readStandbyRecord(transaction: Transaction): StandbyRecord | undefined {
+  return new TransactionRecords(transaction, STANDBY_SECTION).get(STANDBY_KEY) as StandbyRecord | undefined;
+}
+
+export function phaseOf(catalog: Sections): Phase {
+  return standbyRecordOf(catalog)?.phase ?? 'primary';
+}
+
+export function isReadOnly(catalog: Sections): boolean {
+  return phaseOf(catalog) !== 'primary';
+}
+
+/** These sections are the primary's, byte for byte. The others describe this cluster's own machines. */
+export function isFollowedSection(name: string): boolean {
+  return /^(redis-.*|cql|access|decoy)$/.test(name);
+}
+
+export const READ_ONLY_TEXT = 'this cluster is a standby: write to its primary, or run `folkmoot standby promote`';
+export const COPYING_TEXT = 'this standby is copying the backup of its primary; see `folkmoot standby status`';
