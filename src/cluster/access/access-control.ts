@@ -6,8 +6,10 @@
 import { hash, randomBytes } from 'node:crypto';
 import type { Audit, AuditDoor, AuditEntry } from '../../base/audit.ts';
 import type { Clock } from '../../base/clock.ts';
+import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Catalog } from '../catalog/catalog.ts';
+import { isReadOnly, READ_ONLY_TEXT } from '../catalog/standby-record.ts';
 import {
   ACCESS_SECTION,
   type AccessExchange,
@@ -226,6 +228,8 @@ export class AccessControl {
 
   /** As `record`; a right that it takes away is then also gone from open SQL sessions. */
   async change(edit: RoleEdit): Promise<void> {
+    if (isReadOnly(this.#options.catalog))
+      throw new FolkmootError('BAD_REQUEST', READ_ONLY_TEXT, 'a standby takes its users from its primary');
     const exchanges = await this.record(edit);
     if (exchanges.some(({ before }) => before?.postgres !== undefined)) await this.untilEnforced?.();
   }

@@ -8,6 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import type { Catalog } from '../catalog/catalog.ts';
 import { UNFENCED } from '../catalog/catalog.ts';
+import { isReadOnly } from '../catalog/standby-record.ts';
 
 const SECTION = 'decoy';
 const KEY = 'secret';
@@ -32,7 +33,7 @@ export class DecoySecret {
 
   /** Offers this node's secret unless the cluster has one. */
   async agree(): Promise<void> {
-    if (this.#isOffering || this.#agreed() !== undefined) return;
+    if (this.#isOffering || this.#agreed() !== undefined || isReadOnly(this.#catalog)) return;
     this.#isOffering = true;
     // Without a leader, the next use tries again.
     await this.#catalog.change(SECTION, this.#own, UNFENCED).catch(() => undefined);

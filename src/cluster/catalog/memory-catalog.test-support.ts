@@ -6,6 +6,7 @@ import { type Catalog, type CatalogHandler, CatalogRefusal, type CatalogSection 
 import type { Lease } from './catalog-lease.ts';
 import { TransactionRecords } from './catalog-store.ts';
 import { type HeldSection, loadSection } from './held-section.ts';
+import { isFollowedSection, isReadOnly, READ_ONLY_TEXT } from './standby-record.ts';
 
 export class MemoryCatalog implements Catalog {
   readonly lease: Lease = { state: 'held', watch: () => () => undefined };
@@ -38,10 +39,23 @@ export class MemoryCatalog implements Catalog {
     const records = new TransactionRecords(this.#transaction(), name);
     // As over the network: what arrives is a copy.
     const reply = handler(JSON.parse(JSON.stringify(request)), records);
+    if (records.isChanged && isFollowedSection(name) && isReadOnly(this)) throw new CatalogRefusal(READ_ONLY_TEXT);
+    this.#commit(name, records);
+    return reply ?? null;
+  }
+
+  /** Past the handler, as a standby's follower does. */
+  replace(name: string, entries: ReadonlyMap<string, unknown>): void {
+    const records = new TransactionRecords(this.#transaction(), name);
+    for (const [key] of records.entries()) records.delete(key);
+    for (const [key, record] of entries) records.put(key, record);
+    this.#commit(name, records);
+  }
+
+  #commit(name: string, records: TransactionRecords): void {
     const before = this.section(name).version;
     records.noteChangedKeys();
     if (records.commit() !== before) for (const listener of this.#listeners.get(name) ?? []) listener();
-    return reply ?? null;
   }
 
   async catchUp(): Promise<boolean> {

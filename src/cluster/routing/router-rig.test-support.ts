@@ -66,6 +66,8 @@ export class RouterRig {
   readonly unreachable = new Set<NodeId>();
   /** On all links. */
   replyBacklog: ReplyBacklog | undefined;
+  /** The tablets refuse the writes of doors, as those of a standby do. */
+  isReadOnly = false;
   /** Between nodes, so far. */
   calls = 0;
   #operations = 0;
@@ -187,7 +189,7 @@ export class RouterRig {
     this.#operations += 1;
     if (this.#operations % FLUSH_OPERATIONS === 0) setImmediate(this.host.tick);
     let isUnknown = false;
-    replica.submit({
+    const watched: TabletOperation = {
       execute: (transaction) => {
         operation.execute(transaction);
         isUnknown = outcome === Outcome.unknown && (transaction as LeaderTransaction).wrote;
@@ -196,7 +198,8 @@ export class RouterRig {
       complete: (real) => {
         if (!router.isStopped) operation.complete(isUnknown && real === Outcome.done ? Outcome.unknown : real);
       },
-    });
+    };
+    replica.submit(watched, true, this.isReadOnly);
   }
 
   #changeNode(id: NodeId, change: (node: NodeView) => Partial<NodeView>): void {
@@ -274,7 +277,7 @@ export class RigRouter implements Router {
       raft: replica.raft,
       overlay: replica.overlay,
       submit: (operation) => this.#rig.run(this, replica, operation),
-      readNow: (read) => !this.#rig.hasOutcomes && replica.readNow(read),
+      readNow: (read) => !this.#rig.hasOutcomes && replica.readNow(read, this.#rig.isReadOnly),
       readApplied: (operation) => replica.readApplied(operation),
     };
     return own as Tablet;

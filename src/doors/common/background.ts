@@ -4,8 +4,10 @@
  *
  * This file keeps a door's sweeps for the tablets that the node leads, and wakes them (docs/internals/background.md).
  */
+
 import type { Job } from '../../base/scheduler.ts';
 import type { TabletId, TabletView } from '../../cluster/view.ts';
+import type { PhaseWatch } from './phase-watch.ts';
 import { type BackgroundParts, REST_MS, type Sweep, SweepJob, type SweptTablet } from './sweep-job.ts';
 
 export type { Sweep };
@@ -25,16 +27,18 @@ interface TabletJobs extends SweptTablet {
 
 export abstract class Background {
   readonly #parts: BackgroundParts;
+  readonly #phase: PhaseWatch;
   readonly #tablets = new Map<TabletId, TabletJobs>();
   readonly #review: Job = { name: 'leadership', run: () => this.#followView() };
   #upgradeFrom: number | undefined;
   #isStopped = false;
 
-  constructor(parts: BackgroundParts) {
+  constructor(parts: BackgroundParts, phase: PhaseWatch) {
+    this.#phase = phase;
     this.#parts = parts;
   }
 
-  /** The door's work on a tablet. Asked once for each. */
+  /** The door's work on a tablet. Asked once for each, and again after a promotion. */
   protected abstract sweepsOf(tablet: TabletView): readonly NamedSweep[];
 
   start(): void {
@@ -43,6 +47,12 @@ export abstract class Background {
       if (!this.#isStopped) router.scheduler.plan(this.#review, REST_MS);
     };
     router.watchTablets({ viewChanged, written: (tablet) => this.#written(tablet) });
+    this.#phase.watch(() => {
+      // On a standby the keys and the sections of a tablet change past its sweeps, so they are made anew.
+      for (const tablet of this.#tablets.values()) setTerm(tablet, 0);
+      this.#tablets.clear();
+      viewChanged();
+    });
     clock.watchJumps?.(() => this.wake());
     viewChanged();
   }
@@ -75,7 +85,7 @@ export abstract class Background {
   }
 
   #followView(): void {
-    if (this.#isStopped) return;
+    if (this.#isStopped || this.#phase.isReadOnly) return;
     const { tablets, self, upgrade } = this.#parts.router.view();
     const leaders = new Map(tablets.map(({ id, leader }) => [id, leader]));
     for (const [id, tablet] of this.#tablets) {

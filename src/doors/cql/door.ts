@@ -8,7 +8,6 @@ import { Lobby } from '../../base/lobby.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
-import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 import { type Lease, NO_LEASE_TEXT } from '../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
@@ -77,8 +76,8 @@ export class CqlDoor implements Door {
     bytesIn: 0,
     bytesOut: 0,
   };
-  /** While it is set, every request is refused. */
-  isRestoring = false;
+  /** Why every request is refused while data is being restored or copied; empty at other times. */
+  restoringText = '';
   /** The node is being removed, and waits for its drivers to leave. */
   isDeparting = false;
   readonly #options: CqlDoorOptions;
@@ -113,7 +112,7 @@ export class CqlDoor implements Door {
       memory: this.#ports.memory,
       supported: SUPPORTED,
       whyClosed: () => {
-        if (this.isRestoring) return RESTORING_TEXT;
+        if (this.restoringText !== '') return this.restoringText;
         if (!this.#isCurrent) return 'The node is starting';
         return options.lease.state === 'lost' ? NO_LEASE_TEXT : '';
       },

@@ -2,6 +2,7 @@
  * Errors that clients get: code, text, and what some codes carry beside it (native protocol, section 9). Thrown where a statement
  * cannot go on; whatever is thrown and is none of these is a bug.
  */
+import { READ_ONLY_TEXT } from '../../cluster/catalog/standby-record.ts';
 
 export const ErrorCode = {
   serverError: 0x0000,
@@ -64,6 +65,16 @@ export function changedMeanwhile(): CqlError {
 /** By its text, which is all that comes from other nodes. */
 export function isChangedMeanwhile(error: CqlError): boolean {
   return error.code === ErrorCode.invalid && error.message === CHANGED_MEANWHILE;
+}
+
+/** Drivers neither repeat an invalid request nor take it to another node. */
+export function readOnlyError(): CqlError {
+  return invalidRequest(READ_ONLY_TEXT);
+}
+
+/** By its text, also when it comes from the catalog or from another node. */
+export function isReadOnlyError(error: unknown): boolean {
+  return error instanceof Error && error.message === READ_ONLY_TEXT;
 }
 
 /** Ends a read whose connection is closed. Only the metrics see it. */

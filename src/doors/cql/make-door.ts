@@ -3,8 +3,9 @@
 import { isIP } from 'node:net';
 import { isWildcard } from '../../base/address.ts';
 import { ACCESS_SECTION } from '../../cluster/access/access-records.ts';
-import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
+import { BACKUP_SECTION, isRestoring, restoringText } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
+import { PhaseWatch } from '../common/phase-watch.ts';
 import { CqlDoor, type CqlDoorOptions } from './door.ts';
 import { Engine } from './planning/engine.ts';
 import { SizeEstimates } from './planning/size-estimates.ts';
@@ -52,7 +53,8 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     viewBacklog: () => rows.views.backlog(),
     settings: () => [[WRITE_ORDER, writeOrderOf(catalog, router.view())]],
   });
-  const engine = new Engine({ router, access, catalog, schema, rows, clock, logger, system, estimates });
+  const phase = new PhaseWatch(catalog);
+  const engine = new Engine({ router, access, catalog, phase, schema, rows, clock, logger, system, estimates });
   const background = new RowBackground(rows, catalog, logger);
   // The first node is recorded together with the first users.
   const catchUp = async (): Promise<boolean> =>
@@ -61,9 +63,12 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
     (await catalog.catchUp(ACCESS_SECTION)) &&
     (await catalog.catchUp(BACKUP_SECTION));
   const door = new CqlDoor({ ...options, nodes, schema, engine, rows, background, catchUp, lease: catalog.lease });
-  catalog.watch(BACKUP_SECTION, () => {
-    door.isRestoring = isRestoring(catalog);
-  });
+  const admit = (): void => {
+    door.restoringText = isRestoring(catalog) ? restoringText(catalog) : '';
+  };
+  catalog.watch(BACKUP_SECTION, admit);
+  phase.watch(admit);
+  admit();
   return door;
 }
 

@@ -18,7 +18,7 @@ export class RedisBackground extends Background {
   readonly #indexes: IndexSweeps;
 
   constructor(door: DoorServices) {
-    super(door);
+    super(door, door.phase);
     this.#door = door;
     this.#indexes = new IndexSweeps(door.executor.indexes, (tablet) => this.wake({ tablet, name: INDEX_JOB }, 0));
     door.router.serveDivisions?.(this.#indexes);

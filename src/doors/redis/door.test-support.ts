@@ -13,6 +13,7 @@ import { RawClient } from './raw-client.test-support.ts';
 export interface TestDoors {
   readonly clock: TestClock;
   readonly cluster: RouterRig;
+  readonly catalog: MemoryCatalog;
   readonly doors: readonly RedisDoor[];
   /** A connection to node 1's single-endpoint port. */
   single(node?: number): Promise<RawClient>;
@@ -65,6 +66,7 @@ export async function startDoors(
   return {
     clock,
     cluster,
+    catalog,
     doors,
     single: (node = 1) => open((doors[node - 1] as RedisDoor).singlePort),
     clustered: (node = 1) => open((doors[node - 1] as RedisDoor).clusterPort),

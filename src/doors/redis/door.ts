@@ -10,7 +10,7 @@ import type { NodePorts } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
 import { Repeater } from '../../base/repeater.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
-import { BACKUP_SECTION, isRestoring } from '../../cluster/backup/records.ts';
+import { BACKUP_SECTION, isRestoring, restoringText } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';
@@ -21,6 +21,7 @@ import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts
 import { FlushQueue } from '../common/flush-queue.ts';
 import { HotKeys } from '../common/hot-keys.ts';
 import { localUserOf } from '../common/local-socket.ts';
+import { PhaseWatch } from '../common/phase-watch.ts';
 import { Acl } from './acl/acl.ts';
 import { AclLog } from './acl/acl-log.ts';
 import { commandsByName } from './acl/command-access.ts';
@@ -167,7 +168,10 @@ export class RedisDoor implements Door {
     options.catalog.lease.watch(() => {
       for (const connection of this.#connections) connection.leaseChanged();
     });
+    const phase = new PhaseWatch(options.catalog);
+    phase.watch(() => this.#phaseChanged());
     this.#services = {
+      phase,
       router,
       lease: options.catalog.lease,
       clock,
@@ -212,7 +216,7 @@ export class RedisDoor implements Door {
     this.#sentinel = new SentinelPort(this.#services, this.#ports.memory, options.sentinel?.names ?? []);
     this.#background = new RedisBackground(this.#services);
     options.catalog.watch(INDEXES_SECTION, () => this.#background.wake({ name: INDEX_JOB }, 0));
-    this.#evictor = new Evictor(this.#services, () => isRestoring(options.catalog));
+    this.#evictor = new Evictor(this.#services, () => phase.isReadOnly || isRestoring(options.catalog));
     this.#idleCheck = new Repeater(clock, IDLE_CHECK_MS, () => this.#closeIdle());
     configuration.onChange = () => {
       this.#background.wake();
@@ -312,6 +316,15 @@ export class RedisDoor implements Door {
     return (await Promise.all([catchUp(), ...sections])).every(Boolean);
   }
 
+  #phaseChanged(): void {
+    this.#services.executor.forgetKeys();
+    this.#admitAll();
+    // Not while the catalog is being applied: a client that is unblocked runs its next commands.
+    this.#options.clock.endOfTurn(() => {
+      for (const connection of this.#connections) connection.phaseChanged();
+    });
+  }
+
   #databasesSwapped(): void {
     this.#services.tracking.invalidateAll();
     for (const connection of this.#connections) connection.databasesSwapped();
@@ -328,8 +341,9 @@ export class RedisDoor implements Door {
 
   /** Lets a connection in once its port is open, and not while the cluster is being restored. */
   #admit(connection: Connection): void {
-    connection.isRestoring = isRestoring(this.#options.catalog);
-    if (connection.isRestoring) {
+    const { catalog } = this.#options;
+    connection.restoringText = isRestoring(catalog) ? restoringText(catalog) : '';
+    if (connection.restoringText !== '') {
       if (!connection.isLoading) connection.destroy();
     } else if (connection.isLoading && this.#opened.has(connection.kind)) connection.portOpened();
   }

@@ -9,7 +9,7 @@ import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
-import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
+import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
 import type { Statement as Syntax } from '../language/ast.ts';
 import { type DdlRequest, errorOfRefusal } from '../schema/ddl.ts';
 import { declaredMasks } from '../schema/ddl-masks.ts';
@@ -144,6 +144,7 @@ function isBuiltInTime(
 }
 
 export function schemaError(error: unknown): CqlError {
+  if (isReadOnlyError(error)) return readOnlyError();
   if (error instanceof CqlError) return error;
   if (error instanceof CatalogRefusal) return errorOfRefusal(error);
   const text = error instanceof Error ? error.message : String(error);

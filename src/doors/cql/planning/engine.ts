@@ -7,8 +7,9 @@ import type { Logger } from '../../../base/log.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import type { Router } from '../../../cluster/view.ts';
+import type { PhaseWatch } from '../../common/phase-watch.ts';
 import { defectError } from '../defect.ts';
-import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
+import { CqlError, ErrorCode, invalidRequest, readOnlyError } from '../errors.ts';
 import type { Batch, Describe, Select, Statement as Syntax } from '../language/ast.ts';
 import { parse } from '../language/parse.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
@@ -51,6 +52,7 @@ export interface EngineOptions {
   readonly router: Router;
   readonly access: AccessControl;
   readonly catalog: Catalog;
+  readonly phase: PhaseWatch;
   readonly schema: SchemaRegistry;
   readonly rows: RowServices;
   readonly estimates: SizeEstimates;
@@ -88,6 +90,16 @@ interface Planned extends Statement {
   readonly keyspace: string | null;
   readonly markers: readonly (string | undefined)[];
 }
+
+/** What a standby carries out. */
+const READING_KINDS = new Set<Syntax['kind']>([
+  'select',
+  'use',
+  'describe',
+  'listRoles',
+  'listUsers',
+  'listPermissions',
+]);
 
 export class Engine implements StatementEngine {
   readonly #options: EngineOptions;
@@ -217,8 +229,9 @@ export class Engine implements StatementEngine {
   }
 
   #checkAccess({ syntax, keyspace, called }: Planned, requester: Requester): void {
-    const { access, schema } = this.#options;
+    const { access, schema, phase } = this.#options;
     checkAccess(access, requester, syntax, keyspace, schema.schema, called);
+    if (phase.isReadOnly && !READING_KINDS.has(syntax.kind)) throw readOnlyError();
   }
 
   /** The sink for a write, which masks what a failed condition shows. Throws Unauthorized. */

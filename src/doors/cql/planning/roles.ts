@@ -14,7 +14,7 @@ import { makeVerifier } from '../../../cluster/access/scram.ts';
 import { CatalogUnavailable, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { ClusterView } from '../../../cluster/view.ts';
-import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
+import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
 import type {
   AlterRole,
   CreateRole,
@@ -127,6 +127,7 @@ function tell(change: Promise<void>, sink: ResultSink): void {
 }
 
 function errorOfChange(error: unknown): CqlError {
+  if (isReadOnlyError(error)) return readOnlyError();
   if (error instanceof CqlError) return error;
   const text = error instanceof Error ? error.message : String(error);
   if (error instanceof FolkmootError && error.code === 'BAD_REQUEST') return invalidRequest(text);

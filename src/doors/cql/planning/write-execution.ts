@@ -1,6 +1,6 @@
 /** One execution of writes: mutations of one tablet in one operation, conditions with their result, batches over several tablets. */
 
-import { CqlError, ErrorCode, invalidRequest, isChangedMeanwhile } from '../errors.ts';
+import { CqlError, ErrorCode, invalidRequest, isChangedMeanwhile, isReadOnlyError } from '../errors.ts';
 import { Ending } from '../routing/row-context.ts';
 import { RowOperation, type RowOwner, unknownOutcome } from '../routing/row-operation.ts';
 import type { RowServices } from '../routing/row-services.ts';
@@ -130,7 +130,10 @@ export class WriteExecution implements RowOwner {
   /** Drivers repeat what had no effect, all of it. */
   #errorOfAll(error: CqlError): CqlError {
     const saysNothing =
-      error.code === ErrorCode.unavailable || error.code === ErrorCode.overloaded || isChangedMeanwhile(error);
+      error.code === ErrorCode.unavailable ||
+      error.code === ErrorCode.overloaded ||
+      isChangedMeanwhile(error) ||
+      isReadOnlyError(error);
     return saysNothing && this.#mayBeDone ? unknownOutcome(this.#isCounter ? 'COUNTER' : 'UNLOGGED_BATCH') : error;
   }
 

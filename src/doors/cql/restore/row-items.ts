@@ -11,7 +11,7 @@ import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { TabletRange } from '../../common/background.ts';
 import { SPACE_BYTES, slotOfKey, spaceBytes, spaceOfKey } from '../rows/layout.ts';
-import { LongKeys } from '../rows/long-keys.ts';
+import { followLongKeys, LongKeys } from '../rows/long-keys.ts';
 import { pieceOf, pieceValue } from '../rows/range-tombstones.ts';
 import {
   aheadOfTimeKey,
@@ -145,6 +145,7 @@ function isIn({ slotFirst, slotLast }: TabletRange, key: ByteKey): boolean {
 }
 
 export const ROW_LOADER: Loader = {
+  follow: followLongKeys,
   load(transaction, items, span) {
     if (!items.every(({ key }) => isIn(span, key))) throw malformed('a row belongs to another tablet');
     const keys = new LongKeys().over(transaction, span.slotFirst);

@@ -8,9 +8,11 @@ import type { Job } from '../../../base/scheduler.ts';
 import { BACKUP_SECTION, isRestoring } from '../../../cluster/backup/records.ts';
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
 import { UNFENCED } from '../../../cluster/catalog/catalog.ts';
+import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import { sectionsOf, type TabletView } from '../../../cluster/view.ts';
 import { Background, type NamedSweep, type Sweep } from '../../common/background.ts';
+import { PhaseWatch } from '../../common/phase-watch.ts';
 import { REST_MS } from '../../common/sweep-job.ts';
 import type { Remains } from '../rows/expire-row.ts';
 import type { DdlRequest } from '../schema/ddl.ts';
@@ -46,7 +48,9 @@ export class RowBackground extends Background {
 
   constructor(services: RowServices, catalog: Catalog, logger: Logger) {
     const { router, clock, slots } = services;
-    super({ router, clock, logger });
+    const phase = new PhaseWatch(catalog);
+    super({ router, clock, logger }, phase);
+    phase.watch(() => this.#phaseChanged());
     this.#services = services;
     this.#catalog = catalog;
     const owner = { logger, hasNews: this.#planTelling, failed: () => this.wake() };
@@ -84,6 +88,18 @@ export class RowBackground extends Background {
     super.round();
   }
 
+  /** Whoever takes writes next goes on with what is stored: open batches, queued parcels, rows with older keys. */
+  #phaseChanged(): void {
+    const { batches, views, migration, clock } = this.#services;
+    migration.forget();
+    // Not while the catalog is being applied: clients are answered.
+    clock.endOfTurn(() => {
+      batches.giveUpAll();
+      views.forget();
+    });
+    this.#planTelling();
+  }
+
   readonly #planTelling = (): void => {
     if (this.#unwatch.length > 0) this.#services.router.scheduler.plan(this.#telling, REST_MS);
   };
@@ -102,7 +118,8 @@ export class RowBackground extends Background {
   #beginMigration(): void {
     const { tables, migration } = this.#services;
     if (tables.migrating.length === 0) migration.forget();
-    if (this.#isBeginningMigration || !tables.hasSpelledKeys || this.#isRestoring()) return;
+    if (this.#isBeginningMigration || !tables.hasSpelledKeys || this.#isRestoring() || isReadOnly(this.#catalog))
+      return;
     this.#isBeginningMigration = true;
     const end = (): void => {
       this.#isBeginningMigration = false;

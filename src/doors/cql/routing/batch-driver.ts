@@ -1,7 +1,7 @@
 /** Carries the parts of logged batches to their tablets, on the node that leads the log. */
 
 import type { Clock } from '../../../base/clock.ts';
-import { type CqlError, isChangedMeanwhile } from '../errors.ts';
+import { type CqlError, isChangedMeanwhile, isReadOnlyError } from '../errors.ts';
 import { CodecError } from '../rows/byte-codec.ts';
 import { AGE_UNKNOWN, type BatchName, type BatchPart, type BatchWritePart, type RowWrite } from '../rows/commands.ts';
 import { decodeSurviving } from '../rows/surviving-write.ts';
@@ -60,6 +60,11 @@ export class BatchDriver {
       throw error;
     }
     this.#run(batch, numbered, this.#ageOfRecord(logged_ms), null);
+  }
+
+  /** Their records stay in the log. */
+  giveUpAll(): void {
+    for (const running of [...this.#running.values()]) running.giveUp();
   }
 
   /** Wall clocks are all that two leaders have in common. One that has gone back says nothing: then the batch yields to whatever is there. */
@@ -162,9 +167,10 @@ class RunningBatch implements RowOwner {
     return this.#services.clock.monotonic_ms() - this.#heard_ms > PATIENCE_MS;
   }
 
-  /** Another one takes its place: parts are done once, whoever sends them. */
+  /** Whoever finds its record goes on with it: parts are done once, whoever sends them. */
   giveUp(): void {
     this.#isGivenUp = true;
+    this.#ended();
     this.#done?.batchLate();
     this.#done = null;
   }
@@ -175,6 +181,7 @@ class RunningBatch implements RowOwner {
   }
 
   #send(part: NumberedPart, age: BatchAge | null): void {
+    if (this.#isGivenUp) return;
     new RowOperation(this.#services, new PartCommand(this.#batch, part, age), part.slot, this).submit();
   }
 
@@ -185,6 +192,11 @@ class RunningBatch implements RowOwner {
     if (!(command instanceof PartCommand)) {
       // The record is gone; or it is not, and whoever leads the log then finds it and that all of it is done.
       this.#ended();
+      return;
+    }
+    if (isReadOnlyError(error)) {
+      // The batch is logged, so the next primary completes it.
+      this.giveUp();
       return;
     }
     const { index, write, age } = command;

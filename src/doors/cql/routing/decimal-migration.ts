@@ -123,7 +123,7 @@ export class DecimalMigration {
     return undefined;
   }
 
-  /** No table is being migrated. */
+  /** No table is being migrated, or the rows may have been replaced. */
   forget(): void {
     this.#bySpace.clear();
   }

@@ -16,7 +16,7 @@ import {
   type Transaction,
 } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
-import { CqlError, ErrorCode, invalidRequest, type WriteType } from '../errors.ts';
+import { CqlError, ErrorCode, invalidRequest, readOnlyError, type WriteType } from '../errors.ts';
 import type { BatchPart, BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
@@ -49,6 +49,7 @@ const DISK_FULL =
   'The disk is full on the node that leads the partition or on a majority of its replicas, so nothing was done; ' +
   'reads, DELETE of rows, TRUNCATE and DROP go on, and writes when some space has been freed';
 
+const UNMIGRATED = 'The primary of this standby is migrating the decimal keys of the table; try again when it is done';
 const HELD_UP = new RefusedError('an earlier write to the partition waits for the disk', Outcome.notLeader);
 
 const longKeys = new LongKeys();
@@ -320,6 +321,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     if (outcome === Outcome.done) this.#done();
     else if (outcome === Outcome.refused) this.finish(Ending.refused);
     else if (outcome === Outcome.full) this.#endFull();
+    else if (outcome === Outcome.readOnly) this.#endReadOnly();
     else completeWithoutResult(this, this.#services, outcome);
   }
 
@@ -341,6 +343,12 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       return;
     }
     this.error = new CqlError(ErrorCode.overloaded, DISK_FULL);
+    this.finish(Ending.refused);
+  }
+
+  /** A read writes only to migrate rows, which a standby has to leave to its primary. */
+  #endReadOnly(): void {
+    this.error = this.command.kind === 'read' ? new CqlError(ErrorCode.unavailable, UNMIGRATED) : readOnlyError();
     this.finish(Ending.refused);
   }
 

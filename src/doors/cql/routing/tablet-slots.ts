@@ -1,5 +1,5 @@
 /**
- * Which section (cluster/view.ts) has a slot: looked up for every operation, made anew when tablets are split or merged. To this door a
+ * Which section (cluster/view.ts) has a slot: looked up for every operation, made anew when tablets or their sections change. To this door a
  * section is what a tablet is to others: no command spans two.
  */
 import { slotsOf } from '../../../cluster/placement/spread.ts';
@@ -39,7 +39,7 @@ export class TabletSlots {
     if (before === view) return this.#sections;
     this.#view = view;
     // Leaders change more often than slots do.
-    if (before === undefined || !hasSameTablets(before, view)) this.#make(view);
+    if (before === undefined || !hasSameSections(before, view)) this.#make(view);
     return this.#sections;
   }
 
@@ -71,4 +71,10 @@ export class TabletSlots {
     for (const [index, { slotFirst, slotLast }] of this.#sections.entries())
       this.#indexes.fill(index, slotFirst, slotLast + 1);
   }
+}
+
+/** A standby takes the sections and the roots of its primary while its tablets stay. */
+function hasSameSections(a: ClusterView, b: ClusterView): boolean {
+  if (a.formedTablets !== b.formedTablets || !hasSameTablets(a, b)) return false;
+  return a.tablets.every(({ sections }, at) => sections?.join() === b.tablets[at]?.sections?.join());
 }

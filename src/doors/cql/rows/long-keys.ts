@@ -6,20 +6,35 @@
  *   space 19 | slot u16 | 'b' sha256 of the stem | rest     one of them, with its value
  *   space 19 | slot u16 | 'f' stem | 00                     the fork once more, so that a range is deleted without being read
  */
+
 import { createHash } from 'node:crypto';
 import { assert } from '../../../base/assert.ts';
+import type { FollowedWrites } from '../../../cluster/backup/loading.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { afterPrefix } from '../types/key-format.ts';
+import { spaceOfKey } from './layout.ts';
 import { Space, tabletHead } from './tablet-keys.ts';
 
 /** Longer than any key of the first version, and leaves room for the list of forks. Stored keys depend on it. */
 export const STEM_BYTES = 1_890;
 assert(STEM_BYTES + 9 <= KEY_BYTES_MAX, 'the bound behind a listed fork is a key of the store');
 
-/** Space, slot, letter and hash. */
-const BRANCH_BYTES = 4 + 2 + 1 + 32;
+/** Behind space and slot. The hash follows it. */
+const LETTER_AT = 4 + 2;
+const BRANCH_BYTES = LETTER_AT + 1 + 32;
 const NOTHING = Buffer.alloc(0);
+
+/**
+ * On a standby. Derived states watch whole keys, and the stored rest of a long key does not tell its stem, so they all begin anew when one
+ * changes.
+ */
+export function followLongKeys({ derived }: Transaction): FollowedWrites {
+  const changed = (key: ByteKey): void => {
+    if (key[LETTER_AT] === 'b' && spaceOfKey(key) === Space.records) derived?.dropAll();
+  };
+  return { written: changed, rangeDeleted: changed, committed: () => undefined };
+}
 
 /** Used again and again: short keys cost a look at their length. */
 export class LongKeys implements Transaction {

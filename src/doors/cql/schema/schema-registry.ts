@@ -2,7 +2,9 @@
  * The schema as this node has applied it. After a change of the catalog only what has changed is made anew: everything else stays the
  * same object, so that with hundreds of tables a change costs what it changes.
  */
+
 import type { Catalog } from '../../../cluster/catalog/catalog.ts';
+import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
 import { serveSchema } from './ddl.ts';
 import type { Keyspace, Schema, Table, UserTypeDefinition } from './model.ts';
 import { isView, type View } from './model.ts';
@@ -83,8 +85,10 @@ export class SchemaRegistry {
     this.#sweeps = sweeps;
     const before = this.#held;
     const held = new Map<string, Held>();
+    // A standby may get another history, in which the same record of a table goes with other types or views.
+    const reusable = isReadOnly(this.#catalog) ? undefined : before;
     for (const [name, own] of byKeyspace) {
-      const made = keyspaceFrom(own, before.get(name));
+      const made = keyspaceFrom(own, reusable?.get(name));
       if (made !== undefined) held.set(name, made);
     }
     const isSame = held.size === before.size && [...held].every(([name, made]) => before.get(name) === made);

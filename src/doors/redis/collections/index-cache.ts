@@ -95,6 +95,13 @@ export class IndexCache {
     if (kept?.stamp === stampOf(before)) kept.stamp = stampOf(after);
   }
 
+  /** For another history of the data, in which the same stamps name other writes. */
+  clear(): void {
+    this.#young.clear();
+    this.#old.clear();
+    this.#entries = 0;
+  }
+
   #keep(name: string, tree: IndexTree): void {
     const before = this.#young.get(name);
     if (before === tree && tree.counted === tree.entries) return;

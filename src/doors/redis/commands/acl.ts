@@ -1,6 +1,7 @@
 /** ACL: the users of the cluster as the Redis door sees them, and the categories of commands. */
 
 import { CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
+import { READ_ONLY_TEXT } from '../../../cluster/catalog/standby-record.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
 import { asBytes, rulesOf } from '../acl/rules.ts';
@@ -56,6 +57,7 @@ function change(
 }
 
 function failureText(error: unknown): string {
+  if ((error as Error).message === READ_ONLY_TEXT) return ErrorText.readOnly;
   if (error instanceof CatalogUnknown) return ErrorText.unknownOutcome;
   return asBytes(error instanceof ReplyError ? error.message : `ERR ${String((error as Error).message)}`);
 }

@@ -1,7 +1,9 @@
 /** EVAL and its kind, and SCRIPT. Functions are in functions.ts, what runs them in scripting/. */
+
 import { CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
+import { READ_ONLY_TEXT } from '../../../cluster/catalog/standby-record.ts';
 import type { CommandContext } from '../execution/context.ts';
-import { clientErrorText, replyError } from '../protocol/errors.ts';
+import { clientErrorText, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
@@ -62,6 +64,7 @@ export function changeErrorText(error: unknown): string {
   const known = clientErrorText(error);
   if (known !== undefined) return known;
   const { name, message } = error as Error;
+  if (message === READ_ONLY_TEXT) return ErrorText.readOnly;
   if (error instanceof CatalogRefusal) return message.startsWith('ERR ') ? message : `ERR ${message}`;
   return name === 'CatalogUnknown' ? `TIMEOUT the outcome is unknown: ${message}` : `CLUSTERDOWN ${message}`;
 }

@@ -1,6 +1,5 @@
 /** Finds the command of a request, and answers the request itself if the connection may not run it. */
 
-import { RESTORING_TEXT } from '../../../cluster/backup/records.ts';
 import { NO_LEASE_TEXT } from '../../../cluster/catalog/catalog-lease.ts';
 import type { TransactionContext, TransactionState } from '../execution/transaction-state.ts';
 import { arityText, ErrorText, unknownCommandText, unknownSubcommandText } from '../protocol/errors.ts';
@@ -27,12 +26,12 @@ const WITHOUT_LEASE = new Set(
 );
 
 export class Admission {
-  readonly #connection: TransactionContext & { readonly isRestoring: boolean };
+  readonly #connection: TransactionContext & { readonly restoringText: string };
   readonly #transaction: TransactionState;
   #missedTransaction = false;
   #missedSelect = false;
 
-  constructor(connection: TransactionContext & { readonly isRestoring: boolean }, transaction: TransactionState) {
+  constructor(connection: TransactionContext & { readonly restoringText: string }, transaction: TransactionState) {
     this.#connection = connection;
     this.#transaction = transaction;
   }
@@ -129,7 +128,7 @@ export class Admission {
       return;
     }
     const starting = connection.door.topology.view().clusterId === '' ? ErrorText.noCluster : ErrorText.loading;
-    connection.replyError(connection.isRestoring ? `LOADING ${RESTORING_TEXT}` : starting);
+    connection.replyError(connection.restoringText === '' ? starting : `LOADING ${connection.restoringText}`);
     if (name === 'quit') connection.closeAfterReplies();
     else if (name === 'select') this.#missedSelect = true;
     else if (name === 'multi' || name === 'watch') this.#missedTransaction = true;

@@ -30,7 +30,7 @@ import { CROSS_SLOT, commonSlot } from '../execution/routing.ts';
 import { queuedHeapBytes, TransactionState } from '../execution/transaction-state.ts';
 import type { TrackedClient } from '../notifications/tracking.ts';
 import { CommandOrder, Effect } from '../order/command-order.ts';
-import { clientErrorText, crossSlotText, oneLine } from '../protocol/errors.ts';
+import { clientErrorText, crossSlotText, ErrorText, oneLine } from '../protocol/errors.ts';
 import type { OutputAssembler } from '../protocol/output.ts';
 import { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, type ReplyWriter } from '../protocol/reply-writer.ts';
@@ -94,7 +94,8 @@ export class Connection implements DispatchContext, Waiter, Listener {
   readonly heard = new Heard();
   readOnly = false;
   isLoading = true;
-  isRestoring = false;
+  /** Why clients are kept out while data is being restored or copied; empty at other times. */
+  restoringText = '';
   noEvict = false;
   noTouch = false;
   replyMode: ReplyMode = 'on';
@@ -484,9 +485,19 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   refusalOf(command: ConnectionCommand, request: Request): string | undefined {
     const denial = this.#authentication.denialOf(command, request);
-    if (denial === null) return undefined;
+    if (denial === null) return this.#writesToStandby(command) ? ErrorText.readOnly : undefined;
     this.noteDenial(denial.reason, denial.object);
     return deniedText(denial);
+  }
+
+  /** A script is refused only when it calls a write. */
+  #writesToStandby({ isWrite, isScript }: Command): boolean {
+    return isWrite && this.door.phase.isReadOnly && !isScript;
+  }
+
+  phaseChanged(): void {
+    if (this.blocked !== undefined && this.#writesToStandby(this.blocked.command))
+      this.blocked.fail(ErrorText.readOnly);
   }
 
   /** The node has learned what it needs for this connection's port. */

@@ -25,8 +25,8 @@ interface Offer {
 export class Evictor implements Job {
   readonly name = 'redis_eviction';
   readonly #door: DoorServices;
-  /** A restore compares what it has loaded with the backup. */
-  readonly #isRestoring: () => boolean;
+  /** A restore compares what it has loaded with the backup, and a standby follows the evictions of its primary. */
+  readonly #isHeld: () => boolean;
   #isStarted = false;
   #isRunning = false;
   #isStopped = false;
@@ -34,9 +34,9 @@ export class Evictor implements Job {
   /** The mean size of the keys that were evicted last. */
   #keyBytes = 256;
 
-  constructor(door: DoorServices, isRestoring: () => boolean) {
+  constructor(door: DoorServices, isHeld: () => boolean) {
     this.#door = door;
-    this.#isRestoring = isRestoring;
+    this.#isHeld = isHeld;
   }
 
   start(): void {
@@ -73,7 +73,7 @@ export class Evictor implements Job {
   /** True when the next round should follow at once. */
   async #round(): Promise<boolean> {
     const { meter } = this.#door.executor;
-    if (meter === undefined || this.#isStopped || this.#isRestoring()) return false;
+    if (meter === undefined || this.#isStopped || this.#isHeld()) return false;
     await this.#collectSizes(meter);
     const { nodes, self } = this.#door.topology.view();
     if (meter.excessBytes <= 0 || nodes.some(({ id, alive }) => alive && id < self)) return false;

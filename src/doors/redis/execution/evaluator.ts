@@ -118,6 +118,13 @@ export class Evaluator {
     context.isOutOfMemory = false;
   }
 
+  /** Drops what is remembered of keys beyond a term. The sizes begin at nothing, so a standby never evicts or runs out of memory. */
+  forgetKeys(): void {
+    this.#context.keyspace.indexes.clear();
+    this.meter = undefined;
+    this.settingsChanged();
+  }
+
   requireUpgraded(feature: string, version: ClusterVersion): void {
     requireUpgraded(this.router, feature, version);
   }

@@ -420,6 +420,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
       else if (publication === undefined) this.finish();
       else this.#executor.pubsub.publications.commit(publication, this);
     } else if (outcome === Outcome.full) this.#finishRefused(ErrorText.diskFull);
+    else if (outcome === Outcome.readOnly) this.#finishRefused(ErrorText.readOnly);
     else if (outcome === Outcome.refused) this.#finishRefused(this.#refusal);
     else completeWithoutResult(this, this.#executor, outcome);
     // For an operation that the router has kept waiting, and has run itself.

@@ -310,6 +310,10 @@ export class TransactionState {
       connection.replyError(ErrorText.execAbort);
       return;
     }
+    if (connection.door.phase.isReadOnly && queue.some(({ refusal }) => refusal === ErrorText.readOnly)) {
+      connection.replyError(`EXECABORT Transaction discarded because of: ${ErrorText.readOnly}`);
+      return;
+    }
     const { databases } = connection.door.executor;
     const isSwapped = watched.some(({ database, slot }) => databases.physicalOf(database) !== databaseOf(slot));
     const hasLostDatabase = connection.physicalDatabase === 0 && queue.some(({ command }) => command.noMulti);

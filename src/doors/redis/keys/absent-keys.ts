@@ -61,6 +61,13 @@ export class AbsentKeys {
     this.#older.delete(name);
   }
 
+  /** Any key may have been created. */
+  clear(): void {
+    this.#newer.clear();
+    this.#older.clear();
+    this.#bytes = 0;
+  }
+
   #forgetOlder(now_ms: number): void {
     this.#older = this.#newer;
     this.#newer = new Map();

@@ -83,6 +83,24 @@ export function metaKey(slot: number, userKey: string): ByteKey {
   return metaRangeStart(slot, isDatabaseSlot(slot) ? scanHash(userKey) : 0) + storedKey(userKey);
 }
 
+/** Of a stored key of any door. */
+export function isMetaKey(key: ByteKey): boolean {
+  return key.charCodeAt(META_PREFIX_BYTES - 1) === META_CODE && key.startsWith(slotStart(SPACE_KEYS, slotOfKey(key)));
+}
+
+/** The slots that may have metadata in a range of stored keys: those of database 0, and those of the others. */
+export function slotsWithMetaIn(lo: ByteKey, hi: ByteKey): { first: number; last: number }[] {
+  return [0, SLOT_COUNT].flatMap((least) => {
+    const greatest = least + SLOT_COUNT - 1;
+    const [start, end] = [metaRangeStart(least, 0), metaRangeEnd(greatest)];
+    if (hi <= start || lo >= end) return [];
+    const first = lo <= start ? least : slotOfKey(lo);
+    const ending = hi >= end ? greatest : slotOfKey(hi);
+    const last = hi <= metaRangeStart(ending, 0) ? ending - 1 : ending;
+    return first <= last ? { first, last } : [];
+  });
+}
+
 export function storedKeyOf(meta: ByteKey): string {
   return meta.slice(META_PREFIX_BYTES + (isDatabaseSlot(slotOfKey(meta)) ? POSITION_BYTES : 0));
 }

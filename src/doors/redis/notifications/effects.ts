@@ -75,7 +75,7 @@ export class Effects implements KeyObserver {
     after: Buffer | undefined,
     keyspace: Keyspace,
   ): void {
-    const { blocking, configuration, pubsub, meter } = this.audience;
+    const { blocking, configuration, meter } = this.audience;
     updateIndexes(keyspace, slot, key, stored, after);
     meter?.keyChanged(slot, key, stored, after, this.#now_ms);
     blocking.queues.keyChanged(slot, key);
@@ -83,10 +83,7 @@ export class Effects implements KeyObserver {
     // A hash is also absent when all its fields have expired.
     if (after !== undefined && (stored === undefined || hasExpired || hasFlag(stored, ValueFlag.fieldsExpire)))
       this.audience.absentKeys?.created(slot, key, this.#now_ms);
-    if (pubsub.isTracked) {
-      const { node = blocking.self, noLoopId = 0 } = this.author ?? {};
-      this.publish('tracking', noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), Buffer.from(key, 'latin1'));
-    }
+    this.invalidate(key);
     if (configuration.eventClasses === '') return;
     if (hasExpired) this.notify('x', 'expired', slot, key);
     const before = hasExpired ? undefined : stored;
@@ -94,6 +91,13 @@ export class Effects implements KeyObserver {
     if (before === undefined) this.notify('n', 'new', slot, key);
     this.#changes ??= [];
     this.#changes.push({ slot, key, before, after });
+  }
+
+  /** Tells the clients that cache the key. */
+  invalidate(key: string): void {
+    if (!this.audience.pubsub.isTracked) return;
+    const { node = this.audience.blocking.self, noLoopId = 0 } = this.author ?? {};
+    this.publish('tracking', noLoopId === 0 ? CHANGED_KEYS : changedBy(node, noLoopId), Buffer.from(key, 'latin1'));
   }
 
   keyAmended(slot: number, key: string, before: Buffer, after: Buffer): void {
@@ -115,6 +119,11 @@ export class Effects implements KeyObserver {
 
   slotsFlushed(first: number, last: number): void {
     this.audience.meter?.segmentOf(first).reset(0, 0);
+    this.slotsChanged(first, last);
+  }
+
+  /** Any of their keys may have changed. */
+  slotsChanged(first: number, last: number): void {
     this.audience.blocking.queues.slotsChanged(first, last);
     if (this.audience.pubsub.isTracked) this.publish('tracking', FLUSHED, Buffer.alloc(0));
   }

@@ -85,6 +85,7 @@ export const ErrorText = {
     'TRYAGAIN the tablet has too many writes in flight, or the memory for writes that await the disk is used up; nothing was executed: write more slowly',
   overtaken:
     'TRYAGAIN the leader gave the command back after a later one of this connection had run; nothing was executed: send it again if the order allows',
+  readOnly: "READONLY You can't write against a read only replica.",
   diskFull:
     'MISCONF the disk is full on the node that leads the key or on a majority of its replicas, so nothing was executed; reads and deletions go on, and other writes when some space has been freed',
   tooLargeToWrite: 'ERR what the command writes is longer than 1 GB; nothing was executed',

@@ -1,4 +1,5 @@
 /** Stores the items of key-items.ts. Keys go through `Keyspace` like any write, so counts, expiry and WATCH stay right. */
+
 import type { Item } from '../../../cluster/backup/items.ts';
 import type { Loaded, Loader } from '../../../cluster/backup/loading.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -7,8 +8,8 @@ import { collectionIdOf } from '../collections/payload.ts';
 import { COLLECTION_ID_BYTES, elementPrefix } from '../keys/key-layout.ts';
 import { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, payloadStart, ValueFlag } from '../keys/value.ts';
-import { type Audience, Effects } from '../notifications/effects.ts';
-import type { PubSub } from '../pubsub/pubsub.ts';
+import { Effects } from '../notifications/effects.ts';
+import { type DirectAudience, FollowedKeys } from '../notifications/followed-keys.ts';
 import { ELEMENT_ITEM, partsOfKeyItem, slotsIn } from './key-items.ts';
 
 interface Collection {
@@ -17,9 +18,9 @@ interface Collection {
 }
 
 export class KeyLoader implements Loader {
-  readonly #executor: Audience & { readonly pubsub: Pick<PubSub, 'publishAll'> };
+  readonly #executor: DirectAudience;
 
-  constructor(executor: Audience & { readonly pubsub: Pick<PubSub, 'publishAll'> }) {
+  constructor(executor: DirectAudience) {
     this.#executor = executor;
   }
 
@@ -47,6 +48,10 @@ export class KeyLoader implements Loader {
     }
     const committed = () => this.#executor.pubsub.publishAll(effects.messages ?? []);
     return { kept, committed, unfinished: collectionWithoutKey(items) };
+  }
+
+  follow(transaction: Transaction): FollowedKeys {
+    return new FollowedKeys(this.#executor, transaction);
   }
 
   taken(transaction: Transaction, items: readonly Item[]): number {

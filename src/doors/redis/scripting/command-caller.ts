@@ -195,7 +195,7 @@ export class CommandCaller implements ReplyHolder {
     if (!command.arityFits(request.count)) return Refusal.arity;
     if (command.noScript) return Refusal.notAllowed;
     if ((command.isWrite || command.isPublish) && this.#isReadOnly) return Refusal.readOnly;
-    const refusal = this.#denialOf(context, command, request) ?? memoryRefusal(context, command);
+    const refusal = this.#denialOf(context, command, request) ?? writeRefusal(context, command);
     if (refusal !== undefined) return refusal;
     if (!command.hasKeys) return undefined;
     const slot = commonSlot(command, request, databaseOf(context.slot));
@@ -246,9 +246,11 @@ function reportReads({ request, effects }: CommandContext, command: Command, scr
   }
 }
 
-/** As in Redis, a script that has begun to write is not stopped halfway. */
-function memoryRefusal(context: CommandContext, command: Command): string | undefined {
-  if (!context.isOutOfMemory || !command.isWrite) return undefined;
+/** As in Redis, a script that has begun to write is not stopped halfway for lack of memory. */
+function writeRefusal(context: CommandContext, command: Command): string | undefined {
+  if (!command.isWrite) return undefined;
+  if (context.keyspace.transaction.isReadOnly) return ErrorText.readOnly;
+  if (!context.isOutOfMemory) return undefined;
   if (command.needsMemory) return ErrorText.outOfMemory;
   context.isOutOfMemory = false;
   return undefined;

@@ -7,8 +7,11 @@
 
 import type { Clock } from '../../../base/clock.ts';
 import { type Catalog, type CatalogRecords, CatalogRefusal, UNFENCED } from '../../../cluster/catalog/catalog.ts';
+import { isReadOnly } from '../../../cluster/catalog/standby-record.ts';
 
 export const SCRIPT_SECTION = 'redis-scripts';
+/** The same for scripts that were sent to a standby, whose other section is the primary's. From cluster version 5. */
+const OWN_SECTION = 'standby-scripts';
 export const SCRIPTS_MAX = 2_000;
 export const SCRIPTS_BYTES_MAX = 16 * 1_048_576;
 export const SCRIPT_BYTES_MAX = 1_048_576;
@@ -103,26 +106,36 @@ export class ScriptStore {
   constructor(catalog: Catalog, clock: Clock, changed: () => void) {
     this.#catalog = catalog;
     this.#clock = clock;
-    catalog.serve(SCRIPT_SECTION, changeScripts);
-    catalog.watch(SCRIPT_SECTION, () => {
-      const { flushes } = this.#index();
+    const sectionChanged = (): void => {
+      const flushes = this.#index(SCRIPT_SECTION).flushes + this.#index(OWN_SECTION).flushes;
       if (flushes !== this.#flushes) {
         this.#local.clear();
         this.#storing.clear();
       }
       this.#flushes = flushes;
       changed();
-    });
+    };
+    for (const section of [SCRIPT_SECTION, OWN_SECTION]) {
+      catalog.serve(section, changeScripts);
+      catalog.watch(section, sectionChanged);
+    }
   }
 
-  #index(): Index {
-    return (this.#catalog.section(SCRIPT_SECTION).records.get('index') as Index | undefined) ?? NO_INDEX;
+  get #writableSection(): string {
+    return isReadOnly(this.#catalog) ? OWN_SECTION : SCRIPT_SECTION;
+  }
+
+  #textIn(section: string, sha: string): string | undefined {
+    return this.#catalog.section(section).records.get(`s:${sha}`) as string | undefined;
+  }
+
+  #index(section: string): Index {
+    return (this.#catalog.section(section).records.get('index') as Index | undefined) ?? NO_INDEX;
   }
 
   /** Its text, one char for each byte; undefined when nobody has sent it. */
   text(sha: string): string | undefined {
-    const record = this.#catalog.section(SCRIPT_SECTION).records.get(`s:${sha}`);
-    return (record as string | undefined) ?? this.#local.get(sha);
+    return this.#textIn(SCRIPT_SECTION, sha) ?? this.#textIn(OWN_SECTION, sha) ?? this.#local.get(sha);
   }
 
   /** This node runs it: EVALSHA finds it here from now on. */
@@ -135,7 +148,7 @@ export class ScriptStore {
   }
 
   isShared(sha: string): boolean {
-    return this.#catalog.section(SCRIPT_SECTION).records.has(`s:${sha}`);
+    return (this.#textIn(SCRIPT_SECTION, sha) ?? this.#textIn(this.#writableSection, sha)) !== undefined;
   }
 
   /** EVAL has brought a new one. Undefined when there is nothing to wait for; else it resolves when all nodes know it, or cannot be told. */
@@ -168,7 +181,7 @@ export class ScriptStore {
       const done = this.#last.then(() => {
         this.#next = undefined;
         const request: StoreRequest = { type: 'add', scripts };
-        return this.#catalog.change(SCRIPT_SECTION, request, UNFENCED);
+        return this.#catalog.change(this.#writableSection, request, UNFENCED);
       });
       batch = { scripts, done };
       this.#next = batch;
@@ -180,11 +193,12 @@ export class ScriptStore {
 
   async flush(): Promise<void> {
     const request: StoreRequest = { type: 'flush' };
-    await this.#catalog.change(SCRIPT_SECTION, request);
+    await this.#catalog.change(this.#writableSection, request);
+    if (this.#index(OWN_SECTION).entries.length > 0) await this.#catalog.change(OWN_SECTION, request);
   }
 
   /** Resolves when this node knows what the cluster knew at the time of the call, or cannot ask. */
   async catchUp(): Promise<void> {
-    await this.#catalog.catchUp(SCRIPT_SECTION);
+    await this.#catalog.catchUp(this.#writableSection);
   }
 }

@@ -228,6 +228,7 @@ function hasText(request: Request): boolean {
 function admit(context: CommandContext, flags: readonly string[], isReadOnly: boolean): boolean {
   if (flags.includes('no-writes')) return true;
   if (isReadOnly) throw replyError(WRITES_IN_READ_ONLY);
+  if (context.keyspace.transaction.isReadOnly) throw replyError(ErrorText.readOnly);
   if (flags.includes('allow-oom')) context.isOutOfMemory = false;
   context.requireMemory();
   return false;

@@ -5,6 +5,7 @@ import type { Logger } from '../../../base/log.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { Lease } from '../../../cluster/catalog/catalog-lease.ts';
 import type { Router } from '../../../cluster/view.ts';
+import type { PhaseWatch } from '../../common/phase-watch.ts';
 import type { Acl } from '../acl/acl.ts';
 import type { AclLogEntry } from '../acl/acl-log.ts';
 import type { AggregateCursors } from '../execution/aggregate-cursors.ts';
@@ -29,6 +30,7 @@ export type PortKind = 'cluster' | 'single';
 export interface DoorServices {
   readonly router: Router;
   readonly lease: Lease;
+  readonly phase: PhaseWatch;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly prng: Prng;

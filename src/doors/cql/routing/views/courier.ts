@@ -61,6 +61,13 @@ export class ViewCourier {
     this.#services.router.scheduler.cancel(this.#ticks);
   }
 
+  /** What has arrived in one history of the data says nothing about another. Receivers ignore what comes twice. */
+  forget(): void {
+    const lanes = [...this.#lanes.values()];
+    this.#lanes.clear();
+    for (const { waiters } of lanes) waiters.release('', Number.POSITIVE_INFINITY);
+  }
+
   /** Goes on with a queue, whoever has filled it. */
   resume(queue: QueueName): void {
     this.#laneOf(queue).start();

@@ -1,0 +1,39 @@
+/** What a door knows of the cluster's part in a pair of regions. The record changes with every step of a standby, and this only with the phase. */
+import type { Catalog } from '../../cluster/catalog/catalog.ts';
+import { isReadOnly, STANDBY_SECTION, standbyRecordOf } from '../../cluster/catalog/standby-record.ts';
+
+export class PhaseWatch {
+  /** A field, since every write asks. */
+  isReadOnly = false;
+  readonly #catalog: Catalog;
+  readonly #listeners: (() => void)[] = [];
+  #version = -1;
+  #state = '';
+
+  constructor(catalog: Catalog) {
+    this.#catalog = catalog;
+    catalog.watch(STANDBY_SECTION, () => this.#load());
+    this.#load();
+  }
+
+  /**
+   * Calls `listener` when the phase has changed, also if this node has missed the phases in between. The tablets may hold another history
+   * by then, in which ids and stamps repeat, so the listener forgets what it remembers of their keys.
+   */
+  watch(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  #load(): void {
+    const { version } = this.#catalog.section(STANDBY_SECTION);
+    // A replica that is being rebuilt begins without records.
+    if (version <= this.#version) return;
+    this.#version = version;
+    const { phase = 'primary', generation = 0, point } = standbyRecordOf(this.#catalog) ?? {};
+    const state = `${phase} ${generation} ${point?.clusterId}`;
+    if (state === this.#state) return;
+    this.#state = state;
+    this.isReadOnly = isReadOnly(this.#catalog);
+    for (const listener of this.#listeners) listener();
+  }
+}
