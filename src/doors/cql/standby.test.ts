@@ -44,6 +44,7 @@ it('is closed while it copies, then reads, and refuses also the writes that woul
   expect(await ask('SELECT v FROM k.t')).toContain(COPYING_TEXT);
   step();
   setPhase(standby, 'following');
+  client = await standby.connect();
   expect(await ask('SELECT sum(v) FROM k.t')).toBe('4');
   const writes = ['DELETE FROM k.t WHERE p = 9 IF EXISTS', 'DROP TABLE IF EXISTS k.u', 'DROP ROLE IF EXISTS anna'];
   for (const text of [...writes, 'TRUNCATE k.t', batch('BATCH')]) expect(await ask(text)).toContain(READ_ONLY_TEXT);
