@@ -26,6 +26,7 @@ const rooms = {
       ['reshape'],
       ['replicas'],
       ['leadership'],
+      ['standby'],
       ['backup'],
       ['health'],
       ['membership'],

@@ -21,6 +21,8 @@ export interface FirstAccess {
   readonly local: boolean;
   /** How Redis database 0 is laid out; left out: as the node that forms the cluster was told. */
   readonly redisKeys?: 'spread' | 'together' | undefined;
+  /** The target that it follows as a standby. Only the node's own option counts. */
+  readonly standbyOf?: string | undefined;
 }
 
 export interface StoreStatus {

@@ -23,15 +23,17 @@ const SHOWN = [
   'force',
 ];
 
+const AUDITED_BACKUP_PATHS = ['/api/backup/restore-begin', '/api/backup/standby-command'];
+
 export function auditedArguments(body: RouteRequest['body']): object {
   return Object.fromEntries(
     SHOWN.filter((name) => name in body && typeof body[name] !== 'object').map((name) => [name, body[name]]),
   );
 }
 
-/** A backup sends many messages a second, and changes nothing; a restore begins with one of its own. A refusal always counts. */
+/** A backup sends many messages a second, and changes nothing; a restore or a change of role begins with one of its own. A refusal always counts. */
 export function isAudited(method: string | undefined, path: string, status: number): boolean {
   return (
-    method === 'POST' && (status === 403 || !path.startsWith('/api/backup/') || path === '/api/backup/restore-begin')
+    method === 'POST' && (status === 403 || !path.startsWith('/api/backup/') || AUDITED_BACKUP_PATHS.includes(path))
   );
 }

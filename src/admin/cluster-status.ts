@@ -2,6 +2,7 @@
  * The JSON that `/api/status` and `folkmoot status --json` answer with. Scripts rely on these fields: new ones may be
  * added, none is renamed or removed.
  */
+import type { StandbyHealth } from '../cluster/standby/standby-health.ts';
 import type { LackOfRoom, NodeId, NodePorts, Slot, TabletId } from '../cluster/view.ts';
 
 export interface ClusterStatus {
@@ -27,6 +28,8 @@ export interface ClusterStatus {
   readonly redisKeys?: 'spread' | 'together' | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */
   readonly restoring?: string | undefined;
+  /** Of a cluster that is a standby, or has been one. */
+  readonly standby?: StandbyHealth | undefined;
   /** Each time that `folkmoot recover` went on with the `survivors` alone; no replica was left of the `emptied` tablets. */
   readonly recoveries?:
     | readonly { readonly at_ms: number; readonly survivors: readonly number[]; readonly emptied: readonly number[] }[]

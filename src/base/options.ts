@@ -17,6 +17,7 @@ import { NODE_OPTIONS } from './options/node-options.ts';
 import type { CommandName, OptionSpec } from './options/option-spec.ts';
 import { PORT_OPTIONS } from './options/port-options.ts';
 import { SECURITY_OPTIONS } from './options/security-options.ts';
+import { STANDBY_OPTIONS } from './options/standby-options.ts';
 import { TIMING_OPTIONS } from './options/timing-options.ts';
 
 export const OPTIONS = {
@@ -31,6 +32,7 @@ export const OPTIONS = {
   ...COMMAND_OPTIONS,
   ...BACKUP_OPTIONS,
   ...TARGET_OPTIONS,
+  ...STANDBY_OPTIONS,
 };
 
 export type OptionName = keyof typeof OPTIONS;

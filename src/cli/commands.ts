@@ -17,6 +17,7 @@ import { recoverCommand } from './recover.ts';
 import { removeCommand } from './remove.ts';
 import { replicationFactorCommand } from './replication-factor.ts';
 import { restoreCommand } from './restore.ts';
+import { standbyCommand } from './standby.ts';
 import { startCommand } from './start.ts';
 import { statusCommand } from './status.ts';
 import { tabletsCommand } from './tablets.ts';
@@ -47,6 +48,7 @@ export const COMMANDS: readonly Command[] = [
   certCommand,
   backupCommand,
   restoreCommand,
+  standbyCommand,
   importCommand,
   exportCommand,
 ];

@@ -43,6 +43,7 @@ import type { SourceLeaders } from './reshape/source-leaders.ts';
 import type { LeaderTable } from './routing/leader-table.ts';
 import { Routing } from './routing/routing.ts';
 import type { SlotRouter } from './routing/slot-router.ts';
+import { StandbyService } from './standby/standby-service.ts';
 import { Peers } from './transport/peers.ts';
 import type { ReplyBacklog } from './transport/reply-backlog.ts';
 import type { Rpc } from './transport/rpc.ts';
@@ -76,6 +77,7 @@ export class Cluster implements Router, Tunnels {
   /** Users of all doors. */
   readonly access: AccessControl;
   readonly backup: BackupService;
+  readonly standby: StandbyService;
   readonly version: VersionWatch;
   readonly health: NodeHealth;
   readonly readiness: Readiness;
@@ -152,6 +154,7 @@ export class Cluster implements Router, Tunnels {
       timeout_ms: options.requestTimeout_ms,
     });
     this.backup = new BackupService(this, this.#catalog.catalog, options.overlayBytesMax);
+    this.standby = new StandbyService(this.backup, this.#catalog.catalog, routing.slots, () => this.#viewChanged());
     this.access = new AccessControl({ catalog: this.#catalog.catalog, clock: this.clock, logger });
     const { sizes, balancer, reshaper, sources } = makePlanning(node, rpc, metadata, routing);
     this.sizes = sizes;
@@ -434,8 +437,9 @@ export class Cluster implements Router, Tunnels {
 
   submitToTablet(tablet: TabletId, operation: TabletOperation): void {
     const replica = this.#node.host?.get(tablet);
-    if (replica === undefined || !this.#mayServe()) operation.complete(Outcome.notLeader);
-    else replica.submit(operation, false);
+    const { standby } = this.#routing.slots;
+    if (replica === undefined || !this.#mayServe() || standby?.hasGap(replica)) operation.complete(Outcome.notLeader);
+    else replica.submit(operation, false, standby !== null);
   }
 
   announceWork(): void {
@@ -443,8 +447,12 @@ export class Cluster implements Router, Tunnels {
   }
 
   ledTablets(): readonly TabletId[] {
-    // The background leaves alone what is being restored.
-    return this.backup.isRestoring || !this.#mayServe() ? [] : this.#routing.news.ledTablets();
+    return this.#runsBackground() ? this.#routing.news.ledTablets() : [];
+  }
+
+  /** It leaves alone what is being restored, and what is another cluster's. */
+  #runsBackground(): boolean {
+    return !this.backup.isRestoring && this.#routing.slots.standby === null && this.#mayServe();
   }
 
   holdRemovals(isNeeded: (node: NodeId) => boolean): void {
@@ -452,7 +460,7 @@ export class Cluster implements Router, Tunnels {
   }
 
   leads(tablet: TabletId): boolean {
-    return this.#node.host?.get(tablet)?.serving === true && !this.backup.isRestoring && this.#mayServe();
+    return this.#node.host?.get(tablet)?.serving === true && this.#runsBackground();
   }
 
   watchTablets(watcher: TabletWatcher): void {

@@ -75,6 +75,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     ...(view.upgrade?.heldBy?.length ? { clusterVersionHeld: true, clusterVersionHeldBy: view.upgrade.heldBy } : {}),
     ...(upgradeLacksRoom && { upgradeLacksRoom }),
     restoring: openRestore(cluster.catalog)?.plan.what,
+    standby: cluster.standby.health,
     recoveries: metadata.cluster?.recoveries,
     viewVersion: view.version,
   };

@@ -4,6 +4,8 @@ import type { FirstAccess } from '../admin/admin-source.ts';
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { STANDBY_KEY, STANDBY_SECTION } from '../cluster/catalog/standby-record.ts';
+import { newStandby } from '../cluster/standby/transitions.ts';
 import { keysTogether } from '../doors/redis/execution/database-map.ts';
 import { decideAccess } from './first-access.ts';
 import { addressOf, parseMember } from './node-address.ts';
@@ -17,9 +19,11 @@ export async function form(cluster: Cluster, options: NodeOptions, access: First
   const { host, join: members, ports } = options;
   const hosts = [host, ...members.map((member) => parseMember(member, ports.peer).host)];
   const isTogether = (access.redisKeys ?? options.access.redisKeys) === 'together';
+  const { standbyOf } = options.access;
   await cluster.form({
     ...(await decideAccess(access, hosts)),
     ...(isTogether && { sections: keysTogether() }),
+    ...(standbyOf !== undefined && { sections: { [STANDBY_SECTION]: { [STANDBY_KEY]: newStandby(standbyOf) } } }),
   });
 }
 

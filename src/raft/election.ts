@@ -62,10 +62,12 @@ export function handleTimeoutNow(core: RaftCore): void {
 /**
  * A leader has sent TimeoutNow, and has not been replaced. That message may still arrive and make its target win, so there is
  * no lease in this term any more. In the next one it means nothing: the leader elects itself anew, with a quorum that is there.
+ * Terms up to `above` are skipped, as if elections in them had failed.
  */
-export function renewLeadership(core: RaftCore): void {
+export function renewLeadership(core: RaftCore, above: Term = 0): void {
   if (core.votesWithheld || !quorumSupports(core) || !isFit(core)) return;
   core.becomeFollower(core.term, 0);
+  if (above > core.term) core.becomeFollower(above, 0);
   startVote(core, 0);
 }
 

@@ -240,6 +240,12 @@ export class Raft {
     if (core.role === Role.follower && core.leader === 0) core.electionElapsed -= ticks;
   }
 
+  /** Leader: stands for election again, in a term above this one and its own. Does nothing while it could not win. */
+  renewAbove(term: Term): void {
+    if (this.#core.isLeader) renewLeadership(this.#core, term);
+    this.#core.invariants();
+  }
+
   /** Campaigns without waiting for the timeout. False when this replica may not. */
   campaign(): boolean {
     const started = campaign(this.#core);

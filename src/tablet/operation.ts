@@ -99,6 +99,8 @@ export interface Transaction {
    * back. What a door derives from the state can be kept under it.
    */
   readonly lineage?: object | undefined;
+  /** On a leader: keys were written past the doors. The lineage ends, but for `derived`, which has heard of them. */
+  bypassedDoors?(): void;
   /** On a leader: what is kept for one lineage, and has to hear of writes. */
   readonly derived?: DerivedStates | undefined;
   /**

@@ -81,6 +81,10 @@ export class LeaderTransaction implements Transaction {
     this.derived.dropAll();
   }
 
+  bypassedDoors(): void {
+    this.lineage = {};
+  }
+
   dependOn(batchSequence: number): void {
     this.#overlay.dependOn(batchSequence);
   }

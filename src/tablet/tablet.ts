@@ -445,6 +445,11 @@ export class Tablet {
     return index > 0;
   }
 
+  renewAbove(term: number): void {
+    this.raft.renewAbove(term);
+    this.#host.markDirty(this);
+  }
+
   /** False when it cannot be handed to that replica now. */
   transferLeadership(to: ReplicaId): boolean {
     return this.serving ? this.#handover.request(() => this.#beginTransfer(to)) : this.#beginTransfer(to);

@@ -1,7 +1,7 @@
 /** What `folkmoot backup` and `restore` are to do. */
 import type { OptionSpec } from './option-spec.ts';
 
-const BACKUP = { group: 'Command', commands: ['backup', 'start'], reloadable: false } as const;
+const BACKUP = { group: 'Command', commands: ['backup', 'start', 'up'], reloadable: false } as const;
 const RESTORE = { group: 'Command', commands: ['restore'], reloadable: false, flagOnly: true } as const;
 const TEXT = { type: 'string', default: undefined } as const;
 
@@ -34,7 +34,6 @@ export const BACKUP_OPTIONS = {
   },
   'max-pause-ms': {
     ...BACKUP,
-    commands: ['backup', 'start', 'up'],
     type: 'integer',
     default: 0,
     min: 0,

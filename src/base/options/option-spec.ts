@@ -22,6 +22,7 @@ export type CommandName =
   | 'cert'
   | 'backup'
   | 'restore'
+  | 'standby'
   | 'export'
   | 'import';
 
@@ -75,6 +76,7 @@ export const CLIENT: readonly CommandName[] = [
   'user',
   'backup',
   'restore',
+  'standby',
 ];
 
 export function runsNodes(command: CommandName): boolean {

@@ -11,6 +11,7 @@ import { ACCESS_SECTION } from '../access/access-records.ts';
 import { restoreAccess } from '../access/restored-users.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { type CatalogRecords, raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
+import { isReadOnlyIn } from '../catalog/standby-record.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import { malformed, unavailable } from './messages.ts';
 import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY, type RestorePlan, type RestoreRecord } from './records.ts';
@@ -38,6 +39,8 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
   const serve = <Args>(name: string, step: Step<Args>): void =>
     requests.serve(name, async (args: Args) => {
       const { result, version } = await transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
+        if (isReadOnlyIn(transaction))
+          throw new FolkmootError('BAD_REQUEST', 'this cluster is a standby', 'Restore into its primary, or into a new cluster.');
         const own = new TransactionRecords(transaction, BACKUP_SECTION);
         const others = new Map<string, TransactionRecords>();
         const open: Open = (section) => {

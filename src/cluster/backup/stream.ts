@@ -45,6 +45,11 @@ function records(kind: number, bodies: readonly Uint8Array[]): Buffer {
 
 /** The records as write batches. The caller applies each to `content` before it takes the next. Throws `DamagedError`. */
 export function* writeBatchesOf(piece: Buffer, content: KeyFinder): Generator<Buffer> {
+  for (const record of recordsOf(piece)) yield Buffer.isBuffer(record) ? record : encodeWriteBatch(rangesOf(record, content), [], []);
+}
+
+/** A write batch, or the tablet whose base begins. Throws `DamagedError`. */
+export function* recordsOf(piece: Buffer): Generator<Buffer | TabletSpan> {
   for (let at = 0; at < piece.length; ) {
     const kind = piece[at];
     const from = at + HEADER_BYTES;
@@ -52,7 +57,7 @@ export function* writeBatchesOf(piece: Buffer, content: KeyFinder): Generator<Bu
     if (at > piece.length) throw new DamagedError('a record of the backup is cut off');
     const body = piece.subarray(from, at);
     if (kind === Kind.batch) yield body;
-    else if (kind === Kind.base) yield encodeWriteBatch(rangesOf(JSON.parse(body.toString()), content), [], []);
+    else if (kind === Kind.base) yield JSON.parse(body.toString()) as TabletSpan;
     else throw new DamagedError(`a record of the backup has the unknown kind ${kind}`);
   }
 }

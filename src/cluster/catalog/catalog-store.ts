@@ -100,7 +100,7 @@ export class TransactionRecords implements CatalogRecords {
       if (record === undefined) this.#transaction.delete(place);
       else this.#transaction.put(place, toBytes(record));
     }
-    this.#transaction.put(`${sectionPrefix(this.#section)}v`, toBytes(this.nextVersion));
+    putVersion(this.#transaction, this.#section, this.nextVersion);
     return this.nextVersion;
   }
 
@@ -146,6 +146,22 @@ export function sectionNames(transaction: Transaction): string[] {
 export function readVersion(transaction: Transaction, section: string): number {
   const value = transaction.get(`${sectionPrefix(section)}v`);
   return value === undefined ? 0 : (parse(value) as number);
+}
+
+export function putVersion(transaction: Transaction, section: string, version: number): void {
+  transaction.put(`${sectionPrefix(section)}v`, toBytes(version));
+}
+
+/** Deletes all but its version. */
+export function clearSection(transaction: Transaction, section: string): void {
+  transaction.deleteRange(sectionPrefix(section), `${sectionPrefix(section)}v`);
+}
+
+/** `kind` is the letter after the name. Undefined for a key outside the catalog. */
+export function placeOfKey(key: ByteKey): { readonly section: string; readonly kind: string } | undefined {
+  const start = `${METADATA_SPACE}z`;
+  const end = key.indexOf('\x00');
+  return key.startsWith(start) ? { section: key.slice(start.length, end), kind: key.charAt(end + 1) } : undefined;
 }
 
 /** Undefined unless they were noted, and no later ones since. */

@@ -29,7 +29,7 @@ import {
 } from './catalog-store.ts';
 import { AWAIT_VERSION, type ChangeFencing } from './change-fencing.ts';
 import { type HeldSection, loadSection } from './held-section.ts';
-import { isFollowedSection, READ_ONLY_TEXT, readStandbyRecord } from './standby-record.ts';
+import { isFollowedSection, READ_ONLY_TEXT, isReadOnlyIn } from './standby-record.ts';
 
 export type { CatalogRecords } from './catalog-store.ts';
 
@@ -279,7 +279,7 @@ export class ClusterCatalog implements Catalog {
       if (
         records.isChanged &&
         isFollowedSection(section) &&
-        (readStandbyRecord(transaction)?.phase ?? 'primary') !== 'primary'
+        isReadOnlyIn(transaction)
       )
         throw new CatalogRefusal(READ_ONLY_TEXT);
       const version = records.commit();

@@ -45,6 +45,27 @@ export interface Step {
   readonly isCopy: boolean;
   /** From here on it is finished without the target, and a promotion includes it. */
   readonly isStaged: boolean;
+  /** So many rounds of chunks are staged for certain. */
+  readonly rounds: number;
+  /** The first slots of all sections at `to`, if the primary has divided one. */
+  readonly sections?: readonly number[] | undefined;
+}
+
+export interface PromotionRequest {
+  /** What is left in the target is applied first. */
+  readonly catchesUp: boolean;
+  /** The target is marked, which tells the old primary. */
+  readonly marks: boolean;
+  readonly time_ms: number;
+}
+
+export interface PromotionRecord extends PromotionRequest {
+  /** False when a primary only takes its own demotion back. */
+  readonly replaces: boolean;
+  /** The number of steps when it was asked for. */
+  readonly since: number;
+  /** Why it could not catch up; otherwise empty. */
+  readonly shortfall: string;
 }
 
 export interface StandbyRecord {
@@ -56,8 +77,16 @@ export interface StandbyRecord {
   /** The last one that is wholly applied. Null while it copies, and while a former primary still has its own data. */
   readonly point: Point | null;
   readonly step: Step | null;
-  /** The last number that a step was given. */
+  /** The last number that a step was given. A change of the role uses one up, which shuts out late requests. */
   readonly steps: number;
+  /** An operator has named the target in a command, so the nodes' option no longer counts. */
+  readonly isTargetNamed?: boolean | undefined;
+  /** The cluster whose restore points it takes. Left out: the one that it finds in the target. */
+  readonly primaryId?: string | undefined;
+  /** From the request for a promotion until the next demotion. */
+  readonly promotion?: PromotionRecord | undefined;
+  /** It has been promoted, and the target has yet to be marked. */
+  readonly owesMark?: boolean | undefined;
 }
 
 interface Sections {
@@ -78,6 +107,11 @@ export function phaseOf(catalog: Sections): Phase {
 
 export function isReadOnly(catalog: Sections): boolean {
   return phaseOf(catalog) !== 'primary';
+}
+
+/** As a transaction of the metadata sees it. */
+export function isReadOnlyIn(transaction: Transaction): boolean {
+  return (readStandbyRecord(transaction)?.phase ?? 'primary') !== 'primary';
 }
 
 /** These sections are the primary's, byte for byte. The others describe this cluster's own machines. */

@@ -3,7 +3,8 @@
  * its own); the records are JSON, because they are few and people read them when something is wrong. Every node has a
  * replica, as a voter or a learner, and reads it from its own memory.
  *
- * Keys in space fffffff0: 'c' the cluster | 'f' the catalog version | 'n' node id u32 | 'r' id of a removed node u32 | 't' tablet id u32 | 'z' the catalog.
+ * Keys in space fffffff0: 'c' the cluster | 'f' the catalog version | 'n' node id u32 | 'r' id of a removed node u32 | 't' tablet id u32 | 'z' the catalog |
+ * '~' what a standby has staged for its catalog.
  */
 
 import { assert } from '../../base/assert.ts';
@@ -23,6 +24,7 @@ export const METADATA_FOUNDERS: readonly ReplicaId[] = [replicaId(FIRST_NODE, 1)
 
 export const METADATA_SPACE = '\xff\xff\xff\xf0';
 export const METADATA_RANGE: KeyRange = { lo: METADATA_SPACE, hi: '\xff\xff\xff\xf1' };
+export const CLUSTER_KEY = `${METADATA_SPACE}c`;
 /** From here on stands the catalog (catalog/catalog-store.ts). */
 const CATALOG_START = `${METADATA_SPACE}z`;
 
@@ -96,10 +98,12 @@ export interface TabletRecord {
   readonly id: TabletId;
   readonly slotFirst: number;
   readonly slotLast: number;
-  /** Where its sections begin, but for the first (view.ts). Like the slots, they never change. */
+  /** Where its sections begin, but for the first (view.ts). Only on a standby do they change. */
   readonly sections?: readonly number[];
   /** Left out for the tablets that the cluster was formed with. */
   readonly origin?: Origin;
+  /** Of one that a standby has made for a copy: the catalog version of that moment. */
+  readonly fence?: number;
   /** It is being split or merged, under its leader of this term. The id is that of its first successor. */
   readonly attempt?: { readonly id: TabletId; readonly term: number };
   /** An operator has made its first slot a boundary, so it is merged with the tablet before it only by hand. */
@@ -185,7 +189,7 @@ export function putChanges(transaction: Transaction, before: Metadata, after: Me
 }
 
 export function putCluster(transaction: Transaction, record: ClusterRecord): void {
-  transaction.put(`${METADATA_SPACE}c`, toBytes(record));
+  transaction.put(CLUSTER_KEY, toBytes(record));
 }
 
 export function putNode(transaction: Transaction, record: NodeRecord): void {

@@ -4,6 +4,7 @@
  * goes on where the old one stopped.
  */
 
+import { emptyTablet } from './empty-tablet.ts';
 import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
@@ -82,21 +83,9 @@ export class MetadataController {
       .write((transaction, state) => {
         const cluster = state.cluster;
         if (cluster === null || state.tablets.size > 0) return 0;
-        const nodes = [...state.nodes.values()];
-        let id = cluster.nextTablet;
-        for (let number = 0; number < cluster.tabletCount; number++) {
-          const placed = placeTablet(number, nodes, cluster.replicationFactor);
-          const replicas = placed.map((node) => replicaId(node, 1));
-          putTablet(transaction, {
-            id: id++,
-            ...slotsOf(number, cluster.tabletCount),
-            founders: replicas,
-            replicas,
-            confirmed: replicas,
-            generations: Object.fromEntries(placed.map((node) => [String(node), 1])),
-          });
-        }
-        putCluster(transaction, { ...cluster, nextTablet: id });
+        for (let number = 0; number < cluster.tabletCount; number++)
+          putTablet(transaction, emptyTablet(state, number, slotsOf(number, cluster.tabletCount)));
+        putCluster(transaction, { ...cluster, nextTablet: cluster.nextTablet + cluster.tabletCount });
         return cluster.tabletCount;
       })
       .then(

@@ -9,6 +9,7 @@ import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Source } from '../../tablet/replicas/succession.ts';
 import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY } from '../backup/records.ts';
 import { readCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
+import { isReadOnlyIn } from '../catalog/standby-record.ts';
 import { delay, type MetadataGroup } from '../metadata/group.ts';
 import { membershipVersion } from '../metadata/membership-changes.ts';
 import {
@@ -24,7 +25,7 @@ import { CUT } from '../replicas/size-survey.ts';
 import type { LeaderTable } from '../routing/leader-table.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId, Slot, TabletId } from '../view.ts';
-import { isAtRest, isOnSameNodes, type Reshape, splitSlot, successorsOf } from './records.ts';
+import { isAtRest, isOnSameNodes, type Reshape, sectionStart, splitSlot, successorsOf } from './records.ts';
 import { FREEZE, FREEZE_TIMEOUT_MS, PREPARE, PREPARE_WAIT_MS, Preparation, type Slow } from './source-leaders.ts';
 
 const ALIGN_POLL_MS = 50;
@@ -44,6 +45,8 @@ export interface AttemptOptions {
   readonly isAlive: (node: NodeId) => boolean;
   readonly isFull: (node: NodeId) => boolean;
   readonly isStopped: () => boolean;
+  /** False on a standby, whose sections are its primary's. */
+  readonly mayDivide?: () => boolean;
 }
 
 export class Attempt {
@@ -124,6 +127,7 @@ export class Attempt {
       if (node === 0) throw notNow(`tablet ${record.id} has no leader`);
       return { record, leader: node, term };
     });
+    this.#checkMayDivide(transaction, records);
     this.#lastRestore = lastRestore(transaction);
     this.#id = cluster.nextTablet;
     this.#sources = led;
@@ -139,7 +143,8 @@ export class Attempt {
       const preparation = await rpc.call(leader, PREPARE, this.#request(tablet), PREPARE_TIMEOUT_MS);
       if (preparation === null) throw notNow(`the leader of tablet ${tablet} has changed`);
       if (preparation === Preparation.ready) return;
-      if (preparation === Preparation.dividing) since_ms = clock.monotonic_ms();
+      // A division writes, so it stands still once the cluster has been demoted.
+      if (preparation === Preparation.dividing && this.#options.mayDivide?.() !== false) since_ms = clock.monotonic_ms();
       if (typeof preparation !== 'number') lagging = preparation;
     }
     throw this.#tooSlow(lagging, `a replica of tablet ${tablet} does not catch up`);
@@ -160,6 +165,7 @@ export class Attempt {
     const isUnchanged = ({ attempt, replicas }: TabletRecord, i: number): boolean =>
       attempt?.id === this.#id && String(replicas) === String(this.#sources[i]?.record.replicas);
     if (!records.every(isUnchanged)) throw notNow('the replicas have changed meanwhile');
+    this.#checkMayDivide(transaction, records);
     // It has loaded rows past the division of their section.
     if (lastRestore(transaction) !== this.#lastRestore) throw notNow('a restore has run meanwhile');
     const successors = successorsOf(records, this.#at, {
@@ -177,6 +183,11 @@ export class Attempt {
       putCluster(transaction, { ...(state.cluster as ClusterRecord), mergedByHandAt: membershipVersion(state) });
     }
     return successors;
+  }
+
+  #checkMayDivide(transaction: Transaction, [record]: readonly TabletRecord[]): void {
+    const divides = this.#at !== undefined && sectionStart(record as TabletRecord, this.#at) !== this.#at;
+    if (divides && isReadOnlyIn(transaction)) throw notNow('the cluster has become a standby');
   }
 
   #request(tablet: TabletId) {

@@ -55,6 +55,7 @@ export function makePlanning(node: LocalNode, rpc: Rpc, group: MetadataGroup, ro
     isAlive,
     isFull,
     isStopped: () => node.isStopped,
+    mayDivide: () => routing.slots.standby === null,
     splitBytes: options.splitBytes ?? SPLIT_BYTES,
     mergeAfter_ms: options.mergeAfter_ms ?? MERGE_AFTER_MS,
   });

@@ -15,7 +15,7 @@ import { nodesOf } from '../metadata/tablet-record.ts';
 import type { Sizes } from '../placement/loads.ts';
 import { TABLETS_A_NODE } from '../placement/spread.ts';
 import type { NodeId, TabletId } from '../view.ts';
-import { isAtRest, isOnSameNodes, type Reshape, splitSlot } from './records.ts';
+import { isAtRest, isOnSameNodes, middleBoundary, type Reshape, splitSlot } from './records.ts';
 
 export const SPLIT_BYTES = 1024 ** 3;
 export const MERGE_AFTER_MS = 3_600_000;
@@ -28,6 +28,8 @@ export interface ReshapeConditions {
   readonly splitBytes: number;
   readonly mergeAfter_ms: number;
   readonly now_ms: number;
+  /** False: tablets are split only between their sections. */
+  readonly mayDivide?: boolean | undefined;
   readonly isFit: (node: NodeId) => boolean;
   /** It is sound, but is to lead nothing. */
   readonly isDrained: (node: NodeId) => boolean;
@@ -36,30 +38,32 @@ export interface ReshapeConditions {
 }
 
 export function planReshape(state: Metadata, conditions: ReshapeConditions): Reshape | null {
-  const { sizes, splitBytes, isFit, isDrained, isResting } = conditions;
+  const { sizes, splitBytes, isFit, isDrained, isResting, mayDivide = true } = conditions;
   const tablets = [...state.tablets.values()];
   const mayChange = (tablet: TabletRecord): boolean =>
     isAtRest(tablet) && nodesOf(tablet).every((node) => isFit(node) || isDrained(node)) && !isResting(tablet.id);
   const bytesOf = ({ id }: TabletRecord): number => sizes.tablets.get(id) ?? 0;
   const rateOf = ({ id }: TabletRecord): number => sizes.loads?.get(id)?.rate ?? 0;
   const widthOf = ({ slotFirst, slotLast }: TabletRecord): number => slotLast - slotFirst;
-  const divisible = tablets.length < TABLETS_MAX ? tablets.filter((each) => widthOf(each) > 0 && mayChange(each)) : [];
+  const hasCut = (tablet: TabletRecord): boolean => (mayDivide ? widthOf(tablet) > 0 : tablet.sections !== undefined);
+  const cutOf = (tablet: TabletRecord, wanted?: number): number => splitSlot(tablet, mayDivide ? wanted : middleBoundary(tablet));
+  const divisible = tablets.length < TABLETS_MAX ? tablets.filter((each) => hasCut(each) && mayChange(each)) : [];
 
   const largest = greatest(divisible, bytesOf);
   if (largest !== undefined && bytesOf(largest) > splitBytes) {
-    return { sources: [largest.id], at: splitSlot(largest), isTooLarge: true };
+    return { sources: [largest.id], at: cutOf(largest), ...(mayDivide && { isTooLarge: true }) };
   }
 
   const busiest = greatest(divisible, rateOf);
   const nodeRate = tablets.reduce((sum, tablet) => sum + rateOf(tablet), 0) / state.nodes.size;
   if (busiest !== undefined && state.nodes.size > 1 && rateOf(busiest) > Math.max(SPLIT_RATE, nodeRate / 2)) {
-    return { sources: [busiest.id], at: splitSlot(busiest, sizes.loads?.get(busiest.id)?.medianSlot) };
+    return { sources: [busiest.id], at: cutOf(busiest, sizes.loads?.get(busiest.id)?.medianSlot) };
   }
 
   const wanted = tabletsWanted(state);
   const widest = greatest(divisible, widthOf);
   if (widest !== undefined && tablets.length < wanted && state.cluster?.mergedByHandAt !== membershipVersion(state)) {
-    return { sources: [widest.id], at: splitSlot(widest) };
+    return { sources: [widest.id], at: cutOf(widest) };
   }
   if (tablets.filter(({ isSplitByHand }) => isSplitByHand !== true).length <= wanted) return null;
 

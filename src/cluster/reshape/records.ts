@@ -48,6 +48,12 @@ export function splitSlot({ slotFirst, slotLast, sections = [] }: TabletRecord, 
   return nearest !== undefined && Math.abs(nearest - slot) <= reach ? nearest : slot;
 }
 
+/** The start of a section that is nearest to the middle; undefined for a tablet of one section. */
+export function middleBoundary({ slotFirst, slotLast, sections = [] }: TabletRecord): Slot | undefined {
+  const middle = (slotFirst + slotLast) / 2;
+  return sections.toSorted((a, b) => Math.abs(a - middle) - Math.abs(b - middle))[0];
+}
+
 export interface Ending {
   /** The id of the first successor. */
   readonly attempt: number;

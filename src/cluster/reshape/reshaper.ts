@@ -10,7 +10,7 @@ import type { Slot, TabletId } from '../view.ts';
 import { Attempt, type AttemptOptions, abortAll } from './attempt.ts';
 import { successorsAsWished, type Wish } from './outcome.ts';
 import { planReshape } from './policy.ts';
-import { type Reshape, splitSlot } from './records.ts';
+import { middleBoundary, type Reshape, splitSlot } from './records.ts';
 
 /** How long one request of an operator is waited for; it may be repeated. */
 const REQUEST_WAIT_MS = 3_000;
@@ -83,7 +83,10 @@ export class Reshaper {
         throw refusal(`tablet ${tablet} cannot be split at ${at}`, `Name a slot from ${slotFirst + 1} to ${slotLast}.`);
       }
       if (tablets.size >= TABLETS_MAX) throw refusal(`the cluster has ${TABLETS_MAX} tablets`, 'Merge others first.');
-      return { sources: [tablet], at: splitSlot(record, at) };
+      if (this.#options.mayDivide?.() !== false) return { sources: [tablet], at: splitSlot(record, at) };
+      const boundary = at ?? middleBoundary(record);
+      if (boundary !== undefined && record.sections?.includes(boundary)) return { sources: [tablet], at: boundary };
+      throw refusal('a standby splits a tablet only where its primary has split one', 'Split it on the primary first.');
     });
   }
 
@@ -113,6 +116,7 @@ export class Reshaper {
       splitBytes,
       mergeAfter_ms,
       now_ms: clock.wall_ms(),
+      mayDivide: this.#options.mayDivide?.(),
       isFit,
       isDrained,
       isResting: (tablet) => {

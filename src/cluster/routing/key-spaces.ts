@@ -15,8 +15,15 @@ export const SEARCH_DATA_SPACE = 21;
 export const FREEZE_SPACE = 29;
 /** The oldest catalog version that the tablet's leader grants a lease for. */
 export const CATALOG_FENCE_SPACE = 30;
-/** How far a restore has loaded the tablet. */
+/** How far a restore has loaded the tablet, and what a standby has staged. */
 export const RESTORE_SPACE = 31;
+
+const OWN_KEYS = { lo: slotKey(FREEZE_SPACE, 0), hi: slotKey(RESTORE_SPACE + 1, 0) };
+
+/** It is about the tablet itself, and means nothing in another cluster. */
+export function isOwnKeyOfTablet(key: ByteKey): boolean {
+  return key >= OWN_KEYS.lo && key < OWN_KEYS.hi;
+}
 
 /**
  * Redis: keys, expiry index, counters, reclaim queue, index of fields that expire; the same for databases 1 to 15.

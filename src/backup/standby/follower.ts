@@ -1,0 +1,250 @@
+/**
+ * Takes a standby from one restore point of its target to the next (docs/internals/standby.md). All that it needs to go on is in the
+ * cluster, so another follower can take its place at any moment. It has no clock and no I/O of its own, so the simulator runs it too.
+ */
+import { FolkmootError } from '../../base/errors.ts';
+import { isRetriable } from '../../cluster/backup/messages.ts';
+import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
+import { type FollowerNote, NOTE_MS } from '../../cluster/standby/standby-health.ts';
+import type { StandbyState } from '../../cluster/standby/standby-service.ts';
+import { isFollowing } from '../../cluster/standby/transitions.ts';
+import type { Slot } from '../../cluster/view.ts';
+import { megabytes, type Report } from '../progress.ts';
+import { inBatches } from '../repository/target.ts';
+import type { ObjectRef } from '../repository/types.ts';
+import { failureOf } from '../schedule-notes.ts';
+import { tabletsPartOf } from '../tablets-part.ts';
+import type { Feed, SqlFollower, Stretch } from './parts.ts';
+import { cutRound, roundsOf } from './rounds.ts';
+import type { Sleep, StandbyLink } from './standby-link.ts';
+import { planStep } from './step-plan.ts';
+
+/** Between looks at a target that has nothing new. It rises with the silence, since each look is a request. */
+const POLL_MS = { min: 250, max: 1_000 };
+const RETRY_MS = { passing: 500, lasting: 2_000 };
+const WATCH_MS = 500;
+/** A promotion does without a target that has not answered for so long. */
+const TARGET_TIMEOUT_MS = 3_000;
+/** After so many empty looks it asks whether another standby has been promoted. */
+const LOOKS_PER_MARK = 15;
+
+export interface Source {
+  readonly feed: Feed;
+  readonly sql?: SqlFollower | undefined;
+}
+
+export interface FollowerOptions extends Pick<FollowerNote, 'target' | 'delay_ms' | 'backupTo'> {
+  readonly standby: StandbyLink;
+  /** Asked again until it has succeeded. */
+  readonly open: () => Promise<Source>;
+  /** False once the standby has been given another target. */
+  readonly follows?: (record: StandbyRecord) => boolean;
+  readonly sleep: Sleep;
+  readonly report: Report;
+  readonly signal: AbortSignal;
+  readonly chunkBytes?: number;
+}
+
+export class Follower {
+  readonly #options: FollowerOptions;
+  #source: Promise<Source> | undefined;
+  #failure: FollowerNote['failure'] = null;
+  #progress = '';
+  #emptyLooks = 0;
+  /** The generation with which it has marked the target. */
+  #marked = 0;
+
+  constructor(options: FollowerOptions) {
+    this.#options = options;
+  }
+
+  /** Until the signal. It outlasts every error, and tells the cluster of it. */
+  async run(): Promise<void> {
+    await Promise.all([this.#follow(), this.#watch()]);
+  }
+
+  async #follow(): Promise<void> {
+    const { standby, sleep, report, signal } = this.#options;
+    while (!signal.aborted) {
+      let state: StandbyState | undefined;
+      try {
+        state = await standby.state();
+        const hasAdvanced = await this.#advance(state);
+        this.#failure = null;
+        this.#emptyLooks = hasAdvanced ? 0 : this.#emptyLooks + 1;
+        if (!hasAdvanced) await sleep(Math.min(POLL_MS.max, POLL_MS.min * Math.ceil(this.#emptyLooks / 4)));
+      } catch (error) {
+        if (signal.aborted) return;
+        const failure = failureOf(error);
+        if (failure.text !== this.#failure?.text) report(`${failure.text}; trying again. ${failure.cure}`, 'warning');
+        this.#failure = failure;
+        if (state !== undefined && !isRetriable(error)) await this.#stopCatchingUp(state.record, failure.text).catch(() => undefined);
+        await sleep(failure.isLasting ? RETRY_MS.lasting : RETRY_MS.passing);
+      }
+    }
+  }
+
+  /** Beside the steps, which may wait for the target for minutes. */
+  async #watch(): Promise<void> {
+    const { standby, target, delay_ms, backupTo, sleep, signal, follows } = this.#options;
+    const look = async (): Promise<void> => {
+      const { record, note, now_ms } = await standby.state();
+      if (follows?.(record) === false) return;
+      // A command that waits for the promotion takes each note as a sign of life.
+      const isAwaited = isCatchingUp(record);
+      const isNews = note?.failure?.text !== this.#failure?.text || note?.progress !== this.#progress || note.delay_ms !== delay_ms;
+      if (isAwaited || isNews || Math.abs(now_ms - note.time_ms) >= NOTE_MS)
+        await standby.note({ target, delay_ms, backupTo, failure: this.#failure, progress: this.#progress, isIdle: this.#emptyLooks > 0 });
+      const problem = isAwaited ? await this.#probeTarget() : '';
+      const next = problem === '' ? record : await this.#stopCatchingUp(record, problem);
+      if (next.phase === 'promoting') await standby.completePromotion(next);
+    };
+    for (; !signal.aborted; await sleep(WATCH_MS)) {
+      await look().catch((error: unknown) => this.#options.report(`${failureOf(error).text}; trying again`, 'routine'));
+    }
+  }
+
+  /** Why it cannot be read; empty when it can. */
+  #probeTarget(): Promise<string> {
+    const { sleep, target } = this.#options;
+    return Promise.race([
+      this.#open()
+        .then(({ feed }) => feed.promotion())
+        .then(() => '', (error: unknown) => failureOf(error).text),
+      sleep(TARGET_TIMEOUT_MS).then(() => `${target} has not answered for ${TARGET_TIMEOUT_MS / 1_000} s`),
+    ]);
+  }
+
+  async #stopCatchingUp(record: StandbyRecord, shortfall: string): Promise<StandbyRecord> {
+    return isCatchingUp(record) ? this.#options.standby.change({ type: 'promoting', steps: record.steps, shortfall }) : record;
+  }
+
+  #open(): Promise<Source> {
+    this.#source ??= this.#options.open().catch((error: unknown) => {
+      this.#source = undefined;
+      throw error;
+    });
+    return this.#source;
+  }
+
+  /** False when there was nothing to do. */
+  async #advance(state: StandbyState): Promise<boolean> {
+    const { standby, follows } = this.#options;
+    const { record, sections } = state;
+    const { step, steps, point } = record;
+    if (follows?.(record) === false) return false;
+    if (record.owesMark) {
+      await this.#mark(record.generation);
+      await standby.change({ type: 'marked', steps });
+    }
+    if (!isFollowing(record)) return false;
+    if (step === null) return this.#beginStep(state);
+    if (step.isStaged) await standby.finish(step);
+    else {
+      const { feed } = await this.#open();
+      const stretch = await feed.again(step.isCopy ? null : (point?.seal ?? null), step.to.seal);
+      if (stretch === null) await standby.change({ type: 'give-up', steps });
+      else await this.#takeStep(record, stretch, sections);
+    }
+    return true;
+  }
+
+  async #mark(generation: number): Promise<void> {
+    if (this.#marked === generation) return;
+    await (await this.#open()).feed.markPromoted({ generation, clusterId: this.#options.standby.clusterId });
+    this.#marked = generation;
+  }
+
+  async #beginStep(state: StandbyState): Promise<boolean> {
+    const { standby, delay_ms, report } = this.#options;
+    const { record, now_ms } = state;
+    const { point, promotion, generation } = record;
+    const { feed, sql } = await this.#open();
+    // First, so that the last look finds all that the primary has saved. Keys that may only read leave the mark owed.
+    if (promotion?.marks) await this.#mark(generation + 1).catch(() => undefined);
+    if (point !== null) await Promise.all([feed.claim(point.seal), sql?.tend(point)]);
+    const limits = { generation, time_ms: delay_ms === 0 || promotion ? Number.POSITIVE_INFINITY : now_ms - delay_ms };
+    // A standby that was given another target has no place in it.
+    for (const after of [record.primaryId === undefined ? null : (point?.seal ?? null), null]) {
+      const stretch = await feed.next(after, limits);
+      if (stretch === null) break;
+      const begin = planStep(state, standby.clusterId, stretch);
+      if (begin === null) continue;
+      if (promotion && begin.step.isCopy) throw needsCopy();
+      const begun = await standby.change(begin);
+      // Another follower may have begun another step, with that number.
+      if (begun.steps !== record.steps + 1 || begun.step?.to.seal !== begin.step.to.seal || begun.step.isCopy !== stretch.isCopy) return true;
+      if (stretch.isCopy) report(`copying the backup as of ${new Date(begun.step.to.time_ms).toISOString()}${point ? ' anew' : ''}`, point ? 'warning' : undefined);
+      await this.#takeStep(begun, stretch, begin.discards ? (await standby.state()).sections : state.sections);
+      // A primary that goes on would never be caught up with.
+      if (promotion && this.#marked <= generation && begin.step.to.time_ms >= promotion.time_ms) await this.#stopCatchingUp(record, '');
+      return true;
+    }
+    await this.#stopCatchingUp(record, '');
+    if (!promotion && (this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1)) await checkNotReplaced(feed, generation);
+    return false;
+  }
+
+  async #takeStep({ step, phase }: StandbyRecord, stretch: Stretch, sections: readonly Slot[]): Promise<void> {
+    if (step === null || step.isStaged) return;
+    const { standby } = this.#options;
+    const { sql } = await this.#open();
+    const work = [this.#stageTablets(step, stretch, sections, phase === 'copying'), sql?.stage(step, stretch)] as const;
+    await Promise.allSettled(work);
+    this.#progress = '';
+    const [isWhole, sqlPoint = null] = await Promise.all(work);
+    if (!isWhole) return;
+    const { step: staged } = await standby.change({ type: 'staged', steps: step.number, sql: sqlPoint });
+    if (staged?.isStaged) await standby.finish(staged);
+  }
+
+  /** False when the step was given up, or staged by another follower. */
+  async #stageTablets(step: Step, { seals }: Stretch, sections: readonly Slot[], appliesAtOnce: boolean): Promise<boolean> {
+    const { standby, signal, chunkBytes } = this.#options;
+    const { feed } = await this.#open();
+    const rounds = roundsOf(seals.flatMap((seal) => tabletsPartOf(seal).objects));
+    const read = (at: number): Promise<Buffer[]> => inBatches(rounds[at] ?? [], (object) => feed.get(object));
+    const total = bytesOf(rounds.flat());
+    let done = bytesOf(rounds.slice(0, step.rounds).flat());
+    const send = async (round: number, pieces: readonly Buffer[]): Promise<boolean> => {
+      const { shares, data } = cutRound(pieces, sections, chunkBytes);
+      if (!(await standby.stage({ step: step.number, round, shares }, data))) return false;
+      if (round === rounds.length) return true;
+      if (appliesAtOnce) await standby.applyChunks(step);
+      await Promise.all([standby.change({ type: 'progress', steps: step.number, rounds: round }), feed.claim(seals[0]?.name ?? step.to.seal)]);
+      done += bytesOf(rounds[round - 1] ?? []);
+      this.#progress = `${megabytes(done)} of ${megabytes(total)} of keys and rows`;
+      this.#failure = null;
+      return true;
+    };
+    let isOpen = true;
+    for (let at = step.rounds, pieces = await read(at); isOpen && at < rounds.length; at += 1) {
+      signal.throwIfAborted();
+      [isOpen, pieces] = await Promise.all([send(at + 1, pieces), read(at + 1)]);
+    }
+    return isOpen;
+  }
+}
+
+function isCatchingUp({ phase, promotion }: StandbyRecord): boolean {
+  return phase === 'following' && promotion !== undefined;
+}
+
+function bytesOf(objects: readonly ObjectRef[]): number {
+  return objects.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+function needsCopy(): FolkmootError {
+  const text = 'the newer restore points of the target could be reached only by copying all data anew';
+  return new FolkmootError('BAD_REQUEST', text, 'Restore them into a new cluster.');
+}
+
+async function checkNotReplaced(feed: Feed, generation: number): Promise<void> {
+  const mark = await feed.promotion();
+  if (mark === null || mark.generation <= generation) return;
+  throw new FolkmootError(
+    'WRONG_CLUSTER',
+    `the cluster ${mark.clusterId} has been promoted in place of this standby's primary`,
+    'Run "folkmoot standby follow TARGET" with the --backup-to of that cluster.',
+  );
+}

@@ -1,0 +1,76 @@
+/** A standby or its primary, as the follower and the commands drive it. Nothing here needs the target, and all of it may be repeated. */
+import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
+import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
+import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
+import type { FollowerNote } from '../../cluster/standby/standby-health.ts';
+import type { ChangeRequest, StageRequest, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { SqlRole } from './parts.ts';
+
+export type Sleep = (delay_ms: number) => Promise<void>;
+
+const COMMANDS: readonly ChangeRequest['type'][] = ['request-promotion', 'demoting', 'follow'];
+
+export class StandbyLink {
+  readonly clusterId: string;
+  readonly #cluster: Asker;
+  readonly #sql: SqlRole | undefined;
+
+  /** `cluster` asks again for a while after an error that may pass. */
+  constructor(cluster: Asker & { readonly clusterId: string }, sql?: SqlRole) {
+    this.clusterId = cluster.clusterId;
+    this.#cluster = cluster;
+    this.#sql = sql;
+  }
+
+  state(): Promise<StandbyState> {
+    return this.#ask('standby-state', null);
+  }
+
+  /** Resolves with the record afterwards, also if the change did not apply to it. */
+  change(change: ChangeRequest): Promise<StandbyRecord> {
+    return this.#ask(COMMANDS.includes(change.type) ? 'standby-command' : 'standby-change', change);
+  }
+
+  note(note: FollowerNote): Promise<void> {
+    return this.#ask('standby-note', note);
+  }
+
+  /** False when the step is no longer being staged. */
+  stage(request: StageRequest, data: Buffer): Promise<boolean> {
+    return this.#ask('standby-stage', request, data);
+  }
+
+  async applyChunks({ number }: Step): Promise<void> {
+    while (await this.#ask<boolean>('standby-apply', number));
+  }
+
+  /** Of a staged step. SQL goes first, since reads of tablets may wait from their first chunk until the end. */
+  async finish(step: Step): Promise<StandbyRecord> {
+    await this.#sql?.apply(step);
+    await this.applyChunks(step);
+    return this.change({ type: 'finish', steps: step.number });
+  }
+
+  /** From the phase `promoting` on. */
+  async completePromotion(begun: StandbyRecord): Promise<StandbyRecord> {
+    const record = begun.step === null ? begun : await this.finish(begun.step);
+    const { phase, steps, point } = record;
+    if (phase !== 'promoting' || steps !== begun.steps) return record;
+    await Promise.all([this.#ask('standby-close', steps), this.#sql?.promote(point)]);
+    return this.change({ type: 'promoted', steps });
+  }
+
+  /** Of a primary: ends its writes. Any other cluster stays as it is. */
+  async demote(): Promise<StandbyState> {
+    const { phase, steps } = await this.change({ type: 'demoting', steps: (await this.state()).record.steps });
+    if (phase === 'demoting') {
+      await Promise.all([this.#ask('standby-close', steps), this.#sql?.quiesce()]);
+      await this.change({ type: 'demoted', steps });
+    }
+    return this.state();
+  }
+
+  async #ask<Result>(name: string, args: unknown, data = NO_DATA): Promise<Result> {
+    return (await this.#cluster.ask<Result>(name, args, { leaderOf: METADATA_TABLET, data })).result;
+  }
+}

@@ -1,0 +1,53 @@
+/** A standby cluster, and `folkmoot standby`. */
+import type { OptionSpec } from './option-spec.ts';
+
+const NODE = { group: 'Cluster', commands: ['start', 'up'], reloadable: false } as const;
+const COMMAND = { group: 'Command', commands: ['standby'], reloadable: false, flagOnly: true } as const;
+const TEXT = { type: 'string', default: undefined } as const;
+
+export const STANDBY_OPTIONS = {
+  'standby-of': {
+    ...NODE,
+    ...TEXT,
+    placeholder: 'TARGET',
+    description:
+      'Form the cluster as a standby that follows this S3 bucket or folder, the --backup-to of its primary. Give all nodes the same target. The option never changes the role of a cluster that exists; `folkmoot standby` does that.',
+  },
+  'standby-delay-ms': {
+    ...NODE,
+    type: 'integer',
+    default: 0,
+    min: 0,
+    max: 30 * 86_400_000,
+    placeholder: 'MS',
+    description: 'Keep a standby this far behind its primary, so that a mistake there can be noticed before it arrives.',
+  },
+  'restore-point': {
+    ...COMMAND,
+    type: 'choice',
+    choices: ['auto', 'newest', 'applied'],
+    default: 'auto',
+    placeholder: 'WHICH',
+    description:
+      'With `standby promote`: `newest` first applies what is left in the target, and `applied` does not. `auto` is `applied` for a standby with a delay, and otherwise `newest`.',
+  },
+  'keep-primary': {
+    ...COMMAND,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description: 'With `standby promote`: make an independent copy, as for a drill. The primary is not told, and its backup goes on.',
+  },
+  primary: {
+    ...COMMAND,
+    ...TEXT,
+    placeholder: 'HOST',
+    description: 'With `standby switch`: a node of the primary, as HOST or HOST:ADMIN-PORT.',
+  },
+  'primary-ca': {
+    ...COMMAND,
+    ...TEXT,
+    placeholder: 'FILE',
+    description: 'With `standby switch`: the CA certificate of the primary, if it is not that of --ca.',
+  },
+} as const satisfies Record<string, OptionSpec>;

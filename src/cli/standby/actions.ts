@@ -1,0 +1,82 @@
+/** From the command line of `folkmoot standby` to what it does. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { checkSwitch, follow, promote, switchOver } from '../../backup/standby/promotion.ts';
+import { StandbyLink } from '../../backup/standby/standby-link.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import type { OptionValues } from '../../base/options.ts';
+import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
+import { standbyHealth } from '../../cluster/standby/standby-health.ts';
+import { FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
+import { adminClient } from '../admin-host.ts';
+import { openLink } from '../backup/link.ts';
+import { type CommandContext, ExitCode } from '../command.ts';
+import { isConfirmed } from '../confirmation.ts';
+import { cutOffLines } from '../status.ts';
+import { standbyLines } from './standby-lines.ts';
+import { standbyTargetOf } from './standby-target.ts';
+
+export async function showStandby({ options, print }: CommandContext): Promise<ExitCode> {
+  const status = await adminClient(options).status();
+  const health = status.standby ?? standbyHealth(FIRST_PRIMARY, undefined, 0);
+  print(options.json ? JSON.stringify(health, undefined, 2) : [...cutOffLines(status), ...standbyLines(health)].join('\n'));
+  return health.state === 'ok' ? ExitCode.ok : ExitCode.failed;
+}
+
+export async function promoteStandby(context: CommandContext): Promise<ExitCode> {
+  const { options, print, warn } = context;
+  const standby = await connect(context, options);
+  const { record, note, now_ms } = await standby.state();
+  if (record.phase === 'primary' && record.promotion === undefined)
+    throw new FolkmootError('BAD_REQUEST', 'this cluster is not a standby', 'Name a node of the standby with --host.');
+  const health = standbyHealth(record, note, now_ms);
+  const marks = !options['keep-primary'];
+  for (const line of standbyLines(health)) print(line);
+  if (record.phase !== 'primary' && record.phase !== 'copying') {
+    const risk = "Writes that have not reached the target stay behind, and the old primary's clients must be stopped. ";
+    await confirm(options, `${marks && record.phase === 'following' ? risk : ''}Open this cluster for writes?`);
+  }
+  const which = options['restore-point'];
+  const catchesUp = which === 'newest' || (which === 'auto' && health.delay_ms === 0);
+  const promoted = await promote(standby, { catchesUp, marks }, { sleep, report: print });
+  if (promoted.promotion?.shortfall) warn(`the target may have later restore points: ${promoted.promotion.shortfall}`);
+  print(promotedLine(promoted));
+  return ExitCode.ok;
+}
+
+export async function switchClusters(context: CommandContext): Promise<ExitCode> {
+  const { options, print } = context;
+  if (options.primary === undefined)
+    throw new FolkmootError('OPTION_INVALID', '--primary is missing', 'Write folkmoot standby switch --host=STANDBY --primary=PRIMARY.');
+  const standby = await connect(context, options);
+  const primary = await connect(context, { ...options, host: options.primary, ca: options['primary-ca'] ?? options.ca });
+  const target = checkSwitch(await standby.state(), await primary.state(), { standby: standby.clusterId, primary: primary.clusterId });
+  await confirm(options, `Stop the writes at ${options.primary}, and take them at ${options.host}?`);
+  print(promotedLine(await switchOver(standby, primary, { sleep, report: print })));
+  print(`no write was lost; the cluster at ${options.primary} is now a standby of ${target}`);
+  return ExitCode.ok;
+}
+
+export async function followTarget(context: CommandContext): Promise<ExitCode> {
+  const { options, words, print } = context;
+  const target = standbyTargetOf(words[0] ?? '');
+  const cluster = await connect(context, options);
+  await confirm(options, `Stop the writes at ${options.host}, and replace all its data by the backup in ${target}?`);
+  await follow(cluster, target, { sleep, report: print });
+  print(`the cluster is now a standby of ${target}; see folkmoot standby status`);
+  return ExitCode.ok;
+}
+
+async function connect(_context: CommandContext, options: OptionValues): Promise<StandbyLink> {
+  const link = await openLink(options);
+  return new StandbyLink(link, /* sql: */ undefined);
+}
+
+async function confirm({ yes }: OptionValues, question: string): Promise<void> {
+  if (yes || (await isConfirmed(question))) return;
+  throw new FolkmootError('OPTION_INVALID', 'nothing was changed', 'Answer "yes", or give --yes.');
+}
+
+function promotedLine({ point }: StandbyRecord): string {
+  const at = point === null ? 'with its own data' : `at the restore point of ${new Date(point.time_ms).toISOString()}`;
+  return `promoted ${at}: the cluster takes writes`;
+}

@@ -1,0 +1,94 @@
+/** What a step changes in a standby's metadata: the followed sections of the catalog, and the sections of its tablets. */
+import { assert } from '../../base/assert.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import type { ByteKey } from '../../storage/ordered-store.ts';
+import { decodeWriteBatch } from '../../storage/write-batch.ts';
+import type { Transaction } from '../../tablet/operation.ts';
+import { ACCESS_SECTION, readRoles, readSettings } from '../access/access-records.ts';
+import { keepsPeopleOut } from '../access/first-users.ts';
+import { type TabletSpan, writeBatchesOf } from '../backup/stream.ts';
+import { clearSection, placeOfKey, putVersion, readCatalogVersion, readVersion, sectionNames, TransactionRecords } from '../catalog/catalog-store.ts';
+import { isFollowedSection } from '../catalog/standby-record.ts';
+import { CLUSTER_KEY, type ClusterRecord, deleteTablet, putCluster, putTablet, readMetadata } from '../metadata/metadata.ts';
+import { emptyTablet } from '../placement/empty-tablet.ts';
+import type { Slot } from '../view.ts';
+import { CATALOG, ChunkQueue } from './chunk-queue.ts';
+import { keysOf } from './section-requests.ts';
+
+/** Of the primary's metadata. `schema`: it says what the tablets' keys mean, so the two have to change together. */
+export function kindOfKey(key: ByteKey): 'schema' | 'followed' | 'own' {
+  if (key === CLUSTER_KEY) return 'followed';
+  const place = placeOfKey(key);
+  if (place === undefined || place.kind === 'c' || !isFollowedSection(place.section)) return 'own';
+  return ['cql', 'redis-indexes', 'redis-databases'].includes(place.section) ? 'schema' : 'followed';
+}
+
+/** True when a section of the catalog has changed. */
+export function applyCatalogChunks(transaction: Transaction, step: number): boolean {
+  /** The primary's, of the sections that have changed. */
+  const versions = new Map<string, number>();
+  const write = (key: ByteKey, value?: Buffer): void => {
+    if (key === CLUSTER_KEY) return adoptForming(transaction, JSON.parse(String(value)) as ClusterRecord);
+    const place = placeOfKey(key);
+    assert(place !== undefined && isFollowedSection(place.section), 'only followed sections are staged');
+    versions.set(place.section, place.kind === 'v' ? Number(String(value)) : (versions.get(place.section) ?? 0));
+    if (place.kind === 'v') return;
+    if (value === undefined) transaction.delete(key);
+    else transaction.put(key, Buffer.from(value));
+  };
+  // Only a new base deletes a range of the metadata.
+  const range = (): void => {
+    for (const name of sectionNames(transaction).filter(isFollowedSection)) {
+      clearSection(transaction, name);
+      versions.set(name, 0);
+    }
+  };
+  for (const queue = new ChunkQueue(transaction, CATALOG); queue.has(step); ) {
+    for (const batch of writeBatchesOf(queue.take(), keysOf(transaction)))
+      decodeWriteBatch(batch, { range, put: (key, data, from, to) => write(key, data.subarray(from, to)), delete: write });
+  }
+  // Tablets name versions that their leader must have, and nodes notice a change only by a version that they have not seen.
+  for (const [name, version] of versions) putVersion(transaction, name, Math.max(version, readVersion(transaction, name) + 1));
+  return versions.size > 0;
+}
+
+/** Where the queues of views are, and how writes are ordered, depends on how the primary was formed. */
+function adoptForming(transaction: Transaction, { tabletCount, formedVersion = 0 }: ClusterRecord): void {
+  putCluster(transaction, { ...(readMetadata(transaction).cluster as ClusterRecord), tabletCount, formedVersion });
+}
+
+/** Throws if `change` lets everybody into a cluster that was formed with users. */
+export function keepingPeopleOut<T>(transaction: Transaction, change: () => T): T {
+  const isClosed = (): boolean => {
+    const records = new Map(new TransactionRecords(transaction, ACCESS_SECTION).entries());
+    return keepsPeopleOut({ authentication: readSettings(records).authentication, roles: readRoles(records).values() });
+  };
+  const wasClosed = isClosed();
+  const result = change();
+  if (!wasClosed || isClosed()) return result;
+  throw new FolkmootError(
+    'BAD_REQUEST',
+    "this cluster was formed with a superuser, and the primary's users would let everybody in",
+    'Form a new standby: with --auth=off, or after the primary has been given passwords.',
+  );
+}
+
+/** `starts`: the first slots of all sections, among them those that the tablets have. */
+export function divideSections(transaction: Transaction, starts: readonly Slot[]): void {
+  for (const tablet of readMetadata(transaction).tablets.values()) {
+    assert(starts.includes(tablet.slotFirst), "a standby's tablets begin where the primary's sections do");
+    const sections = starts.filter((slot) => tablet.slotFirst < slot && slot <= tablet.slotLast);
+    if (sections.length > (tablet.sections?.length ?? 0)) putTablet(transaction, { ...tablet, sections });
+  }
+}
+
+/** The nodes delete the keys of the old ones, as after a split that has left them no successor. */
+export function replaceTablets(transaction: Transaction, spans: readonly TabletSpan[]): void {
+  const state = readMetadata(transaction);
+  const cluster = state.cluster as ClusterRecord;
+  const fence = readCatalogVersion(transaction);
+  for (const id of state.tablets.keys()) deleteTablet(transaction, id);
+  for (const [number, { slotFirst, slotLast, sections }] of spans.entries())
+    putTablet(transaction, { ...emptyTablet(state, number, { slotFirst, slotLast }), ...(sections && { sections }), fence });
+  putCluster(transaction, { ...cluster, nextTablet: cluster.nextTablet + spans.length });
+}

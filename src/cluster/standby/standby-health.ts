@@ -1,0 +1,87 @@
+/** How a standby is doing, as a pure function of its records and the time. `status`, `doctor`, the console and the metrics go by this. */
+import type { Failure } from '../backup/schedules.ts';
+import type { Phase, StandbyRecord } from '../catalog/standby-record.ts';
+
+export const NOTE_KEY = 'follower';
+/** The follower repeats its note so often. */
+export const NOTE_MS = 10_000;
+/** So long a follower may be silent or fail, and so far it may be behind: six restore points of the default schedule. */
+const TOLERANCE_MS = 60_000;
+
+/** What the follower says about itself. */
+export interface FollowerNote {
+  readonly target: string;
+  readonly delay_ms: number;
+  /** The `--backup-to` of its node, which a planned switch has the old primary follow. */
+  readonly backupTo: string | null;
+  /** Of a long step, in words. */
+  readonly progress: string;
+  /** The target had nothing new at its last look. */
+  readonly isIdle: boolean;
+  readonly failure: Failure | null;
+}
+
+export interface StoredNote extends FollowerNote {
+  readonly time_ms: number;
+  /** Since when the notes have had a failure. */
+  readonly failing_ms: number | null;
+}
+
+export interface StandbyHealth {
+  readonly phase: Phase;
+  /** `behind`: it advances, or waits for the primary, but lags by more than a minute beyond its delay. */
+  readonly state: 'ok' | 'behind' | 'stopped';
+  readonly target: string;
+  readonly generation: number;
+  /** The time of the restore point that it has, or at which it was promoted. */
+  readonly point_ms: number | null;
+  /** The age of that restore point, delay included. Null without one, and on a primary. */
+  readonly lag_ms: number | null;
+  readonly delay_ms: number;
+  /** What it is doing or why it is not well, and what to do then. Both may be empty. */
+  readonly reason: string;
+  readonly cure: string;
+}
+
+type Verdict = Pick<StandbyHealth, 'state' | 'reason' | 'cure'>;
+
+export function standbyHealth(record: StandbyRecord, note: StoredNote | undefined, now_ms: number): StandbyHealth {
+  const { phase, generation, point } = record;
+  const lag_ms = point === null || phase === 'primary' ? null : Math.max(0, Math.round(now_ms - point.time_ms));
+  const { target = record.target, delay_ms = 0 } = note ?? {};
+  const verdict = verdictOf(record, note, now_ms, (lag_ms ?? 0) - delay_ms > TOLERANCE_MS);
+  return { phase, target, generation, point_ms: point?.time_ms ?? null, lag_ms, delay_ms, ...verdict };
+}
+
+function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: number, isLate: boolean): Verdict {
+  const { phase, owesMark, point, step } = record;
+  if (phase === 'primary') return ok(owesMark ? `the old primary has not been told yet${note?.failure ? `: ${note.failure.text}` : ''}` : '');
+  if (phase === 'demoting' || phase === 'demoted') {
+    const cure = 'If its command was interrupted, run it again. To take writes here again, run "folkmoot standby promote".';
+    return { state: 'stopped', reason: 'writes are refused for a switch to another cluster', cure };
+  }
+  if (note === undefined) return ok('the follower is starting');
+  if (now_ms - note.time_ms > TOLERANCE_MS) {
+    const reason = `the follower has been silent for ${Math.round((now_ms - note.time_ms) / 1_000)} s`;
+    return { state: 'stopped', reason, cure: 'See the log of the node that leads the metadata.' };
+  }
+  const { failure, failing_ms, progress, isIdle } = note;
+  if (failure !== null) {
+    const isStopped = failure.isLasting || isLate || now_ms - (failing_ms ?? now_ms) > TOLERANCE_MS;
+    return { state: isStopped ? 'stopped' : 'ok', reason: failure.text, cure: failure.cure };
+  }
+  const checkPrimary = 'Run "folkmoot backup status" on the primary. If its region is lost, run "folkmoot standby promote" here.';
+  if (step?.isCopy) {
+    const reason = point === null ? 'copying a full backup' : 'copying a full backup anew, since nothing in the target goes on from its restore point';
+    return { state: isLate ? 'behind' : 'ok', reason: progress ? `${reason}: ${progress}` : reason, cure: '' };
+  }
+  if (point === null) return { state: 'behind', reason: 'waiting for a full backup of the primary', cure: 'Run "folkmoot backup status" on the primary.' };
+  if (!isLate) return ok(progress);
+  if (isIdle) return { state: 'behind', reason: 'the target has no newer restore point', cure: checkPrimary };
+  const cure = 'If the lag grows, give the standby more nodes or a faster way to the target.';
+  return { state: 'behind', reason: progress ? `catching up: ${progress}` : 'catching up', cure };
+}
+
+function ok(reason: string): Verdict {
+  return { state: 'ok', reason, cure: '' };
+}

@@ -1,0 +1,129 @@
+/**
+ * How the record of a standby changes, as pure functions. Each change may be asked for twice, and by a follower or command that was
+ * replaced long ago, so it names the number of steps that it has seen.
+ */
+import { assert } from '../../base/assert.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import { malformed, unavailable } from '../backup/messages.ts';
+import type { PromotionRequest, StandbyRecord, Step } from '../catalog/standby-record.ts';
+
+export type Change = { readonly steps: number } & (
+  | { readonly type: 'begin'; readonly step: Pick<Step, 'to' | 'isCopy' | 'sections'>; readonly discards: boolean }
+  | { readonly type: 'progress'; readonly rounds: number }
+  | { readonly type: 'staged'; readonly sql: unknown }
+  | { readonly type: 'give-up' }
+  | { readonly type: 'finish' }
+  | { readonly type: 'request-promotion'; readonly request: PromotionRequest }
+  | { readonly type: 'promoting'; readonly shortfall: string }
+  | { readonly type: 'promoted' }
+  | { readonly type: 'marked' }
+  | { readonly type: 'demoting' }
+  | { readonly type: 'demoted' }
+  | { readonly type: 'take-back' }
+  | ({ readonly type: 'follow' } & Pick<StandbyRecord, 'target' | 'isTargetNamed' | 'primaryId' | 'generation'>)
+);
+
+export const FIRST_PRIMARY: StandbyRecord = { phase: 'primary', target: '', generation: 0, point: null, step: null, steps: 0 };
+
+export function newStandby(target: string): StandbyRecord {
+  return { ...FIRST_PRIMARY, phase: 'copying', target };
+}
+
+export function isFollowing({ phase }: StandbyRecord): boolean {
+  return phase === 'copying' || phase === 'following';
+}
+
+/** Gives `record` itself when the change does not apply to it, so the caller looks at the result. */
+export function changed(record: StandbyRecord, change: Change): StandbyRecord {
+  const next = unchecked(record, change) || record;
+  assert(next.steps >= record.steps, 'numbers of steps are not used again');
+  assert(!record.step?.isStaged || change.type === 'finish' || next.step === record.step, 'a staged step is finished');
+  assert(next.step === null || isFollowing(next) || next.phase === 'promoting', 'only a standby has a step');
+  return next;
+}
+
+function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false {
+  const { phase, step, steps, promotion } = record;
+  const isCurrent = change.steps === steps;
+  const open = isCurrent && step?.isStaged === false && step;
+  switch (change.type) {
+    case 'begin':
+      return isCurrent && step === null && isFollowing(record) && begun(record, change.step, change.discards);
+    case 'progress':
+      return open && change.rounds > open.rounds && { ...record, step: { ...open, rounds: change.rounds } };
+    case 'staged':
+      return open && { ...record, step: { ...open, to: { ...open.to, sql: change.sql }, isStaged: true } };
+    case 'give-up':
+      return open && { ...record, step: null };
+    case 'finish':
+      return step?.number === change.steps && step.isStaged && finished(record, step);
+    case 'request-promotion':
+      return requested(record, change.request);
+    case 'promoting':
+      return (
+        phase === 'following' &&
+        promotion !== undefined &&
+        change.steps >= promotion.since &&
+        promoting({ ...record, promotion: { ...promotion, shortfall: change.shortfall } })
+      );
+    case 'promoted':
+      return isCurrent && phase === 'promoting' && step === null && promoted(record);
+    case 'marked':
+      return isCurrent && record.owesMark === true && { ...record, owesMark: false };
+    case 'demoting':
+      return isCurrent && phase === 'primary' && { ...FIRST_PRIMARY, generation: record.generation, phase: 'demoting', steps: steps + 1 };
+    case 'demoted':
+      return isCurrent && phase === 'demoting' && { ...record, phase: 'demoted' };
+    case 'take-back':
+      return isCurrent && (phase === 'demoting' || phase === 'demoted') && requested(record, { catchesUp: false, marks: false, time_ms: 0 });
+    case 'follow': {
+      const { type: _type, steps: _steps, ...whom } = change;
+      const mayTurn = isFollowing(record) && promotion === undefined && !step?.isStaged;
+      const next = { ...record, primaryId: undefined, ...whom, step: null, steps: steps + 1 };
+      return isCurrent && (phase === 'demoted' ? { ...next, phase: 'following' } : mayTurn && next);
+    }
+    default:
+      throw malformed('the change of the standby is of no known type');
+  }
+}
+
+function begun(record: StandbyRecord, step: Pick<Step, 'to' | 'isCopy' | 'sections'>, discards: boolean): StandbyRecord {
+  const number = record.steps + 1;
+  const next = { ...record, steps: number, step: { ...step, number, isStaged: false, rounds: 0 } };
+  if (!discards) return next;
+  if (record.promotion !== undefined) throw unavailable('a standby that is to be promoted keeps its data');
+  return { ...next, phase: 'copying', point: null };
+}
+
+function finished(record: StandbyRecord, { to }: Step): StandbyRecord {
+  const phase = record.phase === 'copying' ? 'following' : record.phase;
+  return { ...record, phase, step: null, point: to, primaryId: to.clusterId, generation: to.generation };
+}
+
+function requested(record: StandbyRecord, request: PromotionRequest): StandbyRecord | false {
+  const { phase, steps } = record;
+  if (phase === 'copying') {
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      'this standby has no restore point yet, since it is still copying',
+      'Wait until "folkmoot standby status" says that it follows.',
+    );
+  }
+  if (phase === 'primary') return !request.marks && record.owesMark === true && { ...record, owesMark: false };
+  if (phase === 'promoting') return false;
+  // No other cluster has taken over from one that is only demoted.
+  const replaces = phase === 'following';
+  const next = { ...record, promotion: { ...request, replaces, since: steps, shortfall: '' } };
+  return replaces && request.catchesUp ? next : promoting(next);
+}
+
+function promoting(record: StandbyRecord): StandbyRecord {
+  return { ...record, phase: 'promoting', steps: record.steps + 1, step: record.step?.isStaged ? record.step : null };
+}
+
+function promoted(record: StandbyRecord): StandbyRecord {
+  const { promotion, generation } = record;
+  assert(promotion !== undefined, 'a promotion was asked for');
+  if (!promotion.replaces) return { ...record, phase: 'primary' };
+  return { ...record, phase: 'primary', generation: generation + 1, owesMark: promotion.marks };
+}
