@@ -48,6 +48,14 @@ function memoryTarget(
     read: (name) => through(`read ${name}`, () => files.get(name) ?? null),
     list: (folder) =>
       through(`list ${folder}`, () => new Map(below(folder).map(([name, { length }]) => [name, length]))),
+    names: (folder, after, count_max) =>
+      through(`list ${folder}`, () => {
+        const names = new Set(below(folder).flatMap(([name]) => name.slice(folder.length + 1).split('/', 1)));
+        return [...names]
+          .filter((name) => name > after)
+          .sort()
+          .slice(0, count_max);
+      }),
     remove: (name) => through(`remove ${name}`, () => void files.delete(name)),
     makeFolder: async () => undefined,
   };

@@ -36,7 +36,7 @@ describe('the option table', () => {
   });
 
   test.each(optionList)('%s is named in lower case and described in sentences', (name, spec) => {
-    expect(name).toMatch(/^[a-z]+\d*(-[a-z]+)*$/);
+    expect(name).toMatch(/^[a-z]+\d*(-[a-z]+\d*)*$/);
     expect(spec.description).toMatch(/[.]$/);
     expect(spec.commands.length).toBeGreaterThan(0);
   });
@@ -68,7 +68,7 @@ describe('the option table', () => {
       'local-users',
       'supervised',
       ...['seal-every-ms', 'full-every-hours', 'copy-percent', 'keep'],
-      ...Object.keys(TARGET_OPTIONS),
+      ...Object.keys(TARGET_OPTIONS).filter((name) => !name.startsWith('standby-')),
     ]);
   });
 

@@ -50,13 +50,36 @@ export class Files {
 
   /** Oldest first. */
   async seals(folder = 'seals'): Promise<SealRef[]> {
-    const seals: Omit<SealRef, 'place'>[] = [];
-    for (const name of (await this.target.list(folder)).keys()) {
-      const [, chain, number, time] = SEAL_NAME.exec(name) ?? [];
-      if (chain !== undefined) seals.push({ name, chain, number: Number(number), time_ms: Number(time) });
-    }
-    return inOrder(seals);
+    return sealsAmong([...(await this.target.list(folder)).keys()]);
   }
+
+  async chains(): Promise<string[]> {
+    return (await this.target.names('seals', '', Number.POSITIVE_INFINITY)).filter((name) => /^[\w-]+$/.test(name));
+  }
+
+  async sealsFrom(chain: string, number: number, count_max: number): Promise<SealRef[]> {
+    const names = await this.target.names(`seals/${chain}`, digitsOf(number), count_max);
+    return sealsAmong(names.map((name) => `seals/${chain}/${name}`));
+  }
+}
+
+function sealsAmong(names: readonly string[]): SealRef[] {
+  return inOrder(
+    names.flatMap((name) => {
+      const [, chain, number, time] = SEAL_NAME.exec(name) ?? [];
+      return chain === undefined ? [] : [{ name, chain, number: Number(number), time_ms: Number(time) }];
+    }),
+  );
+}
+
+export function sealRefOf(name: string): SealRef {
+  const [seal] = sealsAmong([name]);
+  if (seal === undefined) throw damaged(name, 'is not a restore point');
+  return seal;
+}
+
+function digitsOf(number: number): string {
+  return String(number).padStart(8, '0');
 }
 
 export function chainName(time_ms: number): string {
@@ -69,7 +92,7 @@ export function objectName(chain: string, label: string): string {
 
 /** To releases before 0.5 the place is a part of the random digits. */
 export function sealName({ chain, number, time_ms, place }: Omit<SealRef, 'name'>): string {
-  return `seals/${chain}/${String(number).padStart(8, '0')}-${time_ms}-${place}${randomBytes(4).toString('hex')}`;
+  return `seals/${chain}/${digitsOf(number)}-${time_ms}-${place}${randomBytes(4).toString('hex')}`;
 }
 
 function unique(name: string, bytes: number): string {

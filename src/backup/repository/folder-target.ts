@@ -49,6 +49,14 @@ export class FolderTarget implements Target {
     return files;
   }
 
+  async names(folder: string, after: string, count_max: number): Promise<string[]> {
+    const names = await this.#unlessMissing(readdir(join(this.location, folder)));
+    return (names ?? [])
+      .filter((name) => name > after && !name.endsWith('.part'))
+      .sort()
+      .slice(0, count_max);
+  }
+
   async remove(name: string): Promise<void> {
     await this.#unlessMissing(rm(join(this.location, name)));
     // Succeeds only with the folder's last file. Folders at the top stay, with their owner.

@@ -26,7 +26,7 @@ export function epochOf(place: string): number {
 }
 
 /** Gives each seal its place, and sorts them, oldest first. */
-export function inOrder(seals: readonly Omit<SealRef, 'place'>[]): SealRef[] {
+export function inOrder<Named extends Omit<SealRef, 'place'>>(seals: readonly Named[]): (Named & SealRef)[] {
   const lastOfChain = new Map<string, string>();
   const placed = seals
     .toSorted((a, b) => a.number - b.number)

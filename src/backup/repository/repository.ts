@@ -7,11 +7,12 @@ import { DESCRIPTION, Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { checkDescribed, checkHistory } from './history.ts';
 import { sealAt, wrongTimes } from './order.ts';
-import { whileClaimed } from './reader-claims.ts';
+import { standbyClaim, whileClaimed } from './reader-claims.ts';
 import { inBatches, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
 import { watchedTarget } from './watched-target.ts';
 import { Writer } from './writer.ts';
+import { markPromoted, writersOf } from './writer-epoch.ts';
 
 interface Description {
   readonly format: number;
@@ -57,12 +58,17 @@ export async function repositoryOn(
     put: (chain, label, bytes) => files.put(objectName(chain, label), bytes),
     get: (object) => files.get(object),
     seals: () => files.seals(),
+    chains: () => files.chains(),
+    sealsFrom: (chain, number, count_max) => files.sealsFrom(chain, number, count_max),
     readSeal: ({ name }) => readSeal(files, name),
     findSeal: (time_ms, warn) => findSeal(files, time_ms, warn),
     lineage: (seal) => lineageOf(files, seal),
     checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
     whileReading: (chain, work) => whileClaimed(target, chain, work),
+    claimFrom: standbyClaim(target),
+    writers: () => writersOf(target),
+    markPromoted: (promotion) => markPromoted(target, promotion),
     checkHistory: checkExpected,
     checkDescribed: () => checkDescribed(target),
     openWriter: (clusterId) => Writer.open(files, clusterId),
@@ -80,7 +86,8 @@ export async function openTarget({ target, s3 }: RepositoryOptions, marker?: str
     );
   }
   if (s3 === undefined) {
-    const cure = 'Set --s3-endpoint, FOLKMOOT_S3_ACCESS_KEY and FOLKMOOT_S3_SECRET_KEY.';
+    const cure =
+      'Set --s3-endpoint, FOLKMOOT_S3_ACCESS_KEY and FOLKMOOT_S3_SECRET_KEY. Keys that rotate come from --s3-credentials-file or --s3-web-identity-token-file.';
     throw new FolkmootError('OPTION_INVALID', 'a bucket needs the address of its server and both keys', cure);
   }
   const { S3Target } = await import('./s3-target.ts');

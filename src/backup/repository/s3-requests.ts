@@ -1,12 +1,11 @@
 /** Signed requests to one bucket, repeated while the server is busy or silent. Redirects are not followed. */
 import { createHash } from 'node:crypto';
-import { request as plainRequest } from 'node:http';
-import { request as secureRequest } from 'node:https';
-import { buffer } from 'node:stream/consumers';
 import { AwsV4Signer } from 'aws4fetch';
 import { FolkmootError } from '../../base/errors.ts';
 import { retry } from '../../base/retry.ts';
-import type { S3Options } from './types.ts';
+import { exchange, type HttpRequest } from './s3-http.ts';
+import { type KeySource, keySourceOf } from './s3-keys.ts';
+import type { S3Keys, S3Options } from './types.ts';
 
 /** About three minutes in all. */
 const PAUSES_MS = [100, 400, 1_000, 2_000, 4_000, 8_000, ...Array.from({ length: 11 }, () => 15_000)];
@@ -16,6 +15,8 @@ const ATTEMPTS_AT_FIRST_CONTACT = { silent: 4, stray: 7 };
 const IDLE_MS = { first: 3_000, max: 120_000 };
 /** More for each byte of a request: the system takes megabytes at once, and the server has to store them. */
 const IDLE_MS_PER_BYTE = 1 / 1_000;
+/** These refusals are about the keys themselves, and not about their rights. */
+const BAD_KEYS = /AccessKey|Signature|Token/;
 
 export interface S3Request {
   readonly method: 'GET' | 'PUT' | 'DELETE';
@@ -25,22 +26,19 @@ export interface S3Request {
   readonly body?: Buffer;
 }
 
-interface Signed {
-  readonly url: string;
-  readonly headers: Record<string, string>;
-}
-
 export class S3Requests {
   readonly #location: string;
   readonly #options: S3Options;
   readonly #origin: string;
   readonly #bucketUrl: string;
+  readonly #keys: KeySource;
   #hasAnswered = false;
 
   constructor(location: string, bucket: string, options: S3Options) {
     const { protocol, host, origin } = new URL(options.endpoint);
     this.#location = location;
     this.#options = options;
+    this.#keys = keySourceOf(options);
     this.#origin = options.isVirtualHosted ? `${protocol}//${bucket}.${host}` : origin;
     this.#bucketUrl = options.isVirtualHosted ? this.#origin : `${origin}/${bucket}`;
     if (URL.canParse(this.#bucketUrl)) return;
@@ -52,13 +50,23 @@ export class S3Requests {
     let idle_ms = IDLE_MS.first + (request.body?.length ?? 0) * IDLE_MS_PER_BYTE;
     let attempts = 0;
     let attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.silent;
+    let wasRefused = false;
     const attempt = async (): Promise<Buffer | null> => {
-      const signed = await this.#sign(request);
-      const { status, body } = await this.#exchange(request, signed, idle_ms).catch((cause: Error) => {
+      const keys = await this.#keys.current();
+      const signed = await this.#sign(request, keys);
+      const { status, body } = await exchange(signed, idle_ms).catch((cause: Error) => {
         if (cause.name === 'TimeoutError') idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
         throw this.#explained(0, cause.message);
       });
       const code = status < 300 ? '' : (/<Code>(\w+)</.exec(body.toString('utf8'))?.[1] ?? '');
+      const hasBadKeys = BAD_KEYS.test(code);
+      if (this.#keys.refused !== undefined && (hasBadKeys || (status === 403 && !wasRefused))) {
+        wasRefused = true;
+        this.#keys.refused(keys);
+        // Keys that rotate are waited for like a server that is away: their file may be half written, or be renewed late.
+        const { message, cure } = this.#explained(status, code);
+        throw new FolkmootError('BACKUP_TARGET_UNREACHABLE', message, cure);
+      }
       this.#hasAnswered ||= !isStray(status, code);
       attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.stray;
       if (status < 300) return body;
@@ -71,8 +79,11 @@ export class S3Requests {
     });
   }
 
-  async #sign({ method, key, query = {}, body }: S3Request): Promise<Signed> {
-    const { region, accessKey: accessKeyId, secretKey: secretAccessKey, sessionToken } = this.#options;
+  async #sign(
+    { method, key, query = {}, body }: S3Request,
+    { accessKey: accessKeyId, secretKey: secretAccessKey, sessionToken }: S3Keys,
+  ): Promise<HttpRequest> {
+    const { region } = this.#options;
     const search = Object.entries(query)
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       .join('&');
@@ -87,31 +98,13 @@ export class S3Requests {
     const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
     try {
       const signed = await new AwsV4Signer({ method, url, headers, region, service: 's3', ...keys }).sign();
-      return { url, headers: Object.fromEntries(signed.headers) };
+      return { method, url, headers: Object.fromEntries(signed.headers), body };
     } catch {
       // The signer's own error quotes the key.
       const text = `${this.#location} cannot be used: a request cannot be signed`;
       const cure = 'Look for a line break or another stray character in the keys, the session token and --s3-region.';
       throw new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
     }
-  }
-
-  #exchange(
-    { method, body }: S3Request,
-    { url, headers }: Signed,
-    idle_ms: number,
-  ): Promise<{ status: number; body: Buffer }> {
-    return new Promise((resolve, reject) => {
-      const options = { method, headers, timeout: idle_ms };
-      const outgoing = (url.startsWith('https:') ? secureRequest : plainRequest)(url, options, (incoming) => {
-        buffer(incoming).then((bytes) => resolve({ status: incoming.statusCode ?? 0, body: bytes }), reject);
-      });
-      outgoing.on('timeout', () => {
-        reject(Object.assign(new Error(`silent for ${Math.round(idle_ms / 1_000)} s`), { name: 'TimeoutError' }));
-        outgoing.destroy();
-      });
-      outgoing.on('error', reject).end(body);
-    });
   }
 
   /** `status`: 0 when there was no answer; `code` then says why. */

@@ -1,10 +1,11 @@
 /** A bucket of an S3 server as a target. */
 import { FolkmootError } from '../../base/errors.ts';
+import { textOf } from './s3-http.ts';
 import { S3Requests } from './s3-requests.ts';
 import type { Target } from './target.ts';
 import type { S3Options } from './types.ts';
 
-const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
+const PAGE_KEYS_MAX = 1_000;
 
 export class S3Target implements Target {
   readonly location: string;
@@ -38,22 +39,46 @@ export class S3Target implements Target {
 
   async list(folder: string): Promise<Map<string, number>> {
     const sizes = new Map<string, number>();
+    for await (const page of this.#pages(folder)) {
+      for (const [object] of page.matchAll(/<Contents>.*?<\/Contents>/gs)) {
+        sizes.set((textOf(object, 'Key') ?? '').slice(this.#prefix.length), Number(textOf(object, 'Size')));
+      }
+    }
+    return sizes;
+  }
+
+  async names(folder: string, after: string, count_max: number): Promise<string[]> {
+    const prefix = `${this.#prefix}${folder}/`;
+    const range = {
+      'max-keys': String(Math.min(count_max, PAGE_KEYS_MAX)),
+      ...(after && { 'start-after': prefix + after }),
+    };
+    const names: string[] = [];
+    for await (const page of this.#pages(folder, { delimiter: '/', ...range })) {
+      for (const [entry] of page.matchAll(/<(Contents|CommonPrefixes)>.*?<\/\1>/gs)) {
+        const name = (textOf(entry, 'Key') ?? textOf(entry, 'Prefix') ?? '').slice(prefix.length).replace(/\/$/, '');
+        if (name > after) names.push(name);
+      }
+      if (names.length >= count_max) break;
+    }
+    return names.sort().slice(0, count_max);
+  }
+
+  async *#pages(folder: string, range: Readonly<Record<string, string>> = {}): AsyncGenerator<string> {
     let token: string | undefined;
     do {
       const query = {
         'list-type': '2',
         prefix: `${this.#prefix}${folder}/`,
+        ...range,
         ...(token && { 'continuation-token': token }),
       };
       const page = String(await this.#requests.send({ method: 'GET', key: '', query }));
       token = textOf(page, 'IsTruncated') === 'true' ? (textOf(page, 'NextContinuationToken') ?? '') : undefined;
       // What is taken for a shorter list would have backups deleted.
       if (!page.includes('</ListBucketResult>') || token === '') throw this.#noBucket();
-      for (const [object] of page.matchAll(/<Contents>.*?<\/Contents>/gs)) {
-        sizes.set((textOf(object, 'Key') ?? '').slice(this.#prefix.length), Number(textOf(object, 'Size')));
-      }
+      yield page;
     } while (token !== undefined);
-    return sizes;
   }
 
   /** A bucket has no folders. */
@@ -69,13 +94,4 @@ export class S3Target implements Target {
     const cure = 'Create the bucket first, and check --s3-endpoint.';
     return new FolkmootError('BACKUP_TARGET_REFUSED', `${this.location} does not answer as a bucket does`, cure);
   }
-}
-
-/** Of the first element of that name. */
-function textOf(xml: string, name: string): string | undefined {
-  return new RegExp(`<${name}>([^<]*)<`)
-    .exec(xml)?.[1]
-    ?.replace(/&(#?)(\w+);/g, (_entity, isNumber: string, word: string) =>
-      isNumber ? String.fromCodePoint(Number(`0${word}`)) : (ENTITIES[word] ?? ''),
-    );
 }

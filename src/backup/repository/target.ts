@@ -7,6 +7,8 @@ export interface Target {
   read(name: string): Promise<Buffer | null>;
   /** The names and sizes of all files below a folder. */
   list(folder: string): Promise<Map<string, number>>;
+  /** The first files and folders directly in a folder whose names sort after `after`: in order, and without the folder's name. */
+  names(folder: string, after: string, count_max: number): Promise<string[]>;
   remove(name: string): Promise<void>;
   /** Where folders have owners: makes one at the top for this account, unless it is there. */
   makeFolder(folder: string): Promise<void>;

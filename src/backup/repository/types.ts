@@ -17,12 +17,24 @@ export interface RepositoryOptions {
   readonly passphrase?: string | undefined;
 }
 
-export interface S3Options {
-  readonly endpoint: string;
-  readonly region: string;
+export type S3Options = S3Server & S3Access;
+export type S3Access = S3Keys | { readonly credentialsFile: string } | WebIdentity;
+
+export interface S3Keys {
   readonly accessKey: string;
   readonly secretKey: string;
   readonly sessionToken?: string | undefined;
+}
+
+export interface WebIdentity {
+  readonly tokenFile: string;
+  readonly roleArn: string;
+  readonly stsEndpoint: string;
+}
+
+interface S3Server {
+  readonly endpoint: string;
+  readonly region: string;
   /** The bucket is named in the host, not in the path. */
   readonly isVirtualHosted?: boolean;
 }
@@ -57,8 +69,31 @@ export interface SealRef {
   readonly place: string;
 }
 
+/** A bridge is one moment that is sealed in two chains, so that a standby gets from the old one into the new one without a copy. */
+export interface BridgeLinks {
+  /** In a full backup: the writer will try a bridge from that chain. */
+  readonly previousChain?: string;
+  /** In the old chain's seal of a bridge. Its writer may have ended before it stored the other one. */
+  readonly nextChain?: string;
+  /** In the new chain's seal of a bridge, which is its second: the name of the old chain's. */
+  readonly twin?: string;
+}
+
+/** A standby has been promoted in place of the cluster that writes to a target. */
+export interface Promotion {
+  readonly generation: number;
+  readonly clusterId: string;
+}
+
+export interface Writers {
+  /** Of the writer that has begun last; 0 when there is none. */
+  readonly epoch: number;
+  /** The one of the highest generation. */
+  readonly promotion: Promotion | null;
+}
+
 /** A moment that can be restored. */
-export interface Seal extends Omit<SealRef, 'place'> {
+export interface Seal extends Omit<SealRef, 'place'>, BridgeLinks {
   readonly parent: string | null;
   readonly clusterId: string;
   /** The version of Folkmoot that wrote it. */
@@ -72,7 +107,9 @@ export interface Seal extends Omit<SealRef, 'place'> {
   readonly parts: Readonly<Record<string, SealPart>>;
 }
 
-export interface NewSeal extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | 'clusterVersion' | 'parts'> {
+export interface NewSeal
+  extends Pick<Seal, 'chain' | 'time_ms' | 'pause_ms' | 'clusterVersion' | 'parts'>,
+    BridgeLinks {
   readonly parent: Omit<SealRef, 'place'> | null;
   /** What `nextPlace` gave at its moment. Left out: that moment is now. */
   readonly place?: string;
@@ -100,6 +137,10 @@ export interface Repository {
   get(object: ObjectRef): Promise<Buffer>;
   /** Of all chains, oldest first. */
   seals(): Promise<SealRef[]>;
+  /** The names of the chains, without a listing of their seals. */
+  chains(): Promise<string[]>;
+  /** The first seals of a chain that have at least this number, oldest first. */
+  sealsFrom(chain: string, number: number, count_max: number): Promise<SealRef[]>;
   readSeal(seal: Pick<SealRef, 'name'>): Promise<Seal>;
   /**
    * The newest seal, or the one with the last time that is not later. Throws NOT_FOUND, saying what there is.
@@ -114,6 +155,11 @@ export interface Repository {
   storedBytes(chain: string): Promise<number>;
   /** The chain is not pruned meanwhile, nor for about 15 minutes after a failure, provided that the target can be written. */
   whileReading<Result>(chain: string, work: () => Promise<Result>): Promise<Result>;
+  /** That chain and all later ones are not pruned for about a day, provided that the target can be written. Never rejects. */
+  claimFrom(chain: string): Promise<void>;
+  writers(): Promise<Writers>;
+  /** From then on, writers of earlier generations report no seal as saved and prune nothing. */
+  markPromoted(promotion: Promotion): Promise<void>;
   /** Throws BACKUP_HISTORY_LOST unless the history that it was opened with is there. Lists all seals. */
   checkHistory(): Promise<void>;
   /** The same if the target has been emptied since it was opened, by one small read. */

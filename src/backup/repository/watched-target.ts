@@ -18,6 +18,7 @@ export function watchedTarget(target: Target, onSilence: (error: FolkmootError) 
     write: (name, bytes) => watched(target.write(name, bytes)),
     read: (name) => watched(target.read(name)),
     list: (folder) => watched(target.list(folder)),
+    names: (folder, after, count_max) => watched(target.names(folder, after, count_max)),
     remove: (name) => watched(target.remove(name)),
     makeFolder: (folder) => watched(target.makeFolder(folder)),
   };

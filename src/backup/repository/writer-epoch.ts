@@ -6,17 +6,21 @@
  *                               has begun once it is stored. So every later writer lists it, and gives its own seals later places.
  *   writers/deletes.CHAIN.ID    That writer is deleting objects of a chain in which it has found no seal. A seal or progress that
  *                               arrives late may need them, so nothing rests on the chain while the mark is there.
+ *   writers/promoted.GEN.ID     The standby with that cluster id has been promoted to that generation. A seal of an earlier one counts
+ *                               as saved only if there is no such mark once it is stored. So the standby finds all that count.
  */
 import { randomBytes } from 'node:crypto';
+import { assert } from '../../base/assert.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import type { Files } from './files.ts';
 import { epochOf, placeOf } from './order.ts';
 import { inBatches, type Target } from './target.ts';
-import type { SealRef } from './types.ts';
+import type { Promotion, SealRef, Writers } from './types.ts';
 
 const FOLDER = 'writers';
 const EPOCH_NAME = /^writers\/(\d+)\.[0-9a-f]+$/;
 const MARK_NAME = /^writers\/deletes\.([\w-]+)\.[0-9a-f]+$/;
+const PROMOTION_NAME = /^writers\/promoted\.(\d+)\.([\w-]+)$/;
 /** Takes no block of a disk that is full. */
 const EMPTY = Buffer.alloc(0);
 
@@ -97,6 +101,29 @@ export class WriterEpoch {
     for (const name of marks) this.#ended.add(name);
     await removeAll(this.#target, marks);
   }
+}
+
+export async function writersOf(target: Target): Promise<Writers> {
+  const names = await namesIn(target);
+  return { epoch: Math.max(0, ...epochsIn(names).values()), promotion: promotionIn(names) };
+}
+
+export function markPromoted(target: Target, promotion: Promotion): Promise<void> {
+  const name = promotionName(promotion);
+  assert(PROMOTION_NAME.test(name), 'writers can read the mark of a promotion');
+  return target.write(name, EMPTY);
+}
+
+function promotionName({ generation, clusterId }: Promotion): string {
+  return `${FOLDER}/promoted.${generation}.${clusterId}`;
+}
+
+function promotionIn(names: readonly string[]): Promotion | null {
+  const promotions = names.toSorted().flatMap((name) => {
+    const [, generation, clusterId] = PROMOTION_NAME.exec(name) ?? [];
+    return clusterId === undefined ? [] : [{ generation: Number(generation), clusterId }];
+  });
+  return promotions.sort((a, b) => a.generation - b.generation).at(-1) ?? null;
 }
 
 export function takenOver({ location }: Target): FolkmootError {

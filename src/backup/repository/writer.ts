@@ -192,7 +192,8 @@ export class Writer implements RepositoryWriter {
     }
     const kept = keptChains(seals, rule, now_ms);
     try {
-      for (const chain of await claimedChains(target)) kept.add(chain);
+      const all = [...new Set(seals.map(({ chain }) => chain))];
+      for (const chain of await claimedChains(target, all)) kept.add(chain);
     } catch (error) {
       const cure = 'Let this user read the folder readers, or delete it while no restore runs.';
       warn?.(`warning: no old backup is deleted, since one may be in use: ${(error as Error).message}. ${cure}`);

@@ -1,6 +1,6 @@
 /** What a standby's follower needs besides the tablets: the restore points of a target, and SQL. */
 import type { Point, Step } from '../../cluster/catalog/standby-record.ts';
-import type { ObjectRef, Seal } from '../repository/types.ts';
+import type { ObjectRef, Promotion, Seal } from '../repository/types.ts';
 
 /** Restore points in their order, each of which goes on from the one before. */
 export interface Stretch {
@@ -17,11 +17,7 @@ export interface FeedLimits {
   readonly generation: number;
 }
 
-/** A standby has been promoted in place of the cluster that writes to a target. */
-export interface Promotion {
-  readonly generation: number;
-  readonly clusterId: string;
-}
+export type { Promotion };
 
 export interface Feed {
   /**

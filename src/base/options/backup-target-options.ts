@@ -9,6 +9,8 @@ const TEXT = {
   reloadable: false,
 } as const;
 
+const STANDBY_TEXT = { ...TEXT, commands: ['start', 'up'] } as const;
+
 export const TARGET_OPTIONS = {
   's3-endpoint': {
     ...TEXT,
@@ -28,6 +30,28 @@ export const TARGET_OPTIONS = {
     placeholder: 'TOKEN',
     description: 'The session token that comes with temporary S3 keys. Prefer FOLKMOOT_S3_SESSION_TOKEN to the flag.',
   },
+  's3-credentials-file': {
+    ...TEXT,
+    placeholder: 'FILE',
+    description:
+      'A credentials file of AWS with the keys for the bucket, in the profile "default" or in its only one. Changes take effect at once.',
+  },
+  's3-web-identity-token-file': {
+    ...TEXT,
+    placeholder: 'FILE',
+    description:
+      'A file with a token, as Kubernetes provides it, that is exchanged for temporary keys. It needs --s3-role-arn and --s3-sts-endpoint.',
+  },
+  's3-role-arn': {
+    ...TEXT,
+    placeholder: 'ARN',
+    description: 'The role that is assumed with the web identity token.',
+  },
+  's3-sts-endpoint': {
+    ...TEXT,
+    placeholder: 'URL',
+    description: 'The URL of the server that exchanges the web identity token for keys. There is no default.',
+  },
   's3-virtual-hosted': {
     ...TEXT,
     type: 'boolean',
@@ -42,4 +66,20 @@ export const TARGET_OPTIONS = {
       'The passphrase that encrypts a new backup target, or opens an encrypted one. Prefer FOLKMOOT_PASSPHRASE or --passphrase-file to the flag.',
   },
   'passphrase-file': { ...TEXT, placeholder: 'FILE', description: 'A file whose first line is the passphrase.' },
+  'standby-s3-endpoint': {
+    ...STANDBY_TEXT,
+    placeholder: 'URL',
+    description: 'The URL of the server for the s3:// target that a standby follows. The default is --s3-endpoint.',
+  },
+  'standby-s3-region': {
+    ...STANDBY_TEXT,
+    placeholder: 'REGION',
+    description: 'The region of the bucket that a standby follows. The default is --s3-region.',
+  },
+  'standby-s3-credentials-file': {
+    ...STANDBY_TEXT,
+    placeholder: 'FILE',
+    description:
+      'A credentials file for the bucket that a standby follows. The default is the keys that the --s3 options give.',
+  },
 } as const satisfies Record<string, OptionSpec>;

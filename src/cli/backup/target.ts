@@ -1,26 +1,52 @@
 /** Which repository a command line means. */
 import { resolve } from 'node:path';
 import { openTarget } from '../../backup/repository/repository.ts';
-import type { RepositoryOptions } from '../../backup/repository/types.ts';
+import type { RepositoryOptions, S3Access } from '../../backup/repository/types.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { Schedule, TargetName } from '../../cluster/backup/schedules.ts';
 import { findPassword } from '../password.ts';
 
-export async function repositoryOptionsOf(target: string, options: OptionValues): Promise<RepositoryOptions> {
-  const { 's3-endpoint': endpoint, 's3-access-key': accessKey, 's3-secret-key': secretKey } = options;
+export function repositoryOptionsOf(target: string, options: OptionValues): Promise<RepositoryOptions> {
+  return withServer(target, options, {});
+}
+
+/** Of the target that a standby follows, which may be on another server than that of its own backups. */
+export function standbyRepositoryOptionsOf(target: string, options: OptionValues): Promise<RepositoryOptions> {
+  return withServer(target, options, {
+    endpoint: options['standby-s3-endpoint'],
+    region: options['standby-s3-region'],
+    credentialsFile: options['standby-s3-credentials-file'],
+  });
+}
+
+async function withServer(
+  target: string,
+  options: OptionValues,
+  other: Partial<Record<'endpoint' | 'region' | 'credentialsFile', string | undefined>>,
+): Promise<RepositoryOptions> {
+  const endpoint = other.endpoint || options['s3-endpoint'];
+  const region = other.region || options['s3-region'];
+  const access = other.credentialsFile ? { credentialsFile: other.credentialsFile } : accessOf(options);
   const s3 =
-    endpoint && accessKey && secretKey
-      ? {
-          endpoint,
-          region: options['s3-region'],
-          accessKey,
-          secretKey,
-          sessionToken: options['s3-session-token'],
-          isVirtualHosted: options['s3-virtual-hosted'],
-        }
-      : undefined;
+    endpoint && access ? { endpoint, region, isVirtualHosted: options['s3-virtual-hosted'], ...access } : undefined;
   return { target, s3, passphrase: await passphraseOf(options) };
+}
+
+function accessOf(options: OptionValues): S3Access | undefined {
+  const { 's3-access-key': accessKey, 's3-secret-key': secretKey, 's3-credentials-file': credentialsFile } = options;
+  const { 's3-web-identity-token-file': tokenFile, 's3-role-arn': roleArn, 's3-sts-endpoint': stsEndpoint } = options;
+  if ([accessKey, credentialsFile, tokenFile].filter(Boolean).length > 1) {
+    const cure = 'Set only one of --s3-access-key, --s3-credentials-file and --s3-web-identity-token-file.';
+    throw new FolkmootError('OPTION_INVALID', 'the keys for the bucket are given in more than one way', cure);
+  }
+  if (tokenFile && roleArn && stsEndpoint) return { tokenFile, roleArn, stsEndpoint };
+  if (tokenFile || roleArn || stsEndpoint) {
+    const cure = 'Set all of --s3-web-identity-token-file, --s3-role-arn and --s3-sts-endpoint. None has a default.';
+    throw new FolkmootError('OPTION_INVALID', 'the web identity is incomplete', cure);
+  }
+  if (credentialsFile) return { credentialsFile };
+  return accessKey && secretKey ? { accessKey, secretKey, sessionToken: options['s3-session-token'] } : undefined;
 }
 
 /** The same for all ways to write one target. */
