@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { ANNOUNCE_OPTIONS } from './options/announce-options.ts';
 import { BACKUP_OPTIONS } from './options/backup-options.ts';
-import { TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';
@@ -23,7 +22,6 @@ const GROUPS = [
   LOGGING_OPTIONS,
   COMMAND_OPTIONS,
   BACKUP_OPTIONS,
-  TARGET_OPTIONS,
 ];
 
 describe('the option table', () => {
@@ -67,8 +65,6 @@ describe('the option table', () => {
       'peer-tls',
       'local-users',
       'supervised',
-      ...['seal-every-ms', 'full-every-hours', 'copy-percent', 'keep'],
-      ...Object.keys(TARGET_OPTIONS).filter((name) => !name.startsWith('standby-')),
     ]);
   });
 

@@ -1,5 +1,5 @@
 /** `folkmoot recover NODE...`: makes a working cluster of the survivors of one that has lost its majority for good. */
-import { createInterface } from 'node:readline';
+
 import { FolkmootError } from '../base/errors.ts';
 import { readMember } from '../cluster/membership/clone.ts';
 import { markSurvivor } from '../cluster/membership/recovery/mark-folder.ts';
@@ -7,6 +7,7 @@ import type { Metadata } from '../cluster/metadata/metadata.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { RealDisk } from '../node/real-disk.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { isConfirmed } from './confirmation.ts';
 import { recoveryReport } from './recovery-report.ts';
 import { withStoppedFolder } from './stopped-folder.ts';
 
@@ -49,7 +50,7 @@ async function recover(folder: string, { options, words, print }: CommandContext
   }
   for (const line of recoveryReport(survey, survivors)) print(line);
   if (options['dry-run']) return ExitCode.ok;
-  if (!options.yes && !(await isConfirmed())) {
+  if (!options.yes && !(await isConfirmed('Give the other nodes up for good?'))) {
     throw new FolkmootError(
       'CONFLICT',
       'not confirmed; nothing was changed',
@@ -82,14 +83,4 @@ function nodeNamed({ nodes, cluster }: Metadata, word: string): NodeId {
     `"${word}" means ${found.length === 0 ? 'no' : 'more than one'} node that this folder knows`,
     `It knows ${all.map(({ name }) => name).join(', ')}. Give a node that joined later by its id.`,
   );
-}
-
-async function isConfirmed(): Promise<boolean> {
-  process.stderr.write('Give the other nodes up for good? Type "yes": ');
-  for await (const line of createInterface({ input: process.stdin })) {
-    process.stdin.destroy();
-    return line.trim() === 'yes';
-  }
-  process.stderr.write('\n');
-  return false;
 }

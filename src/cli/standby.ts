@@ -27,7 +27,10 @@ export const standbyCommand: CommandGroup = {
     {
       syntax: 'follow <TARGET>',
       summary: 'make the cluster a standby of that target, whose data replaces its own',
-      run: async (context) => (await actions()).followTarget(context),
+      run: async (context) =>
+        context.options.supervised
+          ? (await import('./standby/run-follower.ts')).runFollower(context.words[0] ?? '')
+          : (await actions()).followTarget(context),
     },
   ],
 };

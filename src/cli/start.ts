@@ -55,18 +55,21 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
   try {
     // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
     const { Node } = await import('../node/node.ts');
-    const access = await accessRequest(context, false);
+    const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
+    const access = { ...(await accessRequest(context, false)), standbyOf: await checkStandbyOptions(options) };
     const asked = nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access);
     const backup = await scheduledBackup(options, asked.logger);
     const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given));
     if (backup !== undefined) node.console.fullBackups.offer(backup);
     if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
-    const before = await Promise.race([serve(node, context, logger), told]);
+    const follower = new ScheduledFollower(node, options, asked.logger);
+    const before = await Promise.race([serve(node, context, logger, () => follower.whenCopied()), told]);
     if (before !== 'stop') {
       backup?.start(node);
       await Promise.race([told, node.whenRemoved()]);
       await backup?.stop();
     }
+    await follower.stop();
     await stopNode(node, options, logger);
     return ExitCode.ok;
   } catch (error) {
@@ -85,7 +88,12 @@ async function scheduledBackup(options: OptionValues, logger: Logger): Promise<S
   return (await import('./backup/scheduled.ts')).ScheduledBackup.check(target, options, logger);
 }
 
-async function serve(node: NodeApi, context: CommandContext, logger: RootLogger): Promise<'serving'> {
+async function serve(
+  node: NodeApi,
+  context: CommandContext,
+  logger: RootLogger,
+  whenCopied: () => Promise<void>,
+): Promise<'serving'> {
   const { options } = context;
   const started = node.start();
   node.whenListening().then(
@@ -106,6 +114,7 @@ async function serve(node: NodeApi, context: CommandContext, logger: RootLogger)
   // No sooner: once a flag is changed, V8 rejects all cached code, also that of Node.js's own modules in a new thread.
   allowGarbage();
   await started;
+  await Promise.race([whenCopied(), node.whenRemoved()]);
   const { self, nodes } = node.status();
   const line = readyLine(
     nodeName(options),

@@ -12,6 +12,7 @@ import { portList } from '../base/ports.ts';
 import { lackOfRoom, MAKE_ROOM_TO_MIGRATE } from '../cluster/cluster-version.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
+import { standbyLines } from './standby/standby-lines.ts';
 import { left, right, table } from './table.ts';
 
 /** The fewest replicas of which a majority is left without one. */
@@ -81,6 +82,7 @@ function nodeLines(status: ClusterStatus): string[] {
 function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): string[] {
   const alive = status.nodes.filter((node) => node.alive).length;
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
+  if (status.standby !== undefined) summary.push(...standbyLines(status.standby));
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
   if (status.redisKeys !== undefined)

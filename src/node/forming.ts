@@ -3,8 +3,8 @@
 import type { FirstAccess } from '../admin/admin-source.ts';
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
-import type { Cluster } from '../cluster/cluster.ts';
 import { STANDBY_KEY, STANDBY_SECTION } from '../cluster/catalog/standby-record.ts';
+import type { Cluster } from '../cluster/cluster.ts';
 import { newStandby } from '../cluster/standby/transitions.ts';
 import { keysTogether } from '../doors/redis/execution/database-map.ts';
 import { decideAccess } from './first-access.ts';

@@ -166,7 +166,12 @@ export class NodeLife implements Life {
   whyNodeIsNotReady(): readonly string[] {
     const cluster = this.#parts.cluster;
     if (this.#draining || cluster.isDrained(cluster.identity.node)) return ['this node is drained, or about to stop'];
-    if (cluster.backup.isRestoring) return [cluster.standby.health?.phase === 'copying' ? 'the standby is copying its primary' : 'a restore is not complete'];
+    if (cluster.backup.isRestoring)
+      return [
+        cluster.standby.health?.phase === 'copying'
+          ? 'the standby is copying its primary'
+          : 'a restore is not complete',
+      ];
     if (this.#hasExpired())
       return ['the certificate of this node has expired: run `folkmoot cert` again in its folder'];
     const reasons = [...this.healthy().reasons, ...cluster.readiness.whyNotServing()];

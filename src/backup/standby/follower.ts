@@ -78,7 +78,8 @@ export class Follower {
         const failure = failureOf(error);
         if (failure.text !== this.#failure?.text) report(`${failure.text}; trying again. ${failure.cure}`, 'warning');
         this.#failure = failure;
-        if (state !== undefined && !isRetriable(error)) await this.#stopCatchingUp(state.record, failure.text).catch(() => undefined);
+        if (state !== undefined && !isRetriable(error))
+          await this.#stopCatchingUp(state.record, failure.text).catch(() => undefined);
         await sleep(failure.isLasting ? RETRY_MS.lasting : RETRY_MS.passing);
       }
     }
@@ -92,9 +93,17 @@ export class Follower {
       if (follows?.(record) === false) return;
       // A command that waits for the promotion takes each note as a sign of life.
       const isAwaited = isCatchingUp(record);
-      const isNews = note?.failure?.text !== this.#failure?.text || note?.progress !== this.#progress || note.delay_ms !== delay_ms;
+      const isNews =
+        note?.failure?.text !== this.#failure?.text || note?.progress !== this.#progress || note.delay_ms !== delay_ms;
       if (isAwaited || isNews || Math.abs(now_ms - note.time_ms) >= NOTE_MS)
-        await standby.note({ target, delay_ms, backupTo, failure: this.#failure, progress: this.#progress, isIdle: this.#emptyLooks > 0 });
+        await standby.note({
+          target,
+          delay_ms,
+          backupTo,
+          failure: this.#failure,
+          progress: this.#progress,
+          isIdle: this.#emptyLooks > 0,
+        });
       const problem = isAwaited ? await this.#probeTarget() : '';
       const next = problem === '' ? record : await this.#stopCatchingUp(record, problem);
       if (next.phase === 'promoting') await standby.completePromotion(next);
@@ -110,13 +119,18 @@ export class Follower {
     return Promise.race([
       this.#open()
         .then(({ feed }) => feed.promotion())
-        .then(() => '', (error: unknown) => failureOf(error).text),
+        .then(
+          () => '',
+          (error: unknown) => failureOf(error).text,
+        ),
       sleep(TARGET_TIMEOUT_MS).then(() => `${target} has not answered for ${TARGET_TIMEOUT_MS / 1_000} s`),
     ]);
   }
 
   async #stopCatchingUp(record: StandbyRecord, shortfall: string): Promise<StandbyRecord> {
-    return isCatchingUp(record) ? this.#options.standby.change({ type: 'promoting', steps: record.steps, shortfall }) : record;
+    return isCatchingUp(record)
+      ? this.#options.standby.change({ type: 'promoting', steps: record.steps, shortfall })
+      : record;
   }
 
   #open(): Promise<Source> {
@@ -173,15 +187,26 @@ export class Follower {
       if (promotion && begin.step.isCopy) throw needsCopy();
       const begun = await standby.change(begin);
       // Another follower may have begun another step, with that number.
-      if (begun.steps !== record.steps + 1 || begun.step?.to.seal !== begin.step.to.seal || begun.step.isCopy !== stretch.isCopy) return true;
-      if (stretch.isCopy) report(`copying the backup as of ${new Date(begun.step.to.time_ms).toISOString()}${point ? ' anew' : ''}`, point ? 'warning' : undefined);
+      if (
+        begun.steps !== record.steps + 1 ||
+        begun.step?.to.seal !== begin.step.to.seal ||
+        begun.step.isCopy !== stretch.isCopy
+      )
+        return true;
+      if (stretch.isCopy)
+        report(
+          `copying the backup as of ${new Date(begun.step.to.time_ms).toISOString()}${point ? ' anew' : ''}`,
+          point ? 'warning' : undefined,
+        );
       await this.#takeStep(begun, stretch, begin.discards ? (await standby.state()).sections : state.sections);
       // A primary that goes on would never be caught up with.
-      if (promotion && this.#marked <= generation && begin.step.to.time_ms >= promotion.time_ms) await this.#stopCatchingUp(record, '');
+      if (promotion && this.#marked <= generation && begin.step.to.time_ms >= promotion.time_ms)
+        await this.#stopCatchingUp(record, '');
       return true;
     }
     await this.#stopCatchingUp(record, '');
-    if (!promotion && (this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1)) await checkNotReplaced(feed, generation);
+    if (!promotion && (this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1))
+      await checkNotReplaced(feed, generation);
     return false;
   }
 
@@ -199,7 +224,12 @@ export class Follower {
   }
 
   /** False when the step was given up, or staged by another follower. */
-  async #stageTablets(step: Step, { seals }: Stretch, sections: readonly Slot[], appliesAtOnce: boolean): Promise<boolean> {
+  async #stageTablets(
+    step: Step,
+    { seals }: Stretch,
+    sections: readonly Slot[],
+    appliesAtOnce: boolean,
+  ): Promise<boolean> {
     const { standby, signal, chunkBytes } = this.#options;
     const { feed } = await this.#open();
     const rounds = roundsOf(seals.flatMap((seal) => tabletsPartOf(seal).objects));
@@ -211,7 +241,10 @@ export class Follower {
       if (!(await standby.stage({ step: step.number, round, shares }, data))) return false;
       if (round === rounds.length) return true;
       if (appliesAtOnce) await standby.applyChunks(step);
-      await Promise.all([standby.change({ type: 'progress', steps: step.number, rounds: round }), feed.claim(seals[0]?.name ?? step.to.seal)]);
+      await Promise.all([
+        standby.change({ type: 'progress', steps: step.number, rounds: round }),
+        feed.claim(seals[0]?.name ?? step.to.seal),
+      ]);
       done += bytesOf(rounds[round - 1] ?? []);
       this.#progress = `${megabytes(done)} of ${megabytes(total)} of keys and rows`;
       this.#failure = null;

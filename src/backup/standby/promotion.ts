@@ -20,9 +20,17 @@ export interface Pacing {
 }
 
 /** Resolves with the record of the new primary. */
-export async function promote(standby: StandbyLink, request: Omit<PromotionRequest, 'time_ms'>, { sleep, report }: Pacing): Promise<StandbyRecord> {
+export async function promote(
+  standby: StandbyLink,
+  request: Omit<PromotionRequest, 'time_ms'>,
+  { sleep, report }: Pacing,
+): Promise<StandbyRecord> {
   const first = await standby.state();
-  let record = await standby.change({ type: 'request-promotion', steps: first.record.steps, request: { ...request, time_ms: first.now_ms } });
+  let record = await standby.change({
+    type: 'request-promotion',
+    steps: first.record.steps,
+    request: { ...request, time_ms: first.now_ms },
+  });
   for (let polls = 1; record.phase === 'following' && record.promotion !== undefined; polls += 1) {
     await sleep(POLL_MS);
     const { note, now_ms, ...state } = await standby.state();
@@ -40,7 +48,8 @@ export async function promote(standby: StandbyLink, request: Omit<PromotionReque
 /** Makes a cluster the standby of that target. It keeps its data until the copy has arrived. */
 export async function follow(cluster: StandbyLink, target: string, { sleep }: Pacing): Promise<void> {
   for (let { record } = await cluster.demote(); ; { record } = await cluster.state()) {
-    if (record.promotion !== undefined || !(isFollowing(record) || record.phase === 'demoted')) throw changedMeanwhile();
+    if (record.promotion !== undefined || !(isFollowing(record) || record.phase === 'demoted'))
+      throw changedMeanwhile();
     const { steps, generation } = record;
     const next = await cluster.change({ type: 'follow', steps, target, isTargetNamed: true, generation });
     if (isFollowing(next) && next.target === target && next.primaryId === undefined && next.isTargetNamed) return;
@@ -49,20 +58,34 @@ export async function follow(cluster: StandbyLink, target: string, { sleep }: Pa
 }
 
 /** Gives the target that the old primary will follow. Throws unless a switch can begin or go on. */
-export function checkSwitch(standby: StandbyState, primary: StandbyState, ids: { standby: string; primary: string }): string {
+export function checkSwitch(
+  standby: StandbyState,
+  primary: StandbyState,
+  ids: { standby: string; primary: string },
+): string {
   const { record, note, now_ms } = standby;
   if (hasHandedOver(primary.record, ids.standby) && record.primaryId === ids.primary) return primary.record.target;
   if (record.phase !== 'following' || record.promotion !== undefined)
-    throw refusal(`the cluster on --host is not a standby that follows: it is ${record.phase}`, 'Name the standby with --host, and its primary with --primary.');
+    throw refusal(
+      `the cluster on --host is not a standby that follows: it is ${record.phase}`,
+      'Name the standby with --host, and its primary with --primary.',
+    );
   const isOwn = record.primaryId === ids.primary && record.generation === primary.record.generation;
   if (!isOwn || !['primary', 'demoting', 'demoted'].includes(primary.record.phase))
-    throw refusal('the cluster on --primary is not the primary that this standby follows', 'See "folkmoot standby status" on both.');
+    throw refusal(
+      'the cluster on --primary is not the primary that this standby follows',
+      'See "folkmoot standby status" on both.',
+    );
   const { state, reason, cure, delay_ms } = standbyHealth(record, note, now_ms);
   if (state !== 'ok' || note === undefined || record.point === null || record.step?.isCopy)
     throw refusal(`the standby is not up to date: ${reason}`, cure || 'Try again when it is.');
-  if (delay_ms > 0) throw refusal('the standby is kept behind by --standby-delay-ms', 'Restart its nodes without that option.');
+  if (delay_ms > 0)
+    throw refusal('the standby is kept behind by --standby-delay-ms', 'Restart its nodes without that option.');
   if (note.backupTo === null)
-    throw refusal('the standby has no --backup-to, which the old primary would follow', 'Restart its nodes with a target of their own.');
+    throw refusal(
+      'the standby has no --backup-to, which the old primary would follow',
+      'Restart its nodes with a target of their own.',
+    );
   return note.backupTo;
 }
 
@@ -72,17 +95,26 @@ export async function switchOver(standby: StandbyLink, primary: StandbyLink, pac
   const target = checkSwitch(own, other, { standby: standby.clusterId, primary: primary.clusterId });
   if (!hasHandedOver(other.record, standby.clusterId)) {
     const { steps, generation } = await endWrites(standby, primary, pacing).catch(async (error: unknown) => {
-      await takeBack(standby, primary, pacing).catch(() => pacing.report('the primary may still refuse writes: run this command again, or "folkmoot standby promote" on it'));
+      await takeBack(standby, primary, pacing).catch(() =>
+        pacing.report(
+          'the primary may still refuse writes: run this command again, or "folkmoot standby promote" on it',
+        ),
+      );
       throw error;
     });
     const change = { steps, target, isTargetNamed: false, primaryId: standby.clusterId, generation: generation + 1 };
-    if (!hasHandedOver(await primary.change({ type: 'follow', ...change }), standby.clusterId)) throw changedMeanwhile();
+    if (!hasHandedOver(await primary.change({ type: 'follow', ...change }), standby.clusterId))
+      throw changedMeanwhile();
   }
   return promote(standby, { catchesUp: false, marks: true }, pacing);
 }
 
 /** Resolves with the primary's record when the standby has its last write. */
-async function endWrites(standby: StandbyLink, primary: StandbyLink, { sleep, report }: Pacing): Promise<StandbyRecord> {
+async function endWrites(
+  standby: StandbyLink,
+  primary: StandbyLink,
+  { sleep, report }: Pacing,
+): Promise<StandbyRecord> {
   const { record, metadataIndex } = await primary.demote();
   if (record.phase !== 'demoted') throw changedMeanwhile();
   report('the primary refuses writes; waiting for its next restore point');
@@ -121,5 +153,9 @@ function refusal(text: string, cure: string): FolkmootError {
 }
 
 function changedMeanwhile(): FolkmootError {
-  return new FolkmootError('CONFLICT', 'another command has changed the role of the cluster meanwhile', 'See "folkmoot standby status".');
+  return new FolkmootError(
+    'CONFLICT',
+    'another command has changed the role of the cluster meanwhile',
+    'See "folkmoot standby status".',
+  );
 }

@@ -38,7 +38,11 @@ function packed<T>(items: readonly T[], sizeOf: (item: T) => number, full: numbe
 }
 
 /** `starts`: the first slots of the sections, ascending. */
-export function cutRound(pieces: readonly Buffer[], starts: readonly Slot[], chunkBytes = CHUNK_BYTES): { shares: Share[]; data: Buffer } {
+export function cutRound(
+  pieces: readonly Buffer[],
+  starts: readonly Slot[],
+  chunkBytes = CHUNK_BYTES,
+): { shares: Share[]; data: Buffer } {
   const round = new Round(starts);
   for (const piece of pieces) {
     for (const record of recordsOf(piece)) {
@@ -48,7 +52,9 @@ export function cutRound(pieces: readonly Buffer[], starts: readonly Slot[], chu
   }
   const shares = [...round.records].map(([section, records]) => ({
     section,
-    lengths: packed(records, ({ length }) => length, chunkBytes).map((chunk) => chunk.reduce((sum, { length }) => sum + length, 0)),
+    lengths: packed(records, ({ length }) => length, chunkBytes).map((chunk) =>
+      chunk.reduce((sum, { length }) => sum + length, 0),
+    ),
     needsGap: round.withGap.has(section),
   }));
   return { shares, data: Buffer.concat([...round.records.values()].flat()) };
@@ -104,7 +110,8 @@ class Round {
         isMixed = true;
       },
       entry: (data, at) => {
-        const section = data.readUInt32BE(at) === METADATA_SPACE_NUMBER ? CATALOG : this.#first[data.readUInt16BE(at + SPACE_BYTES)];
+        const section =
+          data.readUInt32BE(at) === METADATA_SPACE_NUMBER ? CATALOG : this.#first[data.readUInt16BE(at + SPACE_BYTES)];
         only ??= section;
         isMixed ||= section !== only || section === CATALOG;
       },
@@ -136,7 +143,11 @@ class Round {
         if (clipped.lo < clipped.hi) partOf(section).ranges.push(clipped);
       }
     };
-    decodeWriteBatch(batch, { range, put: (key, data, from, to) => write(key, data.subarray(from, to)), delete: write });
+    decodeWriteBatch(batch, {
+      range,
+      put: (key, data, from, to) => write(key, data.subarray(from, to)),
+      delete: write,
+    });
     return parts;
   }
 

@@ -12,7 +12,11 @@ import type { Stretch } from './parts.ts';
 type Begin = Extract<ChangeRequest, { type: 'begin' }>;
 
 /** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
-export function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
+export function planStep(
+  { record, sections: own }: StandbyState,
+  ownId: string,
+  { seals, isCopy }: Stretch,
+): Begin | null {
   const last = seals.at(-1) as Seal;
   checkSource(last, ownId, record.primaryId);
   const spans = tabletsPartOf(last).detail.tablets;
@@ -27,12 +31,24 @@ function pointOf(seal: Seal): Point {
   const { name, time_ms, clusterId, generation = 0 } = seal;
   const cuts = tabletsPartOf(seal).detail.positions.map(({ log }) => log);
   const metadataIndex = cuts.find(({ tablet }) => tablet === METADATA_TABLET)?.index ?? 0;
-  return { seal: name, time_ms, clusterId, generation, metadataIndex, term: Math.max(...cuts.map(({ term }) => term)), sql: null };
+  return {
+    seal: name,
+    time_ms,
+    clusterId,
+    generation,
+    metadataIndex,
+    term: Math.max(...cuts.map(({ term }) => term)),
+    sql: null,
+  };
 }
 
 function checkSource({ clusterId, clusterVersion = 0 }: Seal, ownId: string, primaryId = clusterId): void {
   if (clusterId === ownId)
-    throw new FolkmootError('WRONG_CLUSTER', "the target holds this cluster's own backups", 'Name the --backup-to of the primary.');
+    throw new FolkmootError(
+      'WRONG_CLUSTER',
+      "the target holds this cluster's own backups",
+      'Name the --backup-to of the primary.',
+    );
   if (clusterId !== primaryId) {
     throw new FolkmootError(
       'WRONG_CLUSTER',

@@ -5,7 +5,7 @@ const TEXT = {
   group: 'Command',
   type: 'string',
   default: undefined,
-  commands: ['backup', 'restore', 'start'],
+  commands: ['backup', 'restore', 'start', 'up'],
   reloadable: false,
 } as const;
 

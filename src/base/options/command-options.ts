@@ -276,7 +276,7 @@ export const COMMAND_OPTIONS = {
     placeholder: '',
     description:
       'Started by a parent over an IPC channel: report failures there, end when it ends, leave SIGINT to it.',
-    commands: [...START, 'backup'],
+    commands: [...START, 'backup', 'standby'],
     reloadable: false,
     hidden: true,
     flagOnly: true,

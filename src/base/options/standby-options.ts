@@ -20,7 +20,8 @@ export const STANDBY_OPTIONS = {
     min: 0,
     max: 30 * 86_400_000,
     placeholder: 'MS',
-    description: 'Keep a standby this far behind its primary, so that a mistake there can be noticed before it arrives.',
+    description:
+      'Keep a standby this far behind its primary, so that a mistake there can be noticed before it arrives.',
   },
   'restore-point': {
     ...COMMAND,
@@ -36,7 +37,8 @@ export const STANDBY_OPTIONS = {
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'With `standby promote`: make an independent copy, as for a drill. The primary is not told, and its backup goes on.',
+    description:
+      'With `standby promote`: make an independent copy, as for a drill. The primary is not told, and its backup goes on.',
   },
   primary: {
     ...COMMAND,

@@ -1,4 +1,4 @@
-/** What `backup --follow --supervised` tells the node that has started it. */
+/** What a backup or a follower tells the node that has started it. */
 import type { Failure } from '../../cluster/backup/schedules.ts';
 
 export type ChildMessage =

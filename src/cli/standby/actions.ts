@@ -18,7 +18,9 @@ import { standbyTargetOf } from './standby-target.ts';
 export async function showStandby({ options, print }: CommandContext): Promise<ExitCode> {
   const status = await adminClient(options).status();
   const health = status.standby ?? standbyHealth(FIRST_PRIMARY, undefined, 0);
-  print(options.json ? JSON.stringify(health, undefined, 2) : [...cutOffLines(status), ...standbyLines(health)].join('\n'));
+  print(
+    options.json ? JSON.stringify(health, undefined, 2) : [...cutOffLines(status), ...standbyLines(health)].join('\n'),
+  );
   return health.state === 'ok' ? ExitCode.ok : ExitCode.failed;
 }
 
@@ -46,10 +48,21 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
 export async function switchClusters(context: CommandContext): Promise<ExitCode> {
   const { options, print } = context;
   if (options.primary === undefined)
-    throw new FolkmootError('OPTION_INVALID', '--primary is missing', 'Write folkmoot standby switch --host=STANDBY --primary=PRIMARY.');
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      '--primary is missing',
+      'Write folkmoot standby switch --host=STANDBY --primary=PRIMARY.',
+    );
   const standby = await connect(context, options);
-  const primary = await connect(context, { ...options, host: options.primary, ca: options['primary-ca'] ?? options.ca });
-  const target = checkSwitch(await standby.state(), await primary.state(), { standby: standby.clusterId, primary: primary.clusterId });
+  const primary = await connect(context, {
+    ...options,
+    host: options.primary,
+    ca: options['primary-ca'] ?? options.ca,
+  });
+  const target = checkSwitch(await standby.state(), await primary.state(), {
+    standby: standby.clusterId,
+    primary: primary.clusterId,
+  });
   await confirm(options, `Stop the writes at ${options.primary}, and take them at ${options.host}?`);
   print(promotedLine(await switchOver(standby, primary, { sleep, report: print })));
   print(`no write was lost; the cluster at ${options.primary} is now a standby of ${target}`);

@@ -40,7 +40,11 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
     requests.serve(name, async (args: Args) => {
       const { result, version } = await transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
         if (isReadOnlyIn(transaction))
-          throw new FolkmootError('BAD_REQUEST', 'this cluster is a standby', 'Restore into its primary, or into a new cluster.');
+          throw new FolkmootError(
+            'BAD_REQUEST',
+            'this cluster is a standby',
+            'Restore into its primary, or into a new cluster.',
+          );
         const own = new TransactionRecords(transaction, BACKUP_SECTION);
         const others = new Map<string, TransactionRecords>();
         const open: Open = (section) => {

@@ -45,7 +45,8 @@ function records(kind: number, bodies: readonly Uint8Array[]): Buffer {
 
 /** The records as write batches. The caller applies each to `content` before it takes the next. Throws `DamagedError`. */
 export function* writeBatchesOf(piece: Buffer, content: KeyFinder): Generator<Buffer> {
-  for (const record of recordsOf(piece)) yield Buffer.isBuffer(record) ? record : encodeWriteBatch(rangesOf(record, content), [], []);
+  for (const record of recordsOf(piece))
+    yield Buffer.isBuffer(record) ? record : encodeWriteBatch(rangesOf(record, content), [], []);
 }
 
 /** A write batch, or the tablet whose base begins. Throws `DamagedError`. */

@@ -29,7 +29,7 @@ import {
 } from './catalog-store.ts';
 import { AWAIT_VERSION, type ChangeFencing } from './change-fencing.ts';
 import { type HeldSection, loadSection } from './held-section.ts';
-import { isFollowedSection, READ_ONLY_TEXT, isReadOnlyIn } from './standby-record.ts';
+import { isFollowedSection, isReadOnlyIn, READ_ONLY_TEXT } from './standby-record.ts';
 
 export type { CatalogRecords } from './catalog-store.ts';
 
@@ -276,11 +276,7 @@ export class ClusterCatalog implements Catalog {
     return this.#transact((transaction) => {
       const records = new TransactionRecords(transaction, section);
       const reply = handler(request.request, records) ?? null;
-      if (
-        records.isChanged &&
-        isFollowedSection(section) &&
-        isReadOnlyIn(transaction)
-      )
+      if (records.isChanged && isFollowedSection(section) && isReadOnlyIn(transaction))
         throw new CatalogRefusal(READ_ONLY_TEXT);
       const version = records.commit();
       if ((this.#options.metadata.state.cluster?.version ?? 0) >= ClusterVersion.v0_5) records.noteChangedKeys();

@@ -57,10 +57,10 @@ export interface TabletFencesOptions {
 /** Of a data tablet. One that comes from a split or merge is bound by the fences of its sources. */
 export function readFence(
   transaction: Transaction,
-  { slotFirst, origin, fence = 0 }: Pick<TabletRecord, 'slotFirst' | 'origin' | 'fence'>,
+  { slotFirst, origin, replaced }: Pick<TabletRecord, 'slotFirst' | 'origin' | 'replaced'>,
 ): number {
   const stored = transaction.get(slotKey(CATALOG_FENCE_SPACE, slotFirst))?.readUIntBE(0, FENCE_BYTES) ?? 0;
-  return Math.max(stored, origin?.fence ?? fence);
+  return Math.max(stored, (origin ?? replaced)?.fence ?? 0);
 }
 
 export class TabletFences {

@@ -102,8 +102,8 @@ export interface TabletRecord {
   readonly sections?: readonly number[];
   /** Left out for the tablets that the cluster was formed with. */
   readonly origin?: Origin;
-  /** Of one that a standby has made for a copy: the catalog version of that moment. */
-  readonly fence?: number;
+  /** Of one that a standby has made for a copy: the catalog version of that moment, and a term above those of the old tablets. */
+  readonly replaced?: { readonly fence: number; readonly term: number };
   /** It is being split or merged, under its leader of this term. The id is that of its first successor. */
   readonly attempt?: { readonly id: TabletId; readonly term: number };
   /** An operator has made its first slot a boundary, so it is merged with the tablet before it only by hand. */

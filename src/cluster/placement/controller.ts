@@ -4,19 +4,19 @@
  * goes on where the old one stopped.
  */
 
-import { emptyTablet } from './empty-tablet.ts';
 import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
-import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { finishRemoval, leavingNode, metadataReplica } from '../metadata/membership-changes.ts';
 import { type Metadata, type NodeRecord, putCluster, putTablet } from '../metadata/metadata.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import type { NodeId } from '../view.ts';
+import { emptyTablet } from './empty-tablet.ts';
 import { type Site, without } from './members.ts';
-import { placeTablet, slotsOf } from './spread.ts';
+import { slotsOf } from './spread.ts';
 import { chooseVoters, voterCount } from './voters.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */

@@ -144,7 +144,8 @@ export class Attempt {
       if (preparation === null) throw notNow(`the leader of tablet ${tablet} has changed`);
       if (preparation === Preparation.ready) return;
       // A division writes, so it stands still once the cluster has been demoted.
-      if (preparation === Preparation.dividing && this.#options.mayDivide?.() !== false) since_ms = clock.monotonic_ms();
+      if (preparation === Preparation.dividing && this.#options.mayDivide?.() !== false)
+        since_ms = clock.monotonic_ms();
       if (typeof preparation !== 'number') lagging = preparation;
     }
     throw this.#tooSlow(lagging, `a replica of tablet ${tablet} does not catch up`);

@@ -46,7 +46,8 @@ export function planReshape(state: Metadata, conditions: ReshapeConditions): Res
   const rateOf = ({ id }: TabletRecord): number => sizes.loads?.get(id)?.rate ?? 0;
   const widthOf = ({ slotFirst, slotLast }: TabletRecord): number => slotLast - slotFirst;
   const hasCut = (tablet: TabletRecord): boolean => (mayDivide ? widthOf(tablet) > 0 : tablet.sections !== undefined);
-  const cutOf = (tablet: TabletRecord, wanted?: number): number => splitSlot(tablet, mayDivide ? wanted : middleBoundary(tablet));
+  const cutOf = (tablet: TabletRecord, wanted?: number): number =>
+    splitSlot(tablet, mayDivide ? wanted : middleBoundary(tablet));
   const divisible = tablets.length < TABLETS_MAX ? tablets.filter((each) => hasCut(each) && mayChange(each)) : [];
 
   const largest = greatest(divisible, bytesOf);

@@ -7,13 +7,31 @@ import type { Transaction } from '../../tablet/operation.ts';
 import { ACCESS_SECTION, readRoles, readSettings } from '../access/access-records.ts';
 import { keepsPeopleOut } from '../access/first-users.ts';
 import { type TabletSpan, writeBatchesOf } from '../backup/stream.ts';
-import { clearSection, placeOfKey, putVersion, readCatalogVersion, readVersion, sectionNames, TransactionRecords } from '../catalog/catalog-store.ts';
+import {
+  clearSection,
+  placeOfKey,
+  putVersion,
+  readCatalogVersion,
+  readVersion,
+  sectionNames,
+  TransactionRecords,
+} from '../catalog/catalog-store.ts';
 import { isFollowedSection } from '../catalog/standby-record.ts';
-import { CLUSTER_KEY, type ClusterRecord, deleteTablet, putCluster, putTablet, readMetadata } from '../metadata/metadata.ts';
+import {
+  CLUSTER_KEY,
+  type ClusterRecord,
+  deleteTablet,
+  putCluster,
+  putTablet,
+  readMetadata,
+} from '../metadata/metadata.ts';
 import { emptyTablet } from '../placement/empty-tablet.ts';
 import type { Slot } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
 import { keysOf } from './section-requests.ts';
+
+/** Tablets that have been replaced may still hold elections, and doors take a later term for a later time. */
+const TERMS_SKIPPED = 100;
 
 /** Of the primary's metadata. `schema`: it says what the tablets' keys mean, so the two have to change together. */
 export function kindOfKey(key: ByteKey): 'schema' | 'followed' | 'own' {
@@ -28,7 +46,10 @@ export function applyCatalogChunks(transaction: Transaction, step: number): bool
   /** The primary's, of the sections that have changed. */
   const versions = new Map<string, number>();
   const write = (key: ByteKey, value?: Buffer): void => {
-    if (key === CLUSTER_KEY) return adoptForming(transaction, JSON.parse(String(value)) as ClusterRecord);
+    if (key === CLUSTER_KEY) {
+      adoptForming(transaction, JSON.parse(String(value)) as ClusterRecord);
+      return;
+    }
     const place = placeOfKey(key);
     assert(place !== undefined && isFollowedSection(place.section), 'only followed sections are staged');
     versions.set(place.section, place.kind === 'v' ? Number(String(value)) : (versions.get(place.section) ?? 0));
@@ -45,10 +66,15 @@ export function applyCatalogChunks(transaction: Transaction, step: number): bool
   };
   for (const queue = new ChunkQueue(transaction, CATALOG); queue.has(step); ) {
     for (const batch of writeBatchesOf(queue.take(), keysOf(transaction)))
-      decodeWriteBatch(batch, { range, put: (key, data, from, to) => write(key, data.subarray(from, to)), delete: write });
+      decodeWriteBatch(batch, {
+        range,
+        put: (key, data, from, to) => write(key, data.subarray(from, to)),
+        delete: write,
+      });
   }
   // Tablets name versions that their leader must have, and nodes notice a change only by a version that they have not seen.
-  for (const [name, version] of versions) putVersion(transaction, name, Math.max(version, readVersion(transaction, name) + 1));
+  for (const [name, version] of versions)
+    putVersion(transaction, name, Math.max(version, readVersion(transaction, name) + 1));
   return versions.size > 0;
 }
 
@@ -83,12 +109,16 @@ export function divideSections(transaction: Transaction, starts: readonly Slot[]
 }
 
 /** The nodes delete the keys of the old ones, as after a split that has left them no successor. */
-export function replaceTablets(transaction: Transaction, spans: readonly TabletSpan[]): void {
+export function replaceTablets(transaction: Transaction, spans: readonly TabletSpan[], term: number): void {
   const state = readMetadata(transaction);
   const cluster = state.cluster as ClusterRecord;
-  const fence = readCatalogVersion(transaction);
+  const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };
   for (const id of state.tablets.keys()) deleteTablet(transaction, id);
   for (const [number, { slotFirst, slotLast, sections }] of spans.entries())
-    putTablet(transaction, { ...emptyTablet(state, number, { slotFirst, slotLast }), ...(sections && { sections }), fence });
+    putTablet(transaction, {
+      ...emptyTablet(state, number, { slotFirst, slotLast }),
+      ...(sections && { sections }),
+      replaced,
+    });
   putCluster(transaction, { ...cluster, nextTablet: cluster.nextTablet + spans.length });
 }

@@ -2,6 +2,7 @@
 import type { ByteKey, KeyFinder } from '../../storage/ordered-store.ts';
 import { decodeWriteBatch } from '../../storage/write-batch.ts';
 import type { Transaction } from '../../tablet/operation.ts';
+import type { Tablet } from '../../tablet/tablet.ts';
 import type { FollowedWrites, Loader } from '../backup/loading.ts';
 import { malformed, unavailable } from '../backup/messages.ts';
 import type { Requests } from '../backup/requests.ts';
@@ -54,6 +55,7 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
 
   requests.serve('standby-stage-here', async (request: SectionRequest & Share & { round: number }, data) => {
     const { step, round, lengths, needsGap } = request;
+    requireTermAbove(ledTablet(node, request.span.id), node.metadata.tablets.get(request.span.id)?.replaced?.term ?? 0);
     await on(request, (queue) => queue.add(step, round, cutInto(data, lengths), needsGap));
     return { result: null };
   });
@@ -73,12 +75,17 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
   // Always a new term, with which the doors forget what they have derived from the keys.
   requests.serve('standby-renew-here', async (request: SectionRequest & { above: number }) => {
     const cursor = await on(request, (queue) => queue.cursor);
-    const above = Math.max(request.above, cursor.term);
-    const tablet = ledTablet(node, request.span.id);
-    if (cursor.step !== request.step || tablet.raft.term > above) return { result: null };
-    tablet.renewAbove(above);
-    throw unavailable(`tablet ${tablet.id} is beginning a new term`);
+    if (cursor.step === request.step)
+      requireTermAbove(ledTablet(node, request.span.id), Math.max(request.above, cursor.term));
+    // The term counts only once it has a leader that serves.
+    return { result: await on(request, () => null) };
   });
+}
+
+function requireTermAbove(tablet: Tablet, term: number): void {
+  if (tablet.raft.isLeader && tablet.raft.term > term) return;
+  tablet.renewAbove(term);
+  throw unavailable(`tablet ${tablet.id} is beginning a new term`);
 }
 
 export function cutInto(data: Buffer, lengths: readonly number[]): Buffer[] {

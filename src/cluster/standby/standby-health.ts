@@ -55,9 +55,11 @@ export function standbyHealth(record: StandbyRecord, note: StoredNote | undefine
 
 function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: number, isLate: boolean): Verdict {
   const { phase, owesMark, point, step } = record;
-  if (phase === 'primary') return ok(owesMark ? `the old primary has not been told yet${note?.failure ? `: ${note.failure.text}` : ''}` : '');
+  if (phase === 'primary')
+    return ok(owesMark ? `the old primary has not been told yet${note?.failure ? `: ${note.failure.text}` : ''}` : '');
   if (phase === 'demoting' || phase === 'demoted') {
-    const cure = 'If its command was interrupted, run it again. To take writes here again, run "folkmoot standby promote".';
+    const cure =
+      'If its command was interrupted, run it again. To take writes here again, run "folkmoot standby promote".';
     return { state: 'stopped', reason: 'writes are refused for a switch to another cluster', cure };
   }
   if (note === undefined) return ok('the follower is starting');
@@ -70,12 +72,21 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
     const isStopped = failure.isLasting || isLate || now_ms - (failing_ms ?? now_ms) > TOLERANCE_MS;
     return { state: isStopped ? 'stopped' : 'ok', reason: failure.text, cure: failure.cure };
   }
-  const checkPrimary = 'Run "folkmoot backup status" on the primary. If its region is lost, run "folkmoot standby promote" here.';
+  const checkPrimary =
+    'Run "folkmoot backup status" on the primary. If its region is lost, run "folkmoot standby promote" here.';
   if (step?.isCopy) {
-    const reason = point === null ? 'copying a full backup' : 'copying a full backup anew, since nothing in the target goes on from its restore point';
+    const reason =
+      point === null
+        ? 'copying a full backup'
+        : 'copying a full backup anew, since nothing in the target goes on from its restore point';
     return { state: isLate ? 'behind' : 'ok', reason: progress ? `${reason}: ${progress}` : reason, cure: '' };
   }
-  if (point === null) return { state: 'behind', reason: 'waiting for a full backup of the primary', cure: 'Run "folkmoot backup status" on the primary.' };
+  if (point === null)
+    return {
+      state: 'behind',
+      reason: 'waiting for a full backup of the primary',
+      cure: 'Run "folkmoot backup status" on the primary.',
+    };
   if (!isLate) return ok(progress);
   if (isIdle) return { state: 'behind', reason: 'the target has no newer restore point', cure: checkPrimary };
   const cure = 'If the lag grows, give the standby more nodes or a faster way to the target.';

@@ -11,11 +11,17 @@ import type { TabletSpan } from '../backup/stream.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
-import { readStandbyRecord, STANDBY_KEY, STANDBY_SECTION, type StandbyRecord, standbyRecordOf } from '../catalog/standby-record.ts';
+import {
+  readStandbyRecord,
+  STANDBY_KEY,
+  STANDBY_SECTION,
+  type StandbyRecord,
+  standbyRecordOf,
+} from '../catalog/standby-record.ts';
 import { ClusterVersion, clusterVersionOf } from '../cluster-version.ts';
 import { METADATA_TABLET, readMetadata } from '../metadata/metadata.ts';
 import type { SlotRouter } from '../routing/slot-router.ts';
-import { type Slot, sectionsOf } from '../view.ts';
+import { type ClusterView, type Slot, sectionsOf } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
 import { applyCatalogChunks, divideSections, keepingPeopleOut, replaceTablets } from './followed-metadata.ts';
 import { Gaps } from './gaps.ts';
@@ -50,7 +56,12 @@ export class StandbyService {
     this.#requests = requests;
     this.#catalog = catalog;
     let phase = FIRST_PRIMARY.phase;
+    let seen = 0;
     catalog.watch(STANDBY_SECTION, () => {
+      // A replica of the metadata that is rebuilt begins without records.
+      const { version } = catalog.section(STANDBY_SECTION);
+      if (version < seen) return;
+      seen = version;
       const record = standbyRecordOf(catalog) ?? FIRST_PRIMARY;
       slots.standby = record.phase === 'primary' ? null : new Gaps(requests.node, record);
       if (record.phase !== phase) phaseChanged();
@@ -83,7 +94,9 @@ export class StandbyService {
       const cure = 'Upgrade all its nodes, and run "folkmoot upgrade finish" if the version is held.';
       throw new FolkmootError('WRONG_VERSION', 'a standby and its primary need cluster version 5', cure);
     }
-    return transact(ledTablet(node, METADATA_TABLET), (transaction) => work(transaction, readStandbyRecord(transaction) ?? FIRST_PRIMARY));
+    return transact(ledTablet(node, METADATA_TABLET), (transaction) =>
+      work(transaction, readStandbyRecord(transaction) ?? FIRST_PRIMARY),
+    );
   }
 
   async #state(): Promise<StandbyState> {
@@ -103,8 +116,13 @@ export class StandbyService {
       // An earlier attempt may have made the change, and failed to enforce it.
       if (record === before) return { record, version: records.commit(), isFenced: true };
       if (openRestore(this.#catalog) !== undefined)
-        throw new FolkmootError('BAD_REQUEST', 'this cluster has an unfinished restore', 'Run that restore again first.');
-      const isFenced = applyToMetadata(transaction, before, change) || record.phase !== before.phase;
+        throw new FolkmootError(
+          'BAD_REQUEST',
+          'this cluster has an unfinished restore',
+          'Run that restore again first.',
+        );
+      const isFenced =
+        applyToMetadata(transaction, before, change, this.#requests.node.view()) || record.phase !== before.phase;
       if (isFenced) raiseCatalogVersion(transaction);
       records.put(STANDBY_KEY, record);
       if (change.type === 'follow' || change.type === 'demoting') records.delete(NOTE_KEY);
@@ -115,16 +133,22 @@ export class StandbyService {
   }
 
   #enforce(version: number): Promise<void> {
-    return this.#catalog.enforce(STANDBY_SECTION, version).catch((error: Error) => Promise.reject(unavailable(error.message)));
+    return this.#catalog
+      .enforce(STANDBY_SECTION, version)
+      .catch((error: Error) => Promise.reject(unavailable(error.message)));
   }
 
   /** False when the step is no longer being staged. */
   async #stage({ step, round, shares }: StageRequest, data: Buffer): Promise<boolean> {
-    const parts = cutInto(data, shares.map(({ lengths }) => lengths.reduce((a, b) => a + b, 0)));
+    const parts = cutInto(
+      data,
+      shares.map(({ lengths }) => lengths.reduce((a, b) => a + b, 0)),
+    );
     const sections = await this.#transact((transaction, record) => {
       if (record.step?.number !== step || record.step.isStaged) return null;
       for (const [at, { section, lengths, needsGap }] of shares.entries()) {
-        if (section === CATALOG) new ChunkQueue(transaction, CATALOG).add(step, round, cutInto(parts[at] as Buffer, lengths), needsGap);
+        if (section === CATALOG)
+          new ChunkQueue(transaction, CATALOG).add(step, round, cutInto(parts[at] as Buffer, lengths), needsGap);
       }
       return new Map(sectionsIn(transaction).map((span) => [span.slotFirst, span]));
     });
@@ -160,7 +184,9 @@ export class StandbyService {
     await this.#enforce(0);
     await allEnded(spans.map((span) => this.#ask('standby-close-here', { span, step })));
     if (record.phase !== 'promoting') return;
-    await allEnded(spans.map((span) => this.#ask('standby-renew-here', { span, step, above: record.point?.term ?? 0 })));
+    await allEnded(
+      spans.map((span) => this.#ask('standby-renew-here', { span, step, above: record.point?.term ?? 0 })),
+    );
   }
 
   async #ask<Request extends SectionRequest>(name: string, request: Request, data = NO_DATA): Promise<unknown> {
@@ -175,10 +201,15 @@ export class StandbyService {
 }
 
 /** True when no node may miss what it has changed. */
-function applyToMetadata(transaction: Transaction, { step, phase }: StandbyRecord, change: ChangeRequest): boolean {
+function applyToMetadata(
+  transaction: Transaction,
+  { step, phase }: StandbyRecord,
+  change: ChangeRequest,
+  view: ClusterView,
+): boolean {
   if (change.type === 'begin' && change.discards) {
     if (change.tablets === undefined) throw malformed('a copy has no tablets');
-    replaceTablets(transaction, change.tablets);
+    replaceTablets(transaction, change.tablets, Math.max(...view.tablets.map(({ term }) => term)));
     return true;
   }
   if (change.type !== 'finish' || step === null) return false;
@@ -190,7 +221,8 @@ function applyToMetadata(transaction: Transaction, { step, phase }: StandbyRecor
 function putNote(transaction: Transaction, note: FollowerNote): void {
   const records = new TransactionRecords(transaction, STANDBY_SECTION);
   const { now_ms } = transaction;
-  const failing_ms = note.failure === null ? null : ((records.get(NOTE_KEY) as StoredNote | undefined)?.failing_ms ?? now_ms);
+  const failing_ms =
+    note.failure === null ? null : ((records.get(NOTE_KEY) as StoredNote | undefined)?.failing_ms ?? now_ms);
   records.put(NOTE_KEY, { ...note, time_ms: now_ms, failing_ms } satisfies StoredNote);
   records.commit();
 }

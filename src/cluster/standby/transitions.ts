@@ -23,7 +23,14 @@ export type Change = { readonly steps: number } & (
   | ({ readonly type: 'follow' } & Pick<StandbyRecord, 'target' | 'isTargetNamed' | 'primaryId' | 'generation'>)
 );
 
-export const FIRST_PRIMARY: StandbyRecord = { phase: 'primary', target: '', generation: 0, point: null, step: null, steps: 0 };
+export const FIRST_PRIMARY: StandbyRecord = {
+  phase: 'primary',
+  target: '',
+  generation: 0,
+  point: null,
+  step: null,
+  steps: 0,
+};
 
 export function newStandby(target: string): StandbyRecord {
   return { ...FIRST_PRIMARY, phase: 'copying', target };
@@ -31,6 +38,11 @@ export function newStandby(target: string): StandbyRecord {
 
 export function isFollowing({ phase }: StandbyRecord): boolean {
   return phase === 'copying' || phase === 'following';
+}
+
+/** Its backup runs, and no follower does. */
+export function hasOwnData(record: StandbyRecord): boolean {
+  return !isFollowing(record) && record.phase !== 'promoting';
 }
 
 /** Gives `record` itself when the change does not apply to it, so the caller looks at the result. */
@@ -71,11 +83,18 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
     case 'marked':
       return isCurrent && record.owesMark === true && { ...record, owesMark: false };
     case 'demoting':
-      return isCurrent && phase === 'primary' && { ...FIRST_PRIMARY, generation: record.generation, phase: 'demoting', steps: steps + 1 };
+      return (
+        isCurrent &&
+        phase === 'primary' && { ...FIRST_PRIMARY, generation: record.generation, phase: 'demoting', steps: steps + 1 }
+      );
     case 'demoted':
       return isCurrent && phase === 'demoting' && { ...record, phase: 'demoted' };
     case 'take-back':
-      return isCurrent && (phase === 'demoting' || phase === 'demoted') && requested(record, { catchesUp: false, marks: false, time_ms: 0 });
+      return (
+        isCurrent &&
+        (phase === 'demoting' || phase === 'demoted') &&
+        requested(record, { catchesUp: false, marks: false, time_ms: 0 })
+      );
     case 'follow': {
       const { type: _type, steps: _steps, ...whom } = change;
       const mayTurn = isFollowing(record) && promotion === undefined && !step?.isStaged;
@@ -87,7 +106,11 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
   }
 }
 
-function begun(record: StandbyRecord, step: Pick<Step, 'to' | 'isCopy' | 'sections'>, discards: boolean): StandbyRecord {
+function begun(
+  record: StandbyRecord,
+  step: Pick<Step, 'to' | 'isCopy' | 'sections'>,
+  discards: boolean,
+): StandbyRecord {
   const number = record.steps + 1;
   const next = { ...record, steps: number, step: { ...step, number, isStaged: false, rounds: 0 } };
   if (!discards) return next;

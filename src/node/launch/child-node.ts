@@ -4,10 +4,12 @@
  *
  * idle -> starting -> ready -> ended -> starting ...   (kill and stop lead to ended from everywhere)
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { environmentName, type OptionName } from '../../base/options.ts';
 import { COMMAND } from '../../base/package.ts';
 import { portsIn } from '../../base/ports.ts';
 import type { NodeAddress } from './addresses.ts';
@@ -99,9 +101,9 @@ export class ChildNode {
         `--listen=${host}`,
         // 0: the door is closed.
         ...portsIn(ports).flatMap(({ option, port }) => (port === 0 ? [] : [`--${option}=${port}`])),
-        ...flags,
+        ...flags.filter((flag) => !SECRET_FLAG.test(flag)),
       ],
-      { stdio: ['ignore', 'ignore', log === 'inherit' ? 'inherit' : 'pipe', 'ipc'], env: childEnvironment() },
+      { stdio: ['ignore', 'ignore', log === 'inherit' ? 'inherit' : 'pipe', 'ipc'], env: childEnvironment(flags) },
     );
     this.#paused = false;
     this.#ending = false;
@@ -241,7 +243,13 @@ function endedError(node: ChildNode, status: ExitStatus): FolkmootError {
   return new FolkmootError('NODE_ENDED', `${node.name} ended ${how}${log}`, 'Its log says why.');
 }
 
-/** Options come by flag only: what the parent's environment says is already in them. */
-function childEnvironment(): NodeJS.ProcessEnv {
-  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FOLKMOOT_')));
+/** Other users of the machine can read a command line. */
+const SECRET_FLAG = /^--(passphrase|s3-secret-key|s3-session-token)=(.*)$/s;
+
+/** What the parent's environment says is already in the flags. */
+function childEnvironment(flags: readonly string[]): NodeJS.ProcessEnv {
+  const environment = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FOLKMOOT_')));
+  for (const [, name, value] of flags.map((flag) => SECRET_FLAG.exec(flag) ?? []))
+    if (name !== undefined) environment[environmentName(name as OptionName)] = value;
+  return environment;
 }

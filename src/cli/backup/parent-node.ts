@@ -1,0 +1,44 @@
+/** The node that runs a backup or a follower, and the ways to its cluster. */
+import { join } from 'node:path';
+import { formatAddress } from '../../base/network.ts';
+import type { OptionValues } from '../../base/options.ts';
+import type { CommandRequest } from '../../cluster/backup/backup-service.ts';
+import { type Asker, type AskOptions, decodeMessage, encodeMessage } from '../../cluster/backup/messages.ts';
+import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
+
+export interface ParentNode {
+  readonly leadsMetadata: boolean;
+  readonly adminPort: number;
+  status(): { readonly clusterId: string };
+  backupRequest(name: string, message: Buffer): Promise<Buffer>;
+}
+
+/** The child logs in by the token of this node's admin port. */
+export function childOptionsOf({ adminPort }: ParentNode, options: OptionValues): OptionValues {
+  const { listen, announce, 'tls-dir': certificates } = options;
+  const isEverywhere = listen === '0.0.0.0' || listen === '::';
+  // A certificate is for the announced name.
+  const host = isEverywhere ? ((certificates && announce) ?? '127.0.0.1') : listen;
+  return { ...options, host: formatAddress(host, adminPort), ca: certificates && join(certificates, 'ca.crt') };
+}
+
+/** The node's own way to its cluster, which needs no log-in. */
+export function askerOf(node: ParentNode): Asker {
+  let clusterId = '';
+  return {
+    async ask<Result>(name: string, args: unknown, { leaderOf }: AskOptions = {}) {
+      clusterId ||= node.status().clusterId;
+      const reply = await node.backupRequest(
+        name,
+        encodeMessage({ leaderOf, args, clusterId } satisfies CommandRequest),
+      );
+      const { head, data } = decodeMessage<{ result: Result }>(reply);
+      return { result: head.result, data };
+    },
+  };
+}
+
+/** From the node's memory. Undefined also while it does not know its cluster. */
+export async function standbyRecordAt(node: Asker): Promise<StandbyRecord | undefined> {
+  return (await node.ask<StandbyRecord | null>('standby-record', null).catch(() => undefined))?.result ?? undefined;
+}
