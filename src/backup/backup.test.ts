@@ -5,13 +5,14 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { NO_DATA, unavailable } from '../cluster/backup/messages.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
-import { backUp } from './backup.ts';
+import { type BackupOptions, backUp } from './backup.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
 import { openRepository } from './repository/repository.ts';
 import type { SealRef } from './repository/types.ts';
 import { restore } from './restore.ts';
 import { withStage } from './stage.ts';
+import { TargetFeed } from './standby/target-feed.ts';
 
 const TABLET = { id: 2, slotFirst: 0, slotLast: 9 };
 const cutOf = (tablet: number) => ({ tablet, term: 1, index: 1 });
@@ -25,6 +26,7 @@ async function emptyCluster() {
     base: ({ tablet }) => ({ start: cutOf(tablet), next: null }),
     logs: (wanted: { after: unknown }[]) => wanted.map(({ after }) => ({ last: after })),
     seal: () => MOMENT,
+    standing: () => ({ generation: 0, isStandby: false }),
   };
   const ask = async (name: string, args: never) => {
     asked.push(name);
@@ -32,7 +34,7 @@ async function emptyCluster() {
   };
   const link = {
     clusterId: 'one',
-    clusterVersion: 4,
+    clusterVersion: 5,
     tablets: [TABLET],
     ask,
     refresh: async () => {},
@@ -142,4 +144,86 @@ test('two restores with one --scratch do not share a store', async () => {
     expect(await stores()).toHaveLength(1);
   });
   expect(readdirSync(scratch)).toEqual([]);
+});
+
+const ALL = { time_ms: Number.POSITIVE_INFINITY, generation: 0 };
+
+/** Runs a continuous backup until it reports such a line. */
+async function followUntil(options: BackupOptions, line: RegExp, full_ms = 3_600_000): Promise<void> {
+  const stop = new AbortController();
+  const report = (text: string) => line.test(text) && stop.abort();
+  await backUp({ ...options, signal: stop.signal, report, follow: { seal_ms: 60_000, full_ms } });
+}
+
+/** The writer has ended just after the second full backup. */
+async function twoChains() {
+  const cluster = await emptyCluster();
+  const { answers, options } = cluster;
+  answers['seal'] = () => ({ ...MOMENT, time_ms: Date.now() });
+  await backUp(options);
+  const first = await options.repository.findSeal();
+  await followUntil(options, /: full backup/, 0);
+  const seals = await options.repository.seals();
+  const after = seals.findLast(({ chain }) => chain === first.chain)?.name ?? '';
+  const feed = new TargetFeed(options.repository, { silence_ms: 0 });
+  return { ...cluster, next: () => feed.next(after, ALL) };
+}
+
+test('the next writer builds the bridge, for which a standby has waited', async () => {
+  const { options, next } = await twoChains();
+  expect(await next()).toBeNull();
+  await followUntil(options, /restore point 2 /);
+  const [old, second] = (await next())?.seals ?? [];
+  expect(second).toMatchObject({ number: 2, twin: old?.name, chain: old?.nextChain, time_ms: old?.time_ms });
+});
+
+test('a bridge is given up when the old chain would need a base, and a standby copies', async () => {
+  const { asked, answers, options, next } = await twoChains();
+  const { logs } = answers;
+  const [old] = await options.repository.seals();
+  answers['keep'] = (claims: object) => {
+    answers['logs'] = (wanted) => (`${old?.chain} read` in claims ? [] : logs?.(wanted));
+  };
+  asked.length = 0;
+  await followUntil(options, /restore point 2 /);
+  expect(asked).not.toContain('base');
+  expect(await next()).toMatchObject({ isCopy: true, seals: [{ number: 1 }, { number: 2 }] });
+});
+
+test('a new generation begins a full backup at once, from no earlier progress and without a bridge', async () => {
+  const { answers, options } = await twoChains();
+  const { repository } = options;
+  const writer = await repository.openWriter('one');
+  const begun = writer.newChain(Date.now());
+  await writer.saveProgress(begun, { objects: [], detail: { version: 1, tablets: [TABLET], positions: [] } });
+  await writer.close();
+  await repository.markPromoted({ generation: 1, clusterId: 'two' });
+  answers['standing'] = () => ({ generation: 2 });
+  answers['seal'] = () => ({ ...MOMENT, generation: 2 });
+  await followUntil(options, /^saved/);
+  const full = await repository.readSeal(await repository.findSeal());
+  expect([full.number, full.generation, full.previousChain, full.chain === begun]).toEqual([1, 2, undefined, false]);
+});
+
+test('a standby is not backed up, nor is a moment of another generation', async () => {
+  const { answers, options } = await emptyCluster();
+  answers['seal'] = () => ({ ...MOMENT, generation: 1 });
+  await expect(backUp(options)).rejects.toThrow('promoted during');
+  answers['standing'] = () => ({ generation: 1, isStandby: true });
+  await expect(backUp(options)).rejects.toThrow('is a standby');
+});
+
+test('a promotion stops a backup and is told to the cluster, until its mark is deleted', async () => {
+  const { answers, options } = await emptyCluster();
+  const { repository } = options;
+  const told: unknown[] = [];
+  answers['superseded'] = ({ mark }) => told.push(mark);
+  answers['seal'] = () => repository.markPromoted({ generation: 1, clusterId: 'two' }).then(() => MOMENT);
+  for (let run = 0; run < 2; run++) await expect(backUp(options)).rejects.toThrow('(cluster two) was promoted');
+  expect(await repository.seals()).toEqual([]);
+  const mark = { generation: 1, clusterId: 'two', file: join(repository.location, 'writers/promoted.1.two') };
+  rmSync(mark.file);
+  answers['seal'] = () => MOMENT;
+  await backUp(options);
+  expect(told).toEqual([undefined, mark, mark, undefined]);
 });

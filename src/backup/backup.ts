@@ -1,18 +1,24 @@
 /** `folkmoot backup`: which chain is written when. One full backup, or seals for as long as the command runs. */
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { describeError } from '../base/errors.ts';
+import { describeError, FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
+import type { TargetName } from '../cluster/backup/schedules.ts';
 import { STREAM_VERSION } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
+import { admitsStandbys, askGeneration, tellSupersession } from './generation.ts';
+import { damaged } from './repository/envelope.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
+import { Superseded } from './repository/writer-epoch.ts';
 import { nullIfDamaged } from './repository/writer-lease.ts';
 import { failureOf } from './schedule-notes.ts';
 import { SealAttempts } from './seal-attempts.ts';
 import type { TabletsPart } from './tablets-part.ts';
 
 export const RETRY_MS = 5_000;
+/** The new chain gets no seal meanwhile, so a bridge is not tried for ever. */
+const BRIDGE_ATTEMPTS = 3;
 
 export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient' | 'attempts'> {
   /** The longest that an attempt at a seal may hold writes. Without it: a few round trips. */
@@ -21,6 +27,8 @@ export interface BackupOptions extends Omit<ChainOptions, 'writer' | 'isPatient'
   readonly follow?: Schedule | undefined;
   /** Applied after each full backup. Without it nothing is deleted. */
   readonly retention?: RetentionRule | undefined;
+  /** How the cluster's records name the target. Without it: by its location. */
+  readonly targetName?: TargetName;
 }
 
 interface Schedule {
@@ -32,6 +40,13 @@ interface Schedule {
 }
 
 type Run = BackupOptions & ChainOptions;
+
+/** A chain that a continuous backup adds to. */
+interface OpenChain {
+  readonly full: Omit<SealRef, 'place'>;
+  /** It has a seal of this number, so its last one is found without a listing of all. */
+  reached: number;
+}
 
 /** With `follow` it resolves when the signal ends it, and outlasts errors that may pass. */
 export async function backUp(options: BackupOptions): Promise<void> {
@@ -49,8 +64,22 @@ export async function backUp(options: BackupOptions): Promise<void> {
   }
 }
 
+/** Also tells the cluster whether a standby has been promoted in its place. */
 async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
-  const writer = await options.repository.openWriter(options.link.clusterId);
+  const { link, repository } = options;
+  const { target, endpoint } = options.targetName ?? { target: repository.location, endpoint: '' };
+  try {
+    await withWriter(options, (run) => tellSupersession(link, { target, endpoint }).then(() => work(run)));
+  } catch (error) {
+    // The operator has to see this error, also when the cluster cannot be told.
+    if (error instanceof Superseded)
+      await tellSupersession(link, { target, endpoint, mark: error.mark }).catch(() => undefined);
+    throw error;
+  }
+}
+
+async function withWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
+  const writer = await options.repository.openWriter(options.link.clusterId, await askGeneration(options.link));
   try {
     options.follow?.onWriter?.(true);
     // Not before: the target may be another cluster's, whose backups are not this one's to miss.
@@ -72,38 +101,87 @@ function isInUse(error: unknown): boolean {
 }
 
 async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
+  let full: OpenChain['full'] | undefined = await persist(run, () => run.writer.newestFull());
+  let previous: OpenChain | undefined;
   for (;;) {
-    const newest = await persist(run, () => run.writer.newestFull());
+    const newest: OpenChain | undefined = full && { full, reached: 1 };
+    // Before the old chain can be pruned.
+    if (newest !== undefined) await tryBridge(run, newest, previous);
+    previous = newest;
     const ending = new AbortController();
     const own = { ...run, signal: AbortSignal.any([run.signal, ending.signal]) };
     // The old chain gets seals until the new one has its first, however long that takes.
-    const tasks = [nextFullBackup(own, newest, schedule)];
-    if (newest !== undefined) tasks.push(persist(own, () => extend(own, newest.chain, schedule)));
+    const tasks: Promise<Seal>[] = [nextFullBackup(own, full, schedule)];
+    if (newest !== undefined) tasks.push(persist(own, () => extend(own, newest, schedule)));
     const [first] = await Promise.allSettled([Promise.race(tasks)]);
     ending.abort();
     await Promise.allSettled(tasks);
-    if (first.status === 'fulfilled') continue;
-    const { code, text } = describeError(first.reason);
-    if (code !== 'BACKUP_DAMAGED') throw first.reason;
-    await persist(run, () => run.repository.checkHistory());
-    await run.notes?.note('damaged', failureOf(first.reason));
-    run.report(`${text}; taking a new full backup`, 'warning');
-    await persist(run, () => fullBackup(run, true));
+    full = first.status === 'fulfilled' ? first.value : await replaceDamaged(run, first.reason);
   }
+}
+
+/** Throws the error unless a new full backup mends it. */
+async function replaceDamaged(run: Run, error: unknown): Promise<Seal> {
+  const { code, text } = describeError(error);
+  if (code !== 'BACKUP_DAMAGED') throw error;
+  await persist(run, () => run.repository.checkHistory());
+  await run.notes?.note('damaged', failureOf(error));
+  run.report(`${text}; taking a new full backup`, 'warning');
+  return persist(run, () => fullBackup(run, true));
+}
+
+/** A bridge only saves standbys a copy, so the backup goes on without one that fails. */
+async function tryBridge(run: Run, newest: OpenChain, previous: OpenChain | undefined): Promise<void> {
+  if (!admitsStandbys(run.link)) return;
+  let attempts = 0;
+  // A full target needs the pruning that comes afterwards.
+  const mayPass = (error: unknown): boolean =>
+    isRetriable(error) && !isInUse(error) && error.code !== 'BACKUP_TARGET_FULL' && ++attempts < BRIDGE_ATTEMPTS;
+  try {
+    await persist(run, () => bridge(run, newest, previous), mayPass);
+  } catch (error) {
+    if (!(error instanceof FolkmootError) || isInUse(error)) throw error;
+    run.report(`a standby may have to copy the backup ${newest.full.chain} anew: ${error.message}`);
+  }
+}
+
+async function bridge(run: Run, { full }: OpenChain, previous: OpenChain | undefined): Promise<void> {
+  const { repository, link, report } = run;
+  const [first, later] = await Promise.all([repository.readSeal(full), repository.sealsFrom(full.chain, 2, 1)]);
+  const name = first.previousChain;
+  if (name === undefined || later.length > 0) return;
+  const last = await lastSealOf(run, name, previous?.full.chain === name ? previous.reached : 1);
+  const parent = await repository.readSeal(last);
+  await link.refresh();
+  // It would report copies that it is not going to make.
+  const old = new Chain({ ...run, report: () => undefined }, { name, parent });
+  const chain = new Chain(run, { name: full.chain, parent: first });
+  try {
+    report(sealLine(await chain.bridgeFrom(old)), 'routine');
+    await old.end();
+  } finally {
+    await Promise.all([old.close(), chain.close()]);
+  }
+}
+
+async function lastSealOf({ repository }: Run, chain: string, number_min: number): Promise<SealRef> {
+  const last = (await repository.sealsFrom(chain, number_min, Number.POSITIVE_INFINITY)).at(-1);
+  if (last === undefined) throw damaged(`seals/${chain}`, 'is missing');
+  return last;
 }
 
 async function nextFullBackup(
   run: Run,
-  last: SealRef | undefined,
+  last: OpenChain['full'] | undefined,
   { full_ms, wish = new FullBackupWish() }: Schedule,
-): Promise<void> {
+): Promise<Seal> {
   if (last !== undefined) {
     await persist(run, () => prune(run));
     const age_ms = Math.max(0, Date.now() - last.time_ms);
     const isBegun = (await persist(run, () => savedProgress(run))) !== null;
     await wish.wait(isBegun ? 0 : Math.max(0, full_ms - age_ms), run.signal);
   }
-  await persist(run, () => fullBackup(run, true));
+  return persist(run, () => fullBackup(run, true, last?.chain));
 }
 
 async function persist<T>(
@@ -122,7 +200,7 @@ async function persist<T>(
   }
 }
 
-async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
+async function fullBackup(run: Run, goesOn: boolean, previousChain?: string): Promise<Seal> {
   const { report } = run;
   await run.repository.checkHistory();
   const start = await startOfFull(run);
@@ -133,8 +211,10 @@ async function fullBackup(run: Run, goesOn: boolean): Promise<void> {
     try {
       // It may be ahead of the schedule, so a successor would not know of it otherwise.
       if (goesOn && start.saved === undefined) await chain.saveProgress();
-      report(sealLine(await chain.seal()));
+      const seal = await chain.seal(previousChain !== undefined && admitsStandbys(run.link) ? { previousChain } : {});
+      report(sealLine(seal));
       if (!goesOn) await chain.end();
+      return seal;
     } finally {
       await chain.close();
     }
@@ -169,11 +249,10 @@ async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPar
   return found ?? { name: run.writer.newChain(Date.now()) };
 }
 
-async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<void> {
+async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise<never> {
   const { repository, link, report, signal } = run;
-  const last = (await repository.seals()).findLast(({ chain }) => chain === name);
-  if (last === undefined) return;
-  const lineage = await repository.lineage(last);
+  const name = open.full.chain;
+  const lineage = await repository.lineage(await lastSealOf(run, name, open.reached));
   // Seals on top of a chain with a hole would only look like a backup.
   await repository.checkPresent(lineage);
   // A backup that has stood by knows the tablets of long ago, and would take those of the seal for unknown ones.
@@ -183,7 +262,9 @@ async function extend(run: Run, name: string, { seal_ms }: Schedule): Promise<vo
     for (;;) {
       // Whoever empties a bucket may spare the newest seals, on which the chain would go on.
       await repository.checkDescribed();
-      report(sealLine(await chain.seal()), 'routine');
+      const seal = await chain.seal();
+      open.reached = seal.number;
+      report(sealLine(seal), 'routine');
       // From the attempt that worked, so that backups which have collided stay apart.
       const next_ms = run.attempts.began_ms + seal_ms;
       await link.refresh();

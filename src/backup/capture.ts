@@ -127,6 +127,12 @@ export class Capture {
 
   /** One attempt to end the stream at one moment. Null when a tablet has to be copied first, or was split or merged. */
   async seal(request: SealRequest): Promise<Moment | null> {
+    const moment = await this.askMoment(request);
+    return moment !== null && (await this.reach(moment)) ? moment : null;
+  }
+
+  /** Null when a tablet has to be copied first. */
+  async askMoment(request: SealRequest): Promise<Moment | null> {
     if (this.uncopied.length > 0) return null;
     const { result: moment } = await this.#options.cluster.ask<Moment>(
       'seal',
@@ -137,11 +143,16 @@ export class Capture {
       },
       { isOneAttempt: true },
     );
+    return moment;
+  }
+
+  /** Ends the stream at a moment that was asked for after its last read. False where `seal` gives null. */
+  async reach(moment: Moment): Promise<boolean> {
     const isOfThese =
       moment.cuts.length === this.#spans.length && moment.cuts.every(({ tablet }) => this.#positions.has(tablet));
     if (!isOfThese) {
       await this.follow();
-      return null;
+      return false;
     }
     while (this.uncopied.length === 0) {
       const missing = moment.cuts.flatMap(({ tablet, index }) => {
@@ -149,10 +160,10 @@ export class Capture {
         assert(after !== undefined && after.index <= index, 'a cut is not before what was committed earlier');
         return after.index === index ? [] : [{ after, through: index }];
       });
-      if (missing.length === 0) return moment;
+      if (missing.length === 0) return true;
       await this.#readLogs(missing);
     }
-    return null;
+    return false;
   }
 
   /** Nothing more will be added, so the nodes need keep nothing. */

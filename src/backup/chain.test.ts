@@ -35,7 +35,7 @@ async function copiedOnResuming(saved: readonly TabletSpan[], now: readonly Tabl
   const options = {
     link: { tablets: now, refresh: async () => undefined, ask },
     repository: { put: async () => ({}) },
-    writer: { nextPlace: () => '', commit: async () => ({}) },
+    writer: { generation: 0, nextPlace: () => '', commit: async () => ({}) },
     attempts: new SealAttempts(),
     report: () => undefined,
     signal: new AbortController().signal,

@@ -1,6 +1,7 @@
 /** Writes one chain: a full backup, then seal after seal. After an error it is closed; the next one reads where it was. */
 
 import { setTimeout as pause } from 'node:timers/promises';
+import { assert } from '../base/assert.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
 import type { LastSeal } from '../cluster/backup/records.ts';
@@ -13,10 +14,10 @@ import type { ClusterLink } from './cluster-link.ts';
 import { canLeadTo, isSame, joinSections } from './followed-tablets.ts';
 import type { Pace } from './pace.ts';
 import { Progress, type Report } from './progress.ts';
-import type { ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
+import type { BridgeLinks, ObjectRef, Repository, RepositoryWriter, Seal, SealPart } from './repository/types.ts';
 import type { ScheduleNotes } from './schedule-notes.ts';
 import type { SealAttempts } from './seal-attempts.ts';
-import type { SqlCapture } from './sql-part.ts';
+import { needsBase, type SqlCapture } from './sql-part.ts';
 import { type TabletsPart, tabletsPartOf } from './tablets-part.ts';
 
 const PIECE_BYTES = 8 * 1_048_576;
@@ -97,9 +98,31 @@ export class Chain {
   }
 
   /** Copies what is missing, and makes the present restorable. */
-  async seal(): Promise<Seal> {
-    const { link, writer, notes } = this.#options;
-    const { time_ms, pause_ms, cuts, place, tablets, sql } = await this.#reachMoment();
+  async seal(links: BridgeLinks = {}): Promise<Seal> {
+    const moment = await this.#reachMoment();
+    return this.#announce(await this.#commit(moment, links), moment);
+  }
+
+  /** Seals one moment in the old chain, and then in this one. Rejects with NOT_FOUND if the old one would need a new base. */
+  async bridgeFrom(old: Chain): Promise<Seal> {
+    assert(this.#parent?.number === 1 && old.#parent !== null, 'a bridge leads from a seal to a second seal');
+    for (;;) {
+      await this.#prepare();
+      await old.#follow();
+      if (old.#capture.uncopied.length > 0) throw needsBase('a tablet');
+      await this.during(old.during(old.#sql?.prepare(false)));
+      const moment = await this.#findMoment();
+      if (moment === null || !(await old.#capture.reach(moment))) continue;
+      const [first, second] = [await old.#store(moment), await this.#store(moment)];
+      if ('lost' in first) throw first.lost;
+      if ('lost' in second) throw second.lost;
+      const twin = await old.#commit(first, { nextChain: this.#name });
+      return this.#announce(await this.#commit(second, { twin: twin.name }), second);
+    }
+  }
+
+  async #commit({ time_ms, pause_ms, cuts, place, tablets, sql }: StoredMoment, links: BridgeLinks): Promise<Seal> {
+    const { link, writer } = this.#options;
     // Leaders of older releases do not say which version they have.
     if (link.clusterVersion < ClusterVersion.v0_3) await link.refresh();
     const clusterVersion = Math.max(versionOfCuts(cuts), link.clusterVersion);
@@ -112,42 +135,65 @@ export class Chain {
       pause_ms,
       clusterVersion,
       parts,
+      ...links,
     });
     this.#sql?.committed();
     this.#objects.splice(0, tablets.objects.length);
     this.#capture.stored = tablets.detail.positions;
     this.#copies.clear();
+    return this.#parent;
+  }
+
+  async #announce(seal: Seal, { time_ms, place }: StoredMoment): Promise<Seal> {
+    const { link, notes } = this.#options;
     const name = { time_ms, chain: this.#name, place };
     notes?.sealed(name);
     await link.ask('sealed', { ...name, schedule: notes?.schedule ?? null } satisfies LastSeal);
-    return this.#parent;
+    return seal;
   }
 
   /** Stores everything up to a moment. */
   async #reachMoment(): Promise<StoredMoment> {
     for (let failures = 0; ; ) {
-      await this.#copyBases();
-      await this.during(this.#sql?.prepare());
+      await this.#prepare();
       const moment = await this.#findMoment();
       if (moment === null) continue;
-      const place = this.#options.writer.nextPlace();
-      const tablets = await this.#part();
-      const [sql] = await this.during(Promise.allSettled([this.#sql?.complete(moment.mark)]));
-      if (sql.status === 'fulfilled') return { ...moment, place, tablets, sql: sql.value };
+      const stored = await this.#store(moment);
+      if (!('lost' in stored)) return stored;
       // A failover of PostgreSQL costs this moment, and not what has been copied.
       failures += 1;
-      if (!isRetriable(sql.reason) || failures > LOST_MOMENTS_MAX) throw sql.reason;
+      if (!isRetriable(stored.lost) || failures > LOST_MOMENTS_MAX) throw stored.lost;
     }
+  }
+
+  async #prepare(): Promise<void> {
+    await this.#copyBases();
+    await this.during(this.#sql?.prepare());
+  }
+
+  /** The stream has to end at the moment. `lost` is the error with which SQL could not get there. */
+  async #store(moment: Moment): Promise<StoredMoment | { readonly lost: unknown }> {
+    const place = this.#options.writer.nextPlace();
+    const completing = Promise.allSettled([this.#sql?.complete(moment.mark)]);
+    const tablets = await this.#part().catch((error: unknown) => completing.then(() => Promise.reject(error)));
+    const [sql] = await this.during(completing);
+    return sql.status === 'fulfilled' ? { ...moment, place, tablets, sql: sql.value } : { lost: sql.reason };
   }
 
   /** Null: try again. A new chain for each attempt would fill the target with copies that no seal lists. */
   async #findMoment(): Promise<Moment | null> {
-    const { attempts, isPatient, onFailure, signal } = this.#options;
+    const { attempts, isPatient, onFailure, signal, writer } = this.#options;
     const end_ms = performance.now() + SEAL_PATIENCE_MS[isPatient ? 'continuous' : 'single'];
     for (;;) {
       try {
-        const moment = await this.#capture.seal({ hold_ms: attempts.begin(), fitsRoundTrips: attempts.fitsRoundTrips });
-        if (moment !== null) attempts.succeeded(moment);
+        const moment = await this.#capture.askMoment({
+          hold_ms: attempts.begin(),
+          fitsRoundTrips: attempts.fitsRoundTrips,
+        });
+        if (moment === null) return null;
+        if ((moment.generation ?? 0) !== writer.generation) throw promotedMeanwhile();
+        if (!(await this.#capture.reach(moment))) return null;
+        attempts.succeeded(moment);
         return moment;
       } catch (error) {
         if (!(error instanceof FolkmootError && error.code === 'UNAVAILABLE')) throw error;
@@ -242,4 +288,9 @@ export class Chain {
     const detail = { version: STREAM_VERSION, tablets: tablets.flatMap(sectionsOf), positions };
     return { objects: [...this.#objects], detail };
   }
+}
+
+/** With this code a continuous backup opens a new writer, which has the new generation. */
+function promotedMeanwhile(): FolkmootError {
+  return new FolkmootError('BACKUP_IN_USE', 'the cluster was promoted during the backup', 'Run the backup again.');
 }

@@ -135,11 +135,13 @@ class World {
   /** The newest moment that a command has reported as saved. */
   saved = 0;
   #true_ms = Date.parse('2026-01-01T00:00Z');
+  readonly #clusterVersion: number;
   #clusterError_ms = 0;
   #commandError_ms = 0;
 
   constructor(seed: number) {
     this.random = new Prng(seed);
+    this.#clusterVersion = 4 + (seed % 2);
   }
 
   pick<T>(choices: readonly T[]): T {
@@ -174,6 +176,7 @@ class World {
     const answers: Record<string, (args: never) => unknown> = {
       base: ({ tablet }) => ({ start: cutOf(tablet), next: null }),
       logs: (wanted: { after: unknown }[]) => wanted.map(({ after }) => ({ last: after })),
+      standing: () => ({ generation: 0 }),
       seal: () => ({
         time_ms: ++this.#true_ms + this.#clusterError_ms,
         pause_ms: ++this.moments,
@@ -182,7 +185,13 @@ class World {
       }),
     };
     const ask = async (name: string, args: never) => ({ result: answers[name]?.(args), data: NO_DATA });
-    return { clusterId: 'one', clusterVersion: 4, tablets: [TABLET], ask, refresh: async () => {} } as never;
+    return {
+      clusterId: 'one',
+      clusterVersion: this.#clusterVersion,
+      tablets: [TABLET],
+      ask,
+      refresh: async () => {},
+    } as never;
   }
 
   /** A continuous one ends after three restore points, or at its first failure. */

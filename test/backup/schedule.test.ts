@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { openRepository } from '../../src/backup/repository/repository.ts';
+import { TargetFeed } from '../../src/backup/standby/target-feed.ts';
 import { folkmoot } from '../support/command.ts';
 
 const POLL = { timeout: 120_000, interval: 200 };
@@ -35,9 +36,17 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
   await cluster.kill(runner);
   await expect.poll(seals, POLL).toBeGreaterThan((await seals()) + 5);
   const { host, ports } = cluster.nodes.find((node) => node !== runner) as ClusterNode;
+  const before = await repository.findSeal();
   const asked = await folkmoot('backup', '--now', `--host=${host}:${ports.admin}`, `--ca=${cluster.ca}`);
   expect(asked).toMatchObject({ code: 0, stdout: expect.stringContaining('begins a full backup') });
   await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(2);
+  const feed = new TargetFeed(repository);
+  await expect
+    .poll(() => feed.next(before.name, { time_ms: Number.POSITIVE_INFINITY, generation: 0 }), POLL)
+    .toMatchObject({
+      isCopy: false,
+      seals: expect.arrayContaining([expect.objectContaining({ twin: expect.any(String) })]),
+    });
   expect((await folkmoot('backup', 'verify', target, '--passphrase=hush')).code).toBe(0);
 
   // Asked while the backup goes over to another node, the request waits for that node.
@@ -47,4 +56,11 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
   const admin = `--host=${runner.host}:${runner.ports.admin}`;
   expect(await folkmoot('backup', '--now', admin, `--ca=${cluster.ca}`)).toMatchObject({ code: 0, stderr: '' });
   await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(3);
+
+  await repository.markPromoted({ generation: 1, clusterId: 'other' });
+  const status = () => folkmoot('backup', 'status', admin, `--ca=${cluster.ca}`);
+  const mark = join(target, 'writers/promoted.1.other');
+  await expect.poll(status, POLL).toMatchObject({ code: 1, stdout: expect.stringContaining(`delete ${mark}`) });
+  await rm(mark);
+  await expect.poll(status, POLL).toMatchObject({ code: 0 });
 });

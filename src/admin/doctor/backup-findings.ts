@@ -7,6 +7,7 @@ import {
   type ScheduleHealth,
 } from '../../cluster/backup/backup-health.ts';
 import { forgetCommand } from '../../cluster/backup/schedules.ts';
+import { describeSupersession } from '../../cluster/backup/supersession.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
 const MINUTE_MS = 60_000;
@@ -26,7 +27,17 @@ export function* backupFindings({ status, now_ms, lastSeal_ms, backup }: Checkup
   yield* findings.filter(({ severity }) => severity === 'error');
 }
 
-export function healthFindings({ state, lastSeal, schedules }: BackupHealth, now_ms: number): Finding[] {
+export function healthFindings(health: BackupHealth, now_ms: number): Finding[] {
+  const { state, lastSeal, schedules, supersededBy } = health;
+  if (health.isResting) return [];
+  if (supersededBy !== undefined) {
+    const effect = `Two clusters may be taking writes. The backup to ${supersededBy.target} has stopped.`;
+    const others = schedules.filter(({ target }) => target !== supersededBy.target);
+    return [
+      { code: 'backup-failing', severity: 'error', effect, ...describeSupersession(supersededBy) },
+      ...others.flatMap((schedule) => [...scheduleFindings(schedule, now_ms)]),
+    ];
+  }
   if (schedules.length > 0) return schedules.flatMap((schedule) => [...scheduleFindings(schedule, now_ms)]);
   if (state === 'none') {
     return [

@@ -51,6 +51,10 @@ async function keepsAndPrunes(options: RepositoryOptions): Promise<void> {
   await refuses(openRepository(options), 'NOT_FOUND', 'no complete backup');
   const { repository, writer } = await filled(options, [10, 20, 30], [40, 50]);
   expect(await textsAt(options, 29)).toEqual(['secret 10', 'secret 20']);
+  const [oldest = '', ...others] = await repository.chains();
+  expect(others).toHaveLength(1);
+  expect(await repository.sealsFrom(oldest, 2, 1)).toMatchObject([{ time_ms: 20 }]);
+  expect(await repository.sealsFrom(oldest, 2, 9)).toMatchObject([{ time_ms: 20 }, { time_ms: 30 }]);
   const [abandoned, begun] = [writer.newChain(35), writer.newChain(60)];
   await repository.put(abandoned, 'text', Buffer.from('x'));
   const large = await repository.put(begun, 'text', Buffer.alloc(9_000_000, 'ab'));

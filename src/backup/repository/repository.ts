@@ -8,7 +8,7 @@ import { FolderTarget } from './folder-target.ts';
 import { checkDescribed, checkHistory } from './history.ts';
 import { sealAt, wrongTimes } from './order.ts';
 import { standbyClaim, whileClaimed } from './reader-claims.ts';
-import { inBatches, type Target } from './target.ts';
+import { inBatches, SEAL_READS_MAX, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
 import { watchedTarget } from './watched-target.ts';
 import { Writer } from './writer.ts';
@@ -71,7 +71,7 @@ export async function repositoryOn(
     markPromoted: (promotion) => markPromoted(target, promotion),
     checkHistory: checkExpected,
     checkDescribed: () => checkDescribed(target),
-    openWriter: (clusterId) => Writer.open(files, clusterId),
+    openWriter: (clusterId, generation) => Writer.open(files, clusterId, generation),
   };
 }
 
@@ -149,7 +149,7 @@ async function readSeal(files: Files, name: string): Promise<Seal> {
 async function lineageOf(files: Files, last: SealRef): Promise<Seal[]> {
   const earlier = (await files.seals(`seals/${last.chain}`)).filter(({ number }) => number <= last.number);
   // Read ahead, since a chain has thousands. One that fails matters only if it is needed, and is read again then.
-  const ahead = await inBatches(earlier, ({ name }) => readSeal(files, name).catch(() => null));
+  const ahead = await inBatches(earlier, ({ name }) => readSeal(files, name).catch(() => null), SEAL_READS_MAX);
   const byName = new Map(ahead.map((seal) => [seal?.name, seal]));
   const lineage: Seal[] = [];
   for (let name: string | null = last.name; name !== null; ) {

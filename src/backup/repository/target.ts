@@ -15,6 +15,8 @@ export interface Target {
 }
 
 const REQUESTS_MAX = 16;
+/** Seals are small, and a chain has tens of thousands. */
+export const SEAL_READS_MAX = 64;
 
 /** Hides the latency of a target. A batch begins when the one before has ended. */
 export async function inBatches<Item, Result>(
@@ -27,4 +29,10 @@ export async function inBatches<Item, Result>(
     results.push(...(await Promise.all(items.slice(at, at + size).map(work))));
   }
   return results;
+}
+
+/** Unlike `Promise.all` it leaves nothing running, and of several failures it throws the first in the list. */
+export async function sideBySide<Result>(works: readonly Promise<Result>[]): Promise<Result[]> {
+  await Promise.allSettled(works);
+  return Promise.all(works);
 }

@@ -164,11 +164,16 @@ export interface Repository {
   checkHistory(): Promise<void>;
   /** The same if the target has been emptied since it was opened, by one small read. */
   checkDescribed(): Promise<void>;
-  /** Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive. */
-  openWriter(clusterId: string): Promise<RepositoryWriter>;
+  /**
+   * Throws WRONG_CLUSTER when the backups here are another cluster's, and BACKUP_IN_USE while another writer is alive.
+   * It and the writer throw `Superseded` when the target is marked with a later generation.
+   */
+  openWriter(clusterId: string, generation?: number): Promise<RepositoryWriter>;
 }
 
 export interface RepositoryWriter {
+  /** All its seals have this one. It goes on with no chain or progress of another. */
+  readonly generation: number;
   /** A name for a new chain. */
   newChain(time_ms: number): string;
   /** To be called at each moment that may become a seal. */

@@ -12,6 +12,7 @@
 import { randomBytes } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { describeSupersession, type PromotionMark } from '../../cluster/backup/supersession.ts';
 import type { Files } from './files.ts';
 import { epochOf, placeOf } from './order.ts';
 import { inBatches, type Target } from './target.ts';
@@ -27,7 +28,20 @@ const EMPTY = Buffer.alloc(0);
 /** By the name of each mark, its chain. */
 export type DeletionMarks = ReadonlyMap<string, string>;
 
+/** It has the code of a takeover, since a continuous backup stands by in the same way until the mark is gone. */
+export class Superseded extends FolkmootError {
+  readonly mark: PromotionMark;
+
+  constructor({ location }: Target, promotion: Promotion) {
+    const mark = { ...promotion, file: `${location.replace(/\/+$/, '')}/${promotionName(promotion)}` };
+    const { problem, cure } = describeSupersession(mark);
+    super('BACKUP_IN_USE', problem, cure);
+    this.mark = mark;
+  }
+}
+
 export class WriterEpoch {
+  readonly generation: number;
   readonly #target: Target;
   readonly #epoch: number;
   readonly #id = randomBytes(8).toString('hex');
@@ -35,20 +49,24 @@ export class WriterEpoch {
   readonly #ended = new Set<string>();
   #count = 0;
 
-  static async begin(files: Files): Promise<WriterEpoch> {
+  static async begin(files: Files, generation: number): Promise<WriterEpoch> {
     const { target } = files;
-    await target.makeFolder(FOLDER);
     const earlier = epochsIn(await namesIn(target));
     // A copy of the target may lack the folder, and releases before 0.5 write none.
     const newest = (await files.seals()).at(-1);
-    const epoch = new WriterEpoch(target, Math.max(newest ? epochOf(newest.place) : 0, ...earlier.values()) + 1);
+    const epoch = new WriterEpoch(
+      target,
+      Math.max(newest ? epochOf(newest.place) : 0, ...earlier.values()) + 1,
+      generation,
+    );
     await target.write(epoch.#name, EMPTY);
     await epoch.confirm();
     await removeAll(target, [...earlier.keys()]);
     return epoch;
   }
 
-  private constructor(target: Target, epoch: number) {
+  private constructor(target: Target, epoch: number, generation: number) {
+    this.generation = generation;
     this.#target = target;
     this.#epoch = epoch;
   }
@@ -62,9 +80,10 @@ export class WriterEpoch {
     return placeOf(this.#epoch, this.#count);
   }
 
-  /** Throws BACKUP_IN_USE once another writer has begun. */
+  /** Throws BACKUP_IN_USE once another writer has begun, or a standby has been promoted. */
   async confirm(): Promise<DeletionMarks> {
     const names = await namesIn(this.#target);
+    checkGeneration(this.#target, names, this.generation);
     const latest = [...epochsIn(names)].filter(([, epoch]) => epoch >= this.#epoch).map(([name]) => name);
     if (latest.length !== 1 || latest[0] !== this.#name) throw takenOver(this.#target);
     return new Map(
@@ -106,6 +125,17 @@ export class WriterEpoch {
 export async function writersOf(target: Target): Promise<Writers> {
   const names = await namesIn(target);
   return { epoch: Math.max(0, ...epochsIn(names).values()), promotion: promotionIn(names) };
+}
+
+/** Comes before an epoch begins. Throws `Superseded`. */
+export async function prepareWriters(target: Target, generation: number): Promise<void> {
+  await target.makeFolder(FOLDER);
+  checkGeneration(target, await namesIn(target), generation);
+}
+
+function checkGeneration(target: Target, names: readonly string[], generation: number): void {
+  const promotion = promotionIn(names);
+  if (promotion !== null && promotion.generation > generation) throw new Superseded(target, promotion);
 }
 
 export function markPromoted(target: Target, promotion: Promotion): Promise<void> {

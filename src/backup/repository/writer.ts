@@ -1,20 +1,22 @@
 /** What changes which moments a repository can restore: new seals, and the deletion of old chains. */
 import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
+import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { damaged, sealFormat } from './envelope.ts';
 import { chainName, type Files, sealName } from './files.ts';
 import { CLOCK_TOLERANCE_MS, wrongTimes } from './order.ts';
 import { claimedChains, prepareClaims } from './reader-claims.ts';
 import { chainsAhead, keptChains } from './retention.ts';
-import { inBatches } from './target.ts';
+import { inBatches, sideBySide } from './target.ts';
 import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
-import { removeAll, takenOver, WriterEpoch } from './writer-epoch.ts';
+import { prepareWriters, removeAll, takenOver, WriterEpoch } from './writer-epoch.ts';
 import { nullIfDamaged, WriterLease } from './writer-lease.ts';
 
 const PROGRESS = 'progress';
 
 interface Progress {
   readonly clusterId: string;
+  readonly generation?: number;
   readonly chain: string;
   readonly progress: unknown;
 }
@@ -27,7 +29,7 @@ export class Writer implements RepositoryWriter {
   #commits = 0;
   #breaksChecked = 0;
 
-  static async open(files: Files, clusterId: string): Promise<Writer> {
+  static async open(files: Files, clusterId: string, generation = 0): Promise<Writer> {
     const seal = await newestReadableSeal(files);
     if (seal !== null && seal.clusterId !== clusterId) {
       throw new FolkmootError(
@@ -36,11 +38,13 @@ export class Writer implements RepositoryWriter {
         'Give each cluster, a restored one too, a folder or prefix of its own.',
       );
     }
+    // Before the lease and the epoch, so that a writer that is superseded writes nothing.
+    await prepareWriters(files.target, generation);
     await prepareClaims(files.target);
     const lease = new WriterLease(files);
     await lease.take();
     try {
-      return new Writer(files, clusterId, lease, await WriterEpoch.begin(files));
+      return new Writer(files, clusterId, lease, await WriterEpoch.begin(files, generation));
     } catch (error) {
       await lease.release().catch(() => undefined);
       throw error;
@@ -54,6 +58,14 @@ export class Writer implements RepositoryWriter {
     this.#epoch = epoch;
   }
 
+  get generation(): number {
+    return this.#epoch.generation;
+  }
+
+  get #origin(): Pick<Seal, 'clusterId' | 'generation'> {
+    return { clusterId: this.#clusterId, ...(this.generation > 0 && { generation: this.generation }) };
+  }
+
   newChain(time_ms: number): string {
     return chainName(time_ms);
   }
@@ -63,7 +75,10 @@ export class Writer implements RepositoryWriter {
   }
 
   async newestFull(): Promise<SealRef | undefined> {
-    return this.#newestFullOf(await this.#files.seals());
+    const full = await this.#newestFullOf(await this.#files.seals());
+    // One that is damaged is reported by whoever tries to go on from it.
+    const seal = full && (await this.#files.getJson<Seal>(full.name).catch(nullIfDamaged));
+    return seal && (seal.generation ?? 0) !== this.generation ? undefined : full;
   }
 
   /** If no mark is there now, whoever sets one later finds the seal, and deletes nothing. */
@@ -74,12 +89,9 @@ export class Writer implements RepositoryWriter {
   }
 
   async commit({ parent, place = this.nextPlace(), ...content }: NewSeal): Promise<Seal> {
-    const { target } = this.#files;
-    await this.#lease.check();
-    // The target may have been emptied or unmounted under a backup that runs for months.
+    await sideBySide([this.#lease.check(), this.#checkParent(parent)]);
     if (parent === null) await this.#checkFull(content);
-    else if ((await target.read(parent.name)) === null) throw damaged(parent.name, 'is missing');
-    await this.#checkNotReplaced();
+    await this.#checkNotReplaced(content.clusterVersion ?? 0);
     const number = (parent?.number ?? 0) + 1;
     const time_ms = labelOf(Math.floor(content.time_ms), parent?.time_ms ?? 0);
     const seal: Seal = {
@@ -88,7 +100,7 @@ export class Writer implements RepositoryWriter {
       number,
       time_ms,
       parent: parent?.name ?? null,
-      clusterId: this.#clusterId,
+      ...this.#origin,
       writtenBy: VERSION,
     };
     await this.#files.putJson(seal.name, seal, sealFormat(seal.clusterVersion ?? 0));
@@ -96,15 +108,21 @@ export class Writer implements RepositoryWriter {
     return seal;
   }
 
+  /** The target may have been emptied or unmounted under a backup that runs for months. */
+  async #checkParent(parent: NewSeal['parent']): Promise<void> {
+    if (parent !== null && (await this.#files.target.read(parent.name)) === null)
+      throw damaged(parent.name, 'is missing');
+  }
+
   /**
    * Listing all seals is too dear for each one. It is done after a break in the lease, and ever more rarely for a seal that the
-   * writer before may still have had on its way.
+   * writer before may still have had on its way. It finds only releases before 0.5, which get no moment from cluster version 5 on.
    */
-  async #checkNotReplaced(): Promise<void> {
+  async #checkNotReplaced(clusterVersion: number): Promise<void> {
     const { breaks } = this.#lease;
     if (breaks !== this.#breaksChecked || Number.isInteger(Math.log2(this.#commits + 1))) {
       await this.#epoch.confirm();
-      this.#epoch.checkIsLast(await this.#files.seals());
+      if (clusterVersion < ClusterVersion.v0_5) this.#epoch.checkIsLast(await this.#files.seals());
     }
     this.#breaksChecked = breaks;
     this.#commits += 1;
@@ -142,12 +160,12 @@ export class Writer implements RepositoryWriter {
 
   async saveProgress(chain: string, progress: unknown): Promise<void> {
     await this.#lease.check();
-    await this.#files.putJson(PROGRESS, { clusterId: this.#clusterId, chain, progress } satisfies Progress);
+    await this.#files.putJson(PROGRESS, { ...this.#origin, chain, progress } satisfies Progress);
   }
 
   async loadProgress(): Promise<Progress | null> {
     const saved = await this.#files.getJson<Progress>(PROGRESS).catch(nullIfDamaged);
-    if (saved?.clusterId !== this.#clusterId) return null;
+    if (saved?.clusterId !== this.#clusterId || (saved.generation ?? 0) !== this.generation) return null;
     if ((await this.#files.seals(`seals/${saved.chain}`)).length > 0) return null;
     return (await this.#epoch.isBeingDeleted(saved.chain)) ? null : saved;
   }

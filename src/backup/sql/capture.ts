@@ -7,6 +7,7 @@ import { segmentStart } from '../../pg/backup/log-layout.ts';
 import type { Pace } from '../pace.ts';
 import { Progress, type Report } from '../progress.ts';
 import type { Repository, SealPart } from '../repository/types.ts';
+import { needsBase } from '../sql-part.ts';
 import { askSql, basePieces } from './ask.ts';
 import type { LogEnd, SqlDetail } from './detail.ts';
 import { LogCopy } from './log-copy.ts';
@@ -42,7 +43,7 @@ export class GroupCapture {
     this.#keepUp().catch(() => undefined);
   }
 
-  async prepare(): Promise<void> {
+  async prepare(mayCopyBase = true): Promise<void> {
     const { link, report } = this.#options;
     if ((await askSql(link, 'sql-group', {})).result === null) return;
     // A log that an earlier run has left is read here, where an obstacle can still be mended.
@@ -50,6 +51,7 @@ export class GroupCapture {
     let failure = '';
     for (let bases = 0; this.#log?.obstacle !== ''; bases += 1) {
       const reason = this.#log?.obstacle ?? failure;
+      if (!mayCopyBase) throw needsBase('SQL');
       if (bases === BASES_MAX) throw unavailable(`SQL cannot be backed up: ${reason}`);
       if (reason !== '') report(`copying SQL again: ${reason}`);
       await this.#copyBase().catch((error: unknown) => {

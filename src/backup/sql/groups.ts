@@ -6,6 +6,7 @@ import type { GroupsState, SqlMarks } from '../../pg/backup/calls.ts';
 import { addressed } from '../../pg/group/group-calls.ts';
 import { FIRST_GROUP, type GroupId } from '../../pg/group/group-record.ts';
 import { checkCovered } from '../covered-time.ts';
+import { sideBySide } from '../repository/target.ts';
 import type { Seal, SealPart } from '../repository/types.ts';
 import type { SqlCapture, SqlRestore } from '../sql-part.ts';
 import { askSql } from './ask.ts';
@@ -27,7 +28,7 @@ export class PostgresCapture implements SqlCapture {
     this.#parent = parent;
   }
 
-  async prepare(): Promise<void> {
+  async prepare(mayCopyBase = true): Promise<void> {
     const { link, signal } = this.#options;
     // A move may have gone on while bases were copied.
     for (let prepared = ''; ; ) {
@@ -35,21 +36,20 @@ export class PostgresCapture implements SqlCapture {
       if (isSplitting) await pause(LOOK_MS, null, { signal });
       else if (String(groups) === prepared) return;
       else {
-        for (const id of groups) await this.#captureOf(id).prepare();
+        for (const id of groups) await this.#captureOf(id).prepare(mayCopyBase);
         prepared = String(groups);
       }
     }
   }
 
   async complete(marks: SqlMarks | null): Promise<Record<string, SealPart>> {
-    const parts: Record<string, SealPart> = {};
     if (Object.keys(marks?.others ?? {}).some((id) => !this.#captures.has(Number(id))))
       throw unavailable('a group of PostgreSQL servers has only just formed');
-    for (const [id, capture] of this.#captures) {
+    const parts = [...this.#captures].map(async ([id, capture]) => {
       const part = await capture.complete(id === FIRST_GROUP ? marks : (marks?.others?.[id] ?? null));
-      if (part !== null) parts[partName(id)] = part;
-    }
-    return parts;
+      return part === null ? [] : [[partName(id), part] as const];
+    });
+    return Object.fromEntries((await sideBySide(parts)).flat());
   }
 
   committed(): void {

@@ -10,14 +10,12 @@ import { assert } from '../../base/assert.ts';
 import { sealRefOf } from '../repository/files.ts';
 import { epochOf, inOrder } from '../repository/order.ts';
 import { objectsOf } from '../repository/repository.ts';
-import { inBatches } from '../repository/target.ts';
+import { inBatches, SEAL_READS_MAX } from '../repository/target.ts';
 import type { ObjectRef, Repository, Seal, SealPart, SealRef, Writers } from '../repository/types.ts';
 import { nullIfDamaged } from '../repository/writer-lease.ts';
 import { groupsIn, partName, sqlPartOf } from '../sql/detail.ts';
 import { tabletsPartOf } from '../tablets-part.ts';
 import type { Feed, FeedLimits, Promotion, Stretch } from './parts.ts';
-
-const READS_MAX = 64;
 
 export interface FeedTuning {
   readonly seals_max: number;
@@ -73,10 +71,8 @@ export class TargetFeed implements Feed {
       this.#list(from.chain, from.number),
       to.chain === from.chain ? [] : this.#list(to.chain, 2),
     ]);
-    // What was read earlier may have been deleted since.
-    this.#seals.clear();
     await this.#readAll(listed.flat().filter(({ place }) => place <= to.place));
-    const path = await this.#path(from, to);
+    const path = await this.#path(from, to, listed.flat());
     return path && { isCopy: false, seals: asApplied(path, from) };
   }
 
@@ -99,19 +95,21 @@ export class TargetFeed implements Feed {
 
   /** `nextChain` is tried for a bridge if no seal names one, since the standby's own chain may have been deleted. */
   async #tail(from: SealRef, limits: FeedLimits, nextChain?: string): Promise<Tail> {
-    const own = await this.#follow(from, await this.#list(from.chain, from.number), limits);
+    const listed = await this.#list(from.chain, from.number);
+    const own = await this.#follow(from, listed, limits);
     const chain = (own?.path.at(-1) ?? this.#seals.get(from.name))?.nextChain ?? nextChain ?? from.chain;
-    const bridged = chain === from.chain ? null : await this.#follow(from, await this.#list(chain, 2), limits);
+    const bridged = chain === from.chain ? null : await this.#follow(from, await this.#list(chain, 2), limits, listed);
     const found = bridged?.path.length ? bridged : own;
     if (found === null) return { seals: [], chain: null };
     return { seals: dueOf(found.settled, limits), chain: (found.path.at(-1) ?? from).chain };
   }
 
-  /** Null when the last of the listed seals does not go on from `from`. */
+  /** Null when the last of the listed seals does not go on from `from`. `before` are those of the chain before a bridge. */
   async #follow(
     from: SealRef,
     listed: readonly SealRef[],
     limits: FeedLimits,
+    before: readonly SealRef[] = [],
   ): Promise<{ path: Seal[]; settled: Seal[] } | null> {
     const later = listed.filter(({ name, place }) => name !== from.name && place >= from.place);
     const due = dueOf(later, limits).at(-1);
@@ -119,7 +117,7 @@ export class TargetFeed implements Feed {
     // One more shows which branch goes on.
     const wanted = later.filter(({ number }) => number <= due.number + 1);
     const [writers] = await Promise.all([this.#repository.writers(), this.#readAll(wanted)]);
-    const path = await this.#path(from, wanted.at(-1) ?? due);
+    const path = await this.#path(from, wanted.at(-1) ?? due, [...before, ...wanted]);
     if (path === null || path.some(({ generation = 0 }) => generation < limits.generation)) return null;
     return { path, settled: this.#settled(path, writers) };
   }
@@ -132,17 +130,16 @@ export class TargetFeed implements Feed {
     return isFinal || epochOf(sealRefOf(last.name).place) >= epoch ? path : path.slice(0, -1);
   }
 
-  /** The seals after `from`, up to `to`. Null when no links join the two. */
-  async #path(from: SealRef, to: SealRef): Promise<Seal[] | null> {
+  /** The seals after `from`, up to `to`. Null unless links among the listed ones join the two: others may have been deleted. */
+  async #path(from: SealRef, to: SealRef, listed: readonly SealRef[]): Promise<Seal[] | null> {
+    const left = new Set(listed.map(({ name }) => name));
     const path: Seal[] = [];
     for (let name: string | null = to.name; name !== from.name; ) {
-      if (name === null) return null;
-      const { chain, number } = sealRefOf(name);
-      if (chain === from.chain ? number <= from.number : chain !== to.chain) return null;
+      if (name === null || !left.delete(name)) return null;
       const seal: Seal | null = await this.#read(name);
       if (seal === null) return null;
       path.push(seal);
-      name = chain === from.chain ? seal.parent : (seal.twin ?? seal.parent);
+      name = seal.chain === from.chain ? seal.parent : (seal.twin ?? seal.parent);
     }
     return path.reverse();
   }
@@ -210,7 +207,7 @@ export class TargetFeed implements Feed {
   }
 
   async #readAll(seals: readonly SealRef[]): Promise<void> {
-    await inBatches(seals, ({ name }) => this.#read(name), READS_MAX);
+    await inBatches(seals, ({ name }) => this.#read(name), SEAL_READS_MAX);
   }
 
   async #read(name: string): Promise<Seal | null> {

@@ -23,7 +23,11 @@ export async function takeBackup({ argument, options, print }: CommandContext): 
     // A new chain would make the target of a continuous backup look whole again.
     history: () => askHistory(link, name),
   });
-  await backUp({ ...backupOptionsOf(options, { link, repository, signal, report: (line) => print(line) }), retention });
+  await backUp({
+    ...backupOptionsOf(options, { link, repository, signal, report: (line) => print(line) }),
+    retention,
+    targetName: name,
+  });
   return ExitCode.ok;
 }
 

@@ -4,6 +4,7 @@ import { backUp, RETRY_MS } from '../../backup/backup.ts';
 import { FullBackupWish } from '../../backup/full-backup-wish.ts';
 import type { Report } from '../../backup/progress.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
+import { Superseded } from '../../backup/repository/writer-epoch.ts';
 import { failureOf, ScheduleNotes } from '../../backup/schedule-notes.ts';
 import { describeError } from '../../base/errors.ts';
 import { isRetriable } from '../../cluster/backup/messages.ts';
@@ -41,7 +42,10 @@ async function follow({ argument, options, print }: CommandContext): Promise<voi
   };
   const onFailure = (error: unknown): void => {
     const failure = failureOf(error);
-    say('warn', `${failure.text}; trying again${failure.isLasting ? `. ${failure.cure}` : ''}`);
+    say(
+      'warn',
+      `${failure.text}; trying again${failure.isLasting || error instanceof Superseded ? `. ${failure.cure}` : ''}`,
+    );
     void notes.note('failed', failure);
   };
   const wish = new FullBackupWish();
@@ -63,6 +67,7 @@ async function follow({ argument, options, print }: CommandContext): Promise<voi
         retention,
         follow: schedule,
         notes,
+        targetName: notes.schedule,
         onFailure,
       });
     } catch (error) {

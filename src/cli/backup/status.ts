@@ -21,12 +21,12 @@ export async function showTargetStatus(
 
 export async function showClusterStatus({ options, print }: CommandContext): Promise<ExitCode> {
   const { health, now_ms } = await askHealth(await openLink(options));
-  const { state, lastSeal, schedules } = health;
-  if (lastSeal === null && schedules.length === 0 && state !== 'unknown')
+  const { state, lastSeal, schedules, supersededBy, isResting } = health;
+  if (lastSeal === null && schedules.length === 0 && state === 'none' && !isResting)
     throw new FolkmootError('NOT_FOUND', 'this cluster has never been backed up', 'Run folkmoot backup TARGET.');
   if (options.json) {
     const seal = lastSeal === null ? { backup: null, time: null, age_s: null } : fieldsOf(lastSeal, now_ms);
-    print(JSON.stringify({ ...seal, state, schedules }));
+    print(JSON.stringify({ ...seal, state, schedules, supersededBy, isResting }));
   } else {
     print(lastSeal === null ? 'no restore point yet' : sealLine(lastSeal, now_ms));
     for (const { target, runBy, every_ms, state } of schedules)
@@ -35,10 +35,11 @@ export async function showClusterStatus({ options, print }: CommandContext): Pro
       );
     for (const { severity, problem, cure } of healthFindings(health, now_ms))
       print(`${severity.toUpperCase()}: ${problem}\n  ${cure}`);
+    if (isResting) print('no backup is due, since this cluster is not the primary');
     if (state === 'unknown')
       print('this node is cut off from the cluster, so this may be out of date; ask another one');
   }
-  return lastSeal === null || state === 'failing' ? ExitCode.failed : ExitCode.ok;
+  return (lastSeal === null && !isResting) || state === 'failing' ? ExitCode.failed : ExitCode.ok;
 }
 
 export async function askHealth(cluster: Asker): Promise<{ health: BackupHealth; now_ms: number }> {

@@ -143,3 +143,25 @@ test('a restore point that is dated in the future does not pass for a recent one
   await seal();
   expect(state()).toBe('ok');
 });
+
+test('no backup is due on a standby, and after its promotion one is due from then', async () => {
+  const { catalog, seal, note, wait, health, state } = cluster();
+  await seal();
+  await note('failed', failureOf('BACKUP_TARGET_REFUSED', true));
+  wait(1_000);
+  for (const phase of ['copying', 'following', 'promoting'] as const)
+    expect(health({ standby: { phase, generation: 0 } })).toMatchObject({ state: 'none', isResting: true });
+  const standby = { phase: 'primary', generation: 1, promoted_ms: catalog.now_ms } as const;
+  expect(state({ standby })).toBe('starting');
+  wait(121);
+  expect(state({ standby })).toBe('failing');
+});
+
+test('a promotion elsewhere is an error, unless this cluster has handed over or has been promoted since', () => {
+  const { health } = cluster();
+  const mark = { target: '/mnt/backups', endpoint: '', clusterId: 'two', generation: 1, file: 'mark' };
+  const supersessions = [mark];
+  expect(health({ supersessions })).toMatchObject({ state: 'failing', supersededBy: mark });
+  expect(health({ supersessions, standby: { phase: 'demoted', generation: 0 } }).state).toBe('none');
+  expect(health({ supersessions, standby: { phase: 'primary', generation: 2 } }).state).toBe('none');
+});

@@ -1,6 +1,9 @@
 /** Whether backups are made as they were configured. `doctor`, `backup status`, the console and the metrics all go by this. */
+import type { StandbyRecord } from '../catalog/standby-record.ts';
 import type { LastSeal } from './records.ts';
 import { isHistoryLost, type Schedule, type ScheduleRecord, type SealName } from './schedules.ts';
+import { standingOf } from './seal.ts';
+import type { Supersession } from './supersession.ts';
 
 /** Another node takes the backup over within a minute. */
 const GRACE_MS = 120_000;
@@ -17,6 +20,8 @@ export interface BackupRecords {
   readonly admitsOlder?: boolean;
   /** This node cannot confirm that its copy of the records is current. */
   readonly isCutOff?: boolean;
+  readonly supersessions?: readonly Supersession[];
+  readonly standby?: Pick<StandbyRecord, 'phase' | 'generation' | 'promoted_ms'> | undefined;
 }
 
 export interface ScheduleHealth extends Schedule {
@@ -37,16 +42,40 @@ export interface BackupHealth {
   readonly state: 'ok' | 'none' | 'stale' | 'failing' | 'unknown';
   readonly lastSeal: SealName | null;
   readonly schedules: readonly ScheduleHealth[];
+  /** A standby has been promoted in place of this cluster, which may still take writes. The state is `failing` then. */
+  readonly supersededBy?: Supersession;
+  /** No backup is due, since the cluster is a standby or has handed over to one. The state is `none`, without schedules. */
+  readonly isResting?: boolean;
 }
 
 export function backupHealth(records: BackupRecords, now_ms: number): BackupHealth {
   const lastSeal = records.lastSeal && { time_ms: records.lastSeal.time_ms, chain: records.lastSeal.chain };
-  const schedules = records.schedules.map((record) => scheduleHealth(record, records, now_ms));
+  const { standby, supersessions = [] } = records;
+  const { generation, isStandby } = standingOf(standby);
+  const supersededBy = supersessions.find((mark) => mark.generation > generation);
+  if (isStandby || (standby?.phase === 'demoted' && supersededBy !== undefined))
+    return { state: 'none', lastSeal, schedules: [], isResting: true };
+  const schedules = records.schedules.map((record) =>
+    scheduleHealth(sincePromotion(record, standby?.promoted_ms), records, now_ms),
+  );
+  if (supersededBy !== undefined) return { state: 'failing', lastSeal, schedules, supersededBy };
   return { state: stateOf(records, schedules, now_ms), lastSeal, schedules };
 }
 
+/** A backup begins anew with a promotion, so its earlier seals and failures say nothing about it. */
+function sincePromotion(record: ScheduleRecord, promoted_ms: number | undefined): ScheduleRecord {
+  if (promoted_ms === undefined) return record;
+  const { since_ms, seal, failure } = record;
+  return {
+    ...record,
+    since_ms: Math.max(since_ms, promoted_ms),
+    seal: seal !== null && seal.time_ms >= promoted_ms ? seal : null,
+    failure: failure !== null && failure.time_ms >= promoted_ms ? failure : null,
+  };
+}
+
 function stateOf(
-  { lastSeal, isCutOff }: BackupRecords,
+  { lastSeal, isCutOff, standby }: BackupRecords,
   schedules: readonly ScheduleHealth[],
   now_ms: number,
 ): BackupHealth['state'] {
@@ -55,7 +84,8 @@ function stateOf(
     return 'failing';
   if (schedules.some(({ state, oldFull_ms }) => state === 'copying' || oldFull_ms !== null)) return 'stale';
   if (lastSeal === null) return 'none';
-  const isOld = now_ms - lastSeal.time_ms > UNSCHEDULED_AGE_MS_MAX || isInFuture(lastSeal.time_ms, now_ms);
+  const age_ms = now_ms - Math.max(lastSeal.time_ms, standby?.promoted_ms ?? Number.NEGATIVE_INFINITY);
+  const isOld = age_ms > UNSCHEDULED_AGE_MS_MAX || isInFuture(lastSeal.time_ms, now_ms);
   return schedules.length === 0 && isOld ? 'stale' : 'ok';
 }
 

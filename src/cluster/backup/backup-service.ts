@@ -4,6 +4,7 @@
  */
 
 import type { ClusterCatalog } from '../catalog/catalog.ts';
+import { standbyRecordOf } from '../catalog/standby-record.ts';
 import { ClusterVersion, clusterVersionOf } from '../cluster-version.ts';
 import { type BackupHealth, backupHealth } from './backup-health.ts';
 import { type Loader, serveLoading } from './loading.ts';
@@ -14,7 +15,8 @@ import { type BackupNode, Requests } from './requests.ts';
 import { type SectionRestorer, serveRestoreSteps } from './restore-steps.ts';
 import { serveSchedules } from './schedule-requests.ts';
 import { SCHEDULE_PREFIX, type ScheduleRecord } from './schedules.ts';
-import { Holds, type SealGuest, type SealRequest, seal } from './seal.ts';
+import { Holds, type SealGuest, type SealRequest, type Standing, seal, standbyRefusal, standingOf } from './seal.ts';
+import { SUPERSEDED_PREFIX, type Supersession } from './supersession.ts';
 import { serveTabletReads } from './tablet-reads.ts';
 
 const KEPT_LOG_BYTES = 256 * 1_048_576;
@@ -43,23 +45,34 @@ export class BackupService extends Requests {
     serveLoading(this, catalog, this.loaders);
     serveRestoreSteps(this, catalog, this.restorers);
     this.serve('seal', async (request: SealRequest) => {
+      const { generation, isStandby } = this.#standing;
+      if (isStandby) throw standbyRefusal();
       if (this.isRestoring) throw unavailable(RESTORING_TEXT);
-      return { result: await seal(this, this.guest, request) };
+      const moment = await seal(this, this.guest, request);
+      if (this.#standing.isStandby || this.#standing.generation !== generation) throw standbyRefusal();
+      return { result: { ...moment, ...(generation > 0 && { generation }) } };
     });
+    this.serve('standing', () => ({ result: this.#standing }));
     serveSchedules(this, catalog);
     this.serve('last-seal', () => ({ result: this.lastSeal ?? null }));
     this.serve('health', () => ({ result: { health: this.health, now_ms: node.clock.wall_ms() } }));
   }
 
+  get #standing(): Standing {
+    return standingOf(standbyRecordOf(this.#catalog));
+  }
+
   get health(): BackupHealth {
     const { records } = this.#catalog.section(BACKUP_SECTION);
-    const schedules = [...records].flatMap(([key, record]) =>
-      key.startsWith(SCHEDULE_PREFIX) ? [record as ScheduleRecord] : [],
-    );
+    const below = (prefix: string): unknown[] =>
+      [...records].flatMap(([key, record]) => (key.startsWith(prefix) ? [record] : []));
+    const schedules = below(SCHEDULE_PREFIX) as ScheduleRecord[];
+    const supersessions = below(SUPERSEDED_PREFIX) as Supersession[];
+    const standby = standbyRecordOf(this.#catalog);
     const admitsOlder = clusterVersionOf(this.node.view()) <= ClusterVersion.v0_3;
     const isCutOff = this.#catalog.lease.state === 'lost';
     return backupHealth(
-      { lastSeal: this.lastSeal ?? null, schedules, admitsOlder, isCutOff },
+      { lastSeal: this.lastSeal ?? null, schedules, admitsOlder, isCutOff, supersessions, standby },
       this.node.clock.wall_ms(),
     );
   }

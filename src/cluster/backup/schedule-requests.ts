@@ -16,6 +16,7 @@ import {
   readSchedule,
   scheduleKey,
 } from './schedules.ts';
+import { isSupersessionNote, noteSupersession } from './supersession.ts';
 import { ledTablet, transact } from './transact.ts';
 
 export function serveSchedules(requests: Requests, catalog: ClusterCatalog): void {
@@ -36,7 +37,11 @@ export function serveSchedules(requests: Requests, catalog: ClusterCatalog): voi
     });
   serveOnLeader('schedule-note', isScheduleNote, noteEvent);
   serveOnLeader('schedule-history', isTargetName, (records, name) => readSchedule(records, name) ?? NO_HISTORY);
-  serveOnLeader('schedule-forget', isTargetName, (records, name) => records.delete(scheduleKey(name)));
+  serveOnLeader('schedule-forget', isTargetName, (records, { target, endpoint }) => {
+    noteSupersession(records, { target, endpoint });
+    return records.delete(scheduleKey({ target, endpoint }));
+  });
+  serveOnLeader('superseded', isSupersessionNote, noteSupersession);
   catalog.serve(BACKUP_SECTION, (request, records) => {
     const { time_ms, chain, place, schedule } = request as LastSeal;
     records.put(SEAL_KEY, request);

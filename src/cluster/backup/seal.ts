@@ -10,6 +10,7 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
+import type { StandbyRecord } from '../catalog/standby-record.ts';
 import { ClusterVersion, clusterVersionOf, releaseOf } from '../cluster-version.ts';
 import { delay } from '../metadata/group.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
@@ -51,6 +52,25 @@ export interface Moment {
   readonly cuts: readonly Cut[];
   /** The guest's; null without one. */
   readonly mark: unknown;
+  /** How many promotions the data has gone through; left out for none. */
+  readonly generation?: number;
+}
+
+/** What backups need to know of a cluster's part in a pair of regions. */
+export interface Standing {
+  readonly generation: number;
+  /** Its tablets and its SQL may be at different restore points of its primary, so it has no moments of its own. */
+  readonly isStandby: boolean;
+}
+
+export function standingOf(record: Pick<StandbyRecord, 'phase' | 'generation'> | undefined): Standing {
+  const { phase = 'primary', generation = 0 } = record ?? {};
+  return { generation, isStandby: phase === 'copying' || phase === 'following' || phase === 'promoting' };
+}
+
+export function standbyRefusal(): FolkmootError {
+  const cure = 'Back up its primary. Backups of this cluster begin after "folkmoot standby promote".';
+  return new FolkmootError('UNAVAILABLE', 'this cluster is a standby, which makes no restore points', cure);
 }
 
 export interface SealRequest {

@@ -58,6 +58,8 @@ export interface StandbyRecord {
   readonly step: Step | null;
   /** The last number that a step was given. */
   readonly steps: number;
+  /** When the phase last became `primary`, by the cluster's clock. Its backups are due from then. */
+  readonly promoted_ms?: number;
 }
 
 interface Sections {
