@@ -124,7 +124,7 @@ export class StandbyService {
       const isFenced =
         applyToMetadata(transaction, before, change, this.#requests.node.view()) || record.phase !== before.phase;
       if (isFenced) raiseCatalogVersion(transaction);
-      records.put(STANDBY_KEY, record);
+      records.put(STANDBY_KEY, change.type === 'promoted' ? { ...record, promoted_ms: transaction.now_ms } : record);
       if (change.type === 'follow' || change.type === 'demoting') records.delete(NOTE_KEY);
       return { record, version: records.commit(), isFenced };
     });
