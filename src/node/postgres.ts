@@ -54,7 +54,7 @@ async function openPostgres(options: NodeOptions, logger: Logger): Promise<Local
     );
   }
   const server = await PostgresServer.open({ folder, binaries, user, ...serverOptions(options, logger) });
-  return { server, folder, socketFolder: socketFolderIn(folder), user };
+  return { server, place: server.place, folder, socketFolder: socketFolderIn(folder), user };
 }
 
 /** What the node's options mean for the server of any group. */
@@ -110,7 +110,7 @@ export class LocalServers {
     const { binaries } = search;
     const logger = this.#logger.child({ group });
     const server = await PostgresServer.open({ folder, binaries, user, ...serverOptions(this.#options, logger) });
-    const local = { server, folder, socketFolder: socketFolderIn(folder), user };
+    const local = { server, place: server.place, folder, socketFolder: socketFolderIn(folder), user };
     this.#opened.set(group, local);
     return local;
   }

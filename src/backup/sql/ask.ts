@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import type { Answer, Asker, AskOptions } from '../../cluster/backup/messages.ts';
 import type { BasePiece, SqlCalls, SqlGroupsCalls } from '../../pg/backup/calls.ts';
+import type { FeedCalls } from '../../pg/feed/feed-calls.ts';
 
-type Calls = SqlCalls & SqlGroupsCalls;
+type Calls = SqlCalls & SqlGroupsCalls & FeedCalls;
 
 export function askSql<Name extends keyof Calls>(
   cluster: Asker,

@@ -78,7 +78,7 @@ export class GroupCapture {
     this.#listed = pieces.length;
     return {
       objects: pieces.map(({ object }) => object),
-      detail: { server, settings, restorePoint: mark.restorePoint, hasBase, contents, end },
+      detail: { server, settings, restorePoint: mark.restorePoint, mark: mark.lsn, hasBase, contents, end },
     };
   }
 

@@ -18,6 +18,8 @@ export interface SqlDetail {
   readonly server: SourceServer;
   readonly settings: Readonly<Record<string, string>>;
   readonly restorePoint: string;
+  /** The LSN at which the record of the restore point ends. Releases before 0.5 leave it out. */
+  readonly mark?: string | undefined;
   /** It has a base of its own, and needs no SQL of earlier seals. */
   readonly hasBase: boolean;
   /** One for each object. */
@@ -47,9 +49,13 @@ export function groupsIn(seal: Seal | undefined): GroupId[] {
 /** The newest base, and the log from there on. */
 export function piecesOf(lineage: readonly Seal[], group: GroupId): Piece[] {
   const parts = lineage.flatMap((seal) => sqlPartOf(seal, group) ?? []);
-  return parts
-    .slice(parts.findLastIndex(({ detail }) => detail.hasBase))
-    .flatMap(({ objects, detail }) =>
-      objects.map((object, at) => ({ object, content: detail.contents[at] as Content })),
-    );
+  return parts.slice(parts.findLastIndex(({ detail }) => detail.hasBase)).flatMap(piecesIn);
+}
+
+export function piecesIn({ objects, detail }: SealPart<SqlDetail>): Piece[] {
+  return objects.map((object, at) => ({ object, content: detail.contents[at] as Content }));
+}
+
+export function bytesOf(pieces: readonly Piece[]): number {
+  return pieces.reduce((sum, { object }) => sum + object.bytes, 0);
 }

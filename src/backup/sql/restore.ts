@@ -11,7 +11,7 @@ import type { Seal, SealRef } from '../repository/types.ts';
 import type { SqlRestore } from '../sql-part.ts';
 import { askSql } from './ask.ts';
 import type { SqlOptions } from './capture.ts';
-import { type Piece, piecesOf, type SqlDetail, sqlPartOf } from './detail.ts';
+import { bytesOf, type Piece, piecesOf, type SqlDetail, sqlPartOf } from './detail.ts';
 
 const LOOK_MS = 200;
 const LOOKS_PER_REPORT = 50;
@@ -154,8 +154,4 @@ function hasAdopted(group: GroupState, { server, restorePoint }: SqlDetail): boo
 
 function planOf({ server, restorePoint }: SqlDetail, pieces: readonly Piece[]): RecoveryPlan {
   return { server, restorePoint, bytes: bytesOf(pieces) };
-}
-
-function bytesOf(pieces: readonly Piece[]): number {
-  return pieces.reduce((sum, { object }) => sum + object.bytes, 0);
 }

@@ -35,6 +35,14 @@ export interface PostgresView {
   readonly hidesWarnings?: boolean;
   /** Its roles are copies of those of a first group that was lost. */
   readonly hasLostRoles?: boolean;
+  /** The cluster is a standby, or on its way to or from being one: the gateway writes nothing of its own. */
+  readonly isStandby?: boolean;
+  /** All servers replay another cluster's backup, `primary` too, so nothing can be committed. */
+  readonly isFed?: boolean;
+  /** The primary is read-only by default alone, and what a client commits all the same is going to be lost. */
+  readonly losesCommits?: boolean;
+  /** Changes when a base backup replaces the data, whose positions cannot be compared with those before. */
+  readonly base?: number;
 }
 
 export interface PostgresServers {

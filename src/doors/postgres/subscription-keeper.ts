@@ -65,6 +65,7 @@ export const LACKS_TRIGGER = `pg_catalog.to_regprocedure('${FUNCTION}') IS NULL 
 
 /** Gives up where the catalogs stay locked. */
 export async function ensureTrigger(host: PoolContext, database: string): Promise<void> {
+  if (host.routes.view.isStandby) return;
   const install = (): Promise<boolean> =>
     new Promise((resolve) =>
       host.questions.ask(host.routes.primary, database, INSTALL, INSTALL_MS, (rows) => resolve(rows !== null)),
@@ -93,7 +94,7 @@ export class SubscriptionKeeper {
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
     const { routes, now_ms } = this.#host;
-    const isHere = !routes.isHeld('primary') && routes.primary === this.#router.view().self;
+    const isHere = !routes.view.isStandby && !routes.isHeld('primary') && routes.primary === this.#router.view().self;
     if (!isHere || this.#epoch !== routes.epoch) this.#reset();
     if (!isHere || this.#line.isAsking || now_ms < this.#due_ms) return;
     if (!this.#dropsObsolete && hasVersion(this.#router.view(), ClusterVersion.v0_4)) {

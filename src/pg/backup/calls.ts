@@ -14,6 +14,8 @@ export interface SqlMark {
   readonly reign: string;
   /** Those that take connections at this moment. Since 0.3. */
   readonly databases?: readonly string[];
+  /** Where its record ends. Since 0.5. */
+  readonly lsn?: string;
 }
 
 /** The first group's, with those of the others. */

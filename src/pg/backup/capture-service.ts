@@ -1,7 +1,9 @@
 /** Answers the calls of `folkmoot backup` about SQL. Any node can: it reaches the primary as a gateway does. */
+
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { refuseIfFed } from '../group/group-operations.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { BaseReader, baseLost } from './base-reader.ts';
 import { type GroupState, PIECE_BYTES, POLL_MS, type SqlHandlers, type SqlMark } from './calls.ts';
@@ -22,7 +24,9 @@ export class CaptureService {
 
   readonly handlers = {
     'sql-group': async () => ({ result: this.#groupState() }),
-    'sql-primary': async () => ({ result: await this.primary.state() }),
+    'sql-primary': async () => ({
+      result: await (this.#group.view().losesCommits ? this.primary.stateWithoutCommit() : this.primary.state()),
+    }),
     'sql-log': async ({ timeline, from, bytes }) => {
       const data = await this.primary.log(Number(timeline), BigInt(from), Math.min(bytes, PIECE_BYTES));
       return data === null ? { result: { isRemoved: true } } : { result: { isRemoved: false }, data };
@@ -65,6 +69,7 @@ export class CaptureService {
 
   primaryNode(): NodeId {
     const { record } = this.#group;
+    refuseIfFed(record);
     if (record?.phase === 'serving') return record.primary;
     throw new FolkmootError('UNAVAILABLE', 'PostgreSQL has no primary at the moment', 'See folkmoot pg status.');
   }

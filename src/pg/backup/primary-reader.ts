@@ -1,8 +1,9 @@
 /** What a backup asks of the primary besides a base: restore points, how far its log is committed, and that log. */
 import { randomUUID } from 'node:crypto';
 import type { Duplex } from 'node:stream';
+import { setTimeout as pause } from 'node:timers/promises';
 import { FolkmootError } from '../../base/errors.ts';
-import { formatLsn } from '../../postgres-rules/lsn.ts';
+import { formatLsn, SAFE_LSN } from '../../postgres-rules/lsn.ts';
 import { ownParameters } from '../../postgres-rules/own-session.ts';
 import { LOG_AT } from '../server/log-stream.ts';
 import { LastingClient } from '../server/sessions.ts';
@@ -19,13 +20,14 @@ export const REPLICATION = {
 };
 
 const PATIENCE_MS = 20_000;
+const FLUSH_LOOK_MS = 20;
 const UNDEFINED_FILE = '58P01';
 const REIGN = 'extract(epoch FROM pg_postmaster_start_time())::text';
 const DATABASES = '(SELECT json_agg(datname) FROM pg_database WHERE datallowconn)';
 
-/** The message makes it a transaction that has written, so it is answered when a quorum has all log before it. */
-const STATE = `SELECT json_build_object(
-  'committed', (pg_logical_emit_message(true, 'folkmoot', 'backup') - '0/0')::text,
+/** A transactional message makes it a transaction that has written, so it is answered when a quorum has all log before it. */
+const stateQuery = (commits: boolean): string => `SELECT json_build_object(
+  'committed', (pg_logical_emit_message(${commits}, 'folkmoot', 'backup') - '0/0')::text,
   'reign', ${REIGN},
   'server', json_build_object(
     'systemIdentifier', (pg_control_system()).system_identifier::text,
@@ -64,7 +66,22 @@ export class PrimaryReader {
   }
 
   state(): Promise<PrimaryState> {
-    return this.json(STATE);
+    return this.json(stateQuery(true));
+  }
+
+  /** Slower, but without a commit, which the gateways of a demoted cluster could not tell from a client's (commit-guard.ts). */
+  async stateWithoutCommit(): Promise<PrimaryState> {
+    const state = await this.json<PrimaryState>(stateQuery(false));
+    const isSafe = `SELECT to_json(${REIGN} = '${state.reign}' AND ${SAFE_LSN} >= '${formatLsn(BigInt(state.committed))}')`;
+    for (
+      const end_ms = performance.now() + PATIENCE_MS;
+      !(await this.json<boolean>(isSafe));
+      await pause(FLUSH_LOOK_MS)
+    ) {
+      if (performance.now() > end_ms)
+        throw new FolkmootError('UNAVAILABLE', 'no standby follows the PostgreSQL primary', 'See folkmoot pg status.');
+    }
+    return state;
   }
 
   /** The one value of a query, which is JSON. */
@@ -109,7 +126,7 @@ export class PrimaryReader {
 }
 
 function markQuery(call: string): string {
-  return `SELECT json_build_object('reign', ${REIGN}, 'databases', ${DATABASES}), ${call}`;
+  return `SELECT json_build_object('reign', ${REIGN}, 'databases', ${DATABASES}, 'lsn', (${call} - '0/0')::text)`;
 }
 
 async function askJson<Value>(session: LastingClient, sql: string): Promise<Value> {

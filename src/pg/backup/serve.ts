@@ -1,10 +1,12 @@
 /** Gives SQL its part in a node's backup service. A call is for the first group unless its arguments name another. */
+
 import { FolkmootError } from '../../base/errors.ts';
 import type { BackupService } from '../../cluster/backup/backup-service.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import type { Handler } from '../../cluster/backup/requests.ts';
 import { GROUP_DATABASE } from '../../postgres-rules/names.ts';
 import type { PostgresGroups } from '../databases/postgres-groups.ts';
+import { FeedService } from '../feed/feed-service.ts';
 import { FIRST_GROUP, type GroupId } from '../group/group-record.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
 import { PostgresError } from '../server/wire-client.ts';
@@ -56,7 +58,8 @@ export function serveSqlBackups(
     backup.ask('sql-base-here', args, { node: servicesOf(args.group).capture.primaryNode() }),
   );
   const all = new GroupsService(backup, groups, pause, (id) => servicesOf(id).capture);
-  for (const [name, handler] of Object.entries(all.handlers)) serve(name, handler);
+  const feed = new FeedService(backup.node, groups, server);
+  for (const [name, handler] of Object.entries({ ...all.handlers, ...feed.handlers })) serve(name, handler);
   backup.guest = {
     prepare: (request) => all.prepare(request).catch(rethrow),
     mark: (name, request) => all.mark(name, request).catch(rethrow),

@@ -19,7 +19,7 @@ const SMALL_HEADER_BYTES: Readonly<Record<number, number>> = { 253: 3, 252: 5, 2
 /** So much of the next segment may belong to the last record of a segment. */
 export const OVERLAP_BYTES = PAGE_BYTES;
 
-/** Changes the records that begin before `end`. `log` begins with a segment. True if there was one. */
+/** Changes the records that begin before `end`. `log` begins with a page. True if there was one. */
 export function emptyTablespaceLocations(log: Buffer, end: number): boolean {
   let isChanged = false;
   for (let page = 0; page < end; page += PAGE_BYTES) {

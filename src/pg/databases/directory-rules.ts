@@ -1,5 +1,7 @@
 /** The handler of the catalog's section: the requests of each group, and those about groups, databases and moves. */
+
 import { type CatalogRecords, CatalogRefusal } from '../../cluster/catalog/catalog.ts';
+import type { Rewrite } from '../feed/feed-rules.ts';
 import { FIRST_GROUP, type GroupId, type GroupRecord, groupKey, readGroup, type Voter } from '../group/group-record.ts';
 import { changeGroup, type GroupRequest } from '../group/group-rules.ts';
 import type { ServerFacts } from '../group/successor.ts';
@@ -29,6 +31,8 @@ export type DirectoryRequest =
       'database' | 'oid' | 'from' | 'voters' | 'bytes' | 'isForced'
     >)
   | { readonly type: 'cancel-move' }
+  /** In a standby cluster (feed-rules.ts). It is void unless it makes that version of the section. */
+  | { readonly type: 'follow'; readonly version: number; readonly changes: readonly Rewrite[] }
   /** Changes nothing. As a fenced change, it is answered when no node acts on an older phase. */
   | { readonly type: 'announce-move' }
   /** Before a database is made. Answered with the group that has the name. */
@@ -62,6 +66,12 @@ export function changeDirectory(
       records.put(MOVE_KEY, { ...plan, to, phase: 'copying', attempt: 0, cleaned: [], problem: '' } satisfies Move);
       return to;
     }
+    case 'follow':
+      for (const [key, record] of request.version === records.nextVersion ? request.changes : []) {
+        if (record === null) records.delete(key);
+        else records.put(key, record);
+      }
+      return null;
     case 'cancel-move':
       return accepted(cancelMove(records));
     case 'announce-move':

@@ -1,9 +1,12 @@
 /** What operators ask about several groups, through any node. Whatever can be refused is refused before anything changes. */
+
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
+import { isReadOnly } from '../../cluster/catalog/standby-record.ts';
 import type { NodeId, NodeView } from '../../cluster/view.ts';
 import type { GroupCluster } from '../group/group-link.ts';
+import { onlyOnPrimary } from '../group/group-operations.ts';
 import type { GroupId, GroupRecord, Voter } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { fileObstacles } from '../planned/file-obstacles.ts';
@@ -39,12 +42,14 @@ export class GroupsOperations {
 
   /** Resolves when the group is in the catalog; it serves a few seconds later. */
   async add(): Promise<GroupId> {
+    if (isReadOnly(this.#cluster.catalog)) throw onlyOnPrimary();
     const voters = await this.#place(this.#groups.first, 0);
     return (await this.#groups.change({ type: 'add-group', voters, firstHas: await this.#firstHas() })) as GroupId;
   }
 
   /** Resolves with the new group when the move has begun. */
   async move(database: string, options: PlannedOptions = {}): Promise<GroupId> {
+    if (isReadOnly(this.#cluster.catalog)) throw onlyOnPrimary();
     if (STANDARD_DATABASES.includes(database)) {
       const cure = 'Copy its tables into a database of their own.';
       throw new FolkmootError('BAD_REQUEST', `every group has its own database "${database}"`, cure);

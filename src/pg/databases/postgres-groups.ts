@@ -8,8 +8,11 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import { type StandbyRecord, standbyRecordOf } from '../../cluster/catalog/standby-record.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { feedChanges, type Rewrite } from '../feed/feed-rules.ts';
+import { losesCommits, refusesWrites } from '../feed/sql-point.ts';
 import { type GroupAnswer, type GroupCall, type MemberReport, serveGroupCalls } from '../group/group-calls.ts';
 import { changeSection, type GroupCluster, type GroupOptions } from '../group/group-link.ts';
 import { FIRST_GROUP, GROUP_SECTION, type GroupId, type GroupRecord, readGroup } from '../group/group-record.ts';
@@ -70,6 +73,7 @@ export class PostgresGroups {
   #guests: { readonly source: GroupRecord; readonly to: GroupId; readonly record: GroupRecord } | null = null;
   #warm: { readonly to: GroupId; readonly sessions: WarmSessions } | null = null;
   #timer: Timer | undefined;
+  #isFollowing = false;
   #unwatch: () => void = () => undefined;
 
   constructor(options: GroupsOptions) {
@@ -111,6 +115,18 @@ export class PostgresGroups {
     return openMove(this.records);
   }
 
+  get standby(): StandbyRecord | undefined {
+    return standbyRecordOf(this.#options.cluster.catalog);
+  }
+
+  /** What the section lacks to be as the standby's record wants it. */
+  feedChanges(): Rewrite[] {
+    const { standby } = this;
+    const { records, version } = this.#options.cluster.catalog.section(GROUP_SECTION);
+    if (standby === undefined) return [];
+    return feedChanges(records, version + 1, standby, (id) => (node) => this.#groups.get(id)?.reportOf(node) ?? null);
+  }
+
   /** Also the one that a move is making. */
   find(id: GroupId): PostgresGroup | undefined {
     return this.#groups.get(id);
@@ -138,6 +154,8 @@ export class PostgresGroups {
 
   /** Resolves with the group that has the name, which is `group` if it was free. */
   async reserve(name: string, group: GroupId): Promise<GroupId> {
+    // PostgreSQL refuses the statement.
+    if (refusesWrites(this.standby)) return group;
     const ask = (isFenced: boolean) =>
       this.change({ type: 'reserve-name', name, group }, { isFenced }) as Promise<GroupId>;
     // A gateway that has not heard of the name looks for the database in the first group.
@@ -188,6 +206,7 @@ export class PostgresGroups {
       guestRecord: () => this.#guestRecord(id),
       guestReports: () => this.#guestReports(id),
       source: () => this.#groups.get(this.move?.from ?? FIRST_GROUP) ?? this.first,
+      followStandby: () => this.#followStandby(),
       planMembers: (record) => this.placement.plan(group, record),
       quiesce: async (patience_ms) => (await this.gateway?.quiesce(patience_ms, id)) ?? 0,
       hasClients: () => this.gateway?.hasClients === true,
@@ -258,6 +277,18 @@ export class PostgresGroups {
     queueMicrotask(() => this.#servers !== null && this.#keep());
   }
 
+  #followStandby(): void {
+    const { cluster, logger } = this.#options;
+    const changes = this.#isFollowing || !cluster.hasCurrentCatalog ? [] : this.feedChanges();
+    if (changes.length === 0) return;
+    this.#isFollowing = true;
+    void this.change({ type: 'follow', version: cluster.catalog.section(GROUP_SECTION).version + 1, changes })
+      .catch((error: unknown) => logger.debug({ error }, 'the PostgreSQL groups were not changed'))
+      .finally(() => {
+        this.#isFollowing = false;
+      });
+  }
+
   #keep(): void {
     const { self } = this.#options.cluster.view();
     for (const [id, keeper] of this.#keepers) {
@@ -274,7 +305,7 @@ export class PostgresGroups {
       const isEarly = upcoming === self && this.move?.to === group.id && this.move.phase !== 'cleaning';
       if (!(isEarly || (availability === 'serving' && primary === self)) || this.#options.cluster.backup.isRestoring)
         continue;
-      this.#keeperOf(group).look();
+      if (group.record?.feed === undefined && !losesCommits(this.standby)) this.#keeperOf(group).look();
     }
   }
 

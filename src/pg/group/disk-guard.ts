@@ -35,6 +35,7 @@ export class DiskGuard {
   #hasReserve: boolean | undefined;
   /** As the server was told; undefined when that is not known. */
   #isReadOnly: boolean | undefined = false;
+  #wasReadOnly = false;
   #isMeasuring = false;
   #isTelling = false;
 
@@ -44,11 +45,16 @@ export class DiskGuard {
     this.#log = logger;
   }
 
+  /** As the server was last told with success. */
+  get isReadOnly(): boolean {
+    return this.#wasReadOnly;
+  }
+
   /** To be called several times a second. What fails is tried again then. */
-  look(groupLacksRoom: boolean): void {
+  look(refusesWrites: boolean): void {
     if (!this.#isMeasuring) void this.#measure();
     // Apart from measuring: a server that is being copied takes no orders for a long time.
-    if (!this.#isTelling && groupLacksRoom !== this.#isReadOnly) void this.#tell(groupLacksRoom);
+    if (!this.#isTelling && refusesWrites !== this.#isReadOnly) void this.#tell(refusesWrites);
   }
 
   async #measure(): Promise<void> {
@@ -80,6 +86,7 @@ export class DiskGuard {
     try {
       await this.#server.setReadOnly(isReadOnly);
       this.#isReadOnly = isReadOnly;
+      this.#wasReadOnly = isReadOnly;
     } catch (error) {
       this.#log.debug({ error }, 'PostgreSQL was not told whether there is room');
     }

@@ -44,6 +44,10 @@ export interface MemberReport {
   readonly slots?: readonly Slot[];
   /** For a primary: the members that have a physical slot there, which they need to copy logical ones. */
   readonly slotHolders?: readonly NodeId[];
+  /** In a group that is fed: the base of its data, and where the log ends that others can copy from it. */
+  readonly fed?: { readonly base: number; readonly end: string };
+  /** Its server has been told to make transactions read-only. Said only in a cluster that has a standby's record. */
+  readonly isReadOnly?: boolean;
 }
 
 export type GroupCall =

@@ -7,6 +7,8 @@ import { type Observations, Suspicion } from './members/suspicion.ts';
 
 export interface DirectorOptions {
   readonly mayVote: () => boolean;
+  /** See feed-rules.ts. */
+  readonly followStandby: () => void;
   /** See membership-plan.ts. */
   readonly planMembers: (record: GroupRecord) => GroupRequest | null;
 }
@@ -35,8 +37,11 @@ export class GroupDirector {
     }
     // A node that has just started has heard of nobody yet.
     if (!this.#options.mayVote()) return;
+    this.#options.followStandby();
     const now_ms = this.#link.clock.monotonic_ms();
-    const request = this.#suspicion.look(now_ms, record, this.#observations) ?? this.#options.planMembers(record);
+    // The lead of a group that is fed changes without an election (feed-rules.ts).
+    const suspicion = record.feed === undefined ? this.#suspicion.look(now_ms, record, this.#observations) : null;
+    const request = suspicion ?? this.#options.planMembers(record);
     if (request !== null) this.#link.tell(request);
   }
 

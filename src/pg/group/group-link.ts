@@ -1,9 +1,12 @@
 /** This node's link to the group: the record, what the others have reported, and the ways to ask them and the catalog. */
+
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { AccessControl } from '../../cluster/access/access-control.ts';
+import type { Asker } from '../../cluster/backup/messages.ts';
 import { type Catalog, CatalogRefusal, type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
+import { type StandbyRecord, standbyRecordOf } from '../../cluster/catalog/standby-record.ts';
 import type { NodeHealth } from '../../cluster/health/node-health.ts';
 import type { Standing } from '../../cluster/leadership/standing.ts';
 import type { Tunnels } from '../../cluster/transport/tunnel.ts';
@@ -19,7 +22,7 @@ import type { GroupRequest } from './group-rules.ts';
 export interface GroupCluster extends Pick<Router, 'view' | 'call' | 'serve'>, Tunnels {
   readonly catalog: Catalog;
   readonly access: AccessControl;
-  readonly backup: { readonly isRestoring: boolean };
+  readonly backup: Asker & { readonly isRestoring: boolean };
   readonly health: Pick<NodeHealth, 'sicknessOf' | 'isHardToReach'>;
   /** This node leads the metadata group. */
   readonly leadsMetadata: boolean;
@@ -101,6 +104,10 @@ export class GroupLink {
 
   get record(): GroupRecord | null {
     return readGroup(this.cluster.catalog.section(GROUP_SECTION).records, this.id);
+  }
+
+  get standby(): StandbyRecord | undefined {
+    return standbyRecordOf(this.cluster.catalog);
   }
 
   /** The record that this node's server acts on. */

@@ -3,6 +3,7 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { blockersAmong, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
+import { isReadOnly } from '../../cluster/catalog/standby-record.ts';
 import { rankSuccessors } from '../../cluster/leadership/standing.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { SLOT_COPIES_SINCE } from '../server/slots.ts';
@@ -42,6 +43,15 @@ interface SwitchoverPlan {
 
 export function primaryChanged(): FolkmootError {
   return new FolkmootError('CONFLICT', 'the primary has changed meanwhile', 'See folkmoot pg status.');
+}
+
+export function refuseIfFed(record: GroupRecord | null): void {
+  if (record?.feed !== undefined) throw onlyOnPrimary();
+}
+
+export function onlyOnPrimary(): FolkmootError {
+  const text = 'this cluster is a standby, and its SQL follows that of its primary';
+  return new FolkmootError('CONFLICT', text, 'Run the command on the primary cluster.');
 }
 
 export class GroupOperations {
@@ -239,6 +249,7 @@ export class GroupOperations {
 
   /** Begins a major upgrade. Resolves with the epoch in which it is tried. `approve` may reject, once all nodes are able. */
   async upgrade(version: number, approve: () => Promise<void>): Promise<number> {
+    if (isReadOnly(this.#link.cluster.catalog)) throw onlyOnPrimary();
     const ask = (node: NodeId) => this.#link.ask(node, { type: 'prepare', epoch: 0, version });
     const obstacle = await upgradeObstacle(this.#link.cluster.view().nodes, ask);
     if (obstacle !== '') {

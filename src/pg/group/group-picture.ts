@@ -2,7 +2,10 @@
  * The group as the gateway and people see it on this node. The types are those of doors/postgres/servers.ts, which this layer must not
  * know: node/ puts the two together.
  */
+
+import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import { losesCommits } from '../feed/sql-point.ts';
 import { lacksRoom } from './disk-guard.ts';
 import type { MemberReport } from './group-calls.ts';
 import { type GroupRecord, hasNode, membersOf, pledgesAwaited, readersOf } from './group-record.ts';
@@ -37,6 +40,11 @@ export interface GroupPicture {
   /** `client_min_messages` is `error` for all servers, or is about to be. */
   readonly hidesWarnings: boolean;
   readonly hasLostRoles: boolean;
+  /** These four are explained in `PostgresView`, and left out in a cluster that was never part of a pair. */
+  readonly isStandby?: boolean;
+  readonly isFed?: boolean;
+  readonly losesCommits?: boolean;
+  readonly base?: number;
   /** Equal when nothing has changed but how far servers are. */
   readonly essence: string;
   /** Equal when nothing has changed. */
@@ -46,6 +54,7 @@ export interface GroupPicture {
 export interface PictureInput {
   readonly record: GroupRecord | null;
   readonly isOff: boolean;
+  readonly standby?: StandbyRecord | undefined;
   readonly isAlive: (node: NodeId) => boolean;
   /** False for a node that was started without the door. */
   readonly hasServer: (node: NodeId) => boolean;
@@ -59,7 +68,7 @@ export interface PictureInput {
 }
 
 export function pictureOf(input: PictureInput): GroupPicture {
-  const { record } = input;
+  const { record, standby } = input;
   const servers = record === null ? [] : membersOf(record).map(({ node }) => serverOf(input, record, node));
   const { availability, reason } = stateOf(input);
   const isWritten = availability === 'serving' || availability === 'switching';
@@ -68,10 +77,21 @@ export function pictureOf(input: PictureInput): GroupPicture {
   const upcoming = record?.phase === 'opening' ? record.primary : 0;
   const isFull =
     record !== null &&
+    record.feed === undefined &&
     lacksRoom(record, (node) => (input.isAlive(node) ? input.report(node)?.isFull === true : undefined));
   const roles = servers.map(({ node, name, role, isAlive }) => `${node} ${name} ${role} ${isAlive}`);
   const hidesWarnings = record !== null && mayHideWarnings(record);
-  const essence = [availability, reason, epoch, primary, upcoming, isFull, hidesWarnings, ...roles].join('; ');
+  const essence = [
+    availability,
+    reason,
+    epoch,
+    primary,
+    upcoming,
+    isFull,
+    hidesWarnings,
+    standby?.phase,
+    ...roles,
+  ].join('; ');
   const places = servers.map(({ replayedLsn, note }) => `${replayedLsn} ${note}`);
   return {
     availability,
@@ -84,6 +104,12 @@ export function pictureOf(input: PictureInput): GroupPicture {
     majorVersion: record?.version ?? 0,
     hidesWarnings,
     hasLostRoles: record?.hasLostRoles === true,
+    ...(standby && {
+      isStandby: standby.phase !== 'primary',
+      isFed: record?.feed !== undefined,
+      losesCommits: record?.feed === undefined && losesCommits(standby),
+      base: record?.lastBase ?? 0,
+    }),
     essence,
     text: [essence, ...places].join('; '),
   };
@@ -102,7 +128,8 @@ function serverOf(
   node: NodeId,
 ): ServerPicture {
   const said = isAlive(node) && hasServer(node) ? report(node) : null;
-  const role = said === null || said.isStalled === true ? 'down' : roleNow(record, node, said.role);
+  const role =
+    said === null || said.isStalled === true || hasOtherBase(record, said) ? 'down' : roleNow(record, node, said.role);
   const isReader = hasNode(readersOf(record), node);
   const isReadable = isReader && said?.role === 'standby' && report(record.primary)?.readers?.includes(node) === true;
   return {
@@ -115,6 +142,10 @@ function serverOf(
     replayedLsn: BigInt(said?.replayed ?? 0),
     note: isAlive(node) && !hasServer(node) ? 'the node runs without PostgreSQL' : noteOf(said),
   };
+}
+
+function hasOtherBase({ feed, lastBase }: GroupRecord, { fed }: MemberReport): boolean {
+  return feed !== undefined && fed?.base !== lastBase;
 }
 
 function noteOf(said: MemberReport | null): string {
@@ -141,6 +172,11 @@ function stateOf(input: PictureInput): Pick<GroupPicture, 'availability' | 'reas
   if (isOff) return { availability: 'off', reason: 'the node runs without the PostgreSQL door; see --postgres' };
   if (record === null) return { availability: 'starting', reason: 'the group of PostgreSQL servers is not formed yet' };
   const { phase, primary, hasServed } = record;
+  if (record.feed !== undefined) {
+    const { role, note } = serverOf(input, record, primary);
+    if (role === 'primary') return { availability: 'serving', reason: '' };
+    return { availability: 'failing-over', reason: `the server of node ${primary} cannot be read: ${note}` };
+  }
   if (phase === 'serving' || phase === 'switching') {
     if (!isAlive(primary))
       return { availability: 'failing-over', reason: `node ${primary}, the primary, does not answer` };

@@ -13,7 +13,7 @@
  * Only `serving` (and `switching`, for what has begun) lets anybody write.
  *
  * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
- * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise. 5 adds `slots` to pledges.
+ * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise. 5 adds `slots` to pledges, `feed` and `lastBase`.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -142,6 +142,13 @@ export interface GroupRecord {
   readonly willHideWarnings?: string;
   /** The first group was lost, and with it the roles that this one's are copies of. */
   readonly hasLostRoles?: true;
+  /**
+   * In a standby cluster (feed/feed-rules.ts): all servers replay a backup, and `primary` only leads in being read. `since` is the
+   * epoch that began with their base backup, and `settings` are those of the other cluster.
+   */
+  readonly feed?: { readonly since: number; readonly settings: Readonly<Record<string, string>> };
+  /** The last base that it was fed (`GroupPoint.base`). It outlasts the promotion. */
+  readonly lastBase?: number;
   /** Never stored: another group's record, as the servers of a move act on it (groups/move-rules.ts). */
   readonly isForeign?: true;
 }

@@ -120,6 +120,7 @@ function applied(
   if (request.type === 'want-readers') return wantReaders(record, request.count);
   if ('seen' in request) return changeMembers(record, request);
   if (request.epoch !== record.epoch) return stale(record, request);
+  if (record.feed !== undefined && request.type !== 'switchover' && request.type !== 'override') return record;
   switch (request.type) {
     case 'suspect':
       return suspect(record, request.node, request.successor, facts);
@@ -274,6 +275,8 @@ function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {
   if (target !== 0 && !hasNode(record.voters, target)) {
     return `node ${target} is not a server of the group`;
   }
+  // Servers that are fed have nothing to hand over.
+  if (record.feed !== undefined) return { ...record, epoch: record.epoch + 1, primary: target || record.primary };
   return { ...record, phase: 'switching', target };
 }
 

@@ -1,10 +1,13 @@
 /** The server of this node as a member of the group: its runner, its socket to the primary, what watches it, and what it reports. */
+
 import { mkdir } from 'node:fs/promises';
 import { join as joinPath } from 'node:path';
 import type { Duplex } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { NodeId } from '../../cluster/view.ts';
+import type { FeedPlace } from '../feed/feed-store.ts';
+import { refusesWrites } from '../feed/sql-point.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { currentChoice, earlyFollowers } from './choices.ts';
 import { DiskGuard } from './disk-guard.ts';
@@ -37,6 +40,8 @@ import { StepRunner } from './step-runner.ts';
 
 export interface LocalOptions {
   readonly server: LocalServer;
+  /** Where a standby cluster stages what it feeds to that server. */
+  readonly place?: FeedPlace;
   /** For the node's own files about PostgreSQL. */
   readonly folder: string;
   /** Short enough for a socket. */
@@ -260,6 +265,7 @@ export class LocalMember {
       ...(remark !== '' && { note: `${report.note}; ${remark}` }),
       ...(this.#isStopping() && { isStopping: true }),
       ...(isFull && { isFull }),
+      ...(this.#diskGuard.isReadOnly && this.#link.standby !== undefined && { isReadOnly: true }),
       ...(isStalled && { isStalled }),
       ...(readers.length > 0 && { readers }),
       ...this.#slots.report,
@@ -273,7 +279,7 @@ export class LocalMember {
     this.#link.noteReport(this.#link.self, report);
     this.#keepLog(report);
     void this.#lookForRetryLoop(report);
-    this.#diskGuard.look(this.#view().isFull);
+    this.#diskGuard.look(this.#view().isFull || refusesWrites(this.#link.standby));
     // A promotion waits for the worker that copies slots, which may be waiting here.
     if (this.#link.record?.primary === this.#link.self) this.#socket.dropWaiting();
     for (const { id, alive, connected } of this.#link.cluster.view().nodes) {

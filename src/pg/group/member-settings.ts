@@ -70,7 +70,7 @@ export class MemberSettings {
   async trySetting(name: string, value: string | null): Promise<GroupAnswer> {
     const record = this.#options.record();
     const { server } = this.#options;
-    if (record === null || server.state !== 'primary') return {};
+    if (record === null || server.state !== (record.feed === undefined ? 'primary' : 'standby')) return {};
     if (hidesWarnings(name, value)) return { afterRestart: [] };
     const settings = withSetting(record.settings, name, value);
     try {

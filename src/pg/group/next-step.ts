@@ -116,6 +116,8 @@ export function nextStep(view: MemberView): Step {
   if (record.isForeign && (!view.isRecordCurrent || state.pledged > record.epoch)) {
     return nothing('its own group may have split off; waiting for the catalog');
   }
+  if (record.feed !== undefined || (state.fedSince ?? 0) > record.epoch)
+    return nothing('the group is fed from a backup');
   if (!hasNode(membersOf(record), self)) return asOutsider(view);
   if (server.is === 'busy' && server.lastRecord === null) return nothing('the server is starting or stopping');
   if (state.systemIdentifier !== '' && state.systemIdentifier !== record.systemIdentifier) {

@@ -10,9 +10,14 @@
 import { type Duplex, duplexPair } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
 import { connectDirectly } from '../../base/direct-socket.ts';
+import { STANDBY_SECTION } from '../../cluster/catalog/standby-record.ts';
 import { ClusterVersion, hasVersion } from '../../cluster/cluster-version.ts';
 import type { ClusterView, NodeId } from '../../cluster/view.ts';
 import { freeSpace } from '../../storage/free-space.ts';
+import { FedMember } from '../feed/fed-member.ts';
+import { isBaseNeeded } from '../feed/feed-rules.ts';
+import { FeedStore } from '../feed/feed-store.ts';
+import type { GroupPoint } from '../feed/sql-point.ts';
 import { ConnectionStream } from '../relay/connection-stream.ts';
 import { ServerAccess } from '../relay/server-access.ts';
 import type { LocalServer } from '../server/local-server.ts';
@@ -46,6 +51,7 @@ export interface PostgresGroupOptions extends LinkOptions, DirectorOptions {
 const TICK_MS = 25;
 /** So the group is awake well before a lease runs out. */
 const STEADY_FOR_MS = 3 * LOOK_MS;
+const REPLACE_RETRY_MS = 1_000;
 const QUIESCE_MS = 5_000;
 /** For standbys: leads on when `StandbyAdmission` allows it. */
 const STANDBY_TUNNEL = 'postgres-standby';
@@ -64,11 +70,14 @@ export class PostgresGroup {
   #timers: Timer[] = [];
   #lastView: ClusterView | null = null;
   #local: LocalOptions | null = null;
-  #member: LocalMember | null = null;
+  #member: LocalMember | FedMember | null = null;
+  #feedStore: FeedStore | null = null;
+  /** The replacement of one kind of member by the other. */
+  #exchange: Promise<void> | null = null;
   #isOff = false;
   /** Null until the start is complete: before that, nothing would renew it. */
   #picture: GroupPicture | null = null;
-  #unwatch: () => void = () => undefined;
+  #unwatch: (() => void)[] = [];
 
   constructor(options: PostgresGroupOptions) {
     const { cluster, id } = options;
@@ -99,8 +108,16 @@ export class PostgresGroup {
   }
 
   /** Null on a node without PostgreSQL, and before the start. */
-  get member(): LocalMember | null {
+  get member(): LocalMember | FedMember | null {
     return this.#member;
+  }
+
+  get feedStore(): FeedStore | null {
+    return this.#feedStore;
+  }
+
+  get fedPoint(): GroupPoint | null {
+    return this.#member instanceof FedMember ? this.#member.point : null;
   }
 
   get server(): LocalServer | null {
@@ -121,7 +138,7 @@ export class PostgresGroup {
     const { cluster } = this.#options;
     this.#isOff = isOff;
     await this.use(local);
-    this.#unwatch = cluster.catalog.watch(GROUP_SECTION, () => this.#changed());
+    this.#unwatch = [GROUP_SECTION, STANDBY_SECTION].map((name) => cluster.catalog.watch(name, () => this.#changed()));
     const { activity } = this.#link;
     const look = (): boolean => {
       this.#extendRelaying();
@@ -149,7 +166,9 @@ export class PostgresGroup {
           node < 0 ? source().#connectAsGuest(-node) : this.#openTunnel(node, STANDBY_TUNNEL),
         quiesce: ({ epoch }: GroupRecord) => this.quiesceAll({ type: 'quiesce', epoch, patience_ms: QUIESCE_MS }),
       };
-      this.#member = await LocalMember.start(parts, local);
+      if (local.place !== undefined) this.#feedStore ??= await FeedStore.open(local.place);
+      const store = this.record?.feed === undefined ? null : this.#feedStore;
+      this.#member = await (store === null ? LocalMember.start(parts, local) : FedMember.start(parts, local, store));
       this.#member.recordChanged();
     }
   }
@@ -163,15 +182,17 @@ export class PostgresGroup {
 
   /** After `drain`: waits for the transactions of other nodes' clients, if they cannot commit once this server is gone. */
   async finishCommits(timeout_ms: number): Promise<void> {
-    if (this.#member === null || !this.#stopHold.isNeeded) return;
+    if (!(this.#member instanceof LocalMember) || !this.#stopHold.isNeeded) return;
     await this.quiesceAll({ type: 'quiesce', epoch: ANY_EPOCH, patience_ms: Math.min(timeout_ms, QUIESCE_MS) });
   }
 
   async stop(): Promise<void> {
-    this.#unwatch();
+    for (const unwatch of this.#unwatch) unwatch();
     for (const timer of this.#timers.splice(0)) timer.cancel();
     this.#access.update([]);
+    await this.#exchange;
     await this.#member?.stop();
+    await this.#feedStore?.close();
   }
 
   /** Cheap: it is asked before every transaction. */
@@ -221,7 +242,7 @@ export class PostgresGroup {
     const { record, self } = this.#link;
     if (record?.primary !== self || record.epoch !== epoch || record.phase !== 'serving') return null;
     if (record.k === 0 || !this.#mayServe()) return null;
-    return this.#member?.streams.shippedIn(epoch) ?? null;
+    return this.#member instanceof LocalMember ? this.#member.streams.shippedIn(epoch) : null;
   }
 
   askShippedPosition(done: (lsn: bigint | null) => void): void {
@@ -244,7 +265,7 @@ export class PostgresGroup {
   #lead(from: NodeId, stream: Duplex): void {
     const server = this.#local?.server;
     const member = this.#member;
-    if (server === undefined || member === null) stream.destroy();
+    if (server === undefined || !(member instanceof LocalMember)) stream.destroy();
     else
       member.admission.admit(from, stream, () => member.streams.join(from, stream, connectDirectly(server.socketPath)));
   }
@@ -307,11 +328,46 @@ export class PostgresGroup {
 
   #tick(): void {
     this.#link.lookAtPrimary();
+    this.#fitMember();
+    this.#dropStaged();
     if (this.#options.cluster.leadsMetadata) this.#director.direct(this.record);
     if (this.#local === null && !this.#isOff) this.#resign();
     this.#updateAccess();
     this.#extendRelaying();
     this.#repaint();
+  }
+
+  /** A group that is fed has another kind of member than one with a primary of its own. */
+  #fitMember(): void {
+    const [member, local] = [this.#member, this.#local];
+    const isFed = this.record?.feed !== undefined;
+    if (member === null || local === null || this.#exchange !== null || isFed === member instanceof FedMember) return;
+    this.#member = null;
+    this.#exchange = this.#replace(member, local).finally(() => {
+      this.#exchange = null;
+    });
+  }
+
+  async #replace(member: LocalMember | FedMember, local: LocalOptions): Promise<void> {
+    const failed = (error: unknown): void => this.#link.log.error({ error }, 'PostgreSQL could not change its role');
+    // The cluster's own data is given up, so it needs no checkpoint.
+    await Promise.all(member instanceof FedMember ? [member.stop(true)] : [member.stop(), local.server.fence()]).catch(
+      failed,
+    );
+    for (;;) {
+      await this.use(local).catch(failed);
+      if (this.#member !== null || this.#timers.length === 0) return;
+      await new Promise<void>((resolve) => this.#options.clock.after(REPLACE_RETRY_MS, resolve));
+    }
+  }
+
+  #dropStaged(): void {
+    const store = this.#feedStore;
+    if (store === null || this.#exchange !== null || !this.#link.cluster.hasCurrentCatalog) return;
+    for (const base of store.bases) {
+      if (isBaseNeeded(base, this.record, this.#link.standby)) continue;
+      store.remove(base).catch((error: unknown) => this.#link.log.warn({ error }, 'staged SQL was not deleted'));
+    }
   }
 
   #updateAccess(): void {
@@ -341,6 +397,7 @@ export class PostgresGroup {
 
   #changed(): void {
     this.#link.activity.wake();
+    this.#fitMember();
     this.#member?.recordChanged();
     this.#updateAccess();
     this.#repaint();
@@ -370,6 +427,7 @@ export class PostgresGroup {
     return pictureOf({
       record,
       isOff: this.#isOff,
+      standby: this.#link.standby,
       isAlive: (node) => this.#link.isAlive(node),
       hasServer: (node) => this.#link.hasServer(node),
       nameOf: (node) => nodes.find(({ id }) => id === node)?.name ?? `node ${node}`,

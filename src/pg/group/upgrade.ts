@@ -33,7 +33,8 @@ export function withData(
 ): GroupRecord {
   const { upgrade } = record;
   const known = version === undefined ? record : { ...record, version };
-  if (upgrade === undefined && record.restore === undefined) return { ...known, systemIdentifier };
+  if (upgrade === undefined && record.restore === undefined && record.lastBase === undefined)
+    return { ...known, systemIdentifier };
   // Members know their group by the first identifier, so that one stays. An upgrade or a restore brings a new one.
   const isSame = systemIdentifier === (record.dataIdentifier ?? record.systemIdentifier);
   return {

@@ -8,6 +8,7 @@
  *   log.spool/    log that a clone has not been given yet (log-spool.ts)
  *   recovery/     a backup that is being recovered, with folders like these (backup/recovery.ts)
  *   data.restored/  its result, until the group adopts it
+ *   feed/         what a standby cluster has staged (feed/feed-store.ts)
  *   rewinding     exists while pg_rewind changes data/, which is not usable until it has ended well
  *   former-primary  exists while data/ may have slots of a time as primary
  *   tablespaces/  of a clone whose source has some; a folder for each clone

@@ -164,6 +164,10 @@ export class PostgresServer implements LocalServer {
     return this.#data.adoptRestored();
   }
 
+  get place(): Omit<RecoveryPlace, 'binaries'> {
+    return this.#life;
+  }
+
   /** Null when this machine lacks that major version. */
   async placeFor(version: number): Promise<RecoveryPlace | null> {
     const { folders, user, versions } = this.#life;

@@ -21,3 +21,9 @@ export function parseHistory(text: string): readonly Ancestor[] | null {
   }
   return ancestors;
 }
+
+/** The history file of an earlier timeline, from that of a later one. */
+export function historyUpTo(text: string, timeline: number): string {
+  const lines = text.split('\n').filter((line) => Number.parseInt(line, 10) < timeline);
+  return lines.map((line) => `${line}\n`).join('');
+}

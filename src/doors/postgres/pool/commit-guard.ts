@@ -2,6 +2,8 @@
  * Any function can lower `synchronous_commit`, and PostgreSQL then reports a commit that no standby has. Where that may
  * have happened, the gateway keeps the report back until a standby has the commit. The survey of the database tells
  * whether it has such a function (function-survey.ts).
+ *
+ * In a demoted cluster a client can still lift the read-only default. What it commits then is never reported.
  */
 import { Risk } from '../sql/routines.ts';
 import { MAY_COMMIT_ALONE, Mark } from './backend-marks.ts';
@@ -26,7 +28,9 @@ export class CommitGuard {
 
   /** Whether a commit that is reported there now needs `confirm`. Asked for every transaction. */
   doubts(connection: ServerConnection): boolean {
-    const { surveys, knowsUsers } = this.#host;
+    const { surveys, knowsUsers, routes } = this.#host;
+    if (routes.isFed) return false;
+    if (routes.losesCommits) return true;
     const survey = surveys.of(connection.database);
     if (survey.isAuditDue) surveys.audit(connection);
     const { risks } = survey;
@@ -50,7 +54,7 @@ export class CommitGuard {
 
   #wait(connection: ServerConnection, done: QuorumDone): void {
     this.writes.mayHaveWritten(connection, (mayHave) => {
-      if (connection.isClosed) done(false);
+      if (connection.isClosed || (mayHave && this.#host.routes.losesCommits)) done(false);
       else if (mayHave) this.#quorum.wait(connection, done);
       else done(true);
     });

@@ -5,15 +5,14 @@
  * - `flushed`: the log that the primary has flushed, which is all that logical decoding reads. It writes nothing, since a
  *   consumer would be sent that, too.
  */
+
 import type { NodeId } from '../../../cluster/view.ts';
+import { SAFE_LSN } from '../../../postgres-rules/lsn.ts';
 import type { Failure } from '../errors.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Answered, Line } from './questions.ts';
 import type { Rows } from './server-connection.ts';
 
-/** A commit waits for one standby at most, so the furthest one counts. */
-const SAFE_LSN = `CASE WHEN current_setting('synchronous_standby_names') = '' THEN pg_current_wal_flush_lsn()
-  ELSE coalesce((SELECT max(flush_lsn) FROM pg_stat_replication WHERE sync_priority > 0), '0/0') END`;
 const COMMIT_BEHIND = `SELECT pg_logical_emit_message(true, 'folkmoot', '') WHERE pg_current_wal_insert_lsn() > ${SAFE_LSN}`;
 const POLL_MS = 2;
 

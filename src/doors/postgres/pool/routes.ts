@@ -47,6 +47,14 @@ export class Routes {
     return this.#lastView().epoch;
   }
 
+  get isFed(): boolean {
+    return this.#lastView().isFed === true;
+  }
+
+  get losesCommits(): boolean {
+    return this.#lastView().losesCommits === true;
+  }
+
   get primary(): NodeId {
     return this.view.primary;
   }

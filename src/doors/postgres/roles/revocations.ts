@@ -6,7 +6,9 @@
  * A gateway that starts has missed the changes, so it compares both sides before it lets anybody in. Standbys lose a right
  * later than the primary: none is read that is behind `floor`.
  */
+
 import type { Role } from '../../../cluster/access/role.ts';
+import { SHOWN_LSN } from '../../../postgres-rules/lsn.ts';
 import { parseLsn } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { Line } from '../pool/questions.ts';
@@ -31,6 +33,7 @@ export class Revocations {
   /** The roles that have one of them, themselves or through a group, and since when they wait. */
   #held = new Map<string, number>();
   readonly #line: Line;
+  #base = 0;
   #isAsking = false;
   #hasCompared = false;
   /** Counts the calls of `revokedBySql`: an answer that was asked for before one is no floor. */
@@ -87,7 +90,10 @@ export class Revocations {
     const { routes, knowsUsers, isRestoring } = this.#host;
     const { primary, epoch } = routes;
     // The restored log has other positions.
-    if (isRestoring) this.#floor = null;
+    const { base = 0 } = routes.view;
+    if (isRestoring || base !== this.#base) this.#floor = null;
+    if (base !== this.#base) this.#generation += 1;
+    this.#base = base;
     if (isRestoring || !this.#line.leadsTo(primary)) this.#line.close();
     const isDue = this.#revoked.size > 0 || this.#floor === null;
     if (!isDue || !knowsUsers || isRestoring || this.#isAsking || routes.isHeld('primary')) return;
@@ -111,7 +117,7 @@ export class Revocations {
     let lsn: bigint | null;
     do {
       generation = this.#generation;
-      lsn = parseLsn((await query('SELECT pg_current_wal_flush_lsn()'))[0]?.[0]);
+      lsn = parseLsn((await query(`SELECT ${SHOWN_LSN}`))[0]?.[0]);
     } while (generation !== this.#generation);
     const stillGranted = new Set(rows.map(([at]) => Number(at)));
     const gone = asked.filter(([key, right], at) => !stillGranted.has(at) && this.#revoked.get(key) === right);

@@ -92,7 +92,7 @@ export class RoleKeeper {
   /** Before a log-in. `done`: PostgreSQL has what was changed at other doors, unless the primary cannot be reached. */
   whenCurrent(done: (isCurrent: boolean) => void): void {
     const { version } = this.#host.access;
-    if (version === this.#confirmedVersion) {
+    if (version === this.#confirmedVersion || this.#host.routes.view.isStandby) {
       done(true);
       return;
     }
@@ -145,6 +145,7 @@ export class RoleKeeper {
   /** This node has the primary, and knows the cluster's roles as they are. */
   get #isHere(): boolean {
     const { knowsUsers, isRestoring, routes } = this.#host;
+    if (routes.view.isStandby) return false;
     return knowsUsers && !isRestoring && !this.#isEnded && !routes.isHeld('primary') && routes.primary === this.#self;
   }
 

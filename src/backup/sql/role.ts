@@ -1,0 +1,37 @@
+/** SQL's part in a standby's changes of phase. The nodes act on the standby's record, and this waits until they have. */
+import type { Point, Step } from '../../cluster/catalog/standby-record.ts';
+import type { SqlRole } from '../standby/parts.ts';
+import { askSql } from './ask.ts';
+import type { SqlOptions } from './capture.ts';
+
+const POLLS_PER_REPORT = 10;
+
+export class PostgresRole implements SqlRole {
+  readonly #options: Omit<SqlOptions, 'repository'>;
+
+  constructor(options: Omit<SqlOptions, 'repository'>) {
+    this.#options = options;
+  }
+
+  apply(step: Step): Promise<void> {
+    return this.#until('sql-applied', { step: step.number });
+  }
+
+  promote(_point: Point | null): Promise<void> {
+    return this.#until('sql-promoted', {});
+  }
+
+  quiesce(): Promise<void> {
+    return this.#until('sql-quiesced', {});
+  }
+
+  async #until(name: 'sql-applied' | 'sql-promoted' | 'sql-quiesced', args: object): Promise<void> {
+    const { link, report, signal } = this.#options;
+    for (let polls = 1; ; polls += 1) {
+      signal.throwIfAborted();
+      const { result: reason } = await askSql(link, name, args);
+      if (reason === '') return;
+      if (polls % POLLS_PER_REPORT === 0) report(`waiting for PostgreSQL: ${reason}`);
+    }
+  }
+}

@@ -1,0 +1,36 @@
+/** What a standby's follower and its commands ask a node about SQL. All can be repeated. LSNs are decimal text. */
+import type { NodeId } from '../../cluster/view.ts';
+import type { Content } from '../backup/calls.ts';
+import type { GroupId, GroupRecord } from '../group/group-record.ts';
+import type { Turn } from './feed-store.ts';
+import type { SqlPoint } from './sql-point.ts';
+
+export interface FeedPlan {
+  /** Where the step begins. */
+  readonly before: SqlPoint;
+  readonly groups: readonly {
+    readonly id: GroupId;
+    readonly record: GroupRecord;
+    readonly living: readonly NodeId[];
+  }[];
+}
+
+interface OfBase {
+  readonly group: GroupId;
+  readonly base: number;
+}
+
+export interface FeedCalls {
+  /** Adds groups until there are that many. */
+  'sql-feed-plan': [{ step: number; count: number }, FeedPlan];
+  /** These three answer with `FeedStore.endOf`. */
+  'sql-feed-begin': [OfBase & { copy: string; bytes: number; version: number }, string];
+  'sql-feed-put': [OfBase & { content: Content | null; turn?: Turn }, string];
+  'sql-feed-end': [OfBase, string];
+  /** Between nodes. With data, or false when that log is gone. */
+  'sql-feed-read': [OfBase & { from: string }, boolean];
+  /** These three wait for a while, and answer with what they still wait for; with an empty text when it is done. */
+  'sql-applied': [{ step: number }, string];
+  'sql-promoted': [object, string];
+  'sql-quiesced': [object, string];
+}
