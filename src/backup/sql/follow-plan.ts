@@ -30,17 +30,15 @@ export function placeParts(
 
 /** The point's base is `step` when the pieces have a base backup. Null when the seals do not go on from `before`. */
 export function planStep(step: number, seals: readonly Seal[], part: GroupId, before?: GroupPoint): GroupStep | null {
-  let { base = 0, restorePoint = '' } = before ?? {};
+  let base = before?.base ?? 0;
   let end = BigInt(before?.end ?? 0);
   let pieces: Piece[] = [];
   for (const each of seals.flatMap((seal) => sqlPartOf(seal, part) ?? [])) {
-    // The full backup of a new chain has the moment of the seal before it, so its base says nothing new.
-    const isNewBase = each.detail.hasBase && (each.detail.restorePoint !== restorePoint || base === 0);
-    if (isNewBase) [base, end, pieces] = [step, 0n, []];
-    restorePoint = each.detail.restorePoint;
+    if (each.detail.hasBase) [base, end, pieces] = [step, 0n, []];
     for (const piece of piecesIn(each)) {
       const from = 'lsn' in piece.content ? BigInt(piece.content.lsn) : null;
-      if (from === null ? !isNewBase : from + BigInt(piece.object.bytes) <= end) continue;
+      // The log of a new chain overlaps that of the old one.
+      if (from !== null && from + BigInt(piece.object.bytes) <= end) continue;
       if (from !== null && end !== 0n && from > end) base = 0;
       if (from !== null) end = from + BigInt(piece.object.bytes);
       pieces.push(piece);
@@ -55,9 +53,9 @@ function pointOf(seal: Seal | undefined, part: GroupId): Omit<GroupPoint, 'base'
     const text = 'a standby cannot follow the SQL of this restore point, which an older version has made';
     throw new FolkmootError('WRONG_VERSION', text, 'Upgrade the primary, and let it make another one.');
   }
-  const { server, restorePoint, mark, settings } = detail;
+  const { server, mark, settings } = detail;
   const { systemIdentifier, version, segmentBytes, timeline, history } = server;
   const databases =
     groupsIn(seal).length > 1 ? server.databases.filter((name) => !STANDARD_DATABASES.includes(name)) : [];
-  return { systemIdentifier, version, segmentBytes, timeline, history, part, restorePoint, mark, settings, databases };
+  return { systemIdentifier, version, segmentBytes, timeline, history, part, mark, settings, databases };
 }

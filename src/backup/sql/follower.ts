@@ -128,7 +128,7 @@ export class PostgresFollower implements SqlFollower {
     if (!hasBase) return point;
     await put(BigInt(point.end), null, Buffer.alloc(0));
     // A copy takes long enough for voters to be replaced.
-    const { groups } = (await askSql(link, 'sql-feed-plan', { step: base, count: 0 })).result;
+    const { groups } = (await askSql(link, 'sql-feed-plan', { step: base, count: 1 })).result;
     if (!groups.some((now) => now.id === group && isQuorum(now.record, (node) => nodes.includes(node))))
       throw unavailable('the PostgreSQL servers of the standby have changed during the copy');
     return point;

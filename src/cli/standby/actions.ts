@@ -1,4 +1,5 @@
 /** From the command line of `folkmoot standby` to what it does. */
+import { PostgresRole } from '../../backup/sql/role.ts';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checkSwitch, follow, promote, switchOver } from '../../backup/standby/promotion.ts';
 import { StandbyLink } from '../../backup/standby/standby-link.ts';
@@ -66,9 +67,9 @@ export async function followTarget(context: CommandContext): Promise<ExitCode> {
   return ExitCode.ok;
 }
 
-async function connect(_context: CommandContext, options: OptionValues): Promise<StandbyLink> {
+async function connect({ print }: CommandContext, options: OptionValues): Promise<StandbyLink> {
   const link = await openLink(options);
-  return new StandbyLink(link, /* sql: */ undefined);
+  return new StandbyLink(link, new PostgresRole({ link, report: (line) => print(line), signal: new AbortController().signal }));
 }
 
 async function confirm({ yes }: OptionValues, question: string): Promise<void> {

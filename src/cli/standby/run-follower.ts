@@ -1,4 +1,6 @@
 /** The follower, as the child of the node that leads a standby's metadata. */
+import { PostgresFollower } from '../../backup/sql/follower.ts';
+import { PostgresRole } from '../../backup/sql/role.ts';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Report } from '../../backup/progress.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
@@ -27,9 +29,9 @@ export async function runFollower(target: string, options: OptionValues): Promis
     void tellNode({ type: 'log', level: kind === 'routine' ? 'debug' : kind === 'warning' ? 'warn' : 'info', line });
   const open = async (): Promise<Source> => {
     const repository = await openRepository(await standbyRepositoryOptionsOf(target, options)).catch(explainEmpty);
-    return { feed: new TargetFeed(repository), sql: undefined };
+    return { feed: new TargetFeed(repository), sql: new PostgresFollower({ link, repository, report, signal }) };
   };
-  const standby = new StandbyLink(link, /* sql: */ undefined);
+  const standby = new StandbyLink(link, new PostgresRole({ link, report, signal }));
   const follows = (record: StandbyRecord): boolean => followedTarget(record, options) === target;
   const sleep = (delay_ms: number): Promise<void> => pause(delay_ms, undefined, { signal }).catch(() => undefined);
   await new Follower({ ...settingsOf(target, options), standby, open, follows, sleep, report, signal }).run();

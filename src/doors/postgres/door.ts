@@ -168,6 +168,10 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     return this.#options.isRestoring?.() ?? false;
   }
 
+  get isStandby(): boolean {
+    return this.first.routes.view.isStandby === true;
+  }
+
   get knowsUsers(): boolean {
     return this.#options.knowsUsers?.() ?? true;
   }
@@ -583,7 +587,7 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     if (this.#quietSweeps > QUIET_SWEEPS_MIN && this.#quietSweeps % QUIET_SWEEP_EVERY !== 0) return;
     for (const { routes } of this.#all) routes.rotate();
     if (this.isRestoring)
-      for (const each of [...this.#sessions.values(), ...this.#consumers]) each.terminate(restoring());
+      for (const each of [...this.#sessions.values(), ...this.#consumers]) each.terminate(restoring(this.isStandby));
     for (const [name, database] of this.#groups.databases) {
       for (const [key, pool] of database.pools) {
         pool.sweep();

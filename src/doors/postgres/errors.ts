@@ -2,6 +2,7 @@
  * Errors that the gateway itself tells clients, in PostgreSQL's words where PostgreSQL has words for them. What is `FATAL` ends the
  * connection, as there.
  */
+import { COPYING_TEXT } from '../../cluster/catalog/standby-record.ts';
 import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
 
 export interface Failure {
@@ -88,8 +89,12 @@ export function startingUp(): Failure {
   return failure('FATAL', '57P03', 'the database system is starting up');
 }
 
-export function restoring(): Failure {
-  return failure('FATAL', '57P03', RESTORING_TEXT);
+export function restoring(isStandby: boolean): Failure {
+  return failure('FATAL', '57P03', isStandby ? COPYING_TEXT : RESTORING_TEXT);
+}
+
+export function noReplicationOnStandby(): Failure {
+  return failure('FATAL', '25006', 'this cluster is a standby: replicate from its primary');
 }
 
 export function throttled(): Failure {

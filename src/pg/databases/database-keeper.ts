@@ -47,7 +47,7 @@ export class DatabaseKeeper {
   readonly #parts: KeeperParts;
   readonly #group: PostgresGroup;
   readonly #sql: DatabaseSql;
-  readonly #feed = new GuestFeed((lsn) => this.#group.member?.streams.limitGuests(lsn));
+  readonly #feed = new GuestFeed((lsn) => this.#group.streams?.limitGuests(lsn));
   /** Why its last step failed. */
   #problem = '';
   #isBusy = false;
@@ -331,7 +331,7 @@ export class DatabaseKeeper {
     const { clock } = this.#parts;
     const end_ms = clock.monotonic_ms() + REACH_MS;
     const arrived = (): string[] =>
-      [...(this.#group.member?.streams.standbys ?? [])].filter(({ flushed }) => flushed >= lsn).map(({ name }) => name);
+      [...(this.#group.streams?.standbys ?? [])].filter(({ flushed }) => flushed >= lsn).map(({ name }) => name);
     while (!this.#areAmong(voters, arrived())) {
       if (clock.monotonic_ms() > end_ms) return false;
       await new Promise<void>((resolve) => clock.after(LOOK_MS, resolve));

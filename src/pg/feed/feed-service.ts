@@ -7,7 +7,7 @@ import { type HandlersOf, POLL_MS } from '../backup/calls.ts';
 import { placeGroup } from '../databases/group-placement.ts';
 import type { PostgresGroups } from '../databases/postgres-groups.ts';
 import { askServer } from '../group/ask-server.ts';
-import { type GroupId, membersOf } from '../group/group-record.ts';
+import { FIRST_GROUP, type GroupId, membersOf } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
 import type { FeedCalls, FeedPlan } from './feed-calls.ts';
@@ -72,6 +72,8 @@ export class FeedService {
     if (groups.standby?.step?.number !== step)
       throw new FolkmootError('CONFLICT', `step ${step} of the standby is over`, 'Try again.');
     const before = sqlOf(groups.standby.point);
+    if (count === 0 && groups.first.record?.feed !== undefined && before[FIRST_GROUP] === undefined)
+      throw new FolkmootError('BAD_REQUEST', 'the backup has no SQL to replace that of the standby', 'Make a new standby for it.');
     if (groups.first.record === null && count > 0)
       throw unavailable('the group of PostgreSQL servers is not formed yet');
     if (groups.all.length < count) {

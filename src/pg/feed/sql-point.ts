@@ -11,7 +11,6 @@ export interface GroupPoint extends LogSource {
   readonly part: GroupId;
   /** The number of the step that brought its base backup. Log of the same base is of one history. */
   readonly base: number;
-  readonly restorePoint: string;
   /** Where the record of the restore point ends. PostgreSQL is given nothing beyond. */
   readonly mark: string;
   /** Where the staged log ends. */

@@ -112,6 +112,11 @@ export class PostgresGroup {
     return this.#member;
   }
 
+  /** Of the standbys that follow this node's server. */
+  get streams(): LocalMember['streams'] | null {
+    return this.#member instanceof LocalMember ? this.#member.streams : null;
+  }
+
   get feedStore(): FeedStore | null {
     return this.#feedStore;
   }
@@ -242,7 +247,7 @@ export class PostgresGroup {
     const { record, self } = this.#link;
     if (record?.primary !== self || record.epoch !== epoch || record.phase !== 'serving') return null;
     if (record.k === 0 || !this.#mayServe()) return null;
-    return this.#member instanceof LocalMember ? this.#member.streams.shippedIn(epoch) : null;
+    return this.streams?.shippedIn(epoch) ?? null;
   }
 
   askShippedPosition(done: (lsn: bigint | null) => void): void {

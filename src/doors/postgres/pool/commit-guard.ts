@@ -29,7 +29,6 @@ export class CommitGuard {
   /** Whether a commit that is reported there now needs `confirm`. Asked for every transaction. */
   doubts(connection: ServerConnection): boolean {
     const { surveys, knowsUsers, routes } = this.#host;
-    if (routes.isFed) return false;
     if (routes.losesCommits) return true;
     const survey = surveys.of(connection.database);
     if (survey.isAuditDue) surveys.audit(connection);

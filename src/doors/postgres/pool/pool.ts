@@ -423,7 +423,7 @@ export class Pool implements ConnectionOwner {
       }
       // A node that is cut off from the others may not have heard that its primary is one no more. As long as the connection lives the
       // server stays what it is: a primary becomes a standby by a restart only.
-      if (this.kind === 'primary' && isStandby !== 'f') {
+      if (this.kind === 'primary' && isStandby !== 'f' && !this.#host.routes.isFed) {
         connection.destroy();
         this.#rest();
         return;

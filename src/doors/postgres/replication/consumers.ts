@@ -1,6 +1,6 @@
 /** The logical replication connections of this gateway. Each ends with its primary's epoch, and with any change of its role. */
 import type { Socket } from 'node:net';
-import { connectionEnded, roleRemoved } from '../errors.ts';
+import { connectionEnded, noReplicationOnStandby, roleRemoved } from '../errors.ts';
 import { QuorumWait } from '../pool/quorum-wait.ts';
 import { RoleWatch } from '../roles/role-watch.ts';
 import type { SessionContext } from '../session/session-context.ts';
@@ -49,6 +49,7 @@ export class Consumers {
     const { routes, revocations, isDraining } = this.#host;
     for (const session of this.sessions) {
       if (isDraining || revocations.holds(session.user)) session.terminate();
+      else if (routes.losesCommits) session.terminate(noReplicationOnStandby());
       else if (routes.isHeld('primary') || session.epoch !== routes.epoch)
         session.terminate(connectionEnded('The primary changes.'));
     }

@@ -403,7 +403,9 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   }
 
   doubtsCommits(connection: ServerConnection): boolean {
-    if (this.pool.kind !== 'primary') return false;
+    const { routes } = this.#host;
+    if (this.pool.kind !== 'primary') return routes.losesCommits && connection.node === routes.primary;
+    if (routes.isFed) return false;
     if (this.#mayHaveCancelledCommit()) return true;
     const level = this.settings.get('client_min_messages');
     if (level !== undefined && hidesWarnings(level)) connection.marks |= Mark.weakCommits;

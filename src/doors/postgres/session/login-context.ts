@@ -19,6 +19,7 @@ export interface LoginContext extends Pick<SessionContext, 'clock' | 'limits' | 
   /** It knows the users as they are now. */
   readonly knowsUsers: boolean;
   readonly isRestoring: boolean;
+  readonly isStandby: boolean;
   /** Null without certificates. */
   readonly secure: SocketUpgrade | null;
   readonly tlsRequired: boolean;

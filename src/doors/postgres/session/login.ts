@@ -20,6 +20,7 @@ import {
   databaseIsFull,
   type Failure,
   noServer,
+  noReplicationOnStandby,
   noUserName,
   passwordFailed,
   protocolViolation,
@@ -286,12 +287,13 @@ export class Login {
   #objection(options: StartupOptions | null): Failure | null {
     if (options === null) return null;
     if (!this.#host.knowsUsers) return startingUp();
-    if (this.#host.isRestoring) return restoring();
+    if (this.#host.isRestoring) return restoring(this.#host.isStandby);
     if (this.#host.tlsRequired && !this.#isSecure) return tlsRequired();
     if (options.user === '') return noUserName();
     if (options.failure !== null) return options.failure;
     const mayReplicate = options.replication === 'logical' && this.#kind === 'primary';
     if (options.replication !== 'none' && !mayReplicate) return replicationRefused();
+    if (mayReplicate && this.#host.isStandby) return noReplicationOnStandby();
     if (!this.#host.access.mayTry(this.#from, options.user)) return throttled();
     return null;
   }
