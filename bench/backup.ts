@@ -1,18 +1,16 @@
 /**
  * Speed, size and cost of backups: `npm run bench -- backup`. Three nodes, the clients and the command share this machine, and
- * the target is an encrypted folder. Values are 512 random hexadecimal digits, so at best they compress to half.
+ * the target is an encrypted folder.
  */
 import { spawn } from 'node:child_process';
-import { randomBytes, randomInt, randomUUID } from 'node:crypto';
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { Client } from 'cassandra-driver';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { Cluster as RedisCluster } from 'ioredis';
-import pg from 'pg';
+import { connectDoors, perSecond, VALUE_BYTES, type Writes } from './load/three-doors.ts';
 import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { spreadOf, sum } from './statistics.ts';
@@ -23,9 +21,6 @@ const flags = Flags.parse('Measures backup and restore of all three doors.', {
   seconds: { default: '10', help: 'how long one lasts; a seal comes every 10' },
 });
 const ROWS = flags.number('rows');
-const VALUE_BYTES = 512;
-/** At each door. */
-const CLIENTS = 16;
 const SEALS = 100;
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const folder = makeWorkFolder(root, undefined);
@@ -33,11 +28,8 @@ const target = join(folder, 'quiet');
 const busyTarget = join(folder, 'busy');
 const ending = new AbortController();
 
-type Write = (key: number) => Promise<unknown>;
-type Writes = Record<string, Write>;
 type Command = ReturnType<typeof command>;
 
-const value = (): string => randomBytes(VALUE_BYTES / 2).toString('hex');
 const row = (name: string, figure: string) => process.stdout.write(`| ${name} | ${figure} |\n`);
 
 function command({ nodes: [node] }: Cluster, ...words: string[]) {
@@ -67,51 +59,9 @@ function endedEarly(): never {
   throw new Error('the backup has ended before it had made all restore points');
 }
 
-async function fill({ host, ports }: ClusterNode) {
-  const redis = new RedisCluster([{ host, port: ports.redis }], { enableAutoPipelining: true });
-  const credentials = { username: 'cassandra', password: 'cassandra' };
-  const cql = new Client({
-    contactPoints: [host],
-    protocolOptions: { port: ports.cql },
-    localDataCenter: 'datacenter1',
-    credentials,
-  });
-  const sql = new pg.Pool({ host, port: ports.postgres, user: 'postgres', password: 'postgres' });
-  await cql.execute("CREATE KEYSPACE b WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}");
-  await cql.execute('CREATE TABLE b.t (k int PRIMARY KEY, v text)');
-  await sql.query(`CREATE TABLE t (k int PRIMARY KEY, v text); INSERT INTO t SELECT k,
-    (SELECT string_agg(md5(k || ' ' || n), '') FROM generate_series(1, ${VALUE_BYTES / 32}) n) FROM generate_series(0, ${ROWS - 1}) k`);
-  const writes = {
-    'Redis SET': (key) => redis.set(`key:${key}`, value()),
-    'CQL INSERT': (key) => cql.execute('INSERT INTO b.t (k, v) VALUES (?, ?)', [key, value()], { prepare: true }),
-    'SQL UPDATE': (key) => sql.query('UPDATE t SET v = $2 WHERE k = $1', [key, value()]),
-  } satisfies Writes;
-  let next = 0;
-  await inParallel(500, async () => {
-    for (let key = next++; key < ROWS; key = next++)
-      await Promise.all([writes['Redis SET'](key), writes['CQL INSERT'](key)]);
-  });
-  await sql.query('VACUUM t');
-  return { writes, close: () => Promise.all([redis.disconnect(), cql.shutdown(), sql.end()]) };
-}
-
-function inParallel(length: number, work: () => Promise<void>): Promise<unknown> {
-  return Promise.all(Array.from({ length }, work));
-}
-
-async function perSecond(write: Write, end: Promise<unknown>): Promise<number> {
-  const began_ms = performance.now();
-  let [count, isOver] = [0, false];
-  const clients = inParallel(CLIENTS, async () => {
-    for (; !isOver; count += 1) await write(randomInt(ROWS));
-  });
-  await Promise.all([clients, end.finally(() => (isOver = true))]);
-  return (count * 1_000) / (performance.now() - began_ms);
-}
-
 /** Writes a second at each door, while all are under load. */
 function rates(writes: Writes, end: Promise<unknown> = sleep(flags.number('seconds') * 1_000)): Promise<number[]> {
-  return Promise.all(Object.values(writes).map((write) => perSecond(write, end)));
+  return Promise.all(Object.values(writes).map((write) => perSecond(write, ROWS, end)));
 }
 
 function range(values: readonly number[], digits: number): string {
@@ -193,7 +143,8 @@ const speed = ({ seconds }: { seconds: number }): string =>
 try {
   process.stdout.write('| what | measured |\n|---|---|\n');
   await withCluster(async (cluster) => {
-    const { writes, close } = await fill(cluster.nodes[0] as ClusterNode);
+    const { writes, fill, close } = connectDoors(cluster.nodes[0] as ClusterNode);
+    await fill(0, ROWS);
     row('Full backup of an idle cluster', speed(await command(cluster, 'backup', target).ended));
     const { backups } = JSON.parse((await command(cluster, 'backup', 'list', target, '--json').ended).output);
     row('Its size', `${(backups[0].stored_bytes / 1e6).toFixed(0)} MB for ${values_mb.toFixed(0)} MB of values`);

@@ -51,9 +51,12 @@ export function OverviewPage() {
   );
 }
 
+const STANDBY_TONES = { ok: undefined, behind: 'warning', stopped: 'bad' } as const;
+
 function Health() {
   const { live } = useCluster();
   const { status, tablets, findings, now_ms, lastBackup_ms } = live;
+  const { standby } = status;
   const [showsAll, setShowsAll] = useState(false);
   const { tone, text } = healthOf(live);
   const alive = status.nodes.filter((node) => node.alive).length;
@@ -71,7 +74,7 @@ function Health() {
               outOf('Nodes up', alive, status.nodes.length, 'bad'),
               outOf('Tablets with a leader', led, tablets.length, 'bad'),
               outOf('Fully replicated', whole, tablets.length, 'warning'),
-              [
+              standby !== undefined && standby.phase !== 'primary' ? ['Standby, lag', standby.lag_ms === null ? 'No restore point' : duration(Math.max(1_000, standby.lag_ms)), STANDBY_TONES[standby.state]] : [
                 'Last backup',
                 lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
               ],

@@ -114,6 +114,25 @@ tests:
             exp_annotations: { summary: "The newest restore point or full backup is old" }
   - interval: 1m
     input_series:
+      - { series: 'folkmoot_standby_behind{job="db",node="a"}', values: 0x10 1x30 }
+      - { series: 'folkmoot_standby_stopped{job="db",node="a"}', values: 0x10 1x30 }
+      # A node that is cut off hears of no follower.
+      - { series: 'folkmoot_standby_stopped{job="db",node="b"}', values: 1x41 }
+    alert_rule_test:
+      - { eval_time: 10m, alertname: FolkmootStandbyStopped }
+      - { eval_time: 14m, alertname: FolkmootStandbyBehind }
+      - eval_time: 14m
+        alertname: FolkmootStandbyStopped
+        exp_alerts:
+          - exp_labels: { job: db, severity: critical }
+            exp_annotations: { summary: "A standby cluster has stopped following its primary" }
+      - eval_time: 20m
+        alertname: FolkmootStandbyBehind
+        exp_alerts:
+          - exp_labels: { job: db, severity: warning }
+            exp_annotations: { summary: "A standby cluster is more than a minute behind" }
+  - interval: 1m
+    input_series:
       - {
           series: 'folkmoot_request_errors_total{job="db",node="a",door="cql",class="unavailable"}',
           values: 0x10 0+600x30,

@@ -60,6 +60,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "The newest restore point or full backup is old" }
+      - alert: FolkmootStandbyStopped
+        expr: min by (job) (folkmoot_standby_stopped) > 0
+        for: 2m
+        labels: { severity: critical }
+        annotations: { summary: "A standby cluster has stopped following its primary" }
+      - alert: FolkmootStandbyBehind
+        expr: max by (job) (folkmoot_standby_behind) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "A standby cluster is more than a minute behind" }
       - alert: FolkmootRequestErrors
         expr: sum by (job, door) (rate(folkmoot_request_errors_total{class=~"unavailable|overloaded|unknown_outcome|internal"}[2m])) > 0.1
         for: 5m

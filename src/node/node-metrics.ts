@@ -29,6 +29,7 @@ export function registerNodeMetrics(
   registerTablets(metrics, cluster);
   registerStorage(metrics, cluster);
   registerBackup(metrics, cluster);
+  registerStandby(metrics, cluster);
   registerLiveness(metrics, liveness);
 }
 
@@ -100,6 +101,19 @@ function registerBackup(metrics: Metrics, { backup }: Cluster): void {
     '1 while a restore point waits for a long copy or, without a continuous backup, the newest is over 26 hours old',
     () => Number(backup.health.state === 'stale'),
   );
+}
+
+function registerStandby(metrics: Metrics, { standby }: Cluster): void {
+  metrics.gauge(
+    'folkmoot_standby_lag_seconds',
+    'Age of the restore point that a standby cluster has applied; infinite before the first one, and 0 on a primary',
+    () => {
+      const { phase = 'primary', lag_ms = null } = standby.health ?? {};
+      return phase === 'primary' ? 0 : (lag_ms ?? Number.POSITIVE_INFINITY) / 1_000;
+    },
+  );
+  metrics.gauge('folkmoot_standby_behind', '1 while a standby cluster lags by more than a minute beyond its delay', () => Number(standby.health?.state === 'behind'));
+  metrics.gauge('folkmoot_standby_stopped', '1 while a standby cluster cannot follow, or a switch of regions is unfinished', () => Number(standby.health?.state === 'stopped'));
 }
 
 export function registerPostgresMetrics(metrics: Metrics, groups: PostgresGroups): void {

@@ -34,6 +34,9 @@ test.skipIf(!hasHelm)(
       announce: '$(FOLKMOOT_NAME).db.example.test',
       'seal-every-ms': 3_600_000,
       'backup-to': 's3://backups/shop',
+      'standby-of': 's3://backups/east',
+      's3-web-identity-token-file': '/s3/token',
+      'standby-s3-credentials-file': '/s3/standby-credentials',
     });
     for (const [value, named] of [
       ['image.repository=', 'repository'],

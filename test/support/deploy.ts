@@ -12,7 +12,8 @@ export const PASSWORD = 'only-for-this-test';
 export const ALL_VALUES = [
   '--set=image.repository=example.test/folkmoot,image.pullSecrets={registry},replicas=5,postgres=false,ipv6=true',
   '--set=existingSecret=mine,tlsSecret=tls,environmentSecret=keys,storage.className=fast,onePodPerMachine=false,external.domain=db.example.test',
-  '--set-json=options={"backup-to":"s3://backups/shop","seal-every-ms":3600000},networkPolicy.adminFrom=[{"namespaceSelector":{}}]',
+  '--set=s3.webIdentityAudience=sts,s3.standbyCredentialsSecret=other,serviceAccountName=db',
+  '--set-json=options={"standby-of":"s3://backups/east","backup-to":"s3://backups/shop","seal-every-ms":3600000},networkPolicy.adminFrom=[{"namespaceSelector":{}}]',
 ];
 
 /** What a program prints; it has to succeed. */

@@ -19,10 +19,20 @@ existingSecret: ""
 # A Secret with ca.crt, tls.crt and tls.key, as cert-manager writes it. The certificate is for *.NAME-nodes.NAMESPACE.svc and the Service.
 tlsSecret: ""
 
-# Further options of "folkmoot start", such as {backup-to: "s3://backups/shop"}.
+# Further options of "folkmoot start", such as {backup-to: "s3://backups/shop"}. With standby-of the cluster is a standby.
 options: {}
 # A Secret whose keys become environment variables, such as FOLKMOOT_S3_SECRET_KEY.
 environmentSecret: ""
+# S3 keys that change while the pods run. Set at most one of the first two.
+s3:
+  # A Secret whose key "credentials" is a credentials file of AWS.
+  credentialsSecret: ""
+  # The audience of a token of the service account. It needs the options s3-role-arn and s3-sts-endpoint.
+  webIdentityAudience: ""
+  # As credentialsSecret, for the bucket that a standby follows.
+  standbyCredentialsSecret: ""
+# One that exists. Default: that of the namespace.
+serviceAccountName: ""
 
 storage:
   size: 20Gi

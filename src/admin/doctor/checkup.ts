@@ -122,6 +122,9 @@ export type FindingCode =
   | 'backup-stale'
   | 'backup-failing'
   | 'backup-history-lost'
+  | 'standby-behind'
+  | 'standby-stopped'
+  | 'standby-promoted'
   | 'hot-slot'
   | 'login-unavailable';
 

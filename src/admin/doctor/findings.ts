@@ -8,6 +8,7 @@ import { postgresFindings } from './data-findings.ts';
 import { heartbeatFindings } from './heartbeat-findings.ts';
 import { deadNodeFindings, machineFindings, memberFindings } from './node-findings.ts';
 import { placementFindings } from './placement-findings.ts';
+import { standbyFindings } from './standby-findings.ts';
 import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
 import { uncheckedFindings } from './unchecked-findings.ts';
 import { versionFindings } from './version-findings.ts';
@@ -25,6 +26,7 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   preferredZoneFindings,
   hotSlotFindings,
   backupFindings,
+  standbyFindings,
 ];
 /** What a node without a majority still knows: the state of the nodes that it reaches. */
 const CHECKS_WHEN_CUT_OFF: typeof CHECKS = [

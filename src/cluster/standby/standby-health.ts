@@ -55,8 +55,11 @@ export function standbyHealth(record: StandbyRecord, note: StoredNote | undefine
 
 function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: number, isLate: boolean): Verdict {
   const { phase, owesMark, point, step } = record;
-  if (phase === 'primary')
-    return ok(owesMark ? `the old primary has not been told yet${note?.failure ? `: ${note.failure.text}` : ''}` : '');
+  if (phase === 'primary') {
+    if (!owesMark) return ok('');
+    const cure = 'This cluster keeps trying. If that region is gone for good, "folkmoot standby promote --keep-primary" ends the attempts.';
+    return { ...ok(`the target of the old primary has not been marked yet${note?.failure ? `: ${note.failure.text}` : ''}`), cure };
+  }
   if (phase === 'demoting' || phase === 'demoted') {
     const cure =
       'If its command was interrupted, run it again. To take writes here again, run "folkmoot standby promote".';

@@ -1,6 +1,7 @@
 // A client of all three doors, with TLS, for a machine of site-network.ts. It takes the FOLKMOOT_CA and FOLKMOOT_PASSWORD of "admin".
 //
 //   ledger.js write HOST...   writes numbers until it is ended, and prints "DOOR NUMBER TIME" for each that is acknowledged
+//   ledger.js relay HOST...   the same, from $FIRST on, but through one door after the other, and each write until it is acknowledged
 //   ledger.js read HOST       prints the numbers that each door has, as JSON
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -10,7 +11,7 @@ import pg from 'pg';
 
 const PACE_MS = 100;
 const [action, ...hosts] = process.argv.slice(2);
-const timeout = action === 'write' ? 5_000 : 60_000;
+const timeout = action === 'read' ? 60_000 : 5_000;
 const tls = { ca: readFileSync(process.env.FOLKMOOT_CA) };
 const [username, password] = ['admin', process.env.FOLKMOOT_PASSWORD];
 const nothing = () => undefined;
@@ -59,7 +60,7 @@ const DOORS = {
     return {
       open: () => client.connect(),
       prepare: () => client.query('CREATE TABLE IF NOT EXISTS ledger (id int PRIMARY KEY)'),
-      write: (id) => client.query(`INSERT INTO ledger VALUES (${id})`),
+      write: (id) => client.query(`INSERT INTO ledger VALUES (${id}) ON CONFLICT DO NOTHING`),
       read: async () => (await client.query('SELECT id FROM ledger')).rows.map(({ id }) => id),
       close: () => client.end(),
     };
@@ -86,6 +87,34 @@ async function write([door, connect]) {
   }
 }
 
+async function relay() {
+  const lanes = Object.entries(DOORS).map(([door, connect]) => ({ door, connect, turn: 0, client: null }));
+  for (let id = Number(process.env.FIRST ?? 1); ; id++) {
+    for (const lane of lanes) {
+      while (!(await relayOnce(lane, id))) await sleep(5 * PACE_MS);
+      await sleep(PACE_MS / lanes.length);
+    }
+  }
+}
+
+async function relayOnce(lane, id) {
+  try {
+    if (lane.client === null) {
+      lane.client = lane.connect(hosts[lane.turn++ % hosts.length]);
+      await lane.client.open();
+    }
+    if (id === 1) await lane.client.prepare?.();
+    await lane.client.write(id);
+    process.stdout.write(`${lane.door} ${id} ${Date.now()}\n`);
+    return true;
+  } catch (error) {
+    process.stderr.write(`${lane.door} ${error}\n`);
+    void lane.client.close().catch(nothing);
+    lane.client = null;
+    return false;
+  }
+}
+
 async function read([door, connect]) {
   const client = connect(hosts[0]);
   await client.open();
@@ -93,4 +122,5 @@ async function read([door, connect]) {
 }
 
 if (action === 'write') await Promise.all(Object.entries(DOORS).map(write));
+else if (action === 'relay') await relay();
 else process.stdout.write(JSON.stringify(Object.fromEntries(await Promise.all(Object.entries(DOORS).map(read)))));

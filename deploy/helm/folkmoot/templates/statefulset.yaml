@@ -1,4 +1,6 @@
 {{- $secret := .Values.existingSecret | default .Release.Name }}
+{{- $s3 := .Values.s3 | default dict }}
+{{- $hasS3Files := or $s3.credentialsSecret $s3.webIdentityAudience $s3.standbyCredentialsSecret }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -19,6 +21,9 @@ spec:
     metadata:
       labels: {{- include "folkmoot.selector" . | nindent 8 }}
     spec:
+      {{- with .Values.serviceAccountName }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       terminationGracePeriodSeconds: 60
@@ -90,6 +95,15 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ $secret | quote }}, key: superuser-password}}
             - name: FOLKMOOT_PEER_SECRET
               valueFrom: {secretKeyRef: {name: {{ $secret | quote }}, key: peer-secret}}
+            {{- if $s3.credentialsSecret }}
+            - {name: FOLKMOOT_S3_CREDENTIALS_FILE, value: "/s3/credentials"}
+            {{- end }}
+            {{- if $s3.webIdentityAudience }}
+            - {name: FOLKMOOT_S3_WEB_IDENTITY_TOKEN_FILE, value: "/s3/token"}
+            {{- end }}
+            {{- if $s3.standbyCredentialsSecret }}
+            - {name: FOLKMOOT_STANDBY_S3_CREDENTIALS_FILE, value: "/s3/standby-credentials"}
+            {{- end }}
             {{- range $name, $value := .Values.options }}
             - {name: FOLKMOOT_{{ $name | upper | replace "-" "_" }}, value: {{ kindIs "float64" $value | ternary (int64 $value) $value | quote }}}
             {{- end }}
@@ -128,6 +142,9 @@ spec:
             {{- if .Values.tlsSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
             {{- end }}
+            {{- if $hasS3Files }}
+            - {name: s3, mountPath: /s3, readOnly: true}
+            {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
         - {name: shm, emptyDir: {medium: Memory}}
@@ -149,6 +166,21 @@ spec:
                   items:
                     - {key: peers.key, path: peers.key}
                     - {key: revoked, path: revoked}
+        {{- end }}
+        {{- if $hasS3Files }}
+        - name: s3
+          projected:
+            defaultMode: 0440
+            sources:
+              {{- with $s3.credentialsSecret }}
+              - secret: {name: {{ . | quote }}, items: [{key: credentials, path: credentials}]}
+              {{- end }}
+              {{- with $s3.webIdentityAudience }}
+              - serviceAccountToken: {audience: {{ . | quote }}, path: token}
+              {{- end }}
+              {{- with $s3.standbyCredentialsSecret }}
+              - secret: {name: {{ . | quote }}, items: [{key: credentials, path: standby-credentials}]}
+              {{- end }}
         {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
