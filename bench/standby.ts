@@ -74,16 +74,37 @@ async function startRegion(origin: string, name: string, more: Record<string, st
   const other = await Way.open(origin, flags.number('round-trip'), ending.signal);
   const target = `s3://backups/${name}`;
   const backup = { 'backup-to': target, 'seal-every-ms': 1_000, passphrase: 'bench' };
-  const options = { postgres: 'on', ...KEYS, 's3-endpoint': own.url, 'standby-s3-endpoint': other.url, ...backup, ...more };
+  const options = {
+    postgres: 'on',
+    ...KEYS,
+    's3-endpoint': own.url,
+    'standby-s3-endpoint': other.url,
+    ...backup,
+    ...more,
+  };
   const cluster = await createCluster({ startTimeout_ms: WAIT.timeout_ms, options });
   const node = cluster.nodes[0] as ClusterNode;
   const doors = connectDoors(node);
-  regions.push({ cluster, doors, writes: Object.values(doors.writes), admin: `${node.host}:${node.ports.admin}`, target, own, other });
+  regions.push({
+    cluster,
+    doors,
+    writes: Object.values(doors.writes),
+    admin: `${node.host}:${node.ports.admin}`,
+    target,
+    own,
+    other,
+  });
   return regions.at(-1) as Region;
 }
 
 function command({ admin }: Region, ...words: string[]): Promise<unknown> {
-  return promisify(execFile)(process.execPath, [join(root, 'bin/folkmoot.js'), 'standby', ...words, `--host=${admin}`, '--yes']);
+  return promisify(execFile)(process.execPath, [
+    join(root, 'bin/folkmoot.js'),
+    'standby',
+    ...words,
+    `--host=${admin}`,
+    '--yes',
+  ]);
 }
 
 /** Twice, since the first wait may have been for a copy. */
@@ -118,7 +139,10 @@ async function underLoad<T>({ writes }: Region, rates: readonly number[], work: 
 
 /** After a refusal a client rests. */
 function succeeds(write: Promise<unknown>): Promise<boolean> {
-  return write.then(() => true, () => sleep(PROBE_MS, false));
+  return write.then(
+    () => true,
+    () => sleep(PROBE_MS, false),
+  );
 }
 
 /** When each door has taken its first write. */
@@ -161,8 +185,14 @@ async function measureCost(primary: Region, standby: Region): Promise<number[]> 
     const followed = (await topRates(primary)).map((rate, door) => (rate + (before[door] as number)) / 2);
     return { alone, followed };
   });
-  row('top rate with the backup alone, writes a second', rounds.map(({ alone }) => alone));
-  row('top rate with a standby / that', rounds.map(({ alone, followed }) => ratiosOf(followed, alone)));
+  row(
+    'top rate with the backup alone, writes a second',
+    rounds.map(({ alone }) => alone),
+  );
+  row(
+    'top rate with a standby / that',
+    rounds.map(({ alone, followed }) => ratiosOf(followed, alone)),
+  );
   return [0, 1, 2].map((door) => spreadOf(rounds.map(({ alone }) => alone[door] as number)).median / 2);
 }
 
@@ -172,33 +202,57 @@ async function measureLag(primary: Region, standby: Region, rates: readonly numb
   for (const way of Object.values(ways)) way.requests.clear();
   const began_ms = performance.now();
   const rounds = await inRounds(() => underLoad(primary, rates, () => lags(primary, standby)));
-  const at = (share: number) => rounds.map(({ result }) => result.map((ages) => ages[Math.ceil(share * ages.length) - 1] as number));
-  row('load from here on, writes a second', rounds.map(({ doors }) => doors.map(({ rate }) => rate)));
+  const at = (share: number) =>
+    rounds.map(({ result }) => result.map((ages) => ages[Math.ceil(share * ages.length) - 1] as number));
+  row(
+    'load from here on, writes a second',
+    rounds.map(({ doors }) => doors.map(({ rate }) => rate)),
+  );
   row('lag, median, s', at(0.5));
   row('lag, 99th percentile, s', at(0.99));
   const days = (performance.now() - began_ms) / 86_400_000;
   for (const [name, { requests }] of Object.entries(ways))
-    print(`requests of the ${name} a day, all doors`, [...requests].sort().map(([kind, count]) => `${spreadText([count / days])} ${kind}`).join(', '), '', '');
+    print(
+      `requests of the ${name} a day, all doors`,
+      [...requests]
+        .sort()
+        .map(([kind, count]) => `${spreadText([count / days])} ${kind}`)
+        .join(', '),
+      '',
+      '',
+    );
 }
 
 async function pauseOfSwitch(primary: Region, standby: Region, rates: readonly number[]): Promise<number[]> {
-  const { doors, result } = await underLoad(primary, rates, () => firstWrites(standby, command(standby, 'switch', `--primary=${primary.admin}`)));
+  const { doors, result } = await underLoad(primary, rates, () =>
+    firstWrites(standby, command(standby, 'switch', `--primary=${primary.admin}`)),
+  );
   await untilCaughtUp(primary);
   return doors.map(({ last_ms }, door) => ((result[door] as number) - last_ms) / 1_000);
 }
 
 /** The primary is kept, so that the next round has one. */
-async function measurePromotion(primary: Region, standby: Region, rates: readonly number[], rows: number): Promise<void> {
+async function measurePromotion(
+  primary: Region,
+  standby: Region,
+  rates: readonly number[],
+  rows: number,
+): Promise<void> {
   const promote = async (): Promise<number[]> => {
     const began_ms = performance.now();
-    return (await firstWrites(standby, command(standby, 'promote', '--keep-primary'))).map((at_ms) => (at_ms - began_ms) / 1_000);
+    return (await firstWrites(standby, command(standby, 'promote', '--keep-primary'))).map(
+      (at_ms) => (at_ms - began_ms) / 1_000,
+    );
   };
   const rounds = await inRounds(async () => {
     if ((await standby.cluster.status()).standby?.phase === 'primary') await command(standby, 'follow', primary.target);
     await untilCaughtUp(standby);
     return (await underLoad(primary, rates, () => standby.other.whileSilent(promote))).result;
   });
-  row(`promotion with a silent target until the first write, ${Math.round((3 * rows * VALUE_BYTES) / 1e6)} MB of values, s`, rounds);
+  row(
+    `promotion with a silent target until the first write, ${Math.round((3 * rows * VALUE_BYTES) / 1e6)} MB of values, s`,
+    rounds,
+  );
 }
 
 try {
@@ -214,7 +268,10 @@ try {
   print('---', '---', '---', '---');
   const rates = await measureCost(east, west);
   await measureLag(east, west, rates);
-  row('pause of writes in a switch, over and back, s', [await pauseOfSwitch(east, west, rates), await pauseOfSwitch(west, east, rates)]);
+  row('pause of writes in a switch, over and back, s', [
+    await pauseOfSwitch(east, west, rates),
+    await pauseOfSwitch(west, east, rates),
+  ]);
   await measurePromotion(east, west, rates, ROWS);
   await east.doors.fill(ROWS, 10 * ROWS);
   await measurePromotion(east, west, rates, 10 * ROWS);

@@ -26,13 +26,19 @@ const random = (): string => randomBytes(VALUE_BYTES / 2).toString('hex');
 export function connectDoors({ host, ports }: ClusterNode): Doors {
   const redis = new RedisCluster([{ host, port: ports.redis }], { enableAutoPipelining: true });
   const credentials = { username: 'cassandra', password: 'cassandra' };
-  const cql = new Client({ contactPoints: [host], protocolOptions: { port: ports.cql }, localDataCenter: 'datacenter1', credentials });
+  const cql = new Client({
+    contactPoints: [host],
+    protocolOptions: { port: ports.cql },
+    localDataCenter: 'datacenter1',
+    credentials,
+  });
   const sql = new pg.Pool({ host, port: ports.postgres, user: 'postgres', password: 'postgres' });
   // The next request fails too, or gets a new connection.
   sql.on('error', () => undefined);
   const writes = {
     'Redis SET': (key, value = random()) => redis.set(`key:${key}`, value),
-    'CQL INSERT': (key, value = random()) => cql.execute('INSERT INTO b.t (k, v) VALUES (?, ?)', [key, value], { prepare: true }),
+    'CQL INSERT': (key, value = random()) =>
+      cql.execute('INSERT INTO b.t (k, v) VALUES (?, ?)', [key, value], { prepare: true }),
     'SQL UPDATE': (key, value = random()) => sql.query('UPDATE t SET v = $2 WHERE k = $1', [key, value]),
   } satisfies Writes;
   return {
@@ -52,7 +58,8 @@ export function connectDoors({ host, ports }: ClusterNode): Doors {
         FROM generate_series(${first}, ${end - 1}) k`);
       let next = first;
       await inParallel(500, async () => {
-        for (let key = next++; key < end; key = next++) await Promise.all([writes['Redis SET'](key), writes['CQL INSERT'](key)]);
+        for (let key = next++; key < end; key = next++)
+          await Promise.all([writes['Redis SET'](key), writes['CQL INSERT'](key)]);
       });
       await sql.query('VACUUM t');
     },

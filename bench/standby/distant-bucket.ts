@@ -11,7 +11,15 @@ export const KEYS = { 's3-access-key': 'bench', 's3-secret-key': 'only-for-this-
 /** With the bucket `backups`. Gives its URL. */
 export function serveBucket(folder: string, signal: AbortSignal): Promise<string> {
   mkdirSync(join(folder, 'backups'), { recursive: true });
-  const words = ['serve', 's3', folder, '--addr=127.0.0.1:0', `--auth-key=${Object.values(KEYS)}`, '--etag-hash=', '--config='];
+  const words = [
+    'serve',
+    's3',
+    folder,
+    '--addr=127.0.0.1:0',
+    `--auth-key=${Object.values(KEYS)}`,
+    '--etag-hash=',
+    '--config=',
+  ];
   const server = spawn(process.env['RCLONE_BIN'] ?? 'rclone', words, { signal, stdio: ['ignore', 'ignore', 'pipe'] });
   return new Promise((resolve, reject) => {
     server.on('error', reject).on('close', () => reject(new Error('rclone 1.65 or newer is needed; see RCLONE_BIN')));
@@ -37,7 +45,9 @@ export class Way {
       way.requests.set(kind, (way.requests.get(kind) ?? 0) + 1);
       const forward = (): void => {
         if (incoming.destroyed) return;
-        const forwarded = request(origin, { method, path: url, headers }, (answer) => answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)));
+        const forwarded = request(origin, { method, path: url, headers }, (answer) =>
+          answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+        );
         incoming.pipe(forwarded.on('error', () => response.destroy()));
       };
       if (way.#held === null) setTimeout(forward, roundTrip_ms);

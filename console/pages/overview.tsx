@@ -74,10 +74,16 @@ function Health() {
               outOf('Nodes up', alive, status.nodes.length, 'bad'),
               outOf('Tablets with a leader', led, tablets.length, 'bad'),
               outOf('Fully replicated', whole, tablets.length, 'warning'),
-              standby !== undefined && standby.phase !== 'primary' ? ['Standby, lag', standby.lag_ms === null ? 'No restore point' : duration(Math.max(1_000, standby.lag_ms)), STANDBY_TONES[standby.state]] : [
-                'Last backup',
-                lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
-              ],
+              standby !== undefined && standby.phase !== 'primary'
+                ? [
+                    'Standby, lag',
+                    standby.lag_ms === null ? 'No restore point' : duration(Math.max(1_000, standby.lag_ms)),
+                    STANDBY_TONES[standby.state],
+                  ]
+                : [
+                    'Last backup',
+                    lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
+                  ],
             ]}
           />
         )}

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ANNOUNCE_OPTIONS } from './options/announce-options.ts';
 import { BACKUP_OPTIONS } from './options/backup-options.ts';
+import { TARGET_OPTIONS } from './options/backup-target-options.ts';
 import { CLUSTER_OPTIONS } from './options/cluster-options.ts';
 import { COMMAND_OPTIONS } from './options/command-options.ts';
 import { LIMIT_OPTIONS } from './options/limit-options.ts';
@@ -8,6 +9,7 @@ import { LOGGING_OPTIONS } from './options/logging-options.ts';
 import { NODE_OPTIONS } from './options/node-options.ts';
 import { PORT_OPTIONS } from './options/port-options.ts';
 import { SECURITY_OPTIONS } from './options/security-options.ts';
+import { STANDBY_OPTIONS } from './options/standby-options.ts';
 import { TIMING_OPTIONS } from './options/timing-options.ts';
 import { environmentName, optionList, optionsOf } from './options.ts';
 
@@ -22,6 +24,8 @@ const GROUPS = [
   LOGGING_OPTIONS,
   COMMAND_OPTIONS,
   BACKUP_OPTIONS,
+  TARGET_OPTIONS,
+  STANDBY_OPTIONS,
 ];
 
 describe('the option table', () => {

@@ -112,8 +112,16 @@ function registerStandby(metrics: Metrics, { standby }: Cluster): void {
       return phase === 'primary' ? 0 : (lag_ms ?? Number.POSITIVE_INFINITY) / 1_000;
     },
   );
-  metrics.gauge('folkmoot_standby_behind', '1 while a standby cluster lags by more than a minute beyond its delay', () => Number(standby.health?.state === 'behind'));
-  metrics.gauge('folkmoot_standby_stopped', '1 while a standby cluster cannot follow, or a switch of regions is unfinished', () => Number(standby.health?.state === 'stopped'));
+  metrics.gauge(
+    'folkmoot_standby_behind',
+    '1 while a standby cluster lags by more than a minute beyond its delay',
+    () => Number(standby.health?.state === 'behind'),
+  );
+  metrics.gauge(
+    'folkmoot_standby_stopped',
+    '1 while a standby cluster cannot follow, or a switch of regions is unfinished',
+    () => Number(standby.health?.state === 'stopped'),
+  );
 }
 
 export function registerPostgresMetrics(metrics: Metrics, groups: PostgresGroups): void {

@@ -1,5 +1,8 @@
-/** What the recovery of a cluster changes in the sections of the catalog that belong to doors. */
+/** What the recovery of a cluster changes in the sections of the catalog that belong to doors, and in that of a standby. */
+
+import { STANDBY_KEY, STANDBY_SECTION, type StandbyRecord } from '../cluster/catalog/standby-record.ts';
 import type { RecoverSections } from '../cluster/membership/recovery/recovered-metadata.ts';
+import { recovered } from '../cluster/standby/transitions.ts';
 import { newSpace } from '../doors/cql/schema/ddl-tables.ts';
 import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import { recoverGroups } from '../pg/databases/recovered-groups.ts';
@@ -11,4 +14,8 @@ export const recoverSections: RecoverSections = (open, { survivors, lastSpace, l
   for (let space = 0; space < lastSpace; ) space = newSpace(schema);
 
   recoverGroups(open(GROUP_SECTION), survivors, lastGroup);
+
+  const standby = open(STANDBY_SECTION);
+  const record = standby.get(STANDBY_KEY) as StandbyRecord | undefined;
+  if (record !== undefined) standby.put(STANDBY_KEY, recovered(record));
 };

@@ -20,7 +20,13 @@ export function* standbyFindings({ status: { standby } }: Pick<Checkup, 'status'
       : `Its reads, and a promotion without the target, lack what was written after ${new Date(point_ms).toISOString()}.`;
   const lag = lag_ms === null ? 'has no restore point' : `is ${Math.round(lag_ms / 1_000)} s behind`;
   if (state === 'stopped')
-    yield { code: 'standby-stopped', severity: 'error', problem: `the standby has stopped following ${target}, and ${lag}: ${reason}`, effect, cure };
+    yield {
+      code: 'standby-stopped',
+      severity: 'error',
+      problem: `the standby has stopped following ${target}, and ${lag}: ${reason}`,
+      effect,
+      cure,
+    };
   else if (state === 'behind' || point_ms === null)
     yield { code: 'standby-behind', severity: 'warning', problem: `the standby ${lag}: ${reason}`, effect, cure };
 }

@@ -61,9 +61,6 @@ export class PostgresFollower implements SqlFollower {
     return point;
   }
 
-  /** The servers get what they lack from each other (peer-copy.ts). */
-  async tend(): Promise<void> {}
-
   async #stageGroup(
     step: number,
     seals: readonly Seal[],

@@ -2,7 +2,6 @@
  * Takes a standby from one restore point of its target to the next (docs/internals/standby.md). All that it needs to go on is in the
  * cluster, so another follower can take its place at any moment. It has no clock and no I/O of its own, so the simulator runs it too.
  */
-import { FolkmootError } from '../../base/errors.ts';
 import { isRetriable } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
 import { type FollowerNote, NOTE_MS } from '../../cluster/standby/standby-health.ts';
@@ -17,7 +16,7 @@ import { tabletsPartOf } from '../tablets-part.ts';
 import type { Feed, SqlFollower, Stretch } from './parts.ts';
 import { cutRound, roundsOf } from './rounds.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
-import { planStep } from './step-plan.ts';
+import { checkNotReplaced, findStep } from './step-plan.ts';
 
 /** Between looks at a target that has nothing new. It rises with the silence, since each look is a request. */
 const POLL_MS = { min: 250, max: 1_000 };
@@ -51,6 +50,8 @@ export class Follower {
   #failure: FollowerNote['failure'] = null;
   #progress = '';
   #emptyLooks = 0;
+  /** Of the target. */
+  #answers = 0;
   /** The generation with which it has marked the target. */
   #marked = 0;
 
@@ -113,18 +114,22 @@ export class Follower {
     }
   }
 
-  /** Why it cannot be read; empty when it can. */
-  #probeTarget(): Promise<string> {
+  /** Why it has given nothing for the whole timeout; otherwise empty. A probe may wait behind downloads, or fail once. */
+  async #probeTarget(): Promise<string> {
     const { sleep, target } = this.#options;
-    return Promise.race([
-      this.#open()
-        .then(({ feed }) => feed.promotion())
-        .then(
-          () => '',
-          (error: unknown) => failureOf(error).text,
-        ),
-      sleep(TARGET_TIMEOUT_MS).then(() => `${target} has not answered for ${TARGET_TIMEOUT_MS / 1_000} s`),
-    ]);
+    const before = this.#answers;
+    let problem = `${target} has not answered for ${TARGET_TIMEOUT_MS / 1_000} s`;
+    const probe = async (): Promise<void> => {
+      await (await this.#open()).feed.promotion();
+      this.#answers += 1;
+    };
+    for (let waited_ms = 0; this.#answers === before && waited_ms < TARGET_TIMEOUT_MS; waited_ms += WATCH_MS) {
+      probe().catch((error: unknown) => {
+        problem = failureOf(error).text;
+      });
+      await sleep(WATCH_MS);
+    }
+    return this.#answers === before ? problem : '';
   }
 
   async #stopCatchingUp(record: StandbyRecord, shortfall: string): Promise<StandbyRecord> {
@@ -171,43 +176,32 @@ export class Follower {
 
   async #beginStep(state: StandbyState): Promise<boolean> {
     const { standby, delay_ms, report } = this.#options;
-    const { record, now_ms } = state;
+    const { record } = state;
     const { point, promotion, generation } = record;
-    const { feed, sql } = await this.#open();
+    const { feed } = await this.#open();
     // First, so that the last look finds all that the primary has saved. Keys that may only read leave the mark owed.
     if (promotion?.marks) await this.#mark(generation + 1).catch(() => undefined);
-    if (point !== null) await Promise.all([feed.claim(point.seal), sql?.tend(point)]);
-    const limits = { generation, time_ms: delay_ms === 0 || promotion ? Number.POSITIVE_INFINITY : now_ms - delay_ms };
-    // A standby that was given another target has no place in it.
-    for (const after of [record.primaryId === undefined ? null : (point?.seal ?? null), null]) {
-      const stretch = await feed.next(after, limits);
-      if (stretch === null) break;
-      const begin = planStep(state, standby.clusterId, stretch);
-      if (begin === null) continue;
-      if (promotion && begin.step.isCopy) throw needsCopy();
-      const begun = await standby.change(begin);
-      // Another follower may have begun another step, with that number.
-      if (
-        begun.steps !== record.steps + 1 ||
-        begun.step?.to.seal !== begin.step.to.seal ||
-        begun.step.isCopy !== stretch.isCopy
-      )
-        return true;
-      if (stretch.isCopy)
-        report(
-          `copying the backup as of ${new Date(begun.step.to.time_ms).toISOString()}${point ? ' anew' : ''}`,
-          point ? 'warning' : undefined,
-        );
-      await this.#takeStep(begun, stretch, begin.discards ? (await standby.state()).sections : state.sections);
-      // A primary that goes on would never be caught up with.
-      if (promotion && this.#marked <= generation && begin.step.to.time_ms >= promotion.time_ms)
-        await this.#stopCatchingUp(record, '');
-      return true;
+    if (point !== null) await feed.claim(point.seal);
+    const found = await findStep(feed, state, standby.clusterId, delay_ms);
+    if (found === null) {
+      const isDue = this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1;
+      if (promotion) await this.#stopCatchingUp(record, '');
+      else if (isDue) await checkNotReplaced(feed, generation);
+      return false;
     }
-    await this.#stopCatchingUp(record, '');
-    if (!promotion && (this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1))
-      await checkNotReplaced(feed, generation);
-    return false;
+    const { begin, stretch } = found;
+    const { to, isCopy } = begin.step;
+    const begun = await standby.change(begin);
+    // Another follower may have begun another step with that number.
+    if (begun.steps !== record.steps + 1 || begun.step?.to.seal !== to.seal || begun.step.isCopy !== isCopy)
+      return true;
+    const copying = `copying the backup as of ${new Date(to.time_ms).toISOString()}`;
+    if (isCopy) report(point ? `${copying} anew` : copying, point ? 'warning' : undefined);
+    await this.#takeStep(begun, stretch, (begin.discards ? await standby.state() : state).sections);
+    // A primary that goes on would never be caught up with.
+    if (promotion && this.#marked <= generation && to.time_ms >= promotion.time_ms)
+      await this.#stopCatchingUp(record, '');
+    return true;
   }
 
   async #takeStep({ step, phase }: StandbyRecord, stretch: Stretch, sections: readonly Slot[]): Promise<void> {
@@ -233,7 +227,12 @@ export class Follower {
     const { standby, signal, chunkBytes } = this.#options;
     const { feed } = await this.#open();
     const rounds = roundsOf(seals.flatMap((seal) => tabletsPartOf(seal).objects));
-    const read = (at: number): Promise<Buffer[]> => inBatches(rounds[at] ?? [], (object) => feed.get(object));
+    const read = (at: number): Promise<Buffer[]> =>
+      inBatches(rounds[at] ?? [], async (object) => {
+        const piece = await feed.get(object);
+        this.#answers += 1;
+        return piece;
+      });
     const total = bytesOf(rounds.flat());
     let done = bytesOf(rounds.slice(0, step.rounds).flat());
     const send = async (round: number, pieces: readonly Buffer[]): Promise<boolean> => {
@@ -265,19 +264,4 @@ function isCatchingUp({ phase, promotion }: StandbyRecord): boolean {
 
 function bytesOf(objects: readonly ObjectRef[]): number {
   return objects.reduce((sum, { bytes }) => sum + bytes, 0);
-}
-
-function needsCopy(): FolkmootError {
-  const text = 'the newer restore points of the target could be reached only by copying all data anew';
-  return new FolkmootError('BAD_REQUEST', text, 'Restore them into a new cluster.');
-}
-
-async function checkNotReplaced(feed: Feed, generation: number): Promise<void> {
-  const mark = await feed.promotion();
-  if (mark === null || mark.generation <= generation) return;
-  throw new FolkmootError(
-    'WRONG_CLUSTER',
-    `the cluster ${mark.clusterId} has been promoted in place of this standby's primary`,
-    'Run "folkmoot standby follow TARGET" with the --backup-to of that cluster.',
-  );
 }

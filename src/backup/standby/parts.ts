@@ -43,8 +43,6 @@ export interface SqlFollower {
    * Resolves with a little JSON for `Point.sql`.
    */
   stage(step: Step, stretch: Stretch): Promise<unknown>;
-  /** Runs between steps: brings servers that were away, or are new, up to this point. It must not hold up the next step for long. */
-  tend(point: Point): Promise<void>;
 }
 
 /** Needs no target. Every method may be repeated. */

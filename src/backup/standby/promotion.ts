@@ -3,7 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { PromotionRequest, StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
-import { isFollowing } from '../../cluster/standby/transitions.ts';
+import { isFollowing, successorOf } from '../../cluster/standby/transitions.ts';
 import type { Report } from '../progress.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
 
@@ -50,6 +50,7 @@ export async function follow(cluster: StandbyLink, target: string, { sleep }: Pa
   for (let { record } = await cluster.demote(); ; { record } = await cluster.state()) {
     if (record.promotion !== undefined || !(isFollowing(record) || record.phase === 'demoted'))
       throw changedMeanwhile();
+    if (record.step?.isStaged) await cluster.finish(record.step);
     const { steps, generation } = record;
     const next = await cluster.change({ type: 'follow', steps, target, isTargetNamed: true, generation });
     if (isFollowing(next) && next.target === target && next.primaryId === undefined && next.isTargetNamed) return;
@@ -144,8 +145,8 @@ async function takeBack(standby: StandbyLink, primary: StandbyLink, pacing: Paci
   pacing.report('the switch was taken back, and the primary takes writes again');
 }
 
-function hasHandedOver({ phase, point, primaryId, promotion }: StandbyRecord, standbyId: string): boolean {
-  return phase === 'following' && point === null && primaryId === standbyId && promotion === undefined;
+function hasHandedOver(record: StandbyRecord, standbyId: string): boolean {
+  return successorOf(record) === standbyId;
 }
 
 function refusal(text: string, cure: string): FolkmootError {

@@ -1,4 +1,4 @@
-/** Which step leads along a stretch of restore points, as a pure function. */
+/** Which step a standby takes next. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { Point } from '../../cluster/catalog/standby-record.ts';
 import { ClusterVersion, NEWEST_VERSION } from '../../cluster/cluster-version.ts';
@@ -7,16 +7,36 @@ import type { ChangeRequest, StandbyState } from '../../cluster/standby/standby-
 import { joinSections } from '../followed-tablets.ts';
 import type { Seal } from '../repository/types.ts';
 import { tabletsPartOf } from '../tablets-part.ts';
-import type { Stretch } from './parts.ts';
+import type { Feed, Stretch } from './parts.ts';
 
 type Begin = Extract<ChangeRequest, { type: 'begin' }>;
 
-/** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
-export function planStep(
-  { record, sections: own }: StandbyState,
+/** Null when the target has nothing for it now. */
+export async function findStep(
+  feed: Feed,
+  state: StandbyState,
   ownId: string,
-  { seals, isCopy }: Stretch,
-): Begin | null {
+  delay_ms: number,
+): Promise<{ begin: Begin; stretch: Stretch } | null> {
+  const { point, promotion, generation, primaryId, isMixed } = state.record;
+  // A standby that was given another target has no place in it, and the marks there say which of its backups are outdated.
+  const isNew = primaryId === undefined;
+  const limits = {
+    generation: isNew ? Math.min(generation, (await feed.promotion())?.generation ?? 0) : generation,
+    time_ms: delay_ms === 0 || promotion ? Number.POSITIVE_INFINITY : state.now_ms - delay_ms,
+  };
+  for (const after of isNew || isMixed || point === null ? [null] : [point.seal, null]) {
+    const stretch = await feed.next(after, limits);
+    if (stretch === null) break;
+    if (promotion && stretch.isCopy) throw needsCopy();
+    const begin = planStep(state, ownId, stretch);
+    if (begin !== null) return { begin, stretch };
+  }
+  return null;
+}
+
+/** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
+function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
   const last = seals.at(-1) as Seal;
   checkSource(last, ownId, record.primaryId);
   const spans = tabletsPartOf(last).detail.tablets;
@@ -61,5 +81,20 @@ function checkSource({ clusterId, clusterVersion = 0 }: Seal, ownId: string, pri
     'WRONG_VERSION',
     `the backup is of cluster version ${clusterVersion || '3 or older'}, and this standby has version ${NEWEST_VERSION}`,
     clusterVersion > NEWEST_VERSION ? 'Upgrade the standby.' : 'Upgrade the primary, and finish its upgrade.',
+  );
+}
+
+function needsCopy(): FolkmootError {
+  const text = 'the newer restore points of the target could be reached only by copying all data anew';
+  return new FolkmootError('BAD_REQUEST', text, 'Restore them into a new cluster.');
+}
+
+export async function checkNotReplaced(feed: Feed, generation: number): Promise<void> {
+  const mark = await feed.promotion();
+  if (mark === null || mark.generation <= generation) return;
+  throw new FolkmootError(
+    'WRONG_CLUSTER',
+    `the cluster ${mark.clusterId} has been promoted in place of this standby's primary`,
+    'Run "folkmoot standby follow TARGET" with the --backup-to of that cluster.',
   );
 }

@@ -184,8 +184,8 @@ export const COMMAND_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'With `recover`: proceed although the data directory lists no node besides the survivors. With `pg switchover`, `pg move` and `pg upgrade`: proceed although the command reports that something will be lost or broken.',
-    commands: ['recover', 'pg'],
+      'With `recover`: proceed although the data directory lists no node besides the survivors. With `pg switchover`, `pg move`, `pg upgrade` and `standby promote`: proceed although the command reports that something will be lost or broken.',
+    commands: ['recover', 'pg', 'standby'],
     reloadable: false,
     flagOnly: true,
   },

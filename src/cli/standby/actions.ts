@@ -1,13 +1,14 @@
 /** From the command line of `folkmoot standby` to what it does. */
-import { PostgresRole } from '../../backup/sql/role.ts';
+
 import { setTimeout as sleep } from 'node:timers/promises';
+import { PostgresRole } from '../../backup/sql/role.ts';
 import { checkSwitch, follow, promote, switchOver } from '../../backup/standby/promotion.ts';
 import { StandbyLink } from '../../backup/standby/standby-link.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
-import { FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
+import { FIRST_PRIMARY, successorOf } from '../../cluster/standby/transitions.ts';
 import { adminClient } from '../admin-host.ts';
 import { openLink } from '../backup/link.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
@@ -31,6 +32,7 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
   const { record, note, now_ms } = await standby.state();
   if (record.phase === 'primary' && record.promotion === undefined)
     throw new FolkmootError('BAD_REQUEST', 'this cluster is not a standby', 'Name a node of the standby with --host.');
+  if (!options.force) checkSafe(record);
   const health = standbyHealth(record, note, now_ms);
   const marks = !options['keep-primary'];
   for (const line of standbyLines(health)) print(line);
@@ -44,6 +46,20 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
   if (promoted.promotion?.shortfall) warn(`the target may have later restore points: ${promoted.promotion.shortfall}`);
   print(promotedLine(promoted));
   return ExitCode.ok;
+}
+
+function checkSafe(record: StandbyRecord): void {
+  if (successorOf(record) !== undefined) {
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      `this cluster has handed over to ${successorOf(record)}, and has none of the writes that that one may be taking`,
+      'Run the switch again to finish it. If the other cluster is lost, add --force.',
+    );
+  }
+  if (record.isMixed && record.phase === 'following') {
+    const text = 'a recovery has left this standby at no single moment, and it has not copied anew yet';
+    throw new FolkmootError('BAD_REQUEST', text, 'Wait for the copy. If the target is lost, add --force.');
+  }
 }
 
 export async function switchClusters(context: CommandContext): Promise<ExitCode> {
@@ -82,7 +98,10 @@ export async function followTarget(context: CommandContext): Promise<ExitCode> {
 
 async function connect({ print }: CommandContext, options: OptionValues): Promise<StandbyLink> {
   const link = await openLink(options);
-  return new StandbyLink(link, new PostgresRole({ link, report: (line) => print(line), signal: new AbortController().signal }));
+  return new StandbyLink(
+    link,
+    new PostgresRole({ link, report: (line) => print(line), signal: new AbortController().signal }),
+  );
 }
 
 async function confirm({ yes }: OptionValues, question: string): Promise<void> {

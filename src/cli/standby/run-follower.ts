@@ -1,11 +1,12 @@
 /** The follower, as the child of the node that leads a standby's metadata. */
-import { PostgresFollower } from '../../backup/sql/follower.ts';
-import { PostgresRole } from '../../backup/sql/role.ts';
+
 import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Report } from '../../backup/progress.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
 import { failureOf } from '../../backup/schedule-notes.ts';
+import { PostgresFollower } from '../../backup/sql/follower.ts';
+import { PostgresRole } from '../../backup/sql/role.ts';
 import { Follower, type Source } from '../../backup/standby/follower.ts';
 import { StandbyLink } from '../../backup/standby/standby-link.ts';
 import { TargetFeed } from '../../backup/standby/target-feed.ts';

@@ -14,11 +14,12 @@ export function ledTablet({ host }: BackupNode, id: TabletId): Tablet {
 }
 
 /** When `work` throws, its writes are taken back. After UNAVAILABLE it may have had its effect, so it must be repeatable. */
-export function transact<T>(tablet: Tablet, work: (transaction: Transaction) => T): Promise<T> {
+export function transact<T>(tablet: Tablet, work: (transaction: Transaction) => T, usesReserve = false): Promise<T> {
   return new Promise((resolve, reject) => {
     let result: T;
     let failure: unknown;
     tablet.submit({
+      usesReserve,
       execute(transaction) {
         try {
           result = work(transaction);

@@ -158,10 +158,14 @@ export function clearSection(transaction: Transaction, section: string): void {
 }
 
 /** `kind` is the letter after the name. Undefined for a key outside the catalog. */
-export function placeOfKey(key: ByteKey): { readonly section: string; readonly kind: string } | undefined {
+export function placeOfKey(
+  key: ByteKey,
+): { readonly section: string; readonly kind: string; readonly rest: ByteKey } | undefined {
   const start = `${METADATA_SPACE}z`;
   const end = key.indexOf('\x00');
-  return key.startsWith(start) ? { section: key.slice(start.length, end), kind: key.charAt(end + 1) } : undefined;
+  return key.startsWith(start)
+    ? { section: key.slice(start.length, end), kind: key.charAt(end + 1), rest: key.slice(end + 2) }
+    : undefined;
 }
 
 /** Undefined unless they were noted, and no later ones since. */

@@ -81,6 +81,10 @@ export interface StandbyRecord {
   readonly steps: number;
   /** When the phase last became `primary`, by the cluster's clock. Its backups are due from then. */
   readonly promoted_ms?: number;
+  /** `steps` when it last became a standby, or began to. Earlier requests for a promotion were about another role. */
+  readonly roleSince?: number | undefined;
+  /** `folkmoot recover` has left its tablets at different restore points, so it copies anew. */
+  readonly isMixed?: boolean | undefined;
   /** An operator has named the target in a command, so the nodes' option no longer counts. */
   readonly isTargetNamed?: boolean | undefined;
   /** The cluster whose restore points it takes. Left out: the one that it finds in the target. */

@@ -78,6 +78,12 @@ export class ChunkQueue {
     return chunk;
   }
 
+  /** Those that wait, which stay. */
+  *peek(step: number): Generator<Buffer> {
+    for (let index = this.#cursor.applied; this.has(step) && index < this.#cursor.staged; index += 1)
+      yield this.#transaction.get(this.#keyOf(index)) as Buffer;
+  }
+
   needsGap(step: number): boolean {
     return this.#cursor.step === step && this.#cursor.needsGap;
   }

@@ -57,21 +57,14 @@ export function applyCatalogChunks(transaction: Transaction, step: number): bool
     if (value === undefined) transaction.delete(key);
     else transaction.put(key, Buffer.from(value));
   };
-  // Only a new base deletes a range of the metadata.
-  const range = (): void => {
+  const clear = (): void => {
     for (const name of sectionNames(transaction).filter(isFollowedSection)) {
       clearSection(transaction, name);
       versions.set(name, 0);
     }
   };
-  for (const queue = new ChunkQueue(transaction, CATALOG); queue.has(step); ) {
-    for (const batch of writeBatchesOf(queue.take(), keysOf(transaction)))
-      decodeWriteBatch(batch, {
-        range,
-        put: (key, data, from, to) => write(key, data.subarray(from, to)),
-        delete: write,
-      });
-  }
+  for (const queue = new ChunkQueue(transaction, CATALOG); queue.has(step); )
+    replay(transaction, queue.take(), clear, write);
   // Tablets name versions that their leader must have, and nodes notice a change only by a version that they have not seen.
   for (const [name, version] of versions)
     putVersion(transaction, name, Math.max(version, readVersion(transaction, name) + 1));
@@ -83,20 +76,40 @@ function adoptForming(transaction: Transaction, { tabletCount, formedVersion = 0
   putCluster(transaction, { ...(readMetadata(transaction).cluster as ClusterRecord), tabletCount, formedVersion });
 }
 
-/** Throws if `change` lets everybody into a cluster that was formed with users. */
-export function keepingPeopleOut<T>(transaction: Transaction, change: () => T): T {
-  const isClosed = (): boolean => {
-    const records = new Map(new TransactionRecords(transaction, ACCESS_SECTION).entries());
-    return keepsPeopleOut({ authentication: readSettings(records).authentication, roles: readRoles(records).values() });
+/** Of a copy: throws if its users would let everybody into a cluster that keeps people out. */
+export function checkStagedUsers(transaction: Transaction, step: number): void {
+  const isClosed = (records: ReadonlyMap<string, unknown>): boolean =>
+    keepsPeopleOut({ authentication: readSettings(records).authentication, roles: readRoles(records).values() });
+  const staged = new Map<string, unknown>();
+  const write = (key: ByteKey, value?: Buffer): void => {
+    const place = placeOfKey(key);
+    if (place?.section !== ACCESS_SECTION || place.kind !== 'r') return;
+    if (value === undefined) staged.delete(place.rest);
+    else staged.set(place.rest, JSON.parse(String(value)));
   };
-  const wasClosed = isClosed();
-  const result = change();
-  if (!wasClosed || isClosed()) return result;
+  for (const chunk of new ChunkQueue(transaction, CATALOG).peek(step))
+    replay(transaction, chunk, () => staged.clear(), write);
+  if (isClosed(staged) || !isClosed(new Map(new TransactionRecords(transaction, ACCESS_SECTION).entries()))) return;
   throw new FolkmootError(
     'BAD_REQUEST',
-    "this cluster was formed with a superuser, and the primary's users would let everybody in",
-    'Form a new standby: with --auth=off, or after the primary has been given passwords.',
+    "this cluster asks for passwords, and the primary's users would let everybody in",
+    'Give the primary passwords and run "folkmoot standby follow TARGET", or form a new standby with --auth=off.',
   );
+}
+
+/** `clear`: a new base begins. */
+function replay(
+  transaction: Transaction,
+  chunk: Buffer,
+  clear: () => void,
+  write: (key: ByteKey, value?: Buffer) => void,
+): void {
+  for (const batch of writeBatchesOf(chunk, keysOf(transaction)))
+    decodeWriteBatch(batch, {
+      range: clear,
+      put: (key, data, from, to) => write(key, data.subarray(from, to)),
+      delete: write,
+    });
 }
 
 /** `starts`: the first slots of all sections, among them those that the tablets have. */

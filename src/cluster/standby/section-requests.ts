@@ -34,8 +34,17 @@ export interface ApplyRequest extends SectionRequest {
 
 export function serveSections(requests: Requests, loaders: ReadonlyMap<string, Loader>): void {
   const { node } = requests;
-  const on = <T>({ span }: SectionRequest, work: (queue: ChunkQueue, transaction: Transaction) => T): Promise<T> =>
-    transact(ledTablet(node, span.id), (transaction) => work(new ChunkQueue(transaction, span.slotFirst), transaction));
+  // All but staging frees space, or is needed for that: a standby that a copy has filled can still be promoted.
+  const on = <T>(
+    { span }: SectionRequest,
+    work: (queue: ChunkQueue, transaction: Transaction) => T,
+    usesReserve = true,
+  ): Promise<T> =>
+    transact(
+      ledTablet(node, span.id),
+      (transaction) => work(new ChunkQueue(transaction, span.slotFirst), transaction),
+      usesReserve,
+    );
 
   /** True when there is more to do. */
   const applyOne = async (request: ApplyRequest): Promise<boolean> => {
@@ -56,7 +65,7 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
   requests.serve('standby-stage-here', async (request: SectionRequest & Share & { round: number }, data) => {
     const { step, round, lengths, needsGap } = request;
     requireTermAbove(ledTablet(node, request.span.id), node.metadata.tablets.get(request.span.id)?.replaced?.term ?? 0);
-    await on(request, (queue) => queue.add(step, round, cutInto(data, lengths), needsGap));
+    await on(request, (queue) => queue.add(step, round, cutInto(data, lengths), needsGap), false);
     return { result: null };
   });
   requests.serve('standby-apply-here', async (request: ApplyRequest) => {

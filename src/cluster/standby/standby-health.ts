@@ -57,8 +57,12 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
   const { phase, owesMark, point, step } = record;
   if (phase === 'primary') {
     if (!owesMark) return ok('');
-    const cure = 'This cluster keeps trying. If that region is gone for good, "folkmoot standby promote --keep-primary" ends the attempts.';
-    return { ...ok(`the target of the old primary has not been marked yet${note?.failure ? `: ${note.failure.text}` : ''}`), cure };
+    const cure =
+      'This cluster keeps trying. If that region is gone for good, "folkmoot standby promote --keep-primary" ends the attempts.';
+    return {
+      ...ok(`the target of the old primary has not been marked yet${note?.failure ? `: ${note.failure.text}` : ''}`),
+      cure,
+    };
   }
   if (phase === 'demoting' || phase === 'demoted') {
     const cure =
@@ -73,8 +77,14 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
   const { failure, failing_ms, progress, isIdle } = note;
   if (failure !== null) {
     const isStopped = failure.isLasting || isLate || now_ms - (failing_ms ?? now_ms) > TOLERANCE_MS;
-    return { state: isStopped ? 'stopped' : 'ok', reason: failure.text, cure: failure.cure };
+    return {
+      state: isStopped ? 'stopped' : point === null ? 'behind' : 'ok',
+      reason: failure.text,
+      cure: failure.cure,
+    };
   }
+  if (record.isMixed)
+    return { state: 'behind', reason: 'copying anew, since a recovery has left it at no single moment', cure: '' };
   const checkPrimary =
     'Run "folkmoot backup status" on the primary. If its region is lost, run "folkmoot standby promote" here.';
   if (step?.isCopy) {

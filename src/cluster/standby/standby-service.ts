@@ -23,7 +23,7 @@ import { METADATA_TABLET, readMetadata } from '../metadata/metadata.ts';
 import type { SlotRouter } from '../routing/slot-router.ts';
 import { type ClusterView, type Slot, sectionsOf } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
-import { applyCatalogChunks, divideSections, keepingPeopleOut, replaceTablets } from './followed-metadata.ts';
+import { applyCatalogChunks, checkStagedUsers, divideSections, replaceTablets } from './followed-metadata.ts';
 import { Gaps } from './gaps.ts';
 import { type ApplyRequest, cutInto, type SectionRequest, type Share, serveSections } from './section-requests.ts';
 import { type FollowerNote, NOTE_KEY, type StandbyHealth, type StoredNote, standbyHealth } from './standby-health.ts';
@@ -203,7 +203,7 @@ export class StandbyService {
 /** True when no node may miss what it has changed. */
 function applyToMetadata(
   transaction: Transaction,
-  { step, phase }: StandbyRecord,
+  { step, primaryId }: StandbyRecord,
   change: ChangeRequest,
   view: ClusterView,
 ): boolean {
@@ -212,10 +212,10 @@ function applyToMetadata(
     replaceTablets(transaction, change.tablets, Math.max(...view.tablets.map(({ term }) => term)));
     return true;
   }
+  if (change.type === 'staged' && primaryId === undefined) checkStagedUsers(transaction, change.steps);
   if (change.type !== 'finish' || step === null) return false;
   if (step.sections !== undefined) divideSections(transaction, step.sections);
-  const apply = (): boolean => applyCatalogChunks(transaction, step.number);
-  return phase === 'copying' ? keepingPeopleOut(transaction, apply) : apply();
+  return applyCatalogChunks(transaction, step.number);
 }
 
 function putNote(transaction: Transaction, note: FollowerNote): void {

@@ -32,6 +32,9 @@ export const FIRST_PRIMARY: StandbyRecord = {
   steps: 0,
 };
 
+/** More than a node can have missed. */
+const SKIPPED = { steps: 1_000_000_000, terms: 10_000 };
+
 export function newStandby(target: string): StandbyRecord {
   return { ...FIRST_PRIMARY, phase: 'copying', target };
 }
@@ -43,6 +46,20 @@ export function isFollowing({ phase }: StandbyRecord): boolean {
 /** Its backup runs, and no follower does. */
 export function hasOwnData(record: StandbyRecord): boolean {
   return !isFollowing(record) && record.phase !== 'promoting';
+}
+
+/** It has given its place to that cluster in a planned switch, and has not heard from it since. */
+export function successorOf({ phase, point, primaryId, promotion }: StandbyRecord): string | undefined {
+  return phase === 'following' && point === null && promotion === undefined ? primaryId : undefined;
+}
+
+/** After the loss of a majority, each surviving replica may be ahead of the surviving metadata, or behind it. */
+export function recovered(record: StandbyRecord): StandbyRecord {
+  const { step, point } = record;
+  const steps = record.steps + SKIPPED.steps;
+  if (hasOwnData(record)) return { ...record, steps };
+  const later = point && { ...point, term: point.term + SKIPPED.terms };
+  return { ...record, steps, step: step?.isStaged ? step : null, point: later, isMixed: true };
 }
 
 /** Gives `record` itself when the change does not apply to it, so the caller looks at the result. */
@@ -70,7 +87,7 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
     case 'finish':
       return step?.number === change.steps && step.isStaged && finished(record, step);
     case 'request-promotion':
-      return requested(record, change.request);
+      return change.steps >= (record.roleSince ?? 0) && requested(record, change.request);
     case 'promoting':
       return (
         phase === 'following' &&
@@ -85,7 +102,13 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
     case 'demoting':
       return (
         isCurrent &&
-        phase === 'primary' && { ...FIRST_PRIMARY, generation: record.generation, phase: 'demoting', steps: steps + 1 }
+        phase === 'primary' && {
+          ...FIRST_PRIMARY,
+          generation: record.generation,
+          phase: 'demoting',
+          steps: steps + 1,
+          roleSince: steps + 1,
+        }
       );
     case 'demoted':
       return isCurrent && phase === 'demoting' && { ...record, phase: 'demoted' };
@@ -98,7 +121,7 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
     case 'follow': {
       const { type: _type, steps: _steps, ...whom } = change;
       const mayTurn = isFollowing(record) && promotion === undefined && !step?.isStaged;
-      const next = { ...record, primaryId: undefined, ...whom, step: null, steps: steps + 1 };
+      const next = { ...record, primaryId: undefined, ...whom, step: null, steps: steps + 1, roleSince: steps + 1 };
       return isCurrent && (phase === 'demoted' ? { ...next, phase: 'following' } : mayTurn && next);
     }
     default:
@@ -118,9 +141,10 @@ function begun(
   return { ...next, phase: 'copying', point: null };
 }
 
-function finished(record: StandbyRecord, { to }: Step): StandbyRecord {
+function finished(record: StandbyRecord, { to, isCopy, number }: Step): StandbyRecord {
+  const isMixed = record.isMixed && !(isCopy && number === record.steps);
   const phase = record.phase === 'copying' ? 'following' : record.phase;
-  return { ...record, phase, step: null, point: to, primaryId: to.clusterId, generation: to.generation };
+  return { ...record, phase, step: null, point: to, primaryId: to.clusterId, generation: to.generation, isMixed };
 }
 
 function requested(record: StandbyRecord, request: PromotionRequest): StandbyRecord | false {

@@ -2,8 +2,9 @@
  * Errors that the gateway itself tells clients, in PostgreSQL's words where PostgreSQL has words for them. What is `FATAL` ends the
  * connection, as there.
  */
-import { COPYING_TEXT } from '../../cluster/catalog/standby-record.ts';
+
 import { RESTORING_TEXT } from '../../cluster/backup/records.ts';
+import { COPYING_TEXT } from '../../cluster/catalog/standby-record.ts';
 
 export interface Failure {
   readonly severity: 'NOTICE' | 'WARNING' | 'ERROR' | 'FATAL';

@@ -73,7 +73,11 @@ export class FeedService {
       throw new FolkmootError('CONFLICT', `step ${step} of the standby is over`, 'Try again.');
     const before = sqlOf(groups.standby.point);
     if (count === 0 && groups.first.record?.feed !== undefined && before[FIRST_GROUP] === undefined)
-      throw new FolkmootError('BAD_REQUEST', 'the backup has no SQL to replace that of the standby', 'Make a new standby for it.');
+      throw new FolkmootError(
+        'BAD_REQUEST',
+        'the backup has no SQL to replace that of the standby',
+        'Make a new standby for it.',
+      );
     if (groups.first.record === null && count > 0)
       throw unavailable('the group of PostgreSQL servers is not formed yet');
     if (groups.all.length < count) {
