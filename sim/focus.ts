@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../src/base/prng.ts';
 import type { FaultKind } from './faults/fault.ts';
-import { LSM_SEED_FIRST, type Swarm } from './swarm.ts';
+import { LSM_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
 export const FOCUS_NAMES = [
@@ -21,6 +21,7 @@ export const FOCUS_NAMES = [
   'placement',
   'reshapes',
   'filling',
+  'standby',
   ...PARTS,
 ] as const;
 /** Those whose seeds are expensive come a quarter as often. */
@@ -73,6 +74,7 @@ export function focusOf(seed: number): Focus {
 }
 
 export function focusNameOf(seed: number): FocusName {
+  if (seed >= STANDBY_SEED_FIRST) return 'standby';
   const turn = seed % ROTATION.length;
   return (seed >= LSM_SEED_FIRST ? LSM_TURNS[turn] : undefined) ?? (ROTATION[turn] as FocusName);
 }
@@ -114,7 +116,7 @@ function searchFocus(door: Swarm['door']): Focus {
     latency_ms: 5,
     jitter_ms: prng.pick([0, 1]),
     // An index has many keys, so with tiny files and messages a seed would spend its time below the door.
-    storeSizes: { blockBytes: 1_024, fileBytes: 32 * 1024, runsMax: 5, quiet_ms: 3_000 },
+    storeSizes: ROOMY_STORE,
     storeChanges: 1_000,
     chunkEntries: 1_000,
     inFlightBytesMax: MIB,
@@ -128,7 +130,26 @@ function searchFocus(door: Swarm['door']): Focus {
 }
 
 const MIB = 1024 * 1024;
+const ROOMY_STORE = { blockBytes: 1_024, fileBytes: 32 * 1024, runsMax: 5, quiet_ms: 3_000 };
+/** A seal and a step take many commits each, and a run is to have many of both. */
+const BRISK = { latency_ms: 0.2, jitter_ms: 1, syncJitter_ms: 0.5, inFlightBytesMax: MIB };
 const ONE_SMALL_DISK = [2, 1_024, 1_024, 1_024, 1_024].map((size) => size * MIB);
+
+/** Of the cluster whose backup a standby follows. */
+export const PRIMARY_FOCUS: Focus = {
+  shape: (prng) => ({ ...small(prng, [1, 1, 3]), ...BRISK, pairRole: 'primary', tablets: prng.pick([1, 2, 3]), slotsPerTablet: 3, readShare: 0.1, calmShare: 0.5 }),
+  kinds: ['crash', 'transfer', 'partitionOne', 'drain'],
+  otherShare: 0,
+  damageShare: 0,
+  reshapes: 0.8,
+};
+
+function standbyShape(prng: Prng): Partial<Swarm> {
+  const door = prng.pick([null, null, 'redis', 'cql'] as const);
+  // Clients beside the doors would miss their writes when a primary becomes a standby.
+  const pairRole = door !== null && prng.chance(0.5) ? 'primary' : 'standby';
+  return { ...small(prng, [1, 3, 3, 4]), ...BRISK, door, pairRole, clients: door === null ? 1 : 0, chunkEntries: 20, storeChanges: prng.pick([20, 1_000]), storeSizes: ROOMY_STORE, safety_ms: 5_000 };
+}
 
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35, reshapes: 0.5 },
@@ -136,6 +157,13 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   cql: doorFocus('cql'),
   redisSearch: searchFocus('redis'),
   cqlSearch: searchFocus('cql'),
+  standby: {
+    shape: standbyShape,
+    kinds: ['crash', 'crashAtChange', 'powerCutAll', 'pause', 'partitionOne', 'clog', 'loseReplies', 'moveReplica', 'addNode', 'drain'],
+    otherShare: 0,
+    adds: ['transfer', 'cutLink'],
+    reshapes: 0.8,
+  },
   machines: {
     shape: (prng) => ({ ...small(prng, [2, 3, 3, 4]), tablets: prng.pick([2, 4]), balanceAfter_ms: 500 }),
     kinds: ['addNode', 'removeNode', 'diskFull', 'suspend', 'crash', 'drain'],

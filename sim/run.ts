@@ -3,6 +3,7 @@
  * then, for some seeds, a minority is taken away for good, and the rest must do without it.
  */
 
+import { StandbyLoad } from './standby/standby-load.ts';
 import type { LogFields } from '../src/base/log.ts';
 import { Prng } from '../src/base/prng.ts';
 import { SimWorld } from './cluster/sim-world.ts';
@@ -136,7 +137,9 @@ class Run {
   #run(): void {
     const world = this.#world;
     const { swarm } = world;
+    const standby = swarm.pairRole === undefined ? null : new StandbyLoad(world, this.#prng.fork());
     world.start();
+    standby?.start();
     this.#injector.start();
     if (hasBackup(this.#options.seed)) this.#backup = new BackupLoad(world, this.#prng.fork());
     this.#backup?.start();
@@ -151,6 +154,7 @@ class Run {
     }
     this.#injector.heal(new Set());
     filling?.finish();
+    standby?.finish();
     this.#converge('everything has healed');
     if (filling !== null) {
       filling.outrunQuietTablets();

@@ -1,4 +1,5 @@
 /** The shipped Redis or Cassandra door on a simulated node: the counterpart of `node/doors.ts`. */
+import { ROW_LOADER } from '../../src/doors/cql/restore/row-items.ts';
 import type { Socket } from 'node:net';
 import { ACCESS_SECTION } from '../../src/cluster/access/access-records.ts';
 import type { Door } from '../../src/doors/common/door.ts';
@@ -25,12 +26,15 @@ export function makeDoor(world: World, { cluster, machine, main }: NodeProcess):
     createServer: (_: unknown, onSocket: (socket: Socket) => void) =>
       serverOn(world.network.forProcess(main), onSocket),
   };
+  cluster.backup.loaders.set('cql', ROW_LOADER);
   if (door === 'cql') return makeCqlDoor({ ...shared, port: DOOR_PORTS.cql, clients_max: 10_000 });
-  return new RedisDoor({
+  const redis = new RedisDoor({
     ...shared,
     rpc: cluster.rpc,
     catchUp: () => catalog.catchUp(ACCESS_SECTION),
     clusterPort: DOOR_PORTS.redis,
     singlePort: DOOR_PORTS.redisSingle,
   });
+  cluster.backup.loaders.set('redis', redis.loader);
+  return redis;
 }

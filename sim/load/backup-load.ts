@@ -1,5 +1,6 @@
 /** A continuous backup through any node, by the code of the command. Its stream is restored as it comes, and every seal is checked. */
 
+import { askNode } from './ask-node.ts';
 import { Capture } from '../../src/backup/capture.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import {
@@ -27,13 +28,18 @@ import { EventKind } from '../world/scheduler.ts';
 const PAUSE_MS_MAX = 60;
 const LATE_HOLD_SHARE = 0.3;
 const LATE_HOLD_MS_MAX = 100;
-const PATIENCE_MS = 1_500;
 /** Of the seals, so many are followed by a new full backup. */
 const NEW_CHAIN_SHARE = 0.05;
 
 /** A share of the seeds of every focus, and half of those in which the tablets change most. */
 export function hasBackup(seed: number): boolean {
+  if (focusNameOf(seed) === 'standby') return false;
   return seed % 11 === 2 || (seed % 2 === 0 && focusNameOf(seed) === 'reshapes');
+}
+
+export interface BackupRecorder {
+  written(records: Buffer): void;
+  sealed(capture: Capture, time_ms: number): void;
 }
 
 export class BackupLoad implements Asker {
@@ -43,11 +49,13 @@ export class BackupLoad implements Asker {
   readonly #copied = new Set<number>();
   readonly #world: SimWorld;
   readonly #prng: Prng;
+  readonly #recorder: BackupRecorder | undefined;
   /** Then the log is often gone before it is read, and tablets are copied again. */
   readonly #losesClaims: boolean;
   readonly #restored = new TabletModel(() => undefined);
 
-  constructor(world: SimWorld, prng: Prng) {
+  constructor(world: SimWorld, prng: Prng, recorder?: BackupRecorder) {
+    this.#recorder = recorder;
     this.#world = world;
     this.#prng = prng;
     this.#losesClaims = prng.chance(0.3);
@@ -69,15 +77,7 @@ export class BackupLoad implements Asker {
     if (name === 'keep' && this.#losesClaims) return Promise.resolve({ result: null as Result, data: NO_DATA });
     if (name === 'base') this.#copied.add((args as BaseRequest).tablet);
     this.#delayHolds(process.cluster);
-    return new Promise((resolve, reject) => {
-      const timeout = scheduler.plan(PATIENCE_MS, EventKind.client, null, () => reject(unavailable('no answer')));
-      scheduler.plan(0, EventKind.client, process.main, () => {
-        process.cluster.backup
-          .ask<Result>(name, args, options)
-          .finally(() => timeout.cancel())
-          .then(resolve, reject);
-      });
-    });
+    return askNode(scheduler, process, [name, args, options]);
   }
 
   /** Links alone rarely differ so much that a client can finish one write and send the next between two holds. */
@@ -105,6 +105,7 @@ export class BackupLoad implements Asker {
         // The other oracles see a commit after the event in which it happens.
         await this.#rest();
         checkSeal(world, this.#restored, moment.cuts, asked);
+        this.#recorder?.sealed(capture, moment.time_ms);
         for (const { tablet } of moment.cuts) if (!this.#copied.has(tablet)) this.#followed.add(tablet);
         this.counts.followedSuccessors = this.#followed.size;
         if (this.#prng.chance(NEW_CHAIN_SHARE)) capture = this.#newCapture();
@@ -127,6 +128,7 @@ export class BackupLoad implements Asker {
     const firstKey = (lo: ByteKey, hi: ByteKey) =>
       [...restored.values.keys()].sort().find((key) => lo <= key && key < hi);
     const write = async (records: Buffer): Promise<void> => {
+      this.#recorder?.written(records);
       for (const data of writeBatchesOf(records, { firstKey }))
         restored.apply(restored.hashes.length, { term: 0, type: 0, hash: 0, data });
     };
