@@ -79,6 +79,8 @@ export interface StandbyRecord {
   readonly step: Step | null;
   /** The last number that a step was given. A change of the role uses one up, which shuts out late requests. */
   readonly steps: number;
+  /** When the phase last became `primary`, by the cluster's clock. Its backups are due from then. */
+  readonly promoted_ms?: number;
   /** An operator has named the target in a command, so the nodes' option no longer counts. */
   readonly isTargetNamed?: boolean | undefined;
   /** The cluster whose restore points it takes. Left out: the one that it finds in the target. */
