@@ -1,4 +1,5 @@
 /** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
+import { STANDBY_MUTATIONS } from './standby-mutations.ts';
 import { BATCH_MUTATIONS } from './batch-mutations.ts';
 import { DISK_MUTATIONS } from './disk-mutations.ts';
 import type { Mutation } from './mutation.ts';
@@ -753,4 +754,5 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   ...BATCH_MUTATIONS,
   ...PLACEMENT_MUTATIONS,
+  ...STANDBY_MUTATIONS,
 ];

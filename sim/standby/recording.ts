@@ -12,7 +12,7 @@ import { drawSchedule } from '../faults/schedule.ts';
 import { PRIMARY_FOCUS } from '../focus.ts';
 import { BackupLoad, type BackupRecorder } from '../load/backup-load.ts';
 import { Violation } from '../oracles/violation.ts';
-import { drawSwarm } from '../swarm.ts';
+import { applySizes, drawSwarm } from '../swarm.ts';
 import { PairLoad } from './pair-load.ts';
 
 const LAST_SEAL_MS = 40_000;
@@ -35,6 +35,7 @@ export class Recording implements BackupRecorder {
     // The histories of the standby's own clients begin with empty slots.
     do this.world = new SimWorld(swarm, prng.fork());
     while (this.world.slots.some((slot) => standby.slots.includes(slot)));
+    this.world.onLog = (machine, text, fields) => standby.onLog?.(machine, `primary at ${this.world.scheduler.now_ms.toFixed(3)}: ${text}`, fields);
   }
 
   /** It ends in the middle of its load, as in a disaster. */
@@ -42,6 +43,7 @@ export class Recording implements BackupRecorder {
     const { world, seals } = this;
     const { swarm } = world;
     const injector = new Injector(world, drawSchedule(this.#prng.fork(), swarm, PRIMARY_FOCUS));
+    applySizes(swarm);
     world.start();
     injector.start();
     new BackupLoad(world, this.#prng.fork(), this).start();

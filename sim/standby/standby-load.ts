@@ -1,4 +1,5 @@
 /** Has the cluster of a run follow the recording of another, by the shipped follower and commands, and promotes it under its faults. */
+import { applySizes } from '../swarm.ts';
 import { Follower } from '../../src/backup/standby/follower.ts';
 import { follow, type Pacing, promote } from '../../src/backup/standby/promotion.ts';
 import { StandbyLink } from '../../src/backup/standby/standby-link.ts';
@@ -43,6 +44,7 @@ export class StandbyLoad {
   constructor(world: SimWorld, prng: Prng) {
     const recording = new Recording(world, prng.fork());
     recording.run();
+    applySizes(world.swarm);
     this.#world = world;
     this.#machine = new ClientMachine(world, prng);
     this.#feed = new SimFeed(recording, this.#machine);
