@@ -137,7 +137,15 @@ const ONE_SMALL_DISK = [2, 1_024, 1_024, 1_024, 1_024].map((size) => size * MIB)
 
 /** Of the cluster whose backup a standby follows. */
 export const PRIMARY_FOCUS: Focus = {
-  shape: (prng) => ({ ...small(prng, [1, 1, 3]), ...BRISK, pairRole: 'primary', tablets: prng.pick([1, 2, 3]), slotsPerTablet: 3, readShare: 0.1, calmShare: 0.5 }),
+  shape: (prng) => ({
+    ...small(prng, [1, 1, 3]),
+    ...BRISK,
+    pairRole: 'primary',
+    tablets: prng.pick([1, 2, 3]),
+    slotsPerTablet: 3,
+    readShare: 0.1,
+    calmShare: 0.5,
+  }),
   kinds: ['crash', 'transfer', 'partitionOne', 'drain'],
   otherShare: 0,
   damageShare: 0,
@@ -148,7 +156,17 @@ function standbyShape(prng: Prng): Partial<Swarm> {
   const door = prng.pick([null, null, 'redis', 'cql'] as const);
   // Clients beside the doors would miss their writes when a primary becomes a standby.
   const pairRole = door !== null && prng.chance(0.5) ? 'primary' : 'standby';
-  return { ...small(prng, [1, 3, 3, 4]), ...BRISK, door, pairRole, clients: door === null ? 1 : 0, chunkEntries: 20, storeChanges: prng.pick([20, 1_000]), storeSizes: ROOMY_STORE, safety_ms: 5_000 };
+  return {
+    ...small(prng, [1, 3, 3, 4]),
+    ...BRISK,
+    door,
+    pairRole,
+    clients: door === null ? 1 : 0,
+    chunkEntries: 20,
+    storeChanges: prng.pick([20, 1_000]),
+    storeSizes: ROOMY_STORE,
+    safety_ms: 5_000,
+  };
 }
 
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
@@ -159,7 +177,18 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   cqlSearch: searchFocus('cql'),
   standby: {
     shape: standbyShape,
-    kinds: ['crash', 'crashAtChange', 'powerCutAll', 'pause', 'partitionOne', 'clog', 'loseReplies', 'moveReplica', 'addNode', 'drain'],
+    kinds: [
+      'crash',
+      'crashAtChange',
+      'powerCutAll',
+      'pause',
+      'partitionOne',
+      'clog',
+      'loseReplies',
+      'moveReplica',
+      'addNode',
+      'drain',
+    ],
     otherShare: 0,
     adds: ['transfer', 'cutLink'],
     reshapes: 0.8,

@@ -1,5 +1,5 @@
 /** Ways to break the code on purpose: each is a textual edit of the sources. sim/mutations.md says what catches each. */
-import { STANDBY_MUTATIONS } from './standby-mutations.ts';
+
 import { BATCH_MUTATIONS } from './batch-mutations.ts';
 import { DISK_MUTATIONS } from './disk-mutations.ts';
 import type { Mutation } from './mutation.ts';
@@ -7,6 +7,7 @@ import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 import { SEARCH_MUTATIONS } from './search-mutations.ts';
+import { STANDBY_MUTATIONS } from './standby-mutations.ts';
 import { STORE_MUTATIONS } from './store-mutations.ts';
 
 const TURN = 'src/tablet/turn-driver.ts';

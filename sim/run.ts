@@ -3,7 +3,6 @@
  * then, for some seeds, a minority is taken away for good, and the rest must do without it.
  */
 
-import { StandbyLoad } from './standby/standby-load.ts';
 import type { LogFields } from '../src/base/log.ts';
 import { Prng } from '../src/base/prng.ts';
 import { SimWorld } from './cluster/sim-world.ts';
@@ -17,6 +16,7 @@ import { Client } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
+import { StandbyLoad } from './standby/standby-load.ts';
 import { applySizes, drawStoreSizes, drawSwarm, LSM_SEED_FIRST, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
 import { EventKind } from './world/scheduler.ts';

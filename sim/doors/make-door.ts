@@ -1,9 +1,10 @@
 /** The shipped Redis or Cassandra door on a simulated node: the counterpart of `node/doors.ts`. */
-import { ROW_LOADER } from '../../src/doors/cql/restore/row-items.ts';
+
 import type { Socket } from 'node:net';
 import { ACCESS_SECTION } from '../../src/cluster/access/access-records.ts';
 import type { Door } from '../../src/doors/common/door.ts';
 import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
+import { ROW_LOADER } from '../../src/doors/cql/restore/row-items.ts';
 import { RedisDoor } from '../../src/doors/redis/door.ts';
 import type { NodeProcess } from '../cluster/machine.ts';
 import type { World } from '../cluster/world.ts';

@@ -1,6 +1,5 @@
 /** A continuous backup through any node, by the code of the command. Its stream is restored as it comes, and every seal is checked. */
 
-import { askNode } from './ask-node.ts';
 import { Capture } from '../../src/backup/capture.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import {
@@ -24,6 +23,7 @@ import { checkSeal } from '../oracles/one-moment.ts';
 import { TabletModel } from '../oracles/tablet-model.ts';
 import { Violation } from '../oracles/violation.ts';
 import { EventKind } from '../world/scheduler.ts';
+import { askNode } from './ask-node.ts';
 
 const PAUSE_MS_MAX = 60;
 const LATE_HOLD_SHARE = 0.3;

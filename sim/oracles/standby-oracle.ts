@@ -88,15 +88,22 @@ export class StandbyOracle {
       return;
     }
     const term = Math.max(...this.#detailOf(staged).positions.map(({ log }) => log.term));
-    const old = tablets.find(({ id, origin }) => Math.max(origin?.term ?? 0, ...world.raft.record(id).leaders.keys()) <= term);
+    const old = tablets.find(
+      ({ id, origin }) => Math.max(origin?.term ?? 0, ...world.raft.record(id).leaders.keys()) <= term,
+    );
     if (old !== undefined) world.fail('standby-term', `tablet ${old.id} takes writes in a term of the primary`);
   }
 
   #checkState(tablets: readonly number[], seal: number): void {
     const hashes = this.#hashes(tablets.flatMap((id) => [...this.#world.raft.record(id).model.values]));
-    const wrong = hashes.findIndex((hash, section) => hash !== this.#states[section]?.[this.#placeAt(section, seal)]?.hash);
+    const wrong = hashes.findIndex(
+      (hash, section) => hash !== this.#states[section]?.[this.#placeAt(section, seal)]?.hash,
+    );
     if (wrong >= 0)
-      this.#world.fail('standby-state', `section ${this.sections[wrong]?.slotFirst ?? 'of the catalog'} is not that of seal ${seal}`);
+      this.#world.fail(
+        'standby-state',
+        `section ${this.sections[wrong]?.slotFirst ?? 'of the catalog'} is not that of seal ${seal}`,
+      );
   }
 
   /** Which of its states a section has at a seal. */
@@ -105,7 +112,9 @@ export class StandbyOracle {
     const slot = this.sections[section]?.slotFirst ?? -1;
     const id = tablets.findLast(({ slotFirst }) => slotFirst <= slot)?.id ?? METADATA_TABLET;
     const cut = positions.find(({ log }) => log.tablet === id)?.log.index ?? 0;
-    return (this.#states[section] as State[]).findLastIndex(({ tablet, index }) => tablet < id || (tablet === id && index <= cut));
+    return (this.#states[section] as State[]).findLastIndex(
+      ({ tablet, index }) => tablet < id || (tablet === id && index <= cut),
+    );
   }
 
   #detailOf(seal: number): ReturnType<typeof tabletsPartOf>['detail'] {
@@ -118,7 +127,8 @@ export class StandbyOracle {
     for (const [key, value] of entries) {
       if (!isFollowedKey(key)) continue;
       const slot = (key.charCodeAt(4) << 8) | key.charCodeAt(5);
-      const section = key >= METADATA_SPACE ? this.sections.length : this.sections.findIndex(({ slotLast }) => slot <= slotLast);
+      const section =
+        key >= METADATA_SPACE ? this.sections.length : this.sections.findIndex(({ slotLast }) => slot <= slotLast);
       hashes[section] = (hashes[section] as number) + hashOf(key, value);
     }
     return hashes;

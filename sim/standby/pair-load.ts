@@ -80,15 +80,26 @@ function areEqual(values: readonly unknown[]): boolean {
 function redisWorkload(machine: ClientMachine): Workload {
   const session = machine.redisSession(DOOR_PORTS.redisSingle);
   const send = (line: string) => session.command('', ...line.split(' '));
-  const together = (key: number, ...lines: string[]) => session.transaction(String(key), lines.map((line) => line.split(' ')));
+  const together = (key: number, ...lines: string[]) =>
+    session.transaction(
+      String(key),
+      lines.map((line) => line.split(' ')),
+    );
   return {
-    schemaSteps: ['SCRIPT LOAD return', 'CONFIG SET maxmemory-samples 7', 'FT.CREATE counts SCHEMA n NUMERIC'].map((line) => () => send(line)),
+    schemaSteps: ['SCRIPT LOAD return', 'CONFIG SET maxmemory-samples 7', 'FT.CREATE counts SCHEMA n NUMERIC'].map(
+      (line) => () => send(line),
+    ),
     write: (key) =>
       machine.prng.chance(0.2)
         ? send(`DEL h{${key}} l{${key}}`)
         : together(key, `HINCRBY h{${key}} n 1`, `RPUSH l{${key}} ${'x'.repeat(1_500)}`, `SET t{${key}} x PX 300`),
     async read(key) {
-      const [count, length, elements] = await together(key, `HGET h{${key}} n`, `LLEN l{${key}}`, `LRANGE l{${key}} 0 -1`);
+      const [count, length, elements] = await together(
+        key,
+        `HGET h{${key}} n`,
+        `LLEN l{${key}}`,
+        `LRANGE l{${key}} 0 -1`,
+      );
       return [Number(count), length, (elements as unknown[]).length];
     },
     async readDerived() {
@@ -101,17 +112,22 @@ function redisWorkload(machine: ClientMachine): Workload {
 /** A logged batch gives one value to two rows of a partition, and to a row of another one. A view and an index have the values. */
 function cqlWorkload(machine: ClientMachine): Workload {
   const session = machine.cqlSession();
-  const step = (...texts: string[]) => async () => {
-    for (const text of texts) await session.execute(text);
-  };
-  const valuesOf = async (source: string) => (await session.execute(`SELECT v FROM ${source}`)).map(({ v }) => v).sort();
+  const step =
+    (...texts: string[]) =>
+    async () => {
+      for (const text of texts) await session.execute(text);
+    };
+  const valuesOf = async (source: string) =>
+    (await session.execute(`SELECT v FROM ${source}`)).map(({ v }) => v).sort();
   return {
     schemaSteps: [
       step(
         "CREATE KEYSPACE IF NOT EXISTS k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
         'CREATE TABLE IF NOT EXISTS k.t (p int, c int, v int, PRIMARY KEY (p, c))',
       ),
-      step('CREATE MATERIALIZED VIEW IF NOT EXISTS k.w AS SELECT * FROM k.t WHERE v IS NOT NULL AND p IS NOT NULL AND c = 0 PRIMARY KEY (v, p, c)'),
+      step(
+        'CREATE MATERIALIZED VIEW IF NOT EXISTS k.w AS SELECT * FROM k.t WHERE v IS NOT NULL AND p IS NOT NULL AND c = 0 PRIMARY KEY (v, p, c)',
+      ),
       step("CREATE INDEX IF NOT EXISTS ON k.t (v) USING 'sai'"),
     ],
     write(key, stamp) {
@@ -123,6 +139,10 @@ function cqlWorkload(machine: ClientMachine): Workload {
       return [first, second];
     },
     readDerived: () =>
-      Promise.all(['k.w', ...['c = 0', 'c = 2', 'c = 1 AND v > 0'].map((where) => `k.t WHERE ${where} ALLOW FILTERING`)].map(valuesOf)),
+      Promise.all(
+        ['k.w', ...['c = 0', 'c = 2', 'c = 1 AND v > 0'].map((where) => `k.t WHERE ${where} ALLOW FILTERING`)].map(
+          valuesOf,
+        ),
+      ),
   };
 }

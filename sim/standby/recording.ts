@@ -35,7 +35,8 @@ export class Recording implements BackupRecorder {
     // The histories of the standby's own clients begin with empty slots.
     do this.world = new SimWorld(swarm, prng.fork());
     while (this.world.slots.some((slot) => standby.slots.includes(slot)));
-    this.world.onLog = (machine, text, fields) => standby.onLog?.(machine, `primary at ${this.world.scheduler.now_ms.toFixed(3)}: ${text}`, fields);
+    this.world.onLog = (machine, text, fields) =>
+      standby.onLog?.(machine, `primary at ${this.world.scheduler.now_ms.toFixed(3)}: ${text}`, fields);
   }
 
   /** It ends in the middle of its load, as in a disaster. */
@@ -66,7 +67,11 @@ export class Recording implements BackupRecorder {
     // A new capture copies all tablets again. That is a full backup, and as good as new bases in the same chain.
     const parent = capture === this.#capture || this.#prng.chance(0.5) ? this.seals.at(-1) : undefined;
     this.#capture = capture;
-    const detail = { version: STREAM_VERSION, tablets: capture.tablets.flatMap(sectionsOf), positions: capture.positions };
+    const detail = {
+      version: STREAM_VERSION,
+      tablets: capture.tablets.flatMap(sectionsOf),
+      positions: capture.positions,
+    };
     this.seals.push({
       name,
       chain: parent?.chain ?? name,

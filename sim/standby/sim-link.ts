@@ -1,5 +1,11 @@
 /** The way of a follower or command to the standby. It asks again as `ClusterLink` does, and some requests arrive once more, much later. */
-import { type Answer, type Asker, type AskOptions, isRetriable, unavailable } from '../../src/cluster/backup/messages.ts';
+import {
+  type Answer,
+  type Asker,
+  type AskOptions,
+  isRetriable,
+  unavailable,
+} from '../../src/cluster/backup/messages.ts';
 import type { ClientMachine } from '../doors/client-machine.ts';
 import { askNode } from '../load/ask-node.ts';
 

@@ -1,5 +1,5 @@
 /** Has the cluster of a run follow the recording of another, by the shipped follower and commands, and promotes it under its faults. */
-import { applySizes } from '../swarm.ts';
+
 import { Follower } from '../../src/backup/standby/follower.ts';
 import { follow, type Pacing, promote } from '../../src/backup/standby/promotion.ts';
 import { StandbyLink } from '../../src/backup/standby/standby-link.ts';
@@ -14,6 +14,7 @@ import type { SimWorld } from '../cluster/sim-world.ts';
 import { ClientMachine } from '../doors/client-machine.ts';
 import { StandbyOracle } from '../oracles/standby-oracle.ts';
 import { Violation } from '../oracles/violation.ts';
+import { applySizes } from '../swarm.ts';
 import { EventKind } from '../world/scheduler.ts';
 import { PairLoad } from './pair-load.ts';
 import { Recording } from './recording.ts';
@@ -168,7 +169,8 @@ export class StandbyLoad {
       },
       complete: (outcome) => {
         this.#world.observe(process);
-        if (outcome === Outcome.done && this.#oracle.record.phase !== 'primary') this.#oracle.checkRead(section, found, applied);
+        if (outcome === Outcome.done && this.#oracle.record.phase !== 'primary')
+          this.#oracle.checkRead(section, found, applied);
       },
       elsewhere: () => undefined,
     };

@@ -3,7 +3,6 @@ import type { Loader } from '../../cluster/backup/loading.ts';
 import type { MemoryCatalog } from '../../cluster/catalog/memory-catalog.test-support.ts';
 import { type Phase, STANDBY_KEY, STANDBY_SECTION } from '../../cluster/catalog/standby-record.ts';
 import type { RouterRig } from '../../cluster/routing/router-rig.test-support.ts';
-import type { LeaderTransaction } from '../../tablet/tablet-transaction.ts';
 
 interface Side {
   readonly rig: RouterRig;
@@ -35,7 +34,7 @@ export function follow(primary: Side, standby: Side, loaderOf: (node: number) =>
         if (value === undefined) transaction.delete(key);
         else transaction.put(key, value);
       }
-      (transaction as LeaderTransaction).lineage = {};
+      transaction.bypassedDoors?.();
       return listener;
     });
     writes?.committed();
