@@ -16,6 +16,7 @@ import { Client } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
+import { StandbyLoad } from './standby/standby-load.ts';
 import { applySizes, drawStoreSizes, drawSwarm, LSM_SEED_FIRST, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
 import { EventKind } from './world/scheduler.ts';
@@ -136,7 +137,9 @@ class Run {
   #run(): void {
     const world = this.#world;
     const { swarm } = world;
+    const standby = swarm.pairRole === undefined ? null : new StandbyLoad(world, this.#prng.fork());
     world.start();
+    standby?.start();
     this.#injector.start();
     if (hasBackup(this.#options.seed)) this.#backup = new BackupLoad(world, this.#prng.fork());
     this.#backup?.start();
@@ -151,6 +154,7 @@ class Run {
     }
     this.#injector.heal(new Set());
     filling?.finish();
+    standby?.finish();
     this.#converge('everything has healed');
     if (filling !== null) {
       filling.outrunQuietTablets();
