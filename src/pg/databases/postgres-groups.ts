@@ -8,7 +8,7 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type ChangeOptions, UNFENCED } from '../../cluster/catalog/catalog.ts';
-import { type StandbyRecord, standbyRecordOf } from '../../cluster/catalog/standby-record.ts';
+import { STANDBY_SECTION, type StandbyRecord, standbyRecordOf } from '../../cluster/catalog/standby-record.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { feedChanges, type Rewrite } from '../feed/feed-rules.ts';
@@ -117,6 +117,11 @@ export class PostgresGroups {
 
   get standby(): StandbyRecord | undefined {
     return standbyRecordOf(this.#options.cluster.catalog);
+  }
+
+  async catchUpStandby(): Promise<boolean> {
+    const { catalog } = this.#options.cluster;
+    return (await catalog.catchUp(STANDBY_SECTION)) && catalog.catchUp(GROUP_SECTION);
   }
 
   /** What the section lacks to be as the standby's record wants it. */

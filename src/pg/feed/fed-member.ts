@@ -253,6 +253,8 @@ export class FedMember {
     this.#starts += 1;
     this.#point ??= point;
     this.#socket.lead(this.#link.self);
+    const fence = (): void => void this.#server.fence().catch(() => undefined);
+    signal.addEventListener('abort', fence);
     await this.#server.startStandby({ applicationName: 'folkmoot standby', socketFolder: this.#socket.folder });
   }
 
@@ -340,6 +342,7 @@ export class FedMember {
         const log = await this.#store.readForReplay(first.base, from, to).catch(() => null);
         if (log !== null) return log;
         if (replay === this.#replay) this.#wantsCopy = true;
+        if (this.#wantsCopy && this.#step === 'start') this.#running?.abort.abort();
         throw new Error('the staged log is gone');
       },
       onReplayed: (lsn) => {

@@ -104,7 +104,7 @@ function nextRecord(
   if (mayLead(record.primary)) return record;
   const floor = finished?.base === point.base ? finished : point;
   const lead = record.voters.find(({ node }) => mayLead(node) && hasReplayed(reportOf(node), floor));
-  return lead === undefined ? record : { ...record, epoch: epoch + 1, primary: lead.node };
+  return lead === undefined ? record : { ...record, epoch: epoch + 1, phase: 'serving', primary: lead.node };
 }
 
 function withBase(

@@ -13,7 +13,7 @@ import type { PostgresServer } from '../server/postgres-server.ts';
 import type { FeedCalls, FeedPlan } from './feed-calls.ts';
 import { hasReplayed, isReadable } from './feed-rules.ts';
 import type { FeedStore } from './feed-store.ts';
-import { refusesWrites, releasedBy, sqlOf } from './sql-point.ts';
+import { releasedBy, sqlOf } from './sql-point.ts';
 
 const LOOK_MS = 10;
 const NOT_HEARD = 'this node has not heard of it yet';
@@ -50,8 +50,8 @@ export class FeedService {
       return data === null ? { result: false } : { result: true, data };
     },
     'sql-applied': ({ step }) => waitFor(() => this.#whyNotApplied(step)),
-    'sql-promoted': () => waitFor(() => this.#firstOf((group) => this.#whyNotPromoted(group))),
-    'sql-quiesced': () => waitFor(() => this.#firstOf((group) => this.#whyNotQuiet(group))),
+    'sql-promoted': () => this.#afterPhase((group) => this.#whyNotPromoted(group)),
+    'sql-quiesced': () => this.#afterPhase((group) => this.#whyNotQuiet(group)),
   };
 
   constructor(node: BackupNode, groups: PostgresGroups, serverOf: (group: GroupId) => PostgresServer | null) {
@@ -123,7 +123,7 @@ export class FeedService {
   #whyNotPromoted(group: PostgresGroup): string {
     const { standby } = this.#groups;
     const { record } = group;
-    if (refusesWrites(standby)) return NOT_HEARD;
+    if (standby?.phase !== 'promoting') return '';
     if (record?.feed !== undefined || this.#groups.feedChanges().length > 0)
       return 'too few servers have replayed the restore point';
     const report = group.reportOf(record?.primary ?? 0);
@@ -133,11 +133,19 @@ export class FeedService {
 
   async #whyNotQuiet(group: PostgresGroup): Promise<string> {
     const { record } = group;
+    if (this.#groups.standby?.phase !== 'demoting') return '';
+    // Its copy may take hours, in which nobody could write. Once it is too late for that, the move ends soon.
+    if (this.#groups.move?.phase === 'copying') await this.#groups.operations.cancelMove().catch(() => undefined);
     if (this.#groups.move !== null) return 'a database is being moved';
     if (record?.phase !== 'serving') return 'it has no primary at the moment';
     if (!group.reportOf(record.primary)?.isReadOnly) return 'the primary is not read-only yet';
     const writers = await askServer(group, record.primary, this.#node.clock)(END_WRITERS);
     return writers.length === 0 ? '' : 'transactions are ending';
+  }
+
+  /** The caller has begun a phase. Once this node has caught up, any other phase means that it is over. */
+  async #afterPhase(whyNot: (group: PostgresGroup) => string | Promise<string>): Promise<{ result: string }> {
+    return (await this.#groups.catchUpStandby()) ? waitFor(() => this.#firstOf(whyNot)) : Promise.reject(unavailable(NOT_HEARD));
   }
 
   async #firstOf(whyNot: (group: PostgresGroup) => string | Promise<string>): Promise<string> {

@@ -54,6 +54,7 @@ export interface GroupPicture {
 export interface PictureInput {
   readonly record: GroupRecord | null;
   readonly isOff: boolean;
+  readonly isCatalogCurrent?: boolean;
   readonly standby?: StandbyRecord | undefined;
   readonly isAlive: (node: NodeId) => boolean;
   /** False for a node that was started without the door. */
@@ -81,6 +82,9 @@ export function pictureOf(input: PictureInput): GroupPicture {
     lacksRoom(record, (node) => (input.isAlive(node) ? input.report(node)?.isFull === true : undefined));
   const roles = servers.map(({ node, name, role, isAlive }) => `${node} ${name} ${role} ${isAlive}`);
   const hidesWarnings = record !== null && mayHideWarnings(record);
+  // A node that is cut off from the catalog hears of a demotion from the primary.
+  const isTold = input.isCatalogCurrent === false && !isFull && input.report(primary)?.isReadOnly === true;
+  const isLosing = isTold || (record?.feed === undefined && losesCommits(standby));
   const essence = [
     availability,
     reason,
@@ -90,6 +94,7 @@ export function pictureOf(input: PictureInput): GroupPicture {
     isFull,
     hidesWarnings,
     standby?.phase,
+    isLosing,
     ...roles,
   ].join('; ');
   const places = servers.map(({ replayedLsn, note }) => `${replayedLsn} ${note}`);
@@ -107,9 +112,9 @@ export function pictureOf(input: PictureInput): GroupPicture {
     ...(standby && {
       isStandby: standby.phase !== 'primary',
       isFed: record?.feed !== undefined,
-      losesCommits: record?.feed === undefined && losesCommits(standby),
       base: record?.lastBase ?? 0,
     }),
+    ...(isLosing && { losesCommits: true }),
     essence,
     text: [essence, ...places].join('; '),
   };
@@ -156,12 +161,13 @@ function noteOf(said: MemberReport | null): string {
 
 /** What the record knows is newer than what a server has said: that may be of a time before this node stood still. */
 function roleNow(
-  { primary, phase, voters, k }: GroupRecord,
+  { primary, phase, voters, k, feed }: GroupRecord,
   node: NodeId,
   said: MemberReport['role'],
 ): ServerPicture['role'] {
   // With k = 0 a second voter is still on its way in: it need not have what was acknowledged.
   if (node !== primary && said === 'standby' && (k === 0 || !hasNode(voters, node))) return 'learner';
+  if (node !== primary && feed !== undefined && said === 'primary') return 'standby';
   if (node !== primary) return said === 'primary' ? 'down' : said;
   const hasOpened = phase === 'serving' || phase === 'switching';
   return hasOpened && said === 'standby' ? 'primary' : said;

@@ -433,6 +433,7 @@ export class PostgresGroup {
       record,
       isOff: this.#isOff,
       standby: this.#link.standby,
+      isCatalogCurrent: cluster.hasCurrentCatalog,
       isAlive: (node) => this.#link.isAlive(node),
       hasServer: (node) => this.#link.hasServer(node),
       nameOf: (node) => nodes.find(({ id }) => id === node)?.name ?? `node ${node}`,

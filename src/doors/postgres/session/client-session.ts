@@ -98,6 +98,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   #requestAt_ms = 0;
   /** The client has said goodbye and gone. As in PostgreSQL, what it has sent before is still run. */
   #isLeaving = false;
+  wasKeptReadOnly = false;
 
   constructor(host: SessionContext, { socket, pool, ...start }: SessionStart) {
     this.#host = host;
@@ -510,6 +511,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   /** Ten times a second. */
   sweep(): void {
+    if (this.wasKeptReadOnly && !this.#host.routes.losesCommits) this.endWhenIdle();
     const { machine, input, pool } = this;
     const { now_ms, revocations } = this.#host;
     if (revocations.isOverdue(pool.user) && input.isWaiting)

@@ -56,6 +56,8 @@ export type Taken = (typeof Taken)[keyof typeof Taken];
 
 export interface TranslatedSession {
   readonly pool: Pool;
+  /** A demoted cluster has overwritten its wish to write, which its settings or prepared statements may keep for good. */
+  wasKeptReadOnly?: boolean;
   readonly mode: PoolMode;
   readonly processId: number;
   readonly lastStatement: LastStatement;
@@ -257,6 +259,11 @@ export class Translator {
   #effectsOf(to: ServerConnection, bytes: Buffer, start: number, end: number): Effects | null {
     const hasEscapes = to.reportedValues.get('standard_conforming_strings') === 'off';
     if (this.#session.pool.kind === 'read') keepReadOnly(bytes, start, end, hasEscapes);
+    else if (this.#host.routes.losesCommits) {
+      const asked = Buffer.from(bytes.subarray(start, end));
+      keepReadOnly(bytes, start, end, hasEscapes);
+      this.#session.wasKeptReadOnly ||= !asked.equals(bytes.subarray(start, end));
+    }
     return effectsOnceRaised(bytes, start, end, hasEscapes);
   }
 
