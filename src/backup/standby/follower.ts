@@ -181,8 +181,10 @@ export class Follower {
     const { feed } = await this.#open();
     // First, so that the last look finds all that the primary has saved. Keys that may only read leave the mark owed.
     if (promotion?.marks) await this.#mark(generation + 1).catch(() => undefined);
-    if (point !== null) await feed.claim(point.seal);
     const found = await findStep(feed, state, standby.clusterId, delay_ms);
+    // Only now: a standby that cannot go on must not keep the primary's backups from being deleted.
+    const needed = found?.stretch.isCopy ? found.begin.step.to : point;
+    if (needed !== null) await feed.claim(needed.seal);
     if (found === null) {
       const isDue = this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1;
       if (promotion) await this.#stopCatchingUp(record, '');
