@@ -29,7 +29,7 @@ async function start(name: string, more: object = {}) {
     async redis(...words: [string, ...string[]]): Promise<string> {
       const connection = connectRedis({ host, port: ports.redisSingle }, POLL.timeout);
       const reply = await connection.send(...words).finally(() => connection.close());
-      return (reply as Error | null)?.message ?? String(reply);
+      return (reply as { text?: string } | null)?.text ?? String(reply);
     },
     async standby(...words: string[]): Promise<string> {
       const { code, stdout, stderr } = await folkmoot('standby', ...words, `--host=${admin}`, '--yes');
