@@ -260,13 +260,16 @@ async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise
   const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
   try {
     for (;;) {
+      const asked_ms = performance.now();
       // Whoever empties a bucket may spare the newest seals, on which the chain would go on.
       await repository.checkDescribed();
+      // The next check begins so much earlier, or a distant target would lengthen every interval.
+      const roundTrip_ms = performance.now() - asked_ms;
       const seal = await chain.seal();
       open.reached = seal.number;
       report(sealLine(seal), 'routine');
       // From the attempt that worked, so that backups which have collided stay apart.
-      const next_ms = run.attempts.began_ms + seal_ms;
+      const next_ms = run.attempts.began_ms + seal_ms - roundTrip_ms;
       await link.refresh();
       await chain.during(pause(Math.max(0, next_ms - performance.now()), null, { signal }));
     }
