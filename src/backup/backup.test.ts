@@ -8,7 +8,8 @@ import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { type BackupOptions, backUp } from './backup.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
-import { openRepository } from './repository/repository.ts';
+import { damaged } from './repository/envelope.ts';
+import { LONG_CHAIN, openRepository } from './repository/repository.ts';
 import type { SealRef } from './repository/types.ts';
 import { restore } from './restore.ts';
 import { withStage } from './stage.ts';
@@ -226,4 +227,27 @@ test('a promotion stops a backup and is told to the cluster, until its mark is d
   answers['seal'] = () => MOMENT;
   await backUp(options);
   expect(told).toEqual([undefined, mark, mark, undefined]);
+});
+
+test('a long chain gets seals while it is checked, and is replaced if that finds damage', async () => {
+  const { answers, stop, options } = await emptyCluster();
+  answers['seal'] = () => ({ ...MOMENT, time_ms: Date.now() });
+  await backUp(options);
+  const full = await options.repository.readSeal((await options.repository.seals())[0] as SealRef);
+  const writer = await options.repository.openWriter('one');
+  await writer.commit({ ...full, parent: { ...full, number: LONG_CHAIN } });
+  await writer.close();
+  const lineage = () =>
+    new Promise<never>((_, reject) =>
+      Object.assign(answers, { sealed: () => reject(damaged('a seal', 'is missing')) }),
+    );
+  const lines: string[] = [];
+  const report = (line: string) => lines.push(line) && line.includes(': full backup') && stop.abort();
+  await backUp({
+    ...options,
+    repository: { ...options.repository, lineage },
+    report,
+    follow: { seal_ms: 1, full_ms: 3_600_000 },
+  });
+  expect(lines.join()).toContain('a seal is missing; taking a new full backup');
 });

@@ -9,6 +9,7 @@ import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
 import { admitsStandbys, askGeneration, tellSupersession } from './generation.ts';
 import { damaged } from './repository/envelope.ts';
+import { LONG_CHAIN } from './repository/repository.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
 import { Superseded } from './repository/writer-epoch.ts';
 import { nullIfDamaged } from './repository/writer-lease.ts';
@@ -46,6 +47,9 @@ interface OpenChain {
   readonly full: Omit<SealRef, 'place'>;
   /** It has a seal of this number, so its last one is found without a listing of all. */
   reached: number;
+  /** Of a long chain: the one check of its earlier seals, which runs beside the new ones, and what it has found. */
+  check?: Promise<void> | undefined;
+  readonly failures: unknown[];
 }
 
 /** With `follow` it resolves when the signal ends it, and outlasts errors that may pass. */
@@ -104,7 +108,7 @@ async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
   let full: OpenChain['full'] | undefined = await persist(run, () => run.writer.newestFull());
   let previous: OpenChain | undefined;
   for (;;) {
-    const newest: OpenChain | undefined = full && { full, reached: 1 };
+    const newest: OpenChain | undefined = full && { full, reached: 1, failures: [] };
     // Before the old chain can be pruned.
     if (newest !== undefined) await tryBridge(run, newest, previous);
     previous = newest;
@@ -252,12 +256,15 @@ async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPar
 async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise<never> {
   const { repository, link, report, signal } = run;
   const name = open.full.chain;
-  const lineage = await repository.lineage(await lastSealOf(run, name, open.reached));
-  // Seals on top of a chain with a hole would only look like a backup.
-  await repository.checkPresent(lineage);
+  const last = await lastSealOf(run, name, open.reached);
+  // Seals on top of a chain with a hole would only look like a backup. But checking a long one takes minutes, which would have none.
+  const check = async (): Promise<void> => repository.checkPresent(await repository.lineage(last));
+  if (last.number < LONG_CHAIN) await check();
+  else open.check ??= check().catch((error: unknown) => void open.failures.push(error));
+  const parent = await repository.readSeal(last);
   // A backup that has stood by knows the tablets of long ago, and would take those of the seal for unknown ones.
   await link.refresh();
-  const chain = new Chain(run, { name, parent: lineage.at(-1) as Seal });
+  const chain = new Chain(run, { name, parent });
   try {
     for (;;) {
       const asked_ms = performance.now();
@@ -267,6 +274,10 @@ async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise
       const roundTrip_ms = performance.now() - asked_ms;
       const seal = await chain.seal();
       open.reached = seal.number;
+      if (open.failures.length > 0) {
+        open.check = undefined;
+        throw open.failures.pop();
+      }
       report(sealLine(seal), 'routine');
       // From the attempt that worked, so that backups which have collided stay apart.
       const next_ms = run.attempts.began_ms + seal_ms - roundTrip_ms;

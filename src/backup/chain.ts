@@ -107,10 +107,11 @@ export class Chain {
   async bridgeFrom(old: Chain): Promise<Seal> {
     assert(this.#parent?.number === 1 && old.#parent !== null, 'a bridge leads from a seal to a second seal');
     for (;;) {
-      await this.#prepare();
+      // The old chain first, or the new one would copy bases for a bridge that cannot be made.
       await old.#follow();
       if (old.#capture.uncopied.length > 0) throw needsBase('a tablet');
       await this.during(old.during(old.#sql?.prepare(false)));
+      await old.during(this.#prepare());
       const moment = await this.#findMoment();
       if (moment === null || !(await old.#capture.reach(moment))) continue;
       const [first, second] = [await old.#store(moment), await this.#store(moment)];

@@ -14,6 +14,9 @@ import { watchedTarget } from './watched-target.ts';
 import { Writer } from './writer.ts';
 import { markPromoted, writersOf } from './writer-epoch.ts';
 
+/** So many seals take seconds to read, and many megabytes to hold. */
+export const LONG_CHAIN = 1_000;
+
 interface Description {
   readonly format: number;
   /** Of an encrypted repository: an empty file in its envelope, in base64. */
@@ -62,7 +65,7 @@ export async function repositoryOn(
     sealsFrom: (chain, number, count_max) => files.sealsFrom(chain, number, count_max),
     readSeal: ({ name }) => readSeal(files, name),
     findSeal: (time_ms, warn) => findSeal(files, time_ms, warn),
-    lineage: (seal) => lineageOf(files, seal),
+    lineage: (seal, known = []) => lineageOf(files, seal, known),
     checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
     whileReading: (chain, work) => whileClaimed(target, chain, work),
@@ -146,11 +149,17 @@ async function readSeal(files: Files, name: string): Promise<Seal> {
   return seal;
 }
 
-async function lineageOf(files: Files, last: SealRef): Promise<Seal[]> {
-  const earlier = (await files.seals(`seals/${last.chain}`)).filter(({ number }) => number <= last.number);
+async function lineageOf(files: Files, last: SealRef, known: readonly Seal[]): Promise<Seal[]> {
+  const byName = new Map(known.map((seal) => [seal.name, seal]));
+  const unknown = (await files.seals(`seals/${last.chain}`)).filter(
+    ({ name, number }) => number <= last.number && !byName.has(name),
+  );
   // Read ahead, since a chain has thousands. One that fails matters only if it is needed, and is read again then.
-  const ahead = await inBatches(earlier, ({ name }) => readSeal(files, name).catch(() => null), SEAL_READS_MAX);
-  const byName = new Map(ahead.map((seal) => [seal?.name, seal]));
+  const readAhead = async ({ name, number }: SealRef): Promise<void> => {
+    const seal = await readSeal(files, name).catch(() => null);
+    if (seal !== null) byName.set(name, last.number - number < LONG_CHAIN ? seal : withoutTablets(seal));
+  };
+  await inBatches(unknown, readAhead, SEAL_READS_MAX);
   const lineage: Seal[] = [];
   for (let name: string | null = last.name; name !== null; ) {
     const seal: Seal = byName.get(name) ?? (await readSeal(files, name));
@@ -158,6 +167,14 @@ async function lineageOf(files: Files, last: SealRef): Promise<Seal[]> {
     name = seal.parent;
   }
   return lineage.reverse();
+}
+
+/** Most of a seal lists the tablets and their positions, which count only at the end of a lineage. */
+function withoutTablets(seal: Seal): Seal {
+  const part = seal.parts['tablets'];
+  if (part === undefined) return seal;
+  const detail = { ...(part.detail as object), tablets: [], positions: [] };
+  return { ...seal, parts: { ...seal.parts, tablets: { ...part, detail } } };
 }
 
 export function objectsOf({ parts }: Pick<Seal, 'parts'>): ObjectRef[] {

@@ -147,8 +147,8 @@ export interface Repository {
    * `warn` is told of times in the target that cannot be true.
    */
   findSeal(time_ms?: number, warn?: (text: string) => void): Promise<SealRef>;
-  /** The seals from the full backup to this one: together they list all that a restore needs. */
-  lineage(seal: SealRef): Promise<Seal[]>;
+  /** The seals from the full backup to this one: together they list all that a restore needs. `known` ones are not read again. */
+  lineage(seal: SealRef, known?: readonly Seal[]): Promise<Seal[]>;
   /** Throws unless every object of these seals is there with its size. Reads none: for the start of a restore. */
   checkPresent(lineage: readonly Pick<Seal, 'chain' | 'parts'>[]): Promise<void>;
   /** What the objects of a chain take on the target. */

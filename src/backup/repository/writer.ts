@@ -211,7 +211,15 @@ export class Writer implements RepositoryWriter {
     const kept = keptChains(seals, rule, now_ms);
     try {
       const all = [...new Set(seals.map(({ chain }) => chain))];
-      for (const chain of await claimedChains(target, all)) kept.add(chain);
+      const claimed = [...new Set(await claimedChains(target, all))].filter(
+        (chain) => all.includes(chain) && !kept.has(chain),
+      );
+      for (const chain of claimed) kept.add(chain);
+      // One is usual: a standby passes into the new chain only now.
+      if (claimed.length > 1)
+        warn?.(
+          `warning: --keep leaves ${claimed.length} old backups for a standby or a restore; see the folder readers`,
+        );
     } catch (error) {
       const cure = 'Let this user read the folder readers, or delete it while no restore runs.';
       warn?.(`warning: no old backup is deleted, since one may be in use: ${(error as Error).message}. ${cure}`);

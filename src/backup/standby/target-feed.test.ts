@@ -3,9 +3,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { FolderTarget } from '../repository/folder-target.ts';
-import { repositoryOn } from '../repository/repository.ts';
+import { objectsOf, repositoryOn } from '../repository/repository.ts';
 import { parseRetention } from '../repository/retention.ts';
-import type { NewSeal, Seal } from '../repository/types.ts';
+import type { NewSeal, ObjectRef, Seal } from '../repository/types.ts';
 import { type FeedTuning, TargetFeed } from './target-feed.ts';
 
 const ALL = { time_ms: Number.POSITIVE_INFINITY, generation: 0 };
@@ -126,4 +126,44 @@ test('a claim keeps its chain and the later ones for a day', async () => {
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 25 * 3_600_000 });
   onTestFinished(() => void vi.useRealTimers());
   expect(await prune()).toEqual([b.chain, c.chain]);
+});
+
+test('a standby whose chain is lost does not go back to an older one', async () => {
+  const { target, seal, next } = await rig();
+  await seal(null);
+  const lost = await seal(null);
+  await target.remove(lost.name);
+  await expect(next(lost)).rejects.toThrow('only older');
+  await seal(null);
+  expect(await next(lost)).toBe('copy 3');
+});
+
+test('a damaged object is left behind once there is a later full backup', async () => {
+  const { target, feed, seal, next } = await rig();
+  const full = await seal(null);
+  const last = await seal(full);
+  const [object] = objectsOf(last) as [ObjectRef];
+  await target.remove(object.name);
+  await expect(feed.get(object)).rejects.toThrow('is missing');
+  expect(await next(full)).toBe('2');
+  await seal(null);
+  expect([await feed.again(full.name, last.name), await next(full)]).toEqual([null, 'copy 3']);
+});
+
+test('the seals before a damaged one are applied', async () => {
+  const { target, seal, next } = await rig();
+  const full = await seal(null);
+  const bad = await seal(await seal(full));
+  await seal(bad);
+  await target.write(bad.name, Buffer.alloc(100));
+  expect(await next(full)).toBe('2');
+});
+
+test('a copy that is tried again reads no seal twice', async () => {
+  const { target, seal, next } = await rig();
+  await seal(await seal(await seal(null)));
+  await next(null);
+  const reads = vi.spyOn(target, 'read');
+  await next(null);
+  expect(reads.mock.calls.filter(([name]) => name.startsWith('seals/'))).toEqual([]);
 });

@@ -4,9 +4,10 @@
  * 1. Each seal of a stretch names the one before it, as its parent or as its twin in the chain before.
  * 2. Where a chain forks, the branch with the last place counts, as it does for the next writer.
  * 3. The last seal of a replaced writer is held back until a seal goes on from it, since its successor may not have seen it.
- * 4. A copy ends at a later place than the standby has, as long as the target has the standby's chain to compare with.
+ * 4. A copy ends at a later place than the standby has, or at a later time where the target has lost the standby's chain.
  */
 import { assert } from '../../base/assert.ts';
+import { describeError, FolkmootError } from '../../base/errors.ts';
 import { sealRefOf } from '../repository/files.ts';
 import { epochOf, inOrder } from '../repository/order.ts';
 import { objectsOf } from '../repository/repository.ts';
@@ -27,6 +28,8 @@ export interface FeedTuning {
 
 const TUNING: FeedTuning = { seals_max: 500, bytes_max: 64 * 1_048_576, silence_ms: 3_000 };
 
+const ANY: FeedLimits = { time_ms: Number.POSITIVE_INFINITY, generation: 0 };
+
 interface Tail {
   /** What can be applied now. */
   readonly seals: readonly Seal[];
@@ -41,6 +44,10 @@ export class TargetFeed implements Feed {
   readonly #seals = new Map<string, Seal>();
   /** The first seal of each chain. */
   #fulls = new Map<string, Seal>();
+  /** Of the copy that is under way, which may be tried many times. */
+  #copied: readonly Seal[] = [];
+  /** An object that was damaged or missing when it was last read. */
+  #damaged: ObjectRef | undefined;
   #nextLook_ms = 0;
   /** From then on nothing is put off, even if the target could not be marked. */
   #isPromoting = false;
@@ -53,7 +60,10 @@ export class TargetFeed implements Feed {
   async next(after: string | null, limits: FeedLimits): Promise<Stretch | null> {
     if (after === null) return this.#copy((await this.#fullBackups(limits)).at(-1), limits);
     const from = sealRefOf(after);
+    const mended = await this.#fullAfterDamage(limits, from);
+    if (mended !== undefined) return this.#copy(mended, limits, { ...from, isComparable: true });
     const stretch = this.#stretchOf(await this.#tail(from, limits), from);
+    if (stretch !== null) this.#copied = [];
     if (stretch === null && !this.#isPromoting && performance.now() < this.#nextLook_ms) return null;
     const found = stretch ?? (await this.#lookElsewhere(from, limits));
     this.#nextLook_ms = found?.isCopy ? 0 : performance.now() + this.#tuning.silence_ms;
@@ -62,8 +72,9 @@ export class TargetFeed implements Feed {
 
   async again(after: string | null, last: string): Promise<Stretch | null> {
     const to = sealRefOf(last);
+    if ((await this.#fullAfterDamage(ANY, after === null ? to : sealRefOf(after))) !== undefined) return null;
     if (after === null) {
-      const seals = await this.#repository.lineage(to).catch(nullIfDamaged);
+      const seals = await this.#lineage(to).catch(nullIfDamaged);
       return seals && { isCopy: true, seals };
     }
     const from = sealRefOf(after);
@@ -76,8 +87,15 @@ export class TargetFeed implements Feed {
     return path && { isCopy: false, seals: asApplied(path, from) };
   }
 
-  get(object: ObjectRef): Promise<Buffer> {
-    return this.#repository.get(object);
+  async get(object: ObjectRef): Promise<Buffer> {
+    try {
+      const content = await this.#repository.get(object);
+      if (this.#damaged?.name === object.name) this.#damaged = undefined;
+      return content;
+    } catch (error) {
+      if (describeError(error).code === 'BACKUP_DAMAGED') this.#damaged = object;
+      throw error;
+    }
   }
 
   claim(seal: string): Promise<void> {
@@ -91,6 +109,23 @@ export class TargetFeed implements Feed {
 
   async promotion(): Promise<Promotion | null> {
     return (await this.#repository.writers()).promotion;
+  }
+
+  async #lineage(last: SealRef): Promise<Seal[]> {
+    const seals = await this.#repository.lineage(last, this.#copied);
+    this.#copied = seals;
+    return seals;
+  }
+
+  /** The newest full backup, if it gets a standby at `from` past the damaged object. */
+  async #fullAfterDamage(limits: FeedLimits, from: SealRef): Promise<Seal | undefined> {
+    const name = this.#damaged?.name;
+    if (name === undefined) return undefined;
+    const fulls = await this.#fullBackups(limits);
+    const at = fulls.findIndex(({ chain }) => name.startsWith(`data/${chain}/`));
+    if (at >= 0 && at >= fulls.findIndex(({ chain }) => chain === from.chain)) return fulls.slice(at + 1).at(-1);
+    this.#damaged = undefined;
+    return undefined;
   }
 
   /** `nextChain` is tried for a bridge if no seal names one, since the standby's own chain may have been deleted. */
@@ -117,7 +152,8 @@ export class TargetFeed implements Feed {
     // One more shows which branch goes on.
     const wanted = later.filter(({ number }) => number <= due.number + 1);
     const [writers] = await Promise.all([this.#repository.writers(), this.#readAll(wanted)]);
-    const path = await this.#path(from, wanted.at(-1) ?? due, [...before, ...wanted]);
+    const unreadable = wanted.findIndex(({ name }) => !this.#seals.has(name));
+    const path = await this.#path(from, wanted[unreadable - 1] ?? wanted.at(-1) ?? due, [...before, ...wanted]);
     if (path === null || path.some(({ generation = 0 }) => generation < limits.generation)) return null;
     return { path, settled: this.#settled(path, writers) };
   }
@@ -169,24 +205,34 @@ export class TargetFeed implements Feed {
     const tail = await this.#tail(from, limits, nextChain);
     if (tail.seals.length > 0) return this.#stretchOf(tail, from);
     if (tail.chain === full.chain || (own >= 0 && mayBeBridged && tail.chain === full.previousChain)) return null;
-    return this.#copy(full, limits, { place: from.place, isComparable: own >= 0 });
+    return this.#copy(full, limits, { ...from, isComparable: own >= 0 });
   }
 
   /** Places begin anew in a target that was emptied, and say nothing about those of another target. */
   async #copy(
     full: Seal | undefined,
     limits: FeedLimits,
-    beyond = { place: '', isComparable: false },
+    beyond = { place: '', time_ms: 0, isComparable: false },
   ): Promise<Stretch | null> {
     if (full === undefined) return null;
     const last = (await this.#repository.sealsFrom(full.chain, 1, Number.POSITIVE_INFINITY)).at(-1);
     if (last === undefined || (beyond.isComparable && last.place <= beyond.place)) return null;
-    const [writers, lineage] = await Promise.all([this.#repository.writers(), this.#repository.lineage(last)]);
+    if (last.place <= beyond.place && last.time_ms <= beyond.time_ms) {
+      throw new FolkmootError(
+        'BACKUP_HISTORY_LOST',
+        `${this.#repository.location} has lost the backup that this standby follows, and has only older ones`,
+        'Run "folkmoot backup status" on the primary. The standby keeps its data until there is a newer backup.',
+      );
+    }
+    const [writers, lineage] = await Promise.all([this.#repository.writers(), this.#lineage(last)]);
     const seals = lineage.slice(0, Math.max(1, dueOf(this.#settled(lineage, writers), limits).length));
     const end = seals.at(-1);
     assert(end !== undefined, 'a lineage has a full backup');
     const goesBack = last.place > beyond.place && sealRefOf(end.name).place <= beyond.place;
-    return goesBack ? null : { isCopy: true, seals };
+    // A lineage leaves the tablets of its early seals out.
+    return goesBack
+      ? null
+      : { isCopy: true, seals: seals.with(-1, (await this.#read(end.name)) ?? (await this.#repository.readSeal(end))) };
   }
 
   /** Oldest first. */
