@@ -237,10 +237,12 @@ test('a long chain gets seals while it is checked, and is replaced if that finds
   const writer = await options.repository.openWriter('one');
   await writer.commit({ ...full, parent: { ...full, number: LONG_CHAIN } });
   await writer.close();
-  const lineage = () =>
-    new Promise<never>((_, reject) =>
-      Object.assign(answers, { sealed: () => reject(damaged('a seal', 'is missing')) }),
-    );
+  const lineage = (last: SealRef) =>
+    last.number < LONG_CHAIN
+      ? options.repository.lineage(last)
+      : new Promise<never>((_, reject) =>
+          Object.assign(answers, { sealed: () => reject(damaged('a seal', 'is missing')) }),
+        );
   const lines: string[] = [];
   const report = (line: string) => lines.push(line) && line.includes(': full backup') && stop.abort();
   await backUp({
