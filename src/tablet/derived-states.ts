@@ -81,6 +81,10 @@ export class DerivedStates {
     kept.state.end();
   }
 
+  dropWithPrefix(prefix: ByteKey): void {
+    for (const { name } of this.#byPrefix.get(prefix) ?? NONE) this.drop(name);
+  }
+
   dropAll(): void {
     for (const name of this.#byName.keys()) this.drop(name);
     this.#prefixLengths.clear();

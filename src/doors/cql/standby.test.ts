@@ -87,6 +87,25 @@ it('takes the types of another history for a table whose record is the same', as
   expect(await ask('SELECT v.kept FROM k.u')).toBe('2');
 });
 
+it.each([1, 3])(
+  'does not answer a waiting read of partition %i from the table that another history has in its space',
+  async (p) => {
+    await client.run(KEYSPACE, TABLE.replace('k.t', 'k.lost'));
+    await writer.run(batch('BATCH'));
+    setPhase(standby, 'following');
+    const { rig, door } = standby;
+    const { requests } = door.statistics;
+    for (const { id } of rig.tablets) rig.setLeader(id, 0);
+    await rig.elected();
+    const answer = ask(`SELECT v FROM k.lost WHERE p = ${p}`);
+    await expect.poll(() => door.statistics.requests, PATIENCE).toBeGreaterThan(requests);
+    step();
+    await expect.poll(() => rig.stores.every(({ replica }) => replica.isIdle), PATIENCE).toBe(true);
+    for (const { id } of rig.tablets) rig.setLeader(id, id);
+    expect(await answer).toContain('table lost does not exist');
+  },
+);
+
 it('finds the changed vector of a row with a long key', async () => {
   const put = (c: number, x: number): string =>
     `INSERT INTO k.n (p, c, n, v) VALUES (1, '${'c'.repeat(2_000)}${c}', ${c}, [${x}, 1])`;

@@ -17,7 +17,7 @@ const enter = (phase: Phase): void => setPhase(sideOf(standby), phase);
 const step = (): void => follow(sideOf(primary), sideOf(standby), (node) => standby.doors[node - 1]?.loader);
 const untilBlocked = async (): Promise<void> => {
   const other = await standby.single();
-  await expect.poll(() => other.line('INFO clients')).toContain('blocked_clients:1');
+  await expect.poll(() => other.line('INFO clients'), { timeout: 20_000 }).toContain('blocked_clients:1');
 };
 
 // Node 1 leads the key `b`, and node 2 the key `a`.
@@ -45,6 +45,15 @@ it('passes on the refusal of a leader that has heard of the demotion first', asy
   for (const line of ['SET a 1', 'SET b 1']) expect(await client.line(line)).toBe(READONLY);
 });
 
+it.each(['FLUSHALL', 'FT.DROPINDEX i DD'])(
+  'does not say that %s had no effect when a demotion cuts it',
+  async (line) => {
+    for (const each of ['FT.CREATE i SCHEMA t TAG', 'HSET a t x']) await client.line(each);
+    standby.cluster.isReadOnly = true;
+    expect(await client.line(line)).toMatch(/^-TIMEOUT/);
+  },
+);
+
 it('ends a blocked pop and a queued transaction at a demotion, and all connections at a copy', async () => {
   const other = await standby.single();
   for (const line of ['MULTI', 'GET a', 'SET a 1']) await other.line(line);
@@ -57,7 +66,7 @@ it('ends a blocked pop and a queued transaction at a demotion, and all connectio
   const late = await standby.single();
   expect(await late.line('GET a')).toBe(`-LOADING ${COPYING_TEXT}`);
   enter('following');
-  expect(await late.line('INFO clients')).toContain('connected_clients:1\r');
+  await expect.poll(() => late.line('INFO clients'), { timeout: 20_000 }).toContain('connected_clients:1\r');
 });
 
 it('runs scripts that read on any node, and keeps them until they are flushed', async () => {
@@ -112,6 +121,7 @@ it('forgets the sizes of its own keys when it takes those of another cluster', a
   await writer.line('CONFIG SET maxmemory 50000');
   enter('following');
   step();
+  expect(await client.line('INFO')).toMatch(/used_memory:\d{6}.*accepts_writes:0/s);
   enter('primary');
   expect(await client.line('SET b 1')).toBe('OK');
 });

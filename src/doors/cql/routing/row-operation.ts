@@ -16,7 +16,7 @@ import {
   type Transaction,
 } from '../../../tablet/operation.ts';
 import { completeWithoutResult, type Ending as LeaderEnding, tryAgain } from '../../common/leader-operation.ts';
-import { CqlError, ErrorCode, invalidRequest, readOnlyError, type WriteType } from '../errors.ts';
+import { CqlError, changedMeanwhile, ErrorCode, invalidRequest, readOnlyError, type WriteType } from '../errors.ts';
 import type { BatchPart, BatchWrite, RowCommand, RowPage, RowWrite, WriteResult } from '../rows/commands.ts';
 import { leaderStamp } from '../rows/leader-stamp.ts';
 import { LongKeys } from '../rows/long-keys.ts';
@@ -361,7 +361,11 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
     if (ending === Ending.refused) {
       this.error = new CqlError(bytes.readUInt16BE(0) as ErrorCode, bytes.toString('utf8', 2));
     } else if (ending !== Ending.done) return false;
-    else {
+    else if (this.command.kind === 'read' && this.#services.tables.isDisplaced(this.command.table)) {
+      this.error = changedMeanwhile();
+      this.finish(Ending.refused);
+      return true;
+    } else {
       try {
         if (this.command.kind === 'read') this.page = decodePage(bytes);
         else this.result = decodeWriteResult(bytes);

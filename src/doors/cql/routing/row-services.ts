@@ -134,6 +134,7 @@ export class RowServices implements RowContext {
    */
   renewed<Command extends RowRead | RowWrite>(command: Command): Command {
     if (this.#isCurrent(command)) return command;
+    if (command.kind === 'read' && this.tables.isDisplaced(command.table)) throw changedMeanwhile();
     const planned = command.kind === 'read' ? [command.table] : command.mutations.map(({ table }) => table);
     if (planned.some(({ space, spelling }) => spelling !== this.tables.tableOfSpace(space)?.spelling))
       throw changedMeanwhile();

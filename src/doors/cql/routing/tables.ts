@@ -115,6 +115,16 @@ export class TablesBySpace implements TableSource {
     return this.#tables.get(space);
   }
 
+  /** Whether its numbers mean another table or other columns by now, as they may on a standby that has taken another history. */
+  isDisplaced(planned: Table): boolean {
+    const present = this.tableOfSpace(planned.space);
+    if (present === planned || present === undefined) return false;
+    // Only the columns of the key can be renamed.
+    const cells = planned.columns.filter(({ kind }) => kind === 'regular' || kind === 'static');
+    const names = new Map(cells.map(({ id, name }) => [id, name]));
+    return present.id !== planned.id || present.columns.some(({ id, name }) => (names.get(id) ?? name) !== name);
+  }
+
   #refresh(): void {
     const { schema } = this.#source;
     if (schema.keyspaces === this.#schema?.keyspaces) return;

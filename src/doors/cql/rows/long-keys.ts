@@ -13,7 +13,8 @@ import type { FollowedWrites } from '../../../cluster/backup/loading.ts';
 import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../../../storage/ordered-store.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import { afterPrefix } from '../types/key-format.ts';
-import { spaceOfKey } from './layout.ts';
+import { firstKey } from './first-key.ts';
+import { SPACE_BYTES, slotOfKey, spaceOfKey } from './layout.ts';
 import { Space, tabletHead } from './tablet-keys.ts';
 
 /** Longer than any key of the first version, and leaves room for the list of forks. Stored keys depend on it. */
@@ -26,12 +27,22 @@ const BRANCH_BYTES = LETTER_AT + 1 + 32;
 const NOTHING = Buffer.alloc(0);
 
 /**
- * On a standby. Derived states watch whole keys, and the stored rest of a long key does not tell its stem, so they all begin anew when one
- * changes.
+ * On a standby. Derived states watch whole keys, and the stored rest of a long key does not tell its stem. So when one changes, the states
+ * of all tables that have long keys in its section begin anew.
  */
-export function followLongKeys({ derived }: Transaction): FollowedWrites {
+export function followLongKeys(transaction: Transaction): FollowedWrites {
+  const lists = new Set<ByteKey>();
   const changed = (key: ByteKey): void => {
-    if (key[LETTER_AT] === 'b' && spaceOfKey(key) === Space.records) derived?.dropAll();
+    if (key.length > STEM_BYTES) transaction.derived?.dropWithPrefix(key.slice(0, SPACE_BYTES));
+    if (key[LETTER_AT] !== 'b' || spaceOfKey(key) !== Space.records) return;
+    const list = forkListHead(slotOfKey(key));
+    if (lists.has(list)) return;
+    lists.add(list);
+    for (let fork = firstKey(transaction, list, afterPrefix(list)); fork !== undefined; ) {
+      const space = fork.slice(list.length, list.length + SPACE_BYTES);
+      transaction.derived?.dropWithPrefix(space);
+      fork = firstKey(transaction, afterPrefix(list + space), afterPrefix(list));
+    }
   };
   return { written: changed, rangeDeleted: changed, committed: () => undefined };
 }

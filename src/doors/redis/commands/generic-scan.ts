@@ -9,7 +9,7 @@ import { formatCursor, parseCursor, type ScanPlace } from '../execution/scan.ts'
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { literalOf } from '../keys/glob.ts';
 import { TYPE_NAMES } from '../keys/value.ts';
-import { ErrorText, replyError } from '../protocol/errors.ts';
+import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, ReplyForm, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
@@ -344,7 +344,8 @@ function startFlush(connection: ClientConnection, request: Request, reply: Pendi
     runOnRanges(
       door,
       rangesInScope(connection, isAll ? 0 : physicalDatabase),
-      (_replies, error) => (error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(error)),
+      (_replies, error) =>
+        error === undefined ? reply.finishWith(Constant.ok) : reply.finishError(afterEffect(error)),
       '@FLUSH',
       ...(isAll ? ['ALL'] : []),
     );

@@ -1,11 +1,12 @@
 /** The search commands. Any node answers for the whole database, on both ports. */
+
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { CommandContext } from '../execution/context.ts';
 import { rangesByTablet, runOnRanges } from '../execution/fan-out.ts';
 import { purge, rangeOfDatabase, search } from '../execution/search-run.ts';
 import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { databaseOf } from '../keys/databases.ts';
-import { ErrorText, replyError } from '../protocol/errors.ts';
+import { afterEffect, ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import { Constant, ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
@@ -181,7 +182,10 @@ export const dropIndex = {
       await indexes.drop([schema.definition]);
       return Constant.ok;
     };
-    changesAll(pending, drop());
+    changesAll(
+      pending,
+      drop().catch((error: unknown) => Promise.reject(replyError(afterEffect(changeErrorText(error))))),
+    );
   },
 } as const satisfies CommandSpec;
 

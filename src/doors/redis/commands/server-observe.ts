@@ -5,7 +5,7 @@ import { type ReplyTree, writeTree } from '../protocol/reply-tree.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { MODULES } from '../protocol/version.ts';
-import { memoryNow } from '../server/info.ts';
+import { memoryNow, meteredBytes } from '../server/info.ts';
 import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
 import { memoryUsage } from './generic-object.ts';
@@ -110,7 +110,7 @@ const memoryStats: Answer = (connection, _request, reply) => {
     ],
     ['aof.buffer', 0],
     ['overhead.total', memory.heap],
-    ['dataset.bytes', connection.door.executor.meter?.usedBytes ?? memory.used - memory.heap],
+    ['dataset.bytes', meteredBytes(connection) ?? memory.used - memory.heap],
     ['allocator.allocated', memory.used],
     ['allocator.active', memory.used],
     ['allocator.resident', memory.resident],

@@ -147,3 +147,8 @@ function printable(text: string, length: number): string {
   const end = text.indexOf('\0');
   return text.slice(0, end < 0 ? length : Math.min(end, length));
 }
+
+/** The error of a command whose first part may have had an effect. READONLY would say that it had none. */
+export function afterEffect(text: string): string {
+  return text === ErrorText.readOnly ? ErrorText.partlyDone : text;
+}

@@ -78,10 +78,15 @@ function clients(connection: Asker): Fields {
   ];
 }
 
+/** Undefined while the keys are not counted: without `maxmemory` or a policy, and on a standby. */
+export function meteredBytes({ door }: Asker): number | undefined {
+  return door.phase.isReadOnly ? undefined : door.executor.meter?.usedBytes;
+}
+
 function memory(connection: Asker): Fields {
   const now = memoryNow();
   // Tools compare it with `maxmemory`.
-  const used = connection.door.executor.meter?.usedBytes ?? now.used;
+  const used = meteredBytes(connection) ?? now.used;
   const maxmemory = connection.door.configuration.value('maxmemory');
   return [
     ['used_memory', used],
@@ -185,6 +190,7 @@ function replication(connection: Asker): Fields {
     ['repl_backlog_size', 1_048_576],
     ['repl_backlog_first_byte_offset', 0],
     ['repl_backlog_histlen', 0],
+    ['accepts_writes', connection.door.phase.isReadOnly ? 0 : 1],
   ];
 }
 
