@@ -17,7 +17,3 @@ export function formatLsn(lsn: bigint): string {
 /** SQL for how far a failover keeps the log. A commit waits for one standby at most, so the furthest one counts. */
 export const SAFE_LSN = `CASE WHEN current_setting('synchronous_standby_names') = '' THEN pg_current_wal_flush_lsn()
   ELSE coalesce((SELECT max(flush_lsn) FROM pg_stat_replication WHERE sync_priority > 0), '0/0') END`;
-
-/** SQL for a position with all that a server has shown to anybody. In a standby cluster even the first server is in recovery. */
-export const SHOWN_LSN = `CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()
-  ELSE pg_catalog.pg_current_wal_flush_lsn() END`;

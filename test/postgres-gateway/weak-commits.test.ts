@@ -76,6 +76,17 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     return pid;
   }
 
+  test('a demoted cluster reports no commit, though its server takes one', async () => {
+    primary.sql('CREATE TABLE lost (n int)');
+    const client = await open({});
+    servers.losesCommits = true;
+    onTestFinished(() => {
+      servers.losesCommits = false;
+    });
+    await expect(client.query('BEGIN READ WRITE; INSERT INTO lost VALUES (1)')).rejects.toMatchObject({ code: '25006' });
+    await expect(client.query('ROLLBACK; DO $$BEGIN INSERT INTO lost VALUES (1); END$$')).rejects.toMatchObject({ severity: 'FATAL' });
+  });
+
   test.each<[string, string, (string | pg.QueryConfig)[], string?]>([
     ['a function', LOWER, [`SELECT f(''); ${INSERT}`]],
     ['a function in a transaction', LOWER, ['BEGIN', { text: 'SELECT f($1)', values: [''] }, INSERT, 'COMMIT']],

@@ -155,6 +155,7 @@ export class TestServers implements PostgresServers {
   /** Nodes of which the view knows how far they have replayed. */
   replayed = new Map<number, bigint>();
   hidesWarnings = false;
+  losesCommits = false;
 
   constructor(servers: RealServer[]) {
     this.servers = servers;
@@ -178,6 +179,7 @@ export class TestServers implements PostgresServers {
       primary: this.#primary,
       upcoming: this.#upcoming,
       hidesWarnings: this.hidesWarnings,
+      losesCommits: this.losesCommits,
       servers,
     };
   }

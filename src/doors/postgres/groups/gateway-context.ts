@@ -151,7 +151,8 @@ export abstract class GatewayContext implements SessionContext {
   }
 
   rolesCommitted(done: (result: RoleSync) => void): void {
-    if (this.ownsRoles) this.door.rolesCommitted(done);
+    // In a standby cluster the statement has failed, and nobody compares the roles.
+    if (this.ownsRoles && !this.routes.isFed && !this.routes.losesCommits) this.door.rolesCommitted(done);
     else this.clock.after(0, () => done(RoleSync.done));
   }
 

@@ -8,14 +8,12 @@
  * The alternative, to remember for each session what it wrote, knows nothing of what an application wrote over another connection, which
  * on two ports is the usual case.
  */
-
 import type { Clock } from '../../../base/clock.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { SHOWN_LSN } from '../../../postgres-rules/lsn.ts';
 import type { PoolContext } from './pool-context.ts';
 import type { Line } from './questions.ts';
 
-const ASK_PRIMARY = `SELECT ${SHOWN_LSN}`;
+const ASK_PRIMARY = 'SELECT pg_catalog.pg_current_wal_flush_lsn()';
 /** A commit that waits for no standby: it flushes all log before it. */
 const FLUSH_AND_ASK = `BEGIN; SET LOCAL synchronous_commit = local;
   SELECT pg_catalog.pg_logical_emit_message(true, 'folkmoot', ''); COMMIT; ${ASK_PRIMARY}`;
@@ -146,7 +144,7 @@ export class CausalReads {
 
   #askServer(question: Question): void {
     if (question !== this.#question) return;
-    const sql = this.#mustFlush ? FLUSH_AND_ASK : ASK_PRIMARY;
+    const sql = this.#host.routes.isFed ? ASK_STANDBY : this.#mustFlush ? FLUSH_AND_ASK : ASK_PRIMARY;
     this.#mustFlush = false;
     this.#primary.ask(question.node, sql, (rows) => this.#answered(question, parseLsn(rows?.at(-1)?.[0])));
   }
@@ -267,7 +265,7 @@ export class CausalReads {
    * standby gets there before the rest is flushed, which a quiet primary does only after seconds.
    */
   #completeRecordAt(lsn: bigint): void {
-    if (lsn % WAL_PAGE_BYTES !== 0n || lsn === this.#completed || this.#host.routes.view.isFed) return;
+    if (lsn % WAL_PAGE_BYTES !== 0n || lsn === this.#completed) return;
     this.#completed = lsn;
     this.#mustFlush = true;
     this.#planQuestion();

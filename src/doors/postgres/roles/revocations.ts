@@ -8,7 +8,6 @@
  */
 
 import type { Role } from '../../../cluster/access/role.ts';
-import { SHOWN_LSN } from '../../../postgres-rules/lsn.ts';
 import { parseLsn } from '../pool/causal-reads.ts';
 import type { PoolContext } from '../pool/pool-context.ts';
 import type { Line } from '../pool/questions.ts';
@@ -117,7 +116,8 @@ export class Revocations {
     let lsn: bigint | null;
     do {
       generation = this.#generation;
-      lsn = parseLsn((await query(`SELECT ${SHOWN_LSN}`))[0]?.[0]);
+      const position = this.#host.routes.isFed ? 'pg_last_wal_replay_lsn()' : 'pg_current_wal_flush_lsn()';
+      lsn = parseLsn((await query(`SELECT ${position}`))[0]?.[0]);
     } while (generation !== this.#generation);
     const stillGranted = new Set(rows.map(([at]) => Number(at)));
     const gone = asked.filter(([key, right], at) => !stillGranted.has(at) && this.#revoked.get(key) === right);
