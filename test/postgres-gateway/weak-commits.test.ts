@@ -83,8 +83,12 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     onTestFinished(() => {
       servers.losesCommits = false;
     });
-    await expect(client.query('BEGIN READ WRITE; INSERT INTO lost VALUES (1)')).rejects.toMatchObject({ code: '25006' });
-    await expect(client.query('ROLLBACK; DO $$BEGIN INSERT INTO lost VALUES (1); END$$')).rejects.toMatchObject({ severity: 'FATAL' });
+    await expect(client.query('BEGIN READ WRITE; INSERT INTO lost VALUES (1)')).rejects.toMatchObject({
+      code: '25006',
+    });
+    await expect(client.query('ROLLBACK; DO $$BEGIN INSERT INTO lost VALUES (1); END$$')).rejects.toMatchObject({
+      severity: 'FATAL',
+    });
   });
 
   test.each<[string, string, (string | pg.QueryConfig)[], string?]>([

@@ -18,14 +18,18 @@ function standbyAt(phase: StandbyRecord['phase'], point: Partial<GroupPoint> = {
 /** `replayed`: by each node, with null for a dead one. */
 function after(record: GroupRecord, standby: StandbyRecord, replayed: readonly (number | null)[] = []): GroupRecord {
   const reportOf = (node: number): MemberReport | null =>
-    replayed[node - 1] ? { role: 'standby', note: '', replayed: String(replayed[node - 1]), fed: { base: 4, end: '' } } : null;
-  return (new Map(feedChanges(new Map([['group', record]]), 1, standby, () => reportOf)).get('group') ?? record) as GroupRecord;
+    replayed[node - 1]
+      ? { role: 'standby', note: '', replayed: String(replayed[node - 1]), fed: { base: 4, end: '' } }
+      : null;
+  return (new Map(feedChanges(new Map([['group', record]]), 1, standby, () => reportOf)).get('group') ??
+    record) as GroupRecord;
 }
 
 const FED = after(OWN, standbyAt('following'));
 
 test('a base is taken only once it is staged, and shares no epoch with the data before', () => {
-  const step = (isStaged: boolean) => ({ ...standbyAt('following'), step: { isStaged, to: standbyAt('following', { base: 9 }).point } }) as StandbyRecord;
+  const step = (isStaged: boolean) =>
+    ({ ...standbyAt('following'), step: { isStaged, to: standbyAt('following', { base: 9 }).point } }) as StandbyRecord;
   expect(after(FED, step(false))).toBe(FED);
   expect(after(FED, step(true))).toMatchObject({ lastBase: 9, feed: { since: 3 }, chain: [{ epoch: 3 }] });
 });
@@ -45,19 +49,39 @@ test('the feed ends when every election would find the point, and does not begin
 });
 
 test("settings follow, apart from the standby's own", () => {
-  const first = after({ ...FED, settings: { Own: '1' } }, standbyAt('following', { settings: { own: '2', a: '2', b: '2' } }));
-  expect(after(first, standbyAt('following', { settings: { own: '3', a: '3' } })).settings).toEqual({ Own: '1', a: '3' });
+  const first = after(
+    { ...FED, settings: { Own: '1' } },
+    standbyAt('following', { settings: { own: '2', a: '2', b: '2' } }),
+  );
+  expect(after(first, standbyAt('following', { settings: { own: '3', a: '3' } })).settings).toEqual({
+    Own: '1',
+    a: '3',
+  });
 });
 
 test('the directory is that of the point, and a spare group goes only when no step can need it', () => {
-  const records = new Map<string, unknown>(Object.entries({ group: FED, 'group.2': OWN, 'database.old': { group: 2 } }));
-  const changes = (phase: StandbyRecord['phase']) => Object.fromEntries(feedChanges(records, 7, standbyAt(phase, { databases: ['shop'] }), () => () => null));
+  const records = new Map<string, unknown>(
+    Object.entries({ group: FED, 'group.2': OWN, 'database.old': { group: 2 } }),
+  );
+  const changes = (phase: StandbyRecord['phase']) =>
+    Object.fromEntries(feedChanges(records, 7, standbyAt(phase, { databases: ['shop'] }), () => () => null));
   expect(changes('following')).toEqual({ 'database.old': null, 'database.shop': { group: 1, stamp: 7 } });
   expect(changes('promoting')).toMatchObject({ 'group.2': null, abandoned: [2] });
 });
 
-test.each([{ wantsCopy: true }, { isMember: false }, { staged: 'nothing' }] as const)('a server gives up its data only while another can be copied: %o', (reason) => {
-  const view: FedView = { isMember: true, hasPeer: true, staged: 'all', hasAdopted: true, server: 'stopped', wantsCopy: false, ...reason };
-  expect(nextFedStep(view)).toMatch(/discard|copy-base/);
-  expect(nextFedStep({ ...view, hasPeer: false })).toMatch(/start|wait/);
-});
+test.each([{ wantsCopy: true }, { isMember: false }, { staged: 'nothing' }] as const)(
+  'a server gives up its data only while another can be copied: %o',
+  (reason) => {
+    const view: FedView = {
+      isMember: true,
+      hasPeer: true,
+      staged: 'all',
+      hasAdopted: true,
+      server: 'stopped',
+      wantsCopy: false,
+      ...reason,
+    };
+    expect(nextFedStep(view)).toMatch(/discard|copy-base/);
+    expect(nextFedStep({ ...view, hasPeer: false })).toMatch(/start|wait/);
+  },
+);

@@ -149,7 +149,9 @@ export class FeedService {
 
   /** The caller has begun a phase. Once this node has caught up, any other phase means that it is over. */
   async #afterPhase(whyNot: (group: PostgresGroup) => string | Promise<string>): Promise<{ result: string }> {
-    return (await this.#groups.catchUpStandby()) ? waitFor(() => this.#firstOf(whyNot)) : Promise.reject(unavailable(NOT_HEARD));
+    return (await this.#groups.catchUpStandby())
+      ? waitFor(() => this.#firstOf(whyNot))
+      : Promise.reject(unavailable(NOT_HEARD));
   }
 
   async #firstOf(whyNot: (group: PostgresGroup) => string | Promise<string>): Promise<string> {

@@ -6,7 +6,15 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { PrimaryReader } from '../backup/primary-reader.ts';
 import { makePrivate, SOCKET_NAME } from '../server/folders.ts';
-import { binaries, needsPostgres, oneValue, PATIENCE, systemUser, until, useServers } from '../server/postgres.test-support.ts';
+import {
+  binaries,
+  needsPostgres,
+  oneValue,
+  PATIENCE,
+  systemUser,
+  until,
+  useServers,
+} from '../server/postgres.test-support.ts';
 import { FeedStore } from './feed-store.ts';
 import { LogSender } from './log-sender.ts';
 import { copyBase, copyLog, type Peer } from './peer-copy.ts';
@@ -17,7 +25,10 @@ describe.skipIf(binaries === null)(`a server that is fed${needsPostgres}`, PATIE
 
   test('replays up to each mark and no further, through a failover and a restart, and is promoted there', async () => {
     const [a, b] = [await rig.primary('a'), await rig.server('b')];
-    const reader = new PrimaryReader(() => connect(a.socketPath), () => a.majorVersion);
+    const reader = new PrimaryReader(
+      () => connect(a.socketPath),
+      () => a.majorVersion,
+    );
     onTestFinished(() => reader.disconnect());
     const peer: Peer = {
       connect: () => connect(a.socketPath),
@@ -27,7 +38,14 @@ describe.skipIf(binaries === null)(`a server that is fed${needsPostgres}`, PATIE
       },
     };
     let store = await FeedStore.open(b.place);
-    const source = async (): Promise<GroupPoint> => ({ ...(await reader.stateWithoutCommit()).server, base: 1, part: 1, mark: '', end: '', settings: {} });
+    const source = async (): Promise<GroupPoint> => ({
+      ...(await reader.stateWithoutCommit()).server,
+      base: 1,
+      part: 1,
+      mark: '',
+      end: '',
+      settings: {},
+    });
     const stage = async (afterMark: string): Promise<GroupPoint> => {
       const { lsn = '' } = await reader.mark();
       await a.query(afterMark);
