@@ -55,7 +55,7 @@ export class PostgresFollower implements SqlFollower {
           seals,
           group,
           part,
-          from?.part === part ? from : undefined,
+          from?.part === part && !group.isLost ? from : undefined,
         );
     }
     return point;
@@ -98,8 +98,10 @@ export class PostgresFollower implements SqlFollower {
   ): Promise<GroupPoint> {
     const { link, report, signal } = this.#options;
     const { base, version } = point;
-    const [copy, bytes] = [randomUUID(), bytesOf(pieces)];
-    const progress = hasBase ? new Progress(report, 'loading SQL', bytes) : null;
+    const copy = randomUUID();
+    // PostgreSQL may have received all the log before it has replayed any, so that needs room twice.
+    const bytes = bytesOf(pieces) + bytesOf(pieces.filter(({ content }) => 'lsn' in content));
+    const progress = hasBase ? new Progress(report, 'loading SQL', bytesOf(pieces)) : null;
     let nodes = living;
     let index = 0;
     const askAll = async (end: bigint, ask: (where: AskOptions) => Promise<{ result: string }>): Promise<void> => {

@@ -1,4 +1,5 @@
 /** SQL's part in a standby's changes of phase. The nodes act on the standby's record, and this waits until they have. */
+import { FolkmootError } from '../../base/errors.ts';
 import type { Point, Step } from '../../cluster/catalog/standby-record.ts';
 import type { SqlRole } from '../standby/parts.ts';
 import { askSql } from './ask.ts';
@@ -23,6 +24,17 @@ export class PostgresRole implements SqlRole {
 
   quiesce(): Promise<void> {
     return this.#until('sql-quiesced', {});
+  }
+
+  async checkSubscriptions(): Promise<void> {
+    const [name] = (await askSql(this.#options.link, 'sql-subscriptions', {})).result;
+    if (name === undefined) return;
+    const text = `the SQL subscription "${name}" is enabled, and would take rows from its publisher that the other cluster never gets`;
+    throw new FolkmootError(
+      'CONFLICT',
+      text,
+      'Run ALTER SUBSCRIPTION ... DISABLE first, and enable it afterwards on the primary alone.',
+    );
   }
 
   async #until(name: 'sql-applied' | 'sql-promoted' | 'sql-quiesced', args: object): Promise<void> {

@@ -53,4 +53,6 @@ export interface SqlRole {
   promote(point: Point | null): Promise<void>;
   /** While `demoting`: resolves when no client can commit any more. Restore points can still be made. */
   quiesce(): Promise<void>;
+  /** Rejects while one is enabled: neither a demoted cluster nor a second primary may read from its publisher. */
+  checkSubscriptions(): Promise<void>;
 }

@@ -26,6 +26,8 @@ export async function promote(
   { sleep, report }: Pacing,
 ): Promise<StandbyRecord> {
   const first = await standby.state();
+  if (!request.marks && first.record.phase === 'following' && first.record.point !== null)
+    await standby.checkSubscriptions();
   let record = await standby.change({
     type: 'request-promotion',
     steps: first.record.steps,

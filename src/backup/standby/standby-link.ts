@@ -62,12 +62,18 @@ export class StandbyLink {
 
   /** Of a primary: ends its writes. Any other cluster stays as it is. */
   async demote(): Promise<StandbyState> {
-    const { phase, steps } = await this.change({ type: 'demoting', steps: (await this.state()).record.steps });
+    const { record } = await this.state();
+    if (record.phase === 'primary') await this.checkSubscriptions();
+    const { phase, steps } = await this.change({ type: 'demoting', steps: record.steps });
     if (phase === 'demoting') {
       await Promise.all([this.#ask('standby-close', steps), this.#sql?.quiesce()]);
       await this.change({ type: 'demoted', steps });
     }
     return this.state();
+  }
+
+  async checkSubscriptions(): Promise<void> {
+    await this.#sql?.checkSubscriptions();
   }
 
   async #ask<Result>(name: string, args: unknown, data = NO_DATA): Promise<Result> {

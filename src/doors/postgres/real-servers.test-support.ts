@@ -179,6 +179,7 @@ export class TestServers implements PostgresServers {
       primary: this.#primary,
       upcoming: this.#upcoming,
       hidesWarnings: this.hidesWarnings,
+      refusesWrites: this.losesCommits,
       losesCommits: this.losesCommits,
       servers,
     };

@@ -39,7 +39,9 @@ export interface PostgresView {
   readonly isStandby?: boolean;
   /** All servers replay another cluster's backup, `primary` too, so nothing can be committed. */
   readonly isFed?: boolean;
-  /** The primary is read-only by default alone, and what a client commits all the same is going to be lost. */
+  /** The primary is read-only by default alone, which clients are not to lift. */
+  readonly refusesWrites?: boolean;
+  /** What a client commits all the same is going to be lost. */
   readonly losesCommits?: boolean;
   /** Changes when a base backup replaces the data, whose positions cannot be compared with those before. */
   readonly base?: number;

@@ -2,6 +2,7 @@
  * The server of this node while its group is fed from a backup. It takes the place of `LocalMember`, and keeps that one's durable state
  * true, so that an ordinary election can follow at any moment. Its steps are decided in fed-step.ts.
  */
+
 import { join } from 'node:path';
 import { type Duplex, duplexPair } from 'node:stream';
 import type { Timer } from '../../base/clock.ts';
@@ -18,8 +19,9 @@ import { MemberSettings } from '../group/member-settings.ts';
 import { mayJoin } from '../group/next-step.ts';
 import { StandbySocket } from '../group/standbys/standby-socket.ts';
 import type { LocalServer } from '../server/local-server.ts';
+import { END_CONFLICTS } from '../server/replay.ts';
 import { type FedStep, nextFedStep } from './fed-step.ts';
-import { isReadable } from './feed-rules.ts';
+import { isReadable, REPLAY_DELAY } from './feed-rules.ts';
 import type { FeedStore } from './feed-store.ts';
 import { LogSender } from './log-sender.ts';
 import { copyBase, copyLog, type Peer } from './peer-copy.ts';
@@ -31,6 +33,8 @@ const COPY_RETRY_MS = 5_000;
 const OUTGROWN_MS = 1_000;
 /** A WAL receiver reports every second. */
 const SILENCE_MS = 5_000;
+/** Longer than a read holds up the replay by default. */
+const STANDSTILL_MS = 10_000;
 /** A start may fail once for each of the four settings that the primary can have raised. */
 const FAILURES_MAX = 5;
 const NOTES: Readonly<Record<FedStep, string>> = {
@@ -65,6 +69,9 @@ export class FedMember {
   /** Starts since it was last up. */
   #starts = 0;
   #wantsCopy = false;
+  #lostBase = 0;
+  /** When the replay last moved, or had nothing to do. */
+  #movedAt_ms = 0;
   #problem = '';
 
   static async start(parts: MemberParts, local: LocalOptions, store: FeedStore): Promise<FedMember> {
@@ -74,7 +81,7 @@ export class FedMember {
     await member.#socket.start();
     member.#timers = [
       activity.every(LOOK_MS, () => member.#look()),
-      clock.every(OUTGROWN_MS, () => void local.server.endOutgrown().catch(() => undefined)),
+      clock.every(OUTGROWN_MS, () => void member.#freeReplay().catch(() => undefined)),
     ];
     return member;
   }
@@ -164,6 +171,7 @@ export class FedMember {
       isWitness: false,
       mayJoin: record !== null && mayJoin(record, self, this.#file.state),
       ...(record?.readers && { readers: readersOf(record).map(({ node }) => node) }),
+      ...(this.#lostBase !== 0 && { lostBase: this.#lostBase }),
       ...(point && { fed: { base: point.base, end: point.end } }),
       ...(this.#parts.isStopping() && { isStopping: true }),
       ...(this.#diskGuard.isFull && { isFull: true }),
@@ -181,7 +189,18 @@ export class FedMember {
   get #isReadable(): boolean {
     const { isUp, heardAt_ms } = this.#replay;
     const isHeard = this.#link.clock.monotonic_ms() - heardAt_ms < SILENCE_MS;
-    return isUp && isHeard && this.#server.state === 'standby' && this.#problem === '';
+    const isLeftBehind =
+      heardAt_ms - this.#movedAt_ms > STANDSTILL_MS &&
+      this.#peerThat((report) => isReadable(report) && BigInt(report.replayed) > this.#replay.lsn) !== undefined;
+    return isUp && isHeard && !isLeftBehind && this.#server.state === 'standby' && this.#problem === '';
+  }
+
+  /** A promotion waits for no read, and for no pause. */
+  async #freeReplay(): Promise<void> {
+    await this.#server.endOutgrown();
+    const isHeldUp = this.#replay.heardAt_ms - this.#movedAt_ms > OUTGROWN_MS;
+    if (isHeldUp && this.#link.standby?.promotion !== undefined)
+      await this.#server.query(`SELECT pg_wal_replay_resume(); ${END_CONFLICTS}`);
   }
 
   #look(): void {
@@ -200,13 +219,15 @@ export class FedMember {
     const end = this.#store.endOf(point.base);
     const isRunning = !['absent', 'stopped', 'failed'].includes(server.state);
     if (!isRunning) this.#replay = { lsn: 0n, heardAt_ms: 0, isUp: false };
+    const wantsCopy = this.#wantsCopy || this.#starts > FAILURES_MAX;
+    this.#lostBase = end === 0n || (wantsCopy && state.fedSince === since) ? point.base : 0;
     const step = nextFedStep({
       isMember: hasNode(membersOf(record), this.#link.self),
       hasPeer: this.#peerThat(isReadable) !== undefined,
       staged: end === 0n ? 'nothing' : end < BigInt(point.end) ? 'some' : 'all',
       hasAdopted: state.fedSince === since,
       server: isRunning ? 'running' : (await server.exists()) ? 'stopped' : 'absent',
-      wantsCopy: this.#wantsCopy || this.#starts > FAILURES_MAX,
+      wantsCopy,
     });
     this.#step = step;
     if (step === 'start' || (step === 'follow' && this.#replay.isUp))
@@ -347,6 +368,7 @@ export class FedMember {
       },
       onReplayed: (lsn) => {
         const hasArrived = lsn > replay.lsn && lsn >= BigInt(point().mark);
+        if (lsn > replay.lsn || lsn >= BigInt(point().mark)) this.#movedAt_ms = this.#link.clock.monotonic_ms();
         replay.lsn = lsn;
         replay.heardAt_ms = this.#link.clock.monotonic_ms();
         if (hasArrived) this.sendReports();
@@ -358,8 +380,7 @@ export class FedMember {
 
 /** With a delay of -1 a single read could stop the whole standby cluster for good. */
 function withBoundedDelay(record: GroupRecord): GroupRecord {
-  const isEndless = ([name, value]: [string, string]): boolean =>
-    /^max_standby_\w+_delay$/i.test(name) && value.includes('-');
+  const isEndless = ([name, value]: [string, string]): boolean => REPLAY_DELAY.test(name) && value.includes('-');
   return {
     ...record,
     settings: Object.fromEntries(Object.entries(record.settings).filter((each) => !isEndless(each))),

@@ -11,6 +11,7 @@ export interface FeedPlan {
   readonly groups: readonly {
     readonly id: GroupId;
     readonly record: GroupRecord;
+    readonly isLost: boolean;
     readonly living: readonly NodeId[];
   }[];
 }
@@ -33,4 +34,6 @@ export interface FeedCalls {
   'sql-applied': [{ step: number }, string];
   'sql-promoted': [object, string];
   'sql-quiesced': [object, string];
+  /** The names of those that are enabled, in the groups that serve. */
+  'sql-subscriptions': [object, string[]];
 }

@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
+import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
 import type { MemberReport } from '../group/group-calls.ts';
 import type { GroupRecord } from '../group/group-record.ts';
 import { changeGroup } from '../group/group-rules.ts';
 import { type FedView, nextFedStep } from './fed-step.ts';
 import { feedChanges } from './feed-rules.ts';
-import type { GroupPoint } from './sql-point.ts';
+import { type GroupPoint, losesCommits } from './sql-point.ts';
 
 const voters = [1, 2, 3].map((node) => ({ node, name: `n${node}` }));
 const OWN = changeGroup(null, { type: 'form', voters }, 0) as GroupRecord;
@@ -85,3 +86,17 @@ test.each([{ wantsCopy: true }, { isMember: false }, { staged: 'nothing' }] as c
     expect(nextFedStep({ ...view, hasPeer: false })).toMatch(/start|wait/);
   },
 );
+
+test('an override lets the last server be promoted', () => {
+  const reportOf = (node: number) => (node === 2 ? ({ role: 'standby' } as MemberReport) : null);
+  const alone = changeGroup(FED, { type: 'override', epoch: FED.epoch }, 0, {
+    reportOf,
+    standingOf: () => GOOD_STANDING,
+  });
+  expect(after(alone as GroupRecord, standbyAt('promoting'), [null, 100])).toMatchObject({ phase: 'recruiting', k: 0 });
+});
+
+test('a former primary takes no commit while its promotion has a step to apply', () => {
+  expect(losesCommits({ ...standbyAt('promoting'), step: { isStaged: true } } as StandbyRecord)).toBe(true);
+  expect(losesCommits(standbyAt('promoting'))).toBe(false);
+});

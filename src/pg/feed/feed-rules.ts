@@ -37,6 +37,9 @@ export type Reports = (node: NodeId) => MemberReport | null;
 export type Rewrite = readonly [key: string, record: unknown];
 type Settings = GroupRecord['settings'];
 
+/** These settings do not follow: here a read that holds up the replay holds up all doors. */
+export const REPLAY_DELAY = /^max_standby_\w+_delay$/i;
+
 /** What has to change in the section, whose next version is `stamp`. */
 export function feedChanges(
   records: ListedRecords,
@@ -79,6 +82,11 @@ export function isBaseNeeded(base: number, record: GroupRecord | null, standby: 
   return (
     base > standby.steps || base === standby.step?.number || (record?.feed !== undefined && base === record.lastBase)
   );
+}
+
+/** Whether every voter needs a new copy, which then only the target can give. */
+export function isLost({ voters, lastBase }: GroupRecord, reportOf: Reports): boolean {
+  return lastBase !== undefined && voters.every(({ node }) => reportOf(node)?.lostBase === lastBase);
 }
 
 export function isReadable(report: MemberReport | null): boolean {
@@ -136,7 +144,10 @@ function withBase(
 function withSettings(record: GroupRecord, since: number, followed: Settings): GroupRecord {
   const own = Object.entries(record.settings).filter(([name, value]) => record.feed?.settings[name] !== value);
   const isOwn = (name: string): boolean => own.some(([each]) => each.toLowerCase() === name.toLowerCase());
-  const settings = Object.fromEntries([...Object.entries(followed).filter(([name]) => !isOwn(name)), ...own]);
+  const settings = Object.fromEntries([
+    ...Object.entries(followed).filter(([name]) => !isOwn(name) && !REPLAY_DELAY.test(name)),
+    ...own,
+  ]);
   return { ...record, settings, feed: { since, settings: followed } };
 }
 

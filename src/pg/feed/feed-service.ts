@@ -11,11 +11,12 @@ import { FIRST_GROUP, type GroupId, membersOf } from '../group/group-record.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import type { PostgresServer } from '../server/postgres-server.ts';
 import type { FeedCalls, FeedPlan } from './feed-calls.ts';
-import { hasReplayed, isReadable } from './feed-rules.ts';
+import { hasReplayed, isLost, isReadable } from './feed-rules.ts';
 import type { FeedStore } from './feed-store.ts';
 import { releasedBy, sqlOf } from './sql-point.ts';
 
 const LOOK_MS = 10;
+const SUBSCRIPTIONS = 'SELECT subname FROM pg_subscription WHERE subenabled';
 const NOT_HEARD = 'this node has not heard of it yet';
 /** Ends the transactions that can still write, two seconds after the reload that made new ones read-only. */
 const END_WRITERS = `SELECT CASE WHEN now() > pg_conf_load_time() + '2s' THEN pg_terminate_backend(pid) END FROM pg_stat_activity
@@ -48,6 +49,13 @@ export class FeedService {
       if (point?.base !== base) throw unavailable('the other server has another base backup');
       const data = await this.#storeOf(group).readForPeer(point, BigInt(from));
       return data === null ? { result: false } : { result: true, data };
+    },
+    'sql-subscriptions': async () => {
+      const serving = this.#groups.all.filter((group) => group.view().primary !== 0);
+      const rows = await Promise.all(
+        serving.map((group) => askServer(group, group.view().primary, this.#node.clock)(SUBSCRIPTIONS)),
+      );
+      return { result: rows.flat().map(([name]) => name ?? '') };
     },
     'sql-applied': ({ step }) => waitFor(() => this.#whyNotApplied(step)),
     'sql-promoted': () => this.#afterPhase((group) => this.#whyNotPromoted(group)),
@@ -96,7 +104,7 @@ export class FeedService {
     const planned = groups.all.flatMap(({ id, record }) => {
       if (record === null) return [];
       const living = membersOf(record).flatMap(({ node }) => (this.#node.isAlive(node) ? [node] : []));
-      return [{ id, record, living }];
+      return [{ id, record, living, isLost: hasLostData(groups.get(id)) }];
     });
     return { before, groups: planned };
   }
@@ -116,6 +124,8 @@ export class FeedService {
     return this.#firstOf((group) => {
       const point = releasedBy(standby)[group.id];
       const { primary = 0, voters = [] } = group.record ?? {};
+      // The next step copies it from the target.
+      if (standby.phase === 'following' && hasLostData(group)) return '';
       const lead = group.reportOf(primary);
       // A server may take no connections before it has later log. Nobody reads then, and the steps have to go on.
       const awaited = isReadable(lead) ? [lead] : voters.map(({ node }) => group.reportOf(node));
@@ -129,7 +139,7 @@ export class FeedService {
     const { record } = group;
     if (standby?.phase !== 'promoting') return '';
     if (record?.feed !== undefined || this.#groups.feedChanges().length > 0)
-      return 'too few servers have replayed the restore point';
+      return 'too few servers have replayed the restore point; if the others are lost for good, see folkmoot pg override';
     const report = group.reportOf(record?.primary ?? 0);
     const isOpen = record?.phase === 'serving' && report !== null && (!report.isReadOnly || group.view().isFull);
     return isOpen ? '' : group.view().reason || 'the primary is still read-only';
@@ -144,7 +154,7 @@ export class FeedService {
     if (record?.phase !== 'serving') return 'it has no primary at the moment';
     if (!group.reportOf(record.primary)?.isReadOnly) return 'the primary is not read-only yet';
     const writers = await askServer(group, record.primary, this.#node.clock)(END_WRITERS);
-    return writers.length === 0 ? '' : 'transactions are ending';
+    return writers.every(([isEnded]) => isEnded !== null) ? '' : 'transactions are ending';
   }
 
   /** The caller has begun a phase. Once this node has caught up, any other phase means that it is over. */
@@ -158,6 +168,10 @@ export class FeedService {
     const reasons = await Promise.all(this.#groups.all.filter(({ record }) => record !== null).map(whyNot));
     return reasons.find((reason) => reason !== '') ?? '';
   }
+}
+
+function hasLostData(group: PostgresGroup): boolean {
+  return group.record !== null && isLost(group.record, (node) => group.reportOf(node));
 }
 
 async function waitFor(whyNot: () => string | Promise<string>): Promise<{ result: string }> {

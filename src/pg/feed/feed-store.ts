@@ -2,11 +2,12 @@
  * What one server of a standby cluster has staged, in the folder `feed` beside its data. Each base has a folder, named by its number:
  *
  *   data/          the unpacked base backup, until the server adopts it
+ *   tablespaces/   likewise
  *   whole          exists once all of the base backup is durable
  *   range, *.log   the log that follows it (staged-log.ts)
  */
-import { mkdir, readdir, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readdir, rename, rm, symlink } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
 import { freeSpace } from '../../storage/free-space.ts';
@@ -15,7 +16,7 @@ import { segmentStart, timelineAt } from '../backup/log-layout.ts';
 import { emptyTablespaceLocations, OVERLAP_BYTES } from '../backup/tablespace-records.ts';
 import { Unpacker } from '../server/base-backup.ts';
 import { replaceFile } from '../server/configuration.ts';
-import { isThere, makePrivate, replaceData, syncFolder, syncTree } from '../server/folders.ts';
+import { isThere, makePrivate, removeOthers, replaceData, syncFolder, syncTree } from '../server/folders.ts';
 import { segmentFileName } from '../server/log-spool.ts';
 import { Operations } from '../server/operations.ts';
 import type { RecoveryPlace } from '../server/postgres-server.ts';
@@ -37,7 +38,8 @@ export interface Turn {
   readonly index: number;
 }
 
-const TABLESPACES = 'feed-';
+/** Staging leaves so much to the tablets, which share the disk. */
+const SPARED_BYTES = 64 * 1024 * 1024;
 
 export class FeedStore {
   readonly #place: FeedPlace;
@@ -71,15 +73,11 @@ export class FeedStore {
 
   /** Replaces an unfinished copy of that base. A whole one stays, since a step may count on it. */
   begin(base: number, copy: string, bytes: number): Promise<void> {
-    const { folders, user } = this.#place;
+    const { user } = this.#place;
     return this.#turns.run(async () => {
       if (this.endOf(base) > 0n) return;
       await this.#remove(base);
-      const { bytes: free } = await freeSpace(folders.root);
-      if (bytes * 1.1 > free) {
-        const text = `a copy of SQL needs ${Math.ceil((bytes * 1.1) / 1e6)} MB in ${folders.root}, and ${Math.floor(free / 1e6)} MB are free`;
-        throw new FolkmootError('DISK_FULL', text, 'Make room on that disk.');
-      }
+      await this.#checkRoom(bytes * 1.1);
       const folder = this.#path(base, 'data');
       await mkdir(this.#path(base), { recursive: true, mode: 0o700 });
       await makePrivate(folder, user);
@@ -98,6 +96,7 @@ export class FeedStore {
       const { log, arriving } = found;
       if (arriving !== null && (turn?.copy !== arriving.copy || turn.index > arriving.next)) throw lacksBase();
       if (arriving !== null && turn?.index !== arriving.next) return;
+      await this.#checkRoom(data.length);
       // A piece that fails half way cannot be repeated.
       if (arriving !== null) arriving.next = -1;
       if (content === null) await this.#finish(base, found);
@@ -116,15 +115,21 @@ export class FeedStore {
     const { folders, user } = this.#place;
     return this.#turns.run(async () => {
       const data = this.#path(base, 'data');
+      const tablespaces = join(folders.tablespaces, `feed-${base}`);
       if (await isThere(data)) {
         for (let each = 2; each <= timeline; each += 1)
           await replaceFile(join(data, 'pg_wal', historyFileName(each)), historyUpTo(history, each), user);
+        if (await isThere(this.#tablespaces(base))) {
+          await makePrivate(folders.tablespaces, user);
+          await rm(tablespaces, { recursive: true, force: true });
+          await rename(this.#tablespaces(base), tablespaces);
+          await syncFolder(folders.tablespaces);
+        }
+        for (const oid of await namesIn(tablespaces))
+          await relink(join(data, 'pg_tblspc', oid), join(tablespaces, oid));
         await replaceData(folders, data);
       }
-      for (const name of await namesIn(folders.tablespaces)) {
-        const isNeeded = name.startsWith(TABLESPACES) && Number(name.slice(TABLESPACES.length)) >= base;
-        if (!isNeeded) await rm(join(folders.tablespaces, name), { recursive: true, force: true });
-      }
+      await removeOthers(folders.tablespaces, tablespaces);
     });
   }
 
@@ -175,11 +180,19 @@ export class FeedStore {
     });
   }
 
+  async #checkRoom(bytes: number): Promise<void> {
+    const { root } = this.#place.folders;
+    const [needed, { bytes: free }] = [bytes + SPARED_BYTES, await freeSpace(root)];
+    if (needed <= free) return;
+    const text = `the standby's SQL needs ${Math.ceil(needed / 1e6)} MB in ${root}, and ${Math.floor(free / 1e6)} MB are free`;
+    throw new FolkmootError('DISK_FULL', text, 'Make room on that disk.');
+  }
+
   async #finish(base: number, found: Base): Promise<void> {
     if (found.arriving === null) return;
     found.arriving.unpacker.finish();
     await found.arriving.unpacker.close();
-    for (const folder of [this.#folder, this.#tablespaces(base)]) await syncTree(folder);
+    await syncTree(this.#folder);
     await replaceFile(this.#path(base, 'whole'), '', null);
     await syncFolder(this.#path(base));
     found.arriving = null;
@@ -189,19 +202,22 @@ export class FeedStore {
     const unpacker = this.#bases.get(base)?.arriving?.unpacker;
     this.#bases.delete(base);
     await unpacker?.close().catch(() => undefined);
-    const unadopted = (await isThere(this.#path(base, 'data'))) ? [this.#tablespaces(base)] : [];
-    for (const path of [this.#path(base, 'whole'), ...unadopted, this.#path(base)])
-      await rm(path, { recursive: true, force: true });
+    for (const path of [this.#path(base, 'whole'), this.#path(base)]) await rm(path, { recursive: true, force: true });
   }
 
   #path(base: number, name = ''): string {
     return join(this.#folder, String(base), name);
   }
 
-  /** Links lead to them, so they are unpacked where they stay. */
   #tablespaces(base: number): string {
-    return join(this.#place.folders.tablespaces, TABLESPACES + base);
+    return this.#path(base, 'tablespaces');
   }
+}
+
+async function relink(link: string, target: string): Promise<void> {
+  await rm(link, { recursive: true, force: true });
+  await symlink(target, link);
+  await syncFolder(dirname(link));
 }
 
 async function namesIn(folder: string): Promise<string[]> {

@@ -52,7 +52,9 @@ describe.skipIf(binaries === null)(`a server that is fed${needsPostgres}`, PATIE
       await copyLog(store, 1, peer);
       return { ...(await source()), mark: lsn, end: String(store.endOf(1)) };
     };
-    await a.query('CREATE TABLE t AS SELECT 1 AS n');
+    await makePrivate(join(rig.folder, 'kept'), systemUser);
+    await a.query(`CREATE TABLESPACE kept LOCATION '${join(rig.folder, 'kept')}'`);
+    await a.query('CREATE TABLE t TABLESPACE kept AS SELECT 1 AS n');
     await copyBase(store, await source(), peer, new AbortController().signal);
     let point = await stage('INSERT INTO t VALUES (2)');
     let replayed = 0n;
@@ -77,6 +79,7 @@ describe.skipIf(binaries === null)(`a server that is fed${needsPostgres}`, PATIE
       expect(replayed).toBe(BigInt(point.mark));
       return oneValue(b, 'SELECT max(n) FROM t');
     };
+    await b.remove();
     await store.adopt(point);
     await start();
     expect(await newestAtMark()).toBe('1');

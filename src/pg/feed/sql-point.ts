@@ -33,9 +33,11 @@ export function releasedBy(standby: StandbyRecord | undefined): SqlPoint {
   return standby?.phase === 'following' || standby?.phase === 'promoting' ? sqlOf(standby.point) : {};
 }
 
-/** Whether servers with the cluster's own data make transactions read-only. A promotion is never taken back, so it ends that. */
+/** Whether servers with the cluster's own data make transactions read-only. A promotion ends that, once no step can replace the data. */
 export function refusesWrites(standby: StandbyRecord | undefined): boolean {
-  return standby !== undefined && standby.phase !== 'primary' && standby.phase !== 'promoting';
+  return (
+    standby !== undefined && standby.phase !== 'primary' && (standby.phase !== 'promoting' || standby.step !== null)
+  );
 }
 
 /** Whether a commit on such a server would be in no backup that the other cluster reads. */

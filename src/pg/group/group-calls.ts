@@ -46,6 +46,8 @@ export interface MemberReport {
   readonly slotHolders?: readonly NodeId[];
   /** In a group that is fed: the base of its data, and where the log ends that others can copy from it. */
   readonly fed?: { readonly base: number; readonly end: string };
+  /** In a group that is fed: the base of which it needs a new copy. */
+  readonly lostBase?: number;
   /** Its server has been told to make transactions read-only. Said only in a cluster that has a standby's record. */
   readonly isReadOnly?: boolean;
 }

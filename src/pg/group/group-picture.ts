@@ -5,7 +5,7 @@
 
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import type { NodeId } from '../../cluster/view.ts';
-import { losesCommits } from '../feed/sql-point.ts';
+import { losesCommits, refusesWrites } from '../feed/sql-point.ts';
 import { lacksRoom } from './disk-guard.ts';
 import type { MemberReport } from './group-calls.ts';
 import { type GroupRecord, hasNode, membersOf, pledgesAwaited, readersOf } from './group-record.ts';
@@ -40,9 +40,10 @@ export interface GroupPicture {
   /** `client_min_messages` is `error` for all servers, or is about to be. */
   readonly hidesWarnings: boolean;
   readonly hasLostRoles: boolean;
-  /** These four are explained in `PostgresView`, and left out in a cluster that was never part of a pair. */
+  /** These five are explained in `PostgresView`, and left out in a cluster that was never part of a pair. */
   readonly isStandby?: boolean;
   readonly isFed?: boolean;
+  readonly refusesWrites?: boolean;
   readonly losesCommits?: boolean;
   readonly base?: number;
   /** Equal when nothing has changed but how far servers are. */
@@ -111,6 +112,7 @@ export function pictureOf(input: PictureInput): GroupPicture {
     hasLostRoles: record?.hasLostRoles === true,
     ...(standby && {
       isStandby: standby.phase !== 'primary',
+      refusesWrites: record?.feed === undefined && refusesWrites(standby),
       isFed: record?.feed !== undefined,
       base: record?.lastBase ?? 0,
     }),

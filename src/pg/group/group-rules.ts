@@ -281,13 +281,18 @@ function switchover(record: GroupRecord, target: NodeId): GroupRecord | string {
 }
 
 function override(record: GroupRecord, now_ms: number, facts: ServerFacts): GroupRecord | string {
-  if (record.phase !== 'recruiting') return `the group is ${record.phase}: nobody has to be given up`;
-  const decided = withBest(record, facts);
-  if (decided === record) return 'no server with data has answered';
-  const pledged = record.pledges.map(({ node }) => node);
+  const isFed = record.feed !== undefined;
+  // Servers that are fed hold no election, so those answer that can be read.
+  const pledged = (isFed ? record.voters : record.pledges)
+    .map(({ node }) => node)
+    .filter((node) => !isFed || (facts.reportOf(node)?.role ?? 'down') !== 'down');
+  if (isFed ? pledged.length > record.k : record.phase !== 'recruiting')
+    return `the group is ${record.phase}: nobody has to be given up`;
+  const decided = isFed ? { ...record, epoch: record.epoch + 1, primary: pledged[0] ?? 0 } : withBest(record, facts);
+  if (decided.primary === 0) return 'no server with data has answered';
   // The others are out of the group: they may have what is given up, and must not bring it back.
   const voters = record.voters.filter(({ node }) => pledged.includes(node));
-  const entry = { at_ms: now_ms, epoch: record.epoch, node: decided.primary, pledged };
+  const entry = { at_ms: now_ms, epoch: decided.epoch, node: decided.primary, pledged };
   return {
     ...decided,
     voters,

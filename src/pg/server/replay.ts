@@ -66,7 +66,7 @@ export async function replayIsComplete(
       }
       if (!isHurried && now_ms - began_ms > hurryAfter_ms) {
         isHurried = true;
-        await endConflicts(sessions);
+        await sessions.look(END_CONFLICTS);
       }
       return null;
     },
@@ -84,12 +84,8 @@ export async function retriesRecord(sessions: Sessions): Promise<boolean> {
 }
 
 /** A query on a standby can hold up the replay, as long as max_standby_streaming_delay allows; a failover does not wait for it. */
-async function endConflicts(sessions: Sessions): Promise<void> {
-  await sessions.look(
-    `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-      WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND state <> 'idle'`,
-  );
-}
+export const END_CONFLICTS = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+  WHERE backend_type = 'client backend' AND pid <> pg_backend_pid() AND state <> 'idle'`;
 
 export async function promotionIsComplete(sessions: Sessions, signal: AbortSignal): Promise<void> {
   await untilSome(

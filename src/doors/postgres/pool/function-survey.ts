@@ -87,6 +87,11 @@ export class FunctionSurvey {
     return this.#findings[kind];
   }
 
+  /** Where even the primary port leads to a standby. */
+  forgetList(): void {
+    this.#listed = NO_LIST;
+  }
+
   /** Its functions are being changed, or another database may get its name. */
   changed(): void {
     this.#listed = NO_LIST;

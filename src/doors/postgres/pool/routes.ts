@@ -51,6 +51,10 @@ export class Routes {
     return this.#lastView().isFed === true;
   }
 
+  get refusesWrites(): boolean {
+    return this.#lastView().refusesWrites === true;
+  }
+
   get losesCommits(): boolean {
     return this.#lastView().losesCommits === true;
   }

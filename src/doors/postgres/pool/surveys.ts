@@ -23,6 +23,7 @@ export class Surveys {
   readonly #queued: (() => void)[] = [];
   readonly #awaitingReading = new Map<string, (() => void)[]>();
   #connections = 0;
+  #base: number | undefined;
 
   constructor(host: SurveyContext) {
     this.#host = host;
@@ -82,10 +83,13 @@ export class Surveys {
 
   /** Ten times a second. */
   sweep(): void {
-    const { pools, isRestoring } = this.#host;
+    const { pools, isRestoring, routes } = this.#host;
+    const isReplaced = isRestoring || routes.view.base !== this.#base;
+    this.#base = routes.view.base;
     const used = new Set([...pools.values()].map(({ database }) => database));
     for (const [database, survey] of this.#byDatabase) {
-      if (isRestoring) survey.clear();
+      if (routes.isFed) survey.forgetList();
+      if (isReplaced) survey.clear();
       else if (survey.isExpired && !used.has(database)) this.#byDatabase.delete(database);
     }
   }

@@ -511,7 +511,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   /** Ten times a second. */
   sweep(): void {
-    if (this.wasKeptReadOnly && !this.#host.routes.losesCommits) this.endWhenIdle();
+    if (this.wasKeptReadOnly && !this.#host.routes.refusesWrites) this.endWhenIdle();
     const { machine, input, pool } = this;
     const { now_ms, revocations } = this.#host;
     if (revocations.isOverdue(pool.user) && input.isWaiting)

@@ -259,7 +259,7 @@ export class Translator {
   #effectsOf(to: ServerConnection, bytes: Buffer, start: number, end: number): Effects | null {
     const hasEscapes = to.reportedValues.get('standard_conforming_strings') === 'off';
     if (this.#session.pool.kind === 'read') keepReadOnly(bytes, start, end, hasEscapes);
-    else if (this.#host.routes.losesCommits) {
+    else if (this.#host.routes.refusesWrites) {
       const asked = Buffer.from(bytes.subarray(start, end));
       keepReadOnly(bytes, start, end, hasEscapes);
       this.#session.wasKeptReadOnly ||= !asked.equals(bytes.subarray(start, end));
