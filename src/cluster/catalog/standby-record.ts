@@ -85,6 +85,8 @@ export interface StandbyRecord {
   readonly roleSince?: number | undefined;
   /** `folkmoot recover` has left its tablets at different restore points, so it copies anew. */
   readonly isMixed?: boolean | undefined;
+  /** A finished copy whose gap lasts until every node has its schema: in another history, a table's number may mean another table. */
+  readonly unenforced?: number | undefined;
   /** An operator has named the target in a command, so the nodes' option no longer counts. */
   readonly isTargetNamed?: boolean | undefined;
   /** The cluster whose restore points it takes. Left out: the one that it finds in the target. */

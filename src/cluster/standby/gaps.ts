@@ -21,14 +21,14 @@ export class Gaps {
     const known = this.#known.get(replica);
     if (known?.index === index) return known.hasGap;
     const tablet = this.#node.metadata.tablets.get(replica.id);
-    const { phase, step, steps } = this.#record;
+    const { phase, step, steps, unenforced } = this.#record;
     if (tablet === undefined || phase === 'copying') return true;
     let hasGap = true;
     replica.readLocal((transaction) => {
       hasGap = sectionsOf(tablet).some(({ slotFirst }) => {
         const { gap, isGapOpen } = new ChunkQueue(transaction, slotFirst).cursor;
         // Either the replica or this node's catalog may be behind the other.
-        return isGapOpen || gap > steps || gap === step?.number;
+        return isGapOpen || gap > steps || gap === step?.number || gap === unenforced;
       });
       this.#known.set(replica, { index, hasGap });
     });

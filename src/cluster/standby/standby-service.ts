@@ -106,6 +106,11 @@ export class StandbyService {
       sections: sectionsIn(transaction).map(({ slotFirst }) => slotFirst),
       now_ms: transaction.now_ms,
     }));
+    // The follower asks for the state after each step, and so does one that takes over.
+    if (state.record.unenforced !== undefined) {
+      await this.#enforce(0);
+      await this.#change({ type: 'enforced', steps: state.record.unenforced });
+    }
     return { ...state, metadataIndex: ledTablet(this.#requests.node, METADATA_TABLET).raft.appliedIndex };
   }
 

@@ -13,6 +13,7 @@ export type Change = { readonly steps: number } & (
   | { readonly type: 'staged'; readonly sql: unknown }
   | { readonly type: 'give-up' }
   | { readonly type: 'finish' }
+  | { readonly type: 'enforced' }
   | { readonly type: 'request-promotion'; readonly request: PromotionRequest }
   | { readonly type: 'promoting'; readonly shortfall: string }
   | { readonly type: 'promoted' }
@@ -86,6 +87,8 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
       return open && { ...record, step: null };
     case 'finish':
       return step?.number === change.steps && step.isStaged && finished(record, step);
+    case 'enforced':
+      return record.unenforced === change.steps && { ...record, unenforced: undefined };
     case 'request-promotion':
       return change.steps >= (record.roleSince ?? 0) && requested(record, change.request);
     case 'promoting':
@@ -144,7 +147,16 @@ function begun(
 function finished(record: StandbyRecord, { to, isCopy, number }: Step): StandbyRecord {
   const isMixed = record.isMixed && !(isCopy && number === record.steps);
   const phase = record.phase === 'copying' ? 'following' : record.phase;
-  return { ...record, phase, step: null, point: to, primaryId: to.clusterId, generation: to.generation, isMixed };
+  return {
+    ...record,
+    phase,
+    step: null,
+    point: to,
+    primaryId: to.clusterId,
+    generation: to.generation,
+    isMixed,
+    ...(isCopy && { unenforced: number }),
+  };
 }
 
 function requested(record: StandbyRecord, request: PromotionRequest): StandbyRecord | false {
