@@ -83,8 +83,12 @@ async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void
 }
 
 async function withWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
-  const writer = await options.repository.openWriter(options.link.clusterId, await askGeneration(options.link));
+  const { clusterId } = options.link;
+  const generation = await askGeneration(options.link);
+  const writer = await options.repository.openWriter(clusterId, generation);
   try {
+    // Tells a new standby that what the target has from before this cluster's promotion is outdated.
+    if (generation > 0) await options.repository.markPromoted({ generation, clusterId });
     options.follow?.onWriter?.(true);
     // Not before: the target may be another cluster's, whose backups are not this one's to miss.
     await options.notes?.note('opened');

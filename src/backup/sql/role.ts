@@ -26,6 +26,13 @@ export class PostgresRole implements SqlRole {
     return this.#until('sql-quiesced', {});
   }
 
+  async checkWhole(): Promise<void> {
+    if (!(await askSql(this.#options.link, 'sql-lost', {})).result) return;
+    const cure =
+      'Run "folkmoot standby follow TARGET" with its target, which copies the backup anew, and promote it then.';
+    throw new FolkmootError('BAD_REQUEST', 'no PostgreSQL server of the standby has usable data', cure);
+  }
+
   async checkSubscriptions(): Promise<void> {
     const [name] = (await askSql(this.#options.link, 'sql-subscriptions', {})).result;
     if (name === undefined) return;
@@ -33,7 +40,7 @@ export class PostgresRole implements SqlRole {
     throw new FolkmootError(
       'CONFLICT',
       text,
-      'Run ALTER SUBSCRIPTION ... DISABLE first, and enable it afterwards on the primary alone.',
+      'Run ALTER SUBSCRIPTION ... DISABLE on the primary first, and enable it afterwards in one cluster alone.',
     );
   }
 

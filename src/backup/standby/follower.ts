@@ -6,7 +6,7 @@ import { isRetriable } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
 import { type FollowerNote, NOTE_MS } from '../../cluster/standby/standby-health.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
-import { isFollowing } from '../../cluster/standby/transitions.ts';
+import { isFollowing, nextGeneration } from '../../cluster/standby/transitions.ts';
 import type { Slot } from '../../cluster/view.ts';
 import { megabytes, type Report } from '../progress.ts';
 import { inBatches } from '../repository/target.ts';
@@ -34,8 +34,8 @@ export interface Source {
 
 export interface FollowerOptions extends Pick<FollowerNote, 'target' | 'delay_ms' | 'backupTo'> {
   readonly standby: StandbyLink;
-  /** Asked again until it has succeeded. */
-  readonly open: () => Promise<Source>;
+  /** Asked again until it has succeeded. `answered` is for each object that SQL has read. */
+  readonly open: (answered: () => void) => Promise<Source>;
   /** False once the standby has been given another target. */
   readonly follows?: (record: StandbyRecord) => boolean;
   readonly sleep: Sleep;
@@ -54,6 +54,7 @@ export class Follower {
   #answers = 0;
   /** The generation with which it has marked the target. */
   #marked = 0;
+  #stagedSql: { readonly step: number; readonly point: unknown } | undefined;
 
   constructor(options: FollowerOptions) {
     this.#options = options;
@@ -139,10 +140,12 @@ export class Follower {
   }
 
   #open(): Promise<Source> {
-    this.#source ??= this.#options.open().catch((error: unknown) => {
-      this.#source = undefined;
-      throw error;
-    });
+    this.#source ??= this.#options
+      .open(() => void this.#answers++)
+      .catch((error: unknown) => {
+        this.#source = undefined;
+        throw error;
+      });
     return this.#source;
   }
 
@@ -180,7 +183,7 @@ export class Follower {
     const { point, promotion, generation } = record;
     const { feed } = await this.#open();
     // First, so that the last look finds all that the primary has saved. Keys that may only read leave the mark owed.
-    if (promotion?.marks) await this.#mark(generation + 1).catch(() => undefined);
+    if (promotion?.marks) await this.#mark(nextGeneration(record)).catch(() => undefined);
     const found = await findStep(feed, state, standby.clusterId, delay_ms);
     // Only now: a standby that cannot go on must not keep the primary's backups from being deleted.
     const needed = found?.stretch.isCopy ? found.begin.step.to : point;
@@ -188,7 +191,7 @@ export class Follower {
     if (found === null) {
       const isDue = this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1;
       if (promotion) await this.#stopCatchingUp(record, '');
-      else if (isDue) await checkNotReplaced(feed, generation);
+      else if (isDue && record.primaryId !== undefined) await checkNotReplaced(feed, generation);
       return false;
     }
     const { begin, stretch } = found;
@@ -201,7 +204,7 @@ export class Follower {
     if (isCopy) report(point ? `${copying} anew` : copying, point ? 'warning' : undefined);
     await this.#takeStep(begun, stretch, (begin.discards ? await standby.state() : state).sections);
     // A primary that goes on would never be caught up with.
-    if (promotion && this.#marked <= generation && to.time_ms >= promotion.time_ms)
+    if (promotion && this.#marked < nextGeneration(record) && to.time_ms >= promotion.time_ms)
       await this.#stopCatchingUp(record, '');
     return true;
   }
@@ -209,14 +212,24 @@ export class Follower {
   async #takeStep({ step, phase }: StandbyRecord, stretch: Stretch, sections: readonly Slot[]): Promise<void> {
     if (step === null || step.isStaged) return;
     const { standby } = this.#options;
-    const { sql } = await this.#open();
-    const work = [this.#stageTablets(step, stretch, sections, phase === 'copying'), sql?.stage(step, stretch)] as const;
+    const work = [
+      this.#stageTablets(step, stretch, sections, phase === 'copying'),
+      this.#stageSql(step, stretch),
+    ] as const;
     await Promise.allSettled(work);
     this.#progress = '';
     const [isWhole, sqlPoint = null] = await Promise.all(work);
     if (!isWhole) return;
     const { step: staged } = await standby.change({ type: 'staged', steps: step.number, sql: sqlPoint });
     if (staged?.isStaged) await standby.finish(staged);
+  }
+
+  /** A step that is tried again for the sake of the tablets does not fetch a base backup again. */
+  async #stageSql(step: Step, stretch: Stretch): Promise<unknown> {
+    if (this.#stagedSql?.step === step.number) return this.#stagedSql.point;
+    const point = await (await this.#open()).sql?.stage(step, stretch);
+    this.#stagedSql = { step: step.number, point };
+    return point;
   }
 
   /** False when the step was given up, or staged by another follower. */

@@ -53,6 +53,8 @@ export interface SqlRole {
   promote(point: Point | null): Promise<void>;
   /** While `demoting`: resolves when no client can commit any more. Restore points can still be made. */
   quiesce(): Promise<void>;
+  /** Throws when a promotion could never end. */
+  checkWhole(): Promise<void>;
   /** Rejects while one is enabled: neither a demoted cluster nor a second primary may read from its publisher. */
   checkSubscriptions(): Promise<void>;
 }

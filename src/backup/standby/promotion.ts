@@ -3,7 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { PromotionRequest, StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
-import { isFollowing, successorOf } from '../../cluster/standby/transitions.ts';
+import { isFollowing, nextGeneration, successorOf } from '../../cluster/standby/transitions.ts';
 import type { Report } from '../progress.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
 
@@ -26,6 +26,7 @@ export async function promote(
   { sleep, report }: Pacing,
 ): Promise<StandbyRecord> {
   const first = await standby.state();
+  if (first.record.phase === 'following' && first.record.step === null) await standby.checkWhole();
   if (!request.marks && first.record.phase === 'following' && first.record.point !== null)
     await standby.checkSubscriptions();
   let record = await standby.change({
@@ -97,7 +98,7 @@ export async function switchOver(standby: StandbyLink, primary: StandbyLink, pac
   const [own, other] = await Promise.all([standby.state(), primary.state()]);
   const target = checkSwitch(own, other, { standby: standby.clusterId, primary: primary.clusterId });
   if (!hasHandedOver(other.record, standby.clusterId)) {
-    const { steps, generation } = await endWrites(standby, primary, pacing).catch(async (error: unknown) => {
+    const { steps } = await endWrites(standby, primary, pacing).catch(async (error: unknown) => {
       await takeBack(standby, primary, pacing).catch(() =>
         pacing.report(
           'the primary may still refuse writes: run this command again, or "folkmoot standby promote" on it',
@@ -105,7 +106,13 @@ export async function switchOver(standby: StandbyLink, primary: StandbyLink, pac
       );
       throw error;
     });
-    const change = { steps, target, isTargetNamed: false, primaryId: standby.clusterId, generation: generation + 1 };
+    const change = {
+      steps,
+      target,
+      isTargetNamed: false,
+      primaryId: standby.clusterId,
+      generation: nextGeneration(own.record),
+    };
     if (!hasHandedOver(await primary.change({ type: 'follow', ...change }), standby.clusterId))
       throw changedMeanwhile();
   }

@@ -51,6 +51,10 @@ export class StandbyLink {
     return this.change({ type: 'finish', steps: step.number });
   }
 
+  async checkWhole(): Promise<void> {
+    await this.#sql?.checkWhole();
+  }
+
   /** From the phase `promoting` on. */
   async completePromotion(begun: StandbyRecord): Promise<StandbyRecord> {
     const record = begun.step === null ? begun : await this.finish(begun.step);

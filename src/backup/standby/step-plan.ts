@@ -22,7 +22,7 @@ export async function findStep(
   // A standby that was given another target has no place in it, and the marks there say which of its backups are outdated.
   const isNew = primaryId === undefined;
   const limits = {
-    generation: isNew ? Math.min(generation, (await feed.promotion())?.generation ?? 0) : generation,
+    generation: isNew ? ((await feed.promotion())?.generation ?? 0) : generation,
     time_ms: delay_ms === 0 || promotion ? Number.POSITIVE_INFINITY : state.now_ms - delay_ms,
   };
   for (const after of isNew || isMixed || point === null ? [null] : [point.seal, null]) {

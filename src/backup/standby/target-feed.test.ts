@@ -148,6 +148,7 @@ test('a damaged object is left behind once there is a later full backup', async 
   expect(await next(full)).toBe('2');
   await seal(null);
   expect([await feed.again(full.name, last.name), await next(full)]).toEqual([null, 'copy 3']);
+  expect((await feed.next(full.name, { ...ALL, time_ms: 2 }))?.isCopy).toBe(false);
 });
 
 test('the seals before a damaged one are applied', async () => {

@@ -119,13 +119,14 @@ export class TargetFeed implements Feed {
 
   /** The newest full backup, if it gets a standby at `from` past the damaged object. */
   async #fullAfterDamage(limits: FeedLimits, from: SealRef): Promise<Seal | undefined> {
-    const name = this.#damaged?.name;
-    if (name === undefined) return undefined;
+    const object = this.#damaged;
+    if (object === undefined) return undefined;
     const fulls = await this.#fullBackups(limits);
-    const at = fulls.findIndex(({ chain }) => name.startsWith(`data/${chain}/`));
-    if (at >= 0 && at >= fulls.findIndex(({ chain }) => chain === from.chain)) return fulls.slice(at + 1).at(-1);
-    this.#damaged = undefined;
-    return undefined;
+    const at = fulls.findIndex(({ chain }) => object.name.startsWith(`data/${chain}/`));
+    if (at < 0 || at < fulls.findIndex(({ chain }) => chain === from.chain)) this.#damaged = undefined;
+    // It may have been put back.
+    else await this.get(object).catch(nullIfDamaged);
+    return this.#damaged && dueOf(fulls.slice(at + 1), limits).at(-1);
   }
 
   /** `nextChain` is tried for a bridge if no seal names one, since the standby's own chain may have been deleted. */

@@ -38,9 +38,15 @@ async function follow(target: string, options: OptionValues): Promise<void> {
   const link = await openLink(options, signal);
   const report: Report = (line, kind) =>
     void tellNode({ type: 'log', level: kind === 'routine' ? 'debug' : kind === 'warning' ? 'warn' : 'info', line });
-  const open = async (): Promise<Source> => {
+  const open = async (answered: () => void): Promise<Source> => {
     const repository = await openRepository(await standbyRepositoryOptionsOf(target, options)).catch(explainEmpty);
-    return { feed: new TargetFeed(repository), sql: new PostgresFollower({ link, repository, report, signal }) };
+    const feed = new TargetFeed(repository);
+    const get: typeof feed.get = async (object) => {
+      const piece = await feed.get(object);
+      answered();
+      return piece;
+    };
+    return { feed, sql: new PostgresFollower({ link, repository: { ...repository, get }, report, signal }) };
   };
   const standby = new StandbyLink(link, new PostgresRole({ link, report, signal }));
   const follows = (record: StandbyRecord): boolean => followedTarget(record, options) === target;

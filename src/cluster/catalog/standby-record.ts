@@ -87,6 +87,8 @@ export interface StandbyRecord {
   readonly isMixed?: boolean | undefined;
   /** A finished copy whose gap lasts until every node has its schema: in another history, a table's number may mean another table. */
   readonly unenforced?: number | undefined;
+  /** Of its last promotion. After a rehearsal `generation` falls again, and its own target still has backups of this one. */
+  readonly ownGeneration?: number | undefined;
   /** An operator has named the target in a command, so the nodes' option no longer counts. */
   readonly isTargetNamed?: boolean | undefined;
   /** The cluster whose restore points it takes. Left out: the one that it finds in the target. */

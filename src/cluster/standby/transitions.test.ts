@@ -89,6 +89,7 @@ test('no change takes effect again when it arrives late', () => {
 
 test('a recovered standby is at no single moment until it has copied anew', () => {
   const mixed = after(recovered(after(FOLLOWING, begin(2, true), 'staged')), 'finish');
+  expect(recovered(after(FOLLOWING, ask(true))).promotion).toBeUndefined();
   expect(mixed.isMixed).toBe(true);
   expect(after(mixed, begin(3, true), 'staged', 'finish').isMixed).toBe(false);
 });
@@ -112,4 +113,12 @@ test('health allows for the delay, and tells a quiet primary from a follower tha
   expect(health({ failure, failing_ms: now_ms }).state).toBe('ok');
   expect(health({ failure, failing_ms: 0 })).toMatchObject({ state: 'stopped', reason: 'no answer' });
   expect(health({ time_ms: 0 }).state).toBe('stopped');
+});
+
+test('the generation of a rehearsal is not used again', () => {
+  const rehearsed = after(FOLLOWING, ask(false), 'promoted');
+  const again = after(rehearsed, 'demoting', 'demoted', FOLLOW, begin(2, true), 'staged', 'finish');
+  expect([rehearsed, again, after(again, ask(false), 'promoted')].map(({ generation }) => generation)).toEqual([
+    1, 0, 2,
+  ]);
 });

@@ -49,6 +49,11 @@ export function hasOwnData(record: StandbyRecord): boolean {
   return !isFollowing(record) && record.phase !== 'promoting';
 }
 
+/** The one that a promotion would give it. */
+export function nextGeneration({ generation, ownGeneration = 0 }: StandbyRecord): number {
+  return Math.max(generation, ownGeneration) + 1;
+}
+
 /** It has given its place to that cluster in a planned switch, and has not heard from it since. */
 export function successorOf({ phase, point, primaryId, promotion }: StandbyRecord): string | undefined {
   return phase === 'following' && point === null && promotion === undefined ? primaryId : undefined;
@@ -60,7 +65,14 @@ export function recovered(record: StandbyRecord): StandbyRecord {
   const steps = record.steps + SKIPPED.steps;
   if (hasOwnData(record)) return { ...record, steps };
   const later = point && { ...point, term: point.term + SKIPPED.terms };
-  return { ...record, steps, step: step?.isStaged ? step : null, point: later, isMixed: true };
+  return {
+    ...record,
+    steps,
+    step: step?.isStaged ? step : null,
+    point: later,
+    ...(isFollowing(record) && { promotion: undefined }),
+    isMixed: true,
+  };
 }
 
 /** Gives `record` itself when the change does not apply to it, so the caller looks at the result. */
@@ -108,6 +120,7 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
         phase === 'primary' && {
           ...FIRST_PRIMARY,
           generation: record.generation,
+          ownGeneration: record.ownGeneration,
           phase: 'demoting',
           steps: steps + 1,
           roleSince: steps + 1,
@@ -181,8 +194,9 @@ function promoting(record: StandbyRecord): StandbyRecord {
 }
 
 function promoted(record: StandbyRecord): StandbyRecord {
-  const { promotion, generation } = record;
+  const { promotion } = record;
+  const generation = nextGeneration(record);
   assert(promotion !== undefined, 'a promotion was asked for');
   if (!promotion.replaces) return { ...record, phase: 'primary' };
-  return { ...record, phase: 'primary', generation: generation + 1, owesMark: promotion.marks };
+  return { ...record, phase: 'primary', generation, ownGeneration: generation, owesMark: promotion.marks };
 }

@@ -36,4 +36,6 @@ export interface FeedCalls {
   'sql-quiesced': [object, string];
   /** The names of those that are enabled, in the groups that serve. */
   'sql-subscriptions': [object, string[]];
+  /** Whether a fed group has no server left that can replay its log. */
+  'sql-lost': [object, boolean];
 }

@@ -57,6 +57,7 @@ export class FeedService {
       );
       return { result: rows.flat().map(([name]) => name ?? '') };
     },
+    'sql-lost': async () => ({ result: this.#groups.all.some(hasLostData) }),
     'sql-applied': ({ step }) => waitFor(() => this.#whyNotApplied(step)),
     'sql-promoted': () => this.#afterPhase((group) => this.#whyNotPromoted(group)),
     'sql-quiesced': () => this.#afterPhase((group) => this.#whyNotQuiet(group)),
