@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 import { boundImports } from './scripts/bound-imports.js';
-import { END_TO_END_AREAS } from './scripts/test-areas.js';
+import { END_TO_END_AREAS, MODELS } from './scripts/test-areas.js';
 import { LongestFirst, SlowestFiles } from './scripts/test-queue.js';
 
 const END_TO_END = END_TO_END_AREAS.map((area) => `test/${area}/*.test.ts`);
@@ -33,6 +33,14 @@ const endToEnd = {
   hookTimeout: 300_000,
 };
 
+const SEEDED = 'test/support/seeded-properties.ts';
+
+/** While they give way to all other tests, a timeout would only measure those. */
+const models =
+  process.env['IDLE_TESTS'] === '1'
+    ? { setupFiles: [SEEDED, 'test/support/idle-tests.ts'], testTimeout: 0, hookTimeout: 0 }
+    : { setupFiles: [SEEDED], testTimeout: 300_000 };
+
 /** Runs before all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
 const NINE_NODES = 'test/cluster/growth.test.ts';
 
@@ -46,6 +54,8 @@ export default defineConfig({
     // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
     // not, and run two at a time (scripts/run-tests.js).
     maxWorkers: 3,
+    // Otherwise each project of each run transforms the same sources again.
+    experimental: { fsModuleCache: true },
     sequence: { sequencer: LongestFirst },
     reporters: [
       'default',
@@ -57,10 +67,10 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts', 'console/**/*.test.ts', 'scripts/**/*.test.ts', 'test/*/*.test.ts'],
-          exclude: [...ALONE, ...END_TO_END],
+          exclude: [...ALONE, ...END_TO_END, ...MODELS],
           environment: 'node',
           expect,
-          setupFiles: ['test/support/seeded-properties.ts'],
+          setupFiles: [SEEDED],
           testTimeout: 120_000,
           hookTimeout: 120_000,
           // Loading the same modules for every file took a third of the processor time of all unit tests.
@@ -72,11 +82,13 @@ export default defineConfig({
         test: {
           name: 'sim',
           include: ['sim/**/*.test.ts'],
+          exclude: [...MODELS],
           environment: 'node',
           expect,
           testTimeout: 300_000,
         },
       },
+      { test: { ...models, name: 'models', include: [...MODELS] } },
       { test: { ...endToEnd, name: 'end-to-end', include: END_TO_END, exclude: [NINE_NODES, ...WITH_EXTENSIONS] } },
       { test: { ...endToEnd, name: 'extensions', include: WITH_EXTENSIONS, env: FURNISHED } },
       { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES] } },

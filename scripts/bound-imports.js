@@ -14,6 +14,9 @@ export function boundImports() {
   const variables = exportedVariables();
   return {
     name: 'bound-imports',
+    configureVitest(context) {
+      context.experimental_defineCacheKeyGenerator(() => [...variables].join());
+    },
     transform(code, file) {
       if (!isSource(file) || !SOURCES.some((folder) => file.startsWith(folder))) return null;
       // No line moves, so the source map holds.

@@ -1,10 +1,10 @@
 // Runs tiers or areas of the tests as one queue, chosen by the names of their files (CONTRIBUTING.md). Further arguments go to vitest.
 //
-//   node scripts/run-tests.js fast|doors|servers|nodes|release|redis|cql|postgres|cluster ... [--maxWorkers=1 ...]
+//   node scripts/run-tests.js fast|doors|models|servers|nodes|release|redis|cql|postgres|cluster ... [--maxWorkers=1 ...]
 import { spawnSync } from 'node:child_process';
 import { readdirSync, rmSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { END_TO_END_AREAS } from './test-areas.js';
+import { END_TO_END_AREAS, MODELS } from './test-areas.js';
 import { summarize } from './test-summary.js';
 
 const END_TO_END = new RegExp(`^test/(${END_TO_END_AREAS.join('|')})/`);
@@ -25,10 +25,11 @@ const DOORS = {
   postgres: /^src\/((doors|clients)\/postgres|pg)\/|^test\/postgres-|\.pg\.test\.ts$/,
 };
 const SELECTIONS = {
-  // Every file is in one of these five tiers.
+  // Every file is in one of these six tiers.
   fast: (file) => !END_TO_END.test(file) && !NOT_FAST.test(file),
   doors: (file) => DOOR_TIER.includes(file),
-  servers: (file) => !END_TO_END.test(file) && NOT_FAST.test(file),
+  models: (file) => MODELS.includes(file),
+  servers: (file) => !END_TO_END.test(file) && NOT_FAST.test(file) && !MODELS.includes(file),
   nodes: (file) => END_TO_END.test(file) && !DOOR_TIER.includes(file) && !RELEASE.test(file),
   release: (file) => RELEASE.test(file),
   // And in one of these areas.
@@ -47,8 +48,8 @@ process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const all = ['src', 'console', 'sim', 'scripts', 'test']
   .flatMap((folder) => readdirSync(folder, { recursive: true }).map((file) => `${folder}/${file}`))
   .filter((file) => file.endsWith('.test.ts'));
-const missing = DOOR_TIER.find((file) => !all.includes(file));
-if (missing !== undefined) throw new Error(`${missing} is gone: correct DOOR_TIER`);
+const missing = [...DOOR_TIER, ...MODELS].find((file) => !all.includes(file));
+if (missing !== undefined) throw new Error(`${missing} is gone: correct DOOR_TIER or MODELS`);
 
 const files = all.filter((file) => names.some((name) => SELECTIONS[name](file)));
 const report = `coverage/${names.join('-')}.json`;

@@ -11,3 +11,12 @@ export const END_TO_END_AREAS = [
   'security',
   'upgrades',
 ];
+
+/** Long tests that only compute and read no real clock, so that they show the same however little of the processor they get. */
+export const MODELS = [
+  'sim/backup-reshapes.slow.test.ts',
+  'sim/lasting-faults.slow.test.ts',
+  'sim/simulator.slow.test.ts',
+  'src/cluster/placement/planner.slow.test.ts',
+  'src/pg/group/group-model.slow.test.ts',
+];

@@ -10,7 +10,7 @@ const SEEDS = Array.from({ length: 1_000 }, (_, at) => LSM_SEED_FIRST + at)
   .filter((seed) => focusNameOf(seed) === 'reshapes' && hasBackup(seed))
   .slice(0, 8);
 
-test('without other faults, a backup follows splits and merges and loses no log', { timeout: 120_000 }, async () => {
+test('without other faults, a backup follows splits and merges and loses no log', async () => {
   let followed = 0;
   for (const seed of SEEDS) {
     const prng = new Prng(seed);

@@ -55,7 +55,7 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
   const backups = mkdtempSync(join(tmpdir(), 'folkmoot-growth-'));
   const cluster = await createCluster({ nodes: 1, tablets: 1, options: OPTIONS, startTimeout_ms: TIMEOUT_MS });
   const first = cluster.nodes[0] as ClusterNode;
-  const load = await ReshapeLoad.start(cluster, 200);
+  const load = await ReshapeLoad.start(cluster, 600);
   onTestFinished(async () => {
     await killCommands();
     await load.close();

@@ -33,6 +33,7 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
     for (const [at, a] of cluster.nodes.entries())
       for (const b of cluster.nodes.slice(at + 1)) await cluster.delayLink(a, b, 20 + 20 * at);
     sql = await PostgresWriters.start(cluster, 1);
+    sql.hasLulls = true;
   });
 
   afterAll(async () => {

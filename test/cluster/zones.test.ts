@@ -27,6 +27,7 @@ describe.skipIf(!hasPostgres)(
       cluster = await createCluster({ tablets: 3, zones: [...ZONES], options, startTimeout_ms: WAIT_MS });
       await untilGroup(cluster, 'a whole group', isWhole);
       sql = await PostgresWriters.start(cluster, 1);
+      sql.hasLulls = true;
       cql = await CqlWriter.start(cluster);
     }, 2 * WAIT_MS);
 
@@ -57,7 +58,7 @@ describe.skipIf(!hasPostgres)(
 
     test('serves all doors without each zone in turn, and loses nothing', async () => {
       await untilReplicated(cluster, WAIT_MS);
-      const redis = await Load.start(cluster, { lanes: 1 });
+      const redis = await Load.start(cluster, { lanes: 1, pace_ms: 150 });
       onTestFinished(() => redis.abandon());
       const tablets = (await cluster.status()).tablets.map(({ id }) => id);
       for (const zone of 'abc') {

@@ -23,6 +23,7 @@ test.skipIf(!hasPostgres)(
     const spare = cluster.nodes.find(({ id }) => !voters.includes(id)) as ClusterNode;
     await runSql(primary, SLOW_SIZES);
     const writers = await PostgresWriters.start(cluster, 1);
+    writers.hasLulls = true;
     onTestFinished(() => writers.stop());
 
     const { stdout } = await command(spare, 'drain', primary.name, '--dry-run');

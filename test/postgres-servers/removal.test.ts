@@ -61,6 +61,7 @@ describe.skipIf(!hasPostgres)(`nodes with PostgreSQL servers come and go${needsP
     async () => {
       const [first] = cluster.nodes as [ClusterNode];
       const writers = await PostgresWriters.start(cluster, 1);
+      writers.hasLulls = true;
       onTestFinished(() => writers.stop());
       const remove = async (node: ClusterNode): Promise<void> => {
         await cluster.removeNode(node, { timeout_ms: SETTLE_MS });

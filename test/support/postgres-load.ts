@@ -8,6 +8,9 @@ export type PostgresPicture = NonNullable<ClusterStatus['postgres']>;
 
 const CONNECT_TIMEOUT_MS = 15_000;
 const QUERY_TIMEOUT_MS = 15_000;
+const PACE_MS = 20;
+const LULL_PACE_MS = 200;
+const LULL_AFTER_MS = 2_000;
 
 /** As the superuser of local clusters. */
 export async function connectPostgres(node: ClusterNode): Promise<pg.Client> {
@@ -78,10 +81,13 @@ export class PostgresWriters {
   readonly errors = new Map<string, number>();
   /** The longest time between two acknowledgements since `mark`. */
   gap_ms = 0;
+  /** The full pace then holds only during `more` and for what follows it at once, which leaves the processor to copies and restarts. */
+  hasLulls = false;
   readonly #cluster: Cluster;
   readonly #running: Promise<void>[];
   #next = 1;
   #last_ms = performance.now();
+  #awaited_ms = performance.now();
   #isStopped = false;
 
   static async start(cluster: Cluster, clients = 3): Promise<PostgresWriters> {
@@ -105,7 +111,10 @@ export class PostgresWriters {
   /** Resolves when so many more were acknowledged. */
   async more(count: number): Promise<void> {
     const goal = this.acknowledged.size + count;
-    while (this.acknowledged.size < goal) await new Promise((resolve) => setTimeout(resolve, 5));
+    while (this.acknowledged.size < goal) {
+      this.#awaited_ms = performance.now();
+      await new Promise((resolve) => setTimeout(resolve, 5));
+    }
   }
 
   async stop(): Promise<void> {
@@ -138,7 +147,8 @@ export class PostgresWriters {
         client = null;
         turn++;
       }
-      await new Promise((resolve) => setTimeout(resolve, 20));
+      const isLull = this.hasLulls && performance.now() - this.#awaited_ms > LULL_AFTER_MS;
+      await new Promise((resolve) => setTimeout(resolve, isLull ? LULL_PACE_MS : PACE_MS));
     }
     await client?.end().catch(() => undefined);
   }

@@ -10,6 +10,8 @@ import { Redis } from 'ioredis';
 import pg from 'pg';
 
 const PACE_MS = 100;
+/** `write` runs for minutes, through all doors at once. */
+const WRITE_PACE_MS = 250;
 const [action, ...hosts] = process.argv.slice(2);
 const timeout = action === 'read' ? 60_000 : 5_000;
 const tls = { ca: readFileSync(process.env.FOLKMOOT_CA) };
@@ -77,7 +79,7 @@ async function write([door, connect]) {
       for (;;) {
         await client.write(++id);
         process.stdout.write(`${door} ${id} ${Date.now()}\n`);
-        await sleep(PACE_MS);
+        await sleep(WRITE_PACE_MS);
       }
     } catch (error) {
       process.stderr.write(`${door} ${error}\n`);

@@ -1,0 +1,1 @@
+export function setIdle(pid: number, isIdle: boolean): void;
