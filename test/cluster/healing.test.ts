@@ -55,7 +55,7 @@ test('the replicas and the vote of a dead node pass to the others, and it gets a
 }, async () => {
   await untilReplicated(cluster, TIMEOUT_MS);
   const [first, second] = cluster.nodes as [ClusterNode, ClusterNode];
-  const load = await Load.start(cluster);
+  const load = await Load.start(cluster, { pace_ms: 150 });
   await cluster.kill(second);
   await cluster.waitFor(
     ({ tablets, underReplicated, metadata }) =>
