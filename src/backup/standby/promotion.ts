@@ -98,6 +98,7 @@ export async function switchOver(standby: StandbyLink, primary: StandbyLink, pac
   const [own, other] = await Promise.all([standby.state(), primary.state()]);
   const target = checkSwitch(own, other, { standby: standby.clusterId, primary: primary.clusterId });
   if (!hasHandedOver(other.record, standby.clusterId)) {
+    await standby.checkWhole();
     const { steps } = await endWrites(standby, primary, pacing).catch(async (error: unknown) => {
       await takeBack(standby, primary, pacing).catch(() =>
         pacing.report(
