@@ -1,5 +1,5 @@
 /**
- * A standby cluster: its lag, what it costs the primary, and how long a switch and a promotion take. Each cluster has three nodes and
+ * A standby cluster: its lag, what it costs the primary, and how long a switch and a promotion take. Each cluster has
  * half of this machine's cores. The clients run on those of the first primary, and the S3 server on the others. A cluster reaches its own
  * bucket at once, and the other's after a round trip.
  */
@@ -18,6 +18,7 @@ import { KEYS, serveBucket, Way } from './standby/distant-bucket.ts';
 import { ratiosOf, spreadOf, spreadText } from './statistics.ts';
 
 const flags = Flags.parse('Measures a standby cluster under writes at all three doors.', {
+  nodes: { default: '3', help: 'of each cluster' },
   rows: { default: '10000', help: 'values behind each door; the last promotions have ten times as many' },
   'round-trip': { default: '100', help: 'between the regions, in ms' },
   rounds: { default: '3', help: 'of each row' },
@@ -82,7 +83,7 @@ async function startRegion(origin: string, name: string, more: Record<string, st
     ...backup,
     ...more,
   };
-  const cluster = await createCluster({ startTimeout_ms: WAIT.timeout_ms, options });
+  const cluster = await createCluster({ nodes: flags.number('nodes'), startTimeout_ms: WAIT.timeout_ms, options });
   const node = cluster.nodes[0] as ClusterNode;
   const doors = connectDoors(node);
   regions.push({
