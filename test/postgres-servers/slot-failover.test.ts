@@ -58,7 +58,6 @@ describe.skipIf(!hasNewest)(`over changes of the primary${needs(hasNewest, 'NEWE
     await useLogicalDecoding(cluster);
     consumer = await LogicalConsumer.start(cluster, 'changes');
     writers = await PostgresWriters.start(cluster, 2);
-    writers.hasLulls = true;
     const primary = await untilCopied(1);
     await changePrimary(async () => expect(await commandAt(primary, 'pg', 'switchover')).toMatchObject({ code: 0 }));
     // One failover is shared with Debezium.
