@@ -13,6 +13,7 @@ export type Change = { readonly steps: number } & (
   | { readonly type: 'staged'; readonly sql: unknown }
   | { readonly type: 'give-up' }
   | { readonly type: 'finish' }
+  | { readonly type: 'enforced' }
   | { readonly type: 'request-promotion'; readonly request: PromotionRequest }
   | { readonly type: 'promoting'; readonly shortfall: string }
   | { readonly type: 'promoted' }
@@ -48,6 +49,11 @@ export function hasOwnData(record: StandbyRecord): boolean {
   return !isFollowing(record) && record.phase !== 'promoting';
 }
 
+/** The one that a promotion would give it. */
+export function nextGeneration({ generation, ownGeneration = 0 }: StandbyRecord): number {
+  return Math.max(generation, ownGeneration) + 1;
+}
+
 /** It has given its place to that cluster in a planned switch, and has not heard from it since. */
 export function successorOf({ phase, point, primaryId, promotion }: StandbyRecord): string | undefined {
   return phase === 'following' && point === null && promotion === undefined ? primaryId : undefined;
@@ -59,7 +65,14 @@ export function recovered(record: StandbyRecord): StandbyRecord {
   const steps = record.steps + SKIPPED.steps;
   if (hasOwnData(record)) return { ...record, steps };
   const later = point && { ...point, term: point.term + SKIPPED.terms };
-  return { ...record, steps, step: step?.isStaged ? step : null, point: later, isMixed: true };
+  return {
+    ...record,
+    steps,
+    step: step?.isStaged ? step : null,
+    point: later,
+    ...(isFollowing(record) && { promotion: undefined }),
+    isMixed: true,
+  };
 }
 
 /** Gives `record` itself when the change does not apply to it, so the caller looks at the result. */
@@ -86,6 +99,8 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
       return open && { ...record, step: null };
     case 'finish':
       return step?.number === change.steps && step.isStaged && finished(record, step);
+    case 'enforced':
+      return record.unenforced === change.steps && { ...record, unenforced: undefined };
     case 'request-promotion':
       return change.steps >= (record.roleSince ?? 0) && requested(record, change.request);
     case 'promoting':
@@ -105,6 +120,7 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
         phase === 'primary' && {
           ...FIRST_PRIMARY,
           generation: record.generation,
+          ownGeneration: record.ownGeneration,
           phase: 'demoting',
           steps: steps + 1,
           roleSince: steps + 1,
@@ -144,7 +160,16 @@ function begun(
 function finished(record: StandbyRecord, { to, isCopy, number }: Step): StandbyRecord {
   const isMixed = record.isMixed && !(isCopy && number === record.steps);
   const phase = record.phase === 'copying' ? 'following' : record.phase;
-  return { ...record, phase, step: null, point: to, primaryId: to.clusterId, generation: to.generation, isMixed };
+  return {
+    ...record,
+    phase,
+    step: null,
+    point: to,
+    primaryId: to.clusterId,
+    generation: to.generation,
+    isMixed,
+    ...(isCopy && { unenforced: number }),
+  };
 }
 
 function requested(record: StandbyRecord, request: PromotionRequest): StandbyRecord | false {
@@ -169,8 +194,9 @@ function promoting(record: StandbyRecord): StandbyRecord {
 }
 
 function promoted(record: StandbyRecord): StandbyRecord {
-  const { promotion, generation } = record;
+  const { promotion } = record;
+  const generation = nextGeneration(record);
   assert(promotion !== undefined, 'a promotion was asked for');
   if (!promotion.replaces) return { ...record, phase: 'primary' };
-  return { ...record, phase: 'primary', generation: generation + 1, owesMark: promotion.marks };
+  return { ...record, phase: 'primary', generation, ownGeneration: generation, owesMark: promotion.marks };
 }
