@@ -229,7 +229,7 @@ test('a promotion stops a backup and is told to the cluster, until its mark is d
   expect(told).toEqual([undefined, mark, mark, undefined]);
 });
 
-test('a long chain gets seals while it is checked, and is replaced if that finds damage', async () => {
+async function longChain() {
   const { answers, stop, options } = await emptyCluster();
   answers['seal'] = () => ({ ...MOMENT, time_ms: Date.now() });
   await backUp(options);
@@ -237,6 +237,22 @@ test('a long chain gets seals while it is checked, and is replaced if that finds
   const writer = await options.repository.openWriter('one');
   await writer.commit({ ...full, parent: { ...full, number: LONG_CHAIN } });
   await writer.close();
+  return { answers, stop, options };
+}
+
+test('a long chain is checked again after an outage', async () => {
+  const { answers, stop, options } = await longChain();
+  let [attempts, checks] = [0, 0];
+  const checkDescribed = async () => (checks > 0 && attempts++ === 0 ? Promise.reject(unavailable('gone')) : undefined);
+  answers['sealed'] = () => attempts > 1 && stop.abort();
+  const checkPresent = async (seals: readonly unknown[]) => void (seals.length === 0 && checks++);
+  const repository = { ...options.repository, lineage: async () => [], checkPresent, checkDescribed };
+  await backUp({ ...options, repository, follow: { seal_ms: 1, full_ms: 3_600_000 } });
+  expect(checks).toBe(2);
+});
+
+test('a long chain gets seals while it is checked, and is replaced if that finds damage', async () => {
+  const { answers, stop, options } = await longChain();
   const lineage = (last: SealRef) =>
     last.number < LONG_CHAIN
       ? options.repository.lineage(last)

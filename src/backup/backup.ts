@@ -47,7 +47,7 @@ interface OpenChain {
   readonly full: Omit<SealRef, 'place'>;
   /** It has a seal of this number, so its last one is found without a listing of all. */
   reached: number;
-  /** Of a long chain: the one check of its earlier seals, which runs beside the new ones, and what it has found. */
+  /** Of a long chain: the check of its earlier seals, which runs beside the new ones, and what it has found. */
   check?: Promise<void> | undefined;
   readonly failures: unknown[];
 }
@@ -264,7 +264,13 @@ async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise
   // Seals on top of a chain with a hole would only look like a backup. But checking a long one takes minutes, which would have none.
   const check = async (): Promise<void> => repository.checkPresent(await repository.lineage(last));
   if (last.number < LONG_CHAIN) await check();
-  else open.check ??= check().catch((error: unknown) => void open.failures.push(error));
+  else {
+    open.check ??= check()
+      .catch((error: unknown) => void open.failures.push(error))
+      .finally(() => {
+        open.check = undefined;
+      });
+  }
   const parent = await repository.readSeal(last);
   // A backup that has stood by knows the tablets of long ago, and would take those of the seal for unknown ones.
   await link.refresh();
@@ -278,10 +284,7 @@ async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise
       const roundTrip_ms = performance.now() - asked_ms;
       const seal = await chain.seal();
       open.reached = seal.number;
-      if (open.failures.length > 0) {
-        open.check = undefined;
-        throw open.failures.pop();
-      }
+      if (open.failures.length > 0) throw open.failures.splice(0).at(-1);
       report(sealLine(seal), 'routine');
       // From the attempt that worked, so that backups which have collided stay apart.
       const next_ms = run.attempts.began_ms + seal_ms - roundTrip_ms;

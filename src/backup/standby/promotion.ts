@@ -26,7 +26,7 @@ export async function promote(
   { sleep, report }: Pacing,
 ): Promise<StandbyRecord> {
   const first = await standby.state();
-  if (first.record.phase === 'following' && first.record.step === null) await standby.checkWhole();
+  if (first.record.phase === 'following') await standby.checkWhole();
   if (!request.marks && first.record.phase === 'following' && first.record.point !== null)
     await standby.checkSubscriptions();
   let record = await standby.change({
@@ -132,7 +132,11 @@ async function endWrites(
   for (let end_ms: number | undefined; ; await sleep(POLL_MS)) {
     const { record: own, now_ms } = await standby.state();
     // A restore point is one moment for all logs, so one that has the demotion has all that came before.
-    if (own.point?.clusterId === primary.clusterId && own.point.metadataIndex >= metadataIndex) return record;
+    if (own.point?.clusterId === primary.clusterId && own.point.metadataIndex >= metadataIndex) {
+      // A step also ends when SQL has lost its data in it.
+      await standby.checkWhole();
+      return record;
+    }
     if (own.phase !== 'following') throw changedMeanwhile();
     end_ms ??= now_ms + SWITCH_TIMEOUT_MS;
     if (now_ms <= end_ms) continue;

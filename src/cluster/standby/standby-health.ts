@@ -98,7 +98,7 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
     return {
       state: 'behind',
       reason: 'waiting for a full backup of the primary',
-      cure: 'Run "folkmoot backup status" on the primary.',
+      cure: 'Run "folkmoot backup status" on the primary. If another cluster was promoted in its place, follow the --backup-to of that one.',
     };
   if (!isLate) return ok(progress);
   if (isIdle) return { state: 'behind', reason: 'the target has no newer restore point', cure: checkPrimary };

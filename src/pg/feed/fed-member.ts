@@ -20,7 +20,7 @@ import { mayJoin } from '../group/next-step.ts';
 import { StandbySocket } from '../group/standbys/standby-socket.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { END_CONFLICTS } from '../server/replay.ts';
-import { type FedStep, nextFedStep } from './fed-step.ts';
+import { type FedStep, type FedView, needsBase, nextFedStep } from './fed-step.ts';
 import { isReadable, REPLAY_DELAY } from './feed-rules.ts';
 import type { FeedStore } from './feed-store.ts';
 import { LogSender } from './log-sender.ts';
@@ -219,16 +219,16 @@ export class FedMember {
     const end = this.#store.endOf(point.base);
     const isRunning = !['absent', 'stopped', 'failed'].includes(server.state);
     if (!isRunning) this.#replay = { lsn: 0n, heardAt_ms: 0, isUp: false };
-    const wantsCopy = this.#wantsCopy || this.#starts > FAILURES_MAX;
-    this.#lostBase = end === 0n || (wantsCopy && state.fedSince === since) ? point.base : 0;
-    const step = nextFedStep({
+    const view: FedView = {
       isMember: hasNode(membersOf(record), this.#link.self),
       hasPeer: this.#peerThat(isReadable) !== undefined,
       staged: end === 0n ? 'nothing' : end < BigInt(point.end) ? 'some' : 'all',
       hasAdopted: state.fedSince === since,
       server: isRunning ? 'running' : (await server.exists()) ? 'stopped' : 'absent',
-      wantsCopy,
-    });
+      wantsCopy: this.#wantsCopy || this.#starts > FAILURES_MAX,
+    };
+    this.#lostBase = needsBase(view, this.#peerBeyond(end) !== undefined) ? point.base : 0;
+    const step = nextFedStep(view);
     this.#step = step;
     if (step === 'start' || (step === 'follow' && this.#replay.isUp))
       await this.#settings.apply(withBoundedDelay(record));
@@ -252,7 +252,7 @@ export class FedMember {
         return copyBase(store, point, peer, signal);
       }
       case 'copy-log': {
-        const peer = this.#peerThat(({ fed }) => BigInt(fed?.end ?? 0) > store.endOf(point.base));
+        const peer = this.#peerBeyond(store.endOf(point.base));
         if (peer !== undefined && !(await copyLog(store, point.base, peer))) this.#wantsCopy = true;
         return;
       }
@@ -325,6 +325,10 @@ export class FedMember {
     this.#problem = problem;
     this.#notBefore_ms = this.#link.clock.monotonic_ms() + (this.#step === 'copy-base' ? COPY_RETRY_MS : RETRY_MS);
     return false;
+  }
+
+  #peerBeyond(end: bigint): Peer | undefined {
+    return this.#peerThat(({ fed }) => BigInt(fed?.end ?? 0) > end);
   }
 
   /** Among the other servers that have the group's base. */

@@ -24,3 +24,8 @@ export function nextFedStep({ isMember, hasPeer, staged, hasAdopted, server, wan
   if (staged === 'some') return 'copy-log';
   return server === 'running' ? 'follow' : 'start';
 }
+
+/** Whether it cannot reach the released point from what it has. `hasPeerAhead`: another server has more of the log. */
+export function needsBase({ staged, hasAdopted, wantsCopy }: FedView, hasPeerAhead: boolean): boolean {
+  return staged === 'nothing' || (staged === 'some' && !hasPeerAhead) || (wantsCopy && hasAdopted);
+}

@@ -4,7 +4,7 @@ import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
 import type { MemberReport } from '../group/group-calls.ts';
 import type { GroupRecord } from '../group/group-record.ts';
 import { changeGroup } from '../group/group-rules.ts';
-import { type FedView, nextFedStep } from './fed-step.ts';
+import { type FedView, needsBase, nextFedStep } from './fed-step.ts';
 import { feedChanges } from './feed-rules.ts';
 import { type GroupPoint, losesCommits } from './sql-point.ts';
 
@@ -86,6 +86,12 @@ test.each([{ wantsCopy: true }, { isMember: false }, { staged: 'nothing' }] as c
     expect(nextFedStep({ ...view, hasPeer: false })).toMatch(/start|wait/);
   },
 );
+
+test('a server that lacks log which no other has asks for a new base', () => {
+  const behind = { staged: 'some', hasAdopted: true, wantsCopy: false } as FedView;
+  expect([needsBase(behind, false), needsBase(behind, true)]).toEqual([true, false]);
+  expect(needsBase({ ...behind, staged: 'all' }, false)).toBe(false);
+});
 
 test('an override lets the last server be promoted', () => {
   const reportOf = (node: number) => (node === 2 ? ({ role: 'standby' } as MemberReport) : null);

@@ -51,9 +51,11 @@ export class FeedService {
       return data === null ? { result: false } : { result: true, data };
     },
     'sql-subscriptions': async () => {
-      const serving = this.#groups.all.filter((group) => group.view().primary !== 0);
+      const formed = this.#groups.all.filter(({ record }) => record !== null);
+      if (formed.some((group) => group.view().primary === 0))
+        throw unavailable('SQL has no primary that could be asked for its subscriptions');
       const rows = await Promise.all(
-        serving.map((group) => askServer(group, group.view().primary, this.#node.clock)(SUBSCRIPTIONS)),
+        formed.map((group) => askServer(group, group.view().primary, this.#node.clock)(SUBSCRIPTIONS)),
       );
       return { result: rows.flat().map(([name]) => name ?? '') };
     },

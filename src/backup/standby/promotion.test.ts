@@ -1,0 +1,41 @@
+/** The commands against the record's own rules, with SQL that loses its data at a chosen moment. */
+import { expect, test } from 'vitest';
+import type { Asker } from '../../cluster/backup/messages.ts';
+import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
+import { type Change, changed, FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
+import { PostgresRole } from '../sql/role.ts';
+import { promote, switchOver } from './promotion.ts';
+import { StandbyLink } from './standby-link.ts';
+
+const PACING = { sleep: async () => {}, report: () => {} };
+const NOTE = { backupTo: 'west', failure: null, time_ms: 0, progress: '' };
+const POINT = { clusterId: 'east', metadataIndex: 1, time_ms: 0 };
+const FOLLOWING = { ...FIRST_PRIMARY, phase: 'following', primaryId: 'east', point: POINT };
+
+function clusterAt(clusterId: string, record: object, isLost = () => false) {
+  const state = { record: record as StandbyRecord, note: NOTE, now_ms: 0, metadataIndex: 1 };
+  const change = (request: Change) => Object.assign(state, { record: changed(state.record, request) }).record;
+  const answers: Record<string, (args: never) => unknown> = {
+    'standby-state': () => ({ ...state }),
+    'standby-command': change,
+    'standby-change': change,
+    'sql-lost': isLost,
+  };
+  const ask = async (name: string, args: never) => ({ result: answers[name]?.(args) ?? '' });
+  const asker = { clusterId, ask } as unknown as Asker & { clusterId: string };
+  const sql = new PostgresRole({ link: asker, signal: new AbortController().signal, report: PACING.report });
+  return { state, link: new StandbyLink(asker, sql) };
+}
+
+test.each([null, { isStaged: false }])('a standby that has lost its SQL is not promoted, at step %j', async (step) => {
+  const west = clusterAt('west', { ...FOLLOWING, step }, () => true);
+  await expect(promote(west.link, { catchesUp: false, marks: true }, PACING)).rejects.toThrow('usable data');
+  expect(west.state.record.phase).toBe('following');
+});
+
+test('a switch is taken back when the standby loses its SQL in the last step', async () => {
+  const east = clusterAt('east', FIRST_PRIMARY);
+  const west = clusterAt('west', FOLLOWING, () => east.state.record.phase !== 'primary');
+  await expect(switchOver(west.link, east.link, PACING)).rejects.toThrow('usable data');
+  expect([east.state.record.phase, west.state.record.phase]).toEqual(['primary', 'following']);
+});
