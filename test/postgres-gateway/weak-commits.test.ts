@@ -21,6 +21,7 @@ import {
 import { SessionSettings } from '../../src/doors/postgres/session/settings.ts';
 import { NEUTRAL_SETTINGS } from '../../src/doors/postgres/sql/routines.ts';
 import { mayLowerCommits } from '../../src/doors/postgres/sql/weak-commits.ts';
+import { LACKS_TRIGGER } from '../../src/doors/postgres/subscription-keeper.ts';
 
 const WAIT = { timeout: 60_000, interval: 20 };
 let primary: RealServer;
@@ -49,6 +50,9 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     primary.sql('CHECKPOINT');
     servers = new TestServers([primary, standby]);
     door = await startGateway(servers, { authentication: false, knowsUsers: () => !isCutOff });
+    // The gateway visits template1 once. It could not leave while psql, waiting to copy that database, blocks this process.
+    const isVisited = `SELECT NOT (${LACKS_TRIGGER}) AND count(*) = 1 FROM pg_stat_activity WHERE datname = 'template1'`;
+    await vi.waitUntil(() => primary.sql(isVisited, 'template1') === 't', WAIT);
   }, 120_000);
 
   afterAll(async () => {
