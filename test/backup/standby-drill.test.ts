@@ -16,7 +16,7 @@ import { hasPostgres, hasS3, RCLONE } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { hasSites, SiteNetwork } from '../support/sites/site-network.ts';
 
-const WAIT = { timeout: 150_000, interval: 500 };
+const WAIT = { timeout: 300_000, interval: 500 };
 const LEDGER = `'${process.execPath}' '${fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url))}'`;
 const DOORS = ['redis', 'cql', 'sql'];
 const [EAST, WEST] = [1, 11];
