@@ -1,6 +1,7 @@
 import { defineConfig } from 'vitest/config';
 import { boundImports } from './scripts/bound-imports.js';
 import { END_TO_END_AREAS, MODELS } from './scripts/test-areas.js';
+import { RecordedFailures } from './scripts/test-failures.js';
 import { LongestFirst, SlowestFiles } from './scripts/test-queue.js';
 
 const END_TO_END = END_TO_END_AREAS.map((area) => `test/${area}/*.test.ts`);
@@ -60,6 +61,7 @@ export default defineConfig({
     reporters: [
       'default',
       new SlowestFiles(),
+      new RecordedFailures(),
       ...(REPORT === undefined ? [] : [['json', { outputFile: REPORT }] as ['json', { outputFile: string }]]),
     ],
     projects: [

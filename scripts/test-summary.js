@@ -1,6 +1,7 @@
 // Adds up what a test run has written, and names what was skipped with its reason (which is in its name).
 import { readFileSync } from 'node:fs';
 import { relative } from 'node:path';
+import { recordFailure } from './test-failures.js';
 
 /** False when a test failed. With STRICT_SKIPS=1, as in .ci/run, also for a skip that test/allowed-skips.txt lacks. */
 export function summarize(report) {
@@ -18,6 +19,7 @@ export function summarize(report) {
       'These tests must not be skipped. Install what they need, or add their lines to test/allowed-skips.txt:',
     );
     for (const { id } of unexpected) console.error(id);
+    recordFailure(`${unexpected.length} tests were skipped, first ${unexpected[0].id}`);
   }
   return failed === 0 && passed > 0 && unexpected.length === 0;
 }
