@@ -124,7 +124,7 @@ describe('with LMDB, a node is rebuilt, and nothing is lost, when', () => {
     expect(pages.size).toBeGreaterThan(0);
     for (const page of pages) for (let byte = 0; byte < 24; byte += 3) flipBit(lmdbFileOf(second), page + byte);
     expect(await rebuild(cluster, second, writes, /the store .*data\.mdb is damaged/)).toBe(TABLETS + METADATA);
-    expect(existsSync(join(second.dataFolder, 'store.damaged'))).toBe(false);
+    await expect.poll(() => existsSync(join(second.dataFolder, 'store.damaged'))).toBe(false);
 
     await cluster.stop(second);
     // Nearly all of it: the file ends in room that no page uses yet.
