@@ -31,9 +31,9 @@ const CURES: Readonly<Record<ErrorCode, string>> = {
   FOLDER_IN_USE: 'Stop that process. Each node needs its own folder.',
   FOLDER_OF_OTHER_NODE: 'Start the node on its own folder, or on an empty one.',
   FOLDER_OF_OTHER_CLUSTER: 'Check `--data` and `--join`.',
-  FOLDER_COPIED: 'Stop the other process, or [clone](../operations/cluster.md#copies-of-data-folders) the copies.',
+  FOLDER_COPIED: 'Stop the other process, or [clone](../operations/disasters.md#copies-of-data-folders) the copies.',
   HISTORY_DIVERGED:
-    'Keep the folder, and read [Copies of data folders](../operations/cluster.md#copies-of-data-folders).',
+    'Keep the folder, and read [Copies of data folders](../operations/disasters.md#copies-of-data-folders).',
   FOLDER_TOO_NEW: 'Run the newer version.',
   FOLDER_NODE_COUNT: 'Leave out `--nodes`, or use another folder.',
   DISK_FULL: 'Free space or enlarge the disk.',

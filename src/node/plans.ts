@@ -159,7 +159,7 @@ function serverWait({ group, wait, bytes }: GroupOutlook, groups: number): WaitR
     },
     'no-extensions': {
       problem: `${subject}, but not all of its extension files were found on ${names}`,
-      cure: 'Install the same extensions on every machine (docs/operations/extensions.md).',
+      cure: 'Install the same extensions on every machine (docs/operations/postgres.md).',
     },
     unchecked: {
       problem: `${subject}, and it is not known yet whether its extension files are on ${names}`,

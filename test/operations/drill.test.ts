@@ -23,6 +23,8 @@ const WAIT = { timeout: 150_000, interval: 400 };
 const SEAL_WAIT = { ...WAIT, interval: 1_200 };
 /** Pauses that the steps would only sit out. Timeouts, which have to suit the distances, stay as they are. */
 const SOONER = { 'seal-every-ms': 2_000, 'copy-percent': 100, 'balance-after-ms': 5_000 };
+/** The listings of backup.md give no passphrase. */
+const PLAIN_BACKUPS = { 'passphrase-file': undefined, keep: undefined };
 const LEDGER = fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url));
 const DOORS = ['redis', 'cql', 'sql'];
 const SITES: Record<number, string> = { 1: 'north', 2: 'east', 3: 'south', 4: 'north', 9: 'elsewhere' };
@@ -30,7 +32,10 @@ const HOLD = { 'hold-cluster-version': 3 };
 const canRun = hasSites && hasPostgres && hasRelease;
 
 const pages = Object.fromEntries(
-  ['cluster', 'sites', 'upgrading', 'backup'].map((name) => [name, new Page(`docs/operations/${name}.md`)]),
+  ['production', 'cluster', 'sites', 'upgrading', 'backup'].map((name) => [
+    name,
+    new Page(`docs/operations/${name}.md`),
+  ]),
 );
 const listing = (page: string, heading: string, at = 0): string => pages[page]?.under(heading)[at] ?? '';
 
@@ -57,7 +62,13 @@ async function start(machine: number, changes: object = {}): Promise<RunningComm
   const etc = shell.localized('/etc/folkmoot', machine);
   await cp(join(folder, 'certs', `10.0.0.${machine}`), join(etc, 'tls'), { recursive: true });
   const own = { name: `db-${machine}`, listen: `10.0.0.${machine}`, zone: SITES[machine], 'backup-to': '/mnt/backups' };
-  const config = { ...JSON.parse(listing('cluster', 'Set up three machines', 1)), ...SOONER, ...own, ...changes };
+  const config = {
+    ...JSON.parse(listing('production', 'Start the nodes')),
+    ...SOONER,
+    ...PLAIN_BACKUPS,
+    ...own,
+    ...changes,
+  };
   await writeFile(join(etc, 'node.json'), shell.localized(JSON.stringify(config), machine));
   const launcher = [...network.on(`10.0.0.${machine}`), process.execPath] as const;
   const node = new RunningCommand(['start', `--config=${join(etc, 'node.json')}`], {}, launcher, shell.script);
@@ -175,10 +186,11 @@ describe.skipIf(!canRun)(`the drill${needs(canRun, 'root, /dev/net/tun, Python, 
 
   test('forms a cluster of release 0.3, and backs it up', async () => {
     shell.script = releases.old;
-    await shell.run(listing('cluster', 'Set up three machines'));
+    await shell.run(listing('production', 'Prepare the machines'));
     const started = await Promise.all([1, 2, 3].map((machine) => start(machine)));
     await Promise.all(started.map((node) => node.printed(/waiting/)));
-    await shell.run(listing('cluster', 'Set up three machines', 2));
+    await shell.run(listing('production', 'Work from another machine'));
+    await shell.run(listing('production', 'Form the cluster'));
     await Promise.all(started.map((node) => node.ready(WAIT.timeout)));
     await untilWhole(1);
     await untilSealed();

@@ -1,12 +1,12 @@
 /**
- * An operator follows the pages on running a cluster, security, monitoring and backup from top to bottom. The shell listings are run as they stand
- * there; this file adds what the pages say in prose, and looks at the results.
+ * An operator follows the pages on production, security, monitoring, backup, growth and disasters from top to bottom. The shell listings
+ * are run as they stand there; this file adds what the pages say in prose, and looks at the results.
  */
-import { chmod, cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { chmod, cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client as CqlClient } from 'cassandra-driver';
-import { Cluster as RedisCluster } from 'ioredis';
+import { Redis, Cluster as RedisCluster } from 'ioredis';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { NodePorts } from '../../src/base/ports.ts';
@@ -18,9 +18,14 @@ import { needs } from '../support/programs.ts';
 
 const WAIT = { timeout: 180_000, interval: 500 };
 const APP_PASSWORD = 'of-the-app';
+/** For a second cluster, since a target belongs to one. */
+const NO_BACKUP = { 'backup-to': undefined, 'passphrase-file': undefined, keep: undefined };
 const canRun =
   hasPostgres && CQLSH !== undefined && ['bash', 'curl', 'redis-cli'].every((name) => works(name, '--version'));
 
+const production = new Page('docs/operations/production.md');
+const disasters = new Page('docs/operations/disasters.md');
+const postgres = new Page('docs/operations/postgres.md');
 const cluster = new Page('docs/operations/cluster.md');
 const security = new Page('docs/operations/security.md');
 const backup = new Page('docs/operations/backup.md');
@@ -40,10 +45,11 @@ const sql = (database: string, text: string, machine = 1) =>
 const redis = (words: string, machine = 1) =>
   shell.run(`redis-cli -h 10.0.0.${machine} --tls --cacert $FOLKMOOT_CA --user admin --askpass ${words}`);
 
-/** Copies its certificates, writes its node.json, and runs what the unit runs. */
+/** Copies its certificates and the passphrase, writes its node.json, and runs what the unit runs. */
 async function startMachine(machine: number, changes: object = {}): Promise<RunningCommand> {
   const etc = shell.localized('/etc/folkmoot', machine);
   await cp(join(folder, 'certs', hostOf(machine)), join(etc, 'tls'), { recursive: true });
+  await cp(join(folder, 'passphrase'), join(etc, 'passphrase'));
   const own = { ...config, name: `db-${machine}`, listen: `10.0.0.${machine}`, tablets: 2, ...changes };
   await writeFile(join(etc, 'node.json'), shell.localized(JSON.stringify(own), machine));
   const words = shell.localized(/^ExecStart=\S+ folkmoot (.*)/m.exec(unit)?.[1] ?? '', machine).split(' ');
@@ -80,28 +86,27 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
   });
 
   test('sets up three machines with TLS', async () => {
-    const section = 'Set up three machines';
-    await shell.run(cluster.next(section));
-    config = JSON.parse(cluster.next(section));
+    await mkdir(shell.localized('/mnt/shared'));
+    await shell.run(production.next('Prepare the machines'));
+    config = JSON.parse(production.next('Start the nodes'));
     unit = await readFile(new URL('../../deploy/systemd/folkmoot.service', import.meta.url), 'utf8');
     const started = await Promise.all([1, 2, 3].map((machine) => startMachine(machine)));
     await Promise.all(started.map((node) => node.printed(/waiting/)));
-    expect(await shell.run(cluster.next(section))).toContain('db-1');
+    // The file is not at its default path here.
+    await shell.run('export FOLKMOOT_CONFIG=/etc/folkmoot/node.json\n');
+    expect(await shell.run(production.next('Form the cluster'))).toContain('db-1');
     await allReady(started);
     await untilWhole();
   });
 
   test('makes an application user that works at all doors', async () => {
-    await cql(
-      "CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}; CREATE TABLE shop.orders (id int PRIMARY KEY)",
-    );
-    await sql('postgres', 'CREATE DATABASE shop');
-    await sql('shop', 'CREATE TABLE orders AS SELECT 7 AS id');
-    await shell.run(security.next('Users'), { typed: APP_PASSWORD });
+    await shell.run(production.next("Add the application's user"), { typed: APP_PASSWORD });
 
     const tls = { ca: await readFile(join(folder, 'certs', 'ca.crt')) };
     const [host, username, password] = [hostOf(2), 'app', APP_PASSWORD];
     const keys = new RedisCluster([{ host, port: ports.redis }], { redisOptions: { username, password, tls } });
+    const single = new Redis({ host, port: ports.redisSingle, username, password, tls });
+    onTestFinished(() => single.disconnect());
     const rows = new CqlClient({
       contactPoints: [host],
       protocolOptions: { port: ports.cql },
@@ -121,10 +126,39 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     onTestFinished(async () => void (await Promise.all([keys.disconnect(), rows.shutdown(), tables.end()])));
     expect(await keys.set('app:city', 'Oulu')).toBe('OK');
     await expect(keys.set('other', 'x')).rejects.toThrow('NOPERM');
+    expect(await keys.multi().incr('app:visits').expire('app:visits', 3_600).exec()).toEqual([
+      [null, 1],
+      [null, 1],
+    ]);
+    expect(await keys.eval("return redis.call('GET', KEYS[1])", 1, 'app:city')).toBe('Oulu');
+    expect(await single.select(1)).toBe('OK');
+    expect(await single.get('app:city')).toBeNull();
+    await single.subscribe('app:news');
+    const heard = new Promise((resolve) => single.once('message', (_channel, text) => resolve(text)));
+    await keys.publish('app:news', 'open');
+    expect(await heard).toBe('open');
+    await rows.execute('CREATE TABLE shop.orders (id int PRIMARY KEY)');
     await rows.execute('INSERT INTO shop.orders (id) VALUES (7)');
     expect((await rows.execute('SELECT id FROM shop.orders')).first()['id']).toBe(7);
     await tables.connect();
+    await tables.query('CREATE TABLE orders AS SELECT 7 AS id');
     expect((await tables.query('SELECT id FROM orders')).rows).toEqual([{ id: 7 }]);
+  });
+
+  test('has a backup and metrics, and meets the checklist but for its machines', async () => {
+    await untilSays('folkmoot backup status', /last restore point/);
+    await shell.run(production.next('Check the backups'));
+    for (const [target] of production.next('Set up alerts').matchAll(/[\d.]+:7070/g))
+      await shell.run(`curl --cacert certs/ca.crt https://${target}/metrics`);
+    const doctor = `${production.next('The checklist').trim()} --json || [ $? = 3 ]`;
+    await vi.waitFor(async () => {
+      const { checklist }: { checklist: { code: string }[] } = JSON.parse(await shell.run(doctor));
+      expect(checklist.map(({ code }) => code).filter((code) => code !== 'small-machine')).toEqual(['shared-machines']);
+    }, WAIT);
+  });
+
+  test('names the cluster by variables', async () => {
+    expect(await shell.run(`${production.next('Work from another machine')}folkmoot status`)).toContain('db-1');
   });
 
   test('reaches the admin port with the token', async () => {
@@ -149,7 +183,7 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
 
   test('restores everything into a new cluster', async () => {
     await shell.run('folkmoot cert --dir=certs --hosts=10.0.0.9');
-    const node = await startMachine(9, { join: ['10.0.0.9'] });
+    const node = await startMachine(9, { ...NO_BACKUP, join: ['10.0.0.9'] });
     await node.printed(/waiting/);
     await shell.run('folkmoot init --host=10.0.0.9 --superuser=admin');
     await allReady([node]);
@@ -169,7 +203,7 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
   });
 
   test('changes settings, adds a machine and removes one', async () => {
-    expect(await shell.run(cluster.next('Change settings'))).toContain('work_mem');
+    expect(await shell.run(postgres.next('Change settings'))).toContain('work_mem');
     await shell.run(cluster.next('Add a machine'));
     await allReady([await startMachine(4)]);
     await shell.run(cluster.next('Remove a machine'));
@@ -183,10 +217,12 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     nodes.get(2)?.killGroup();
     for (const section of ['Recover from a lost majority', 'Copies of data folders']) {
       await stopMachines(...survivors);
-      const listing = cluster.next(section);
+      const listing = disasters.next(section);
       for (const machine of survivors) await shell.run(listing, { machine, typed: 'yes' });
       await allReady(
-        await Promise.all(survivors.map((machine) => startMachine(machine, { join: survivors.map(hostOf) }))),
+        await Promise.all(
+          survivors.map((machine) => startMachine(machine, { ...NO_BACKUP, join: survivors.map(hostOf) })),
+        ),
       );
       await vi.waitFor(async () => expect(await redis('GET app:city')).toContain('Oulu'), WAIT);
       await vi.waitFor(async () => expect(await sql('shop', 'SELECT id FROM orders')).toBe('7\n'), WAIT);
@@ -194,6 +230,6 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
   });
 
   test('has no other shell listings', () => {
-    expect([cluster, security, backup, monitoring].flatMap((page) => page.rest)).toEqual([]);
+    expect([production, cluster, disasters, security, backup, monitoring].flatMap((page) => page.rest)).toEqual([]);
   });
 });

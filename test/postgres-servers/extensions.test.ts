@@ -1,4 +1,4 @@
-/** An operator follows docs/operations/extensions.md on one cluster, one of whose machines gets the packages late. */
+/** An operator adds extensions by docs/operations/postgres.md to one cluster, one of whose machines gets the packages late. */
 import { chmod, cp, mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -75,8 +75,8 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
   }, SETTLE_MS);
 
   test('are added as the manual says, and a switchover passes over the server that lacks them', async () => {
-    const page = new Page('docs/operations/extensions.md');
-    for (const line of page.next('Add an extension').trim().split(/\n */)) await succeeds(...line.split(' ').slice(1));
+    const [commands = '', statements = ''] = new Page('docs/operations/postgres.md').under('Add an extension');
+    for (const line of commands.trim().split(/\n */)) await succeeds(...line.split(' ').slice(1));
     await succeeds('pg', 'set', 'wal_level', 'logical');
     const [text, codes] = await bothReports();
     expect.soft(text).toContain('has not loaded pg_cron, pg_stat_statements');
@@ -85,7 +85,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     for (const node of cluster.nodes) if (node !== first) await restart(node);
     expect(await succeeds('pg', 'switchover')).not.toContain(late.name);
     await restart(first);
-    await valueIn(late, 'postgres', page.next('Add an extension'));
+    await valueIn(late, 'postgres', statements);
     await valueIn(late, 'postgres', 'CREATE DATABASE shop');
     await valueIn(late, 'shop', 'CREATE EXTENSION postgis; CREATE TABLE ticks ()');
     await valueIn(late, 'postgres', JOB);

@@ -56,7 +56,7 @@ export async function fileObstacles(
     if (missing.length > 0) {
       obstacles.set(node, {
         problem: `PostgreSQL ${version} on ${name} lacks ${listed(missing.map(describeFile))}`,
-        cure: 'Install the same extensions on every machine (docs/operations/extensions.md).',
+        cure: 'Install the same extensions on every machine (docs/operations/postgres.md).',
         isBlocking: mayBePrimary(node) && missing.some(({ kind }) => kind === 'library'),
       });
     } else if (answers.unchecked.length > 0) {

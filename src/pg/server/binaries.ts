@@ -77,7 +77,7 @@ function otherVersion(dataFolder: string, wanted: number, { folder, version }: B
     problem: `the data in ${dataFolder} is of PostgreSQL ${wanted}, which cannot be used by PostgreSQL ${version} in ${folder}`,
     cure:
       `Install PostgreSQL ${wanted} beside it, or name the folder of its programs with --postgres-bin. ` +
-      'docs/operations/upgrading.md tells how to change to another major version.',
+      'docs/operations/postgres.md tells how to change to another major version.',
   };
 }
 

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/log.ts';
 import { TestClock } from '../../../base/test-clock.test-support.ts';
@@ -40,6 +41,18 @@ async function passwordsOf(name: string): Promise<string[]> {
   const reply = (await root.call('ACL', 'GETUSER', name)) as unknown[];
   return reply[reply.indexOf('passwords') + 1] as string[];
 }
+
+test("the manual's application user runs ordinary programs, and cannot administer", async () => {
+  const page = readFileSync(new URL('../../../../docs/operations/production.md', import.meta.url), 'utf8');
+  const rules = /ACL SETUSER app (.*\n.*)/.exec(page)?.[1]?.match(/[^\s'\\]+/g) ?? [];
+  expect(await root.call('ACL', 'SETUSER', 'app', ...rules)).toBe('OK');
+  const tried = (command: string) => root.line(`ACL DRYRUN app ${command}`);
+  const ordinary = `MULTI, EXEC, WATCH app:a, EVAL x 1 app:a, SCRIPT LOAD x, PUBLISH app:a x, SUBSCRIBE app:a, SELECT 1, BLPOP app:a 1,
+    PING, INFO, TIME, COMMAND, CLUSTER SLOTS, CLIENT SETNAME x, READONLY, SCRIPT FLUSH, FUNCTION FLUSH`;
+  for (const command of ordinary.split(/,\s+/)) expect(await tried(command), command).toBe('OK');
+  const refused = 'GET a, PUBLISH a x, FLUSHALL, KEYS *, SORT app:a, CLIENT PAUSE 1, CONFIG SET a b, ACL SETUSER app';
+  for (const command of refused.split(', ')) expect(await tried(command), command).toMatch(/no permissions/);
+});
 
 test('hashes of passwords let a user in, beside its passwords', async () => {
   expect(await root.line(`ACL SETUSER app on #${sha256('one')} >two #${sha256('three')}`)).toBe('OK');
