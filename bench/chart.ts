@@ -8,7 +8,7 @@ import { Flags } from './options.ts';
 
 const flags = Flags.parse('Draws the main ratios of the saved results.', {
   results: { default: RESULTS, help: 'the folder of the results' },
-  out: { default: fileURLToPath(new URL('../../docs/performance/ratios.svg', import.meta.url)), help: 'the chart' },
+  out: { default: fileURLToPath(new URL('../../docs/performance.svg', import.meta.url)), help: 'the chart' },
 });
 const groups = readGroups(flags.text('results'));
 if (groups.length === 0) throw new Error(`${flags.text('results')} has no results: run a benchmark first`);

@@ -1,6 +1,6 @@
 /**
  * The Cassandra door against Apache Cassandra, side by side: `npm run bench -- cql --cassandra=FOLDER`. The method is in
- * docs/performance/cql.md.
+ * bench/README.md.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 /**
- * What a dead or sick node costs the clients of a healthy one, as Markdown tables (docs/performance/failover.md). Faults of the
+ * What a dead or sick node costs the clients of a healthy one, as Markdown tables (bench/README.md). Faults of the
  * network need root, `ip` and `nft`.
  *
  *   npm run bench -- gaps [--rounds=3] [--only=loss] [--etcd=PROGRAM] [--postgres=off]

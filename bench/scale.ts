@@ -1,4 +1,4 @@
-/** What another machine adds, and what growing costs: `npm run bench -- scale`. Prints the tables of docs/performance/scale.md. */
+/** What another machine adds, and what growing costs: `npm run bench -- scale`. Prints the tables of bench/results/scale.md. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';

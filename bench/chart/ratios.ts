@@ -3,7 +3,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Comparison } from '../comparison.ts';
-import { CQL_POINTS, WHAT } from '../cql/load.ts';
 import type { CqlResults } from '../cql/results.ts';
 import type { Machine } from '../measure/machine.ts';
 import type { Results } from '../results.ts';
@@ -18,7 +17,7 @@ export interface Row {
 
 export interface Group {
   readonly title: string;
-  readonly machine: Machine;
+  readonly machines: readonly Machine[];
   readonly rows: readonly Row[];
 }
 
@@ -32,7 +31,7 @@ function row(title: string, ours: readonly number[] = [], theirs: readonly numbe
 function redisRows({ points }: Results): Row[] {
   return points.map(({ point, rounds }) =>
     row(
-      point.title.replace(/\d+/, (count) => `${count} ${count === '1' ? 'client' : 'clients'}`),
+      point.title.replace(/(?<=, )\d+(?=$|, )/, (count) => `${count} ${count === '1' ? 'client' : 'clients'}`),
       rates(rounds.folkmoot),
       rates(rounds.redis),
     ),
@@ -47,12 +46,26 @@ function sustainedRows({ rows, settings }: Comparison): Row[] {
   });
 }
 
+function manyKeysRows({ rows, sides }: Comparison): Row[] {
+  const redis = sides.findIndex((side) => side.startsWith('Redis'));
+  const titles = { 'get-p1': 'GET', 'get-p16': 'GET, pipeline 16', load: 'loading', rate: 'overwriting' };
+  return Object.entries(titles).map(([name, title]) => {
+    const rounds = rows.find((each) => each.name === name)?.rounds;
+    return row(rounds?.[0]?.length === 1 ? `${title} (one round)` : title, rounds?.[0], rounds?.[redis]);
+  });
+}
+
 function etcdRows({ rows }: Comparison): Row[] {
   return rows.filter(({ name }) => name.startsWith('rate')).map(({ title, rounds }) => row(title, ...rounds));
 }
 
-function cqlRows({ rounds }: CqlResults): Row[] {
-  return CQL_POINTS.map((point) => row(WHAT[point], rates(rounds.folkmoot[point]), rates(rounds.cassandra[point])));
+/** Writes on one node skip replication, so their ratios say nothing about a cluster. */
+function cqlReads({ rounds: { folkmoot, cassandra } }: CqlResults): Row[] {
+  return [
+    row('SELECT of one row', rates(folkmoot.select), rates(cassandra.select)),
+    row('SELECT of one row by an index', rates(folkmoot.lookup), rates(cassandra.lookup)),
+    row('SELECT of 100 rows', rates(folkmoot.scan), rates(cassandra.scan)),
+  ];
 }
 
 function postgresRows({ tables }: PostgresResults): Row[] {
@@ -65,16 +78,19 @@ function postgresRows({ tables }: PostgresResults): Row[] {
   });
 }
 
+const isOverRedis = ({ over }: { over: string }): boolean => over.startsWith('Redis');
+
 function speedGroups(file: string): Group[] {
   const saved = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: SavedRow[] }).rows : [];
-  const rows = saved.flatMap(({ title, series: [tree] }) =>
-    (tree?.ratios ?? [])
-      .filter(({ over }) => over.startsWith('Redis'))
-      .map(({ rounds }) => ({ title, ratio: spreadOf(rounds) })),
+  const equal = saved.filter(
+    ({ title, series: [tree] }) => !title.includes('without WAIT') && tree?.ratios.some(isOverRedis),
   );
-  return saved[0] === undefined || rows.length === 0
+  const rows = equal.flatMap(({ title, series: [tree] }) =>
+    (tree?.ratios ?? []).filter(isOverRedis).map(({ rounds }) => ({ title, ratio: spreadOf(rounds) })),
+  );
+  return rows.length === 0
     ? []
-    : [{ title: 'Redis door / Redis Cluster', machine: saved[0].machine, rows }];
+    : [{ title: 'Redis door / Redis Cluster', machines: equal.map(({ machine }) => machine), rows }];
 }
 
 export function readGroups(folder: string): Group[] {
@@ -83,15 +99,16 @@ export function readGroups(folder: string): Group[] {
     if (!existsSync(file)) return [];
     const results = JSON.parse(readFileSync(file, 'utf8')) as T;
     const rows = of(results).filter(({ ratio }) => ratio.count > 0);
-    return rows.length === 0 ? [] : [{ title, machine: results.machine, rows }];
+    return rows.length === 0 ? [] : [{ title, machines: [results.machine], rows }];
   };
   return [
     ...speedGroups(join(folder, 'speed.json')),
+    ...group('store-overwrites', 'The same with ten million keys', manyKeysRows),
     ...group('redis', 'Redis door / Redis with WAIT', redisRows),
     ...group('sustained-1000000', 'Redis door / one Redis primary', sustainedRows),
+    ...group('redis-types', 'The same in short turns, which flatter writes', redisRows),
     ...group('etcd', 'Redis door / etcd', etcdRows),
-    ...group('cql-1', 'Cassandra door / Cassandra, one node each', cqlRows),
-    ...group('cql-3', 'Cassandra door / Cassandra, three nodes each', cqlRows),
+    ...group('cql-1', 'CQL reads / Cassandra, one node each', cqlReads),
     ...group('postgres', 'PostgreSQL door / PgBouncer', postgresRows),
   ];
 }

@@ -3,13 +3,13 @@ import type { Group, Row } from './ratios.ts';
 
 const WIDTH = 800;
 const MARGIN = 16;
-const PLOT_LEFT = 350;
-const PLOT_RIGHT = WIDTH - 64;
+const PLOT_LEFT = 410;
+const PLOT_RIGHT = WIDTH - 88;
 const TOP = 66;
-const LINE = 19;
+const LINE = 17;
 const GROUP_GAP = 9;
 const TICKS = [0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 20, 50, 100, 200, 500];
-const TITLE = 'Throughput of Folkmoot as a multiple of its peer’s';
+const TITLE = 'Throughput of Folkmoot as a multiple of its peer’s, at equal durability';
 export const STYLE = `svg{--paper:#fff;--ink:#1f2328;--faint:#59636e;--grid:#d1d9e0;--wins:#0969da;--loses:#bc4c00}
 @media(prefers-color-scheme:dark){svg{--paper:#0d1117;--ink:#e6edf3;--faint:#9198a1;--grid:#30363d;--wins:#58a6ff;--loses:#f0883e}}
 rect{fill:var(--paper)}text{font:13px system-ui,sans-serif;fill:var(--ink)}.head{font-weight:600}
@@ -28,9 +28,10 @@ export function chartSvg(groups: readonly Group[]): string {
     Math.round(PLOT_LEFT + ((PLOT_RIGHT - PLOT_LEFT) * Math.log(ratio / low)) / Math.log(high / low));
   const body: string[] = [];
   let y = TOP;
-  for (const { title, rows } of groups) {
+  for (const { title, machines, rows } of groups) {
     y += LINE + GROUP_GAP;
-    body.push(text('head', MARGIN, y, title));
+    const commits = new Set(machines.map(({ commit }) => commit));
+    body.push(text('head', MARGIN, y, title), text('note end', WIDTH - MARGIN, y, [...commits].join(', ')));
     for (const row of rows) {
       y += LINE;
       body.push(rowSvg(row, x, y));
@@ -42,7 +43,7 @@ export function chartSvg(groups: readonly Group[]): string {
       `<path class="${tick === 1 ? 'one' : 'grid'}" d="M${x(tick) + 0.5} ${TOP + 6}V${bottom}"/>` +
       `${text('tick', x(tick), TOP, `${tick}`)}${text('tick', x(tick), bottom + 15, `${tick}`)}`,
   );
-  const builds = groups.map(({ machine }) => `${machine.folkmoot} on Node.js ${machine.node}, ${machine.cores} cores`);
+  const cores = new Set(groups.flatMap(({ machines }) => machines.map((machine) => machine.cores)));
   const height = bottom + 50;
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" role="img">
 <title>${TITLE}</title>
@@ -51,7 +52,7 @@ export function chartSvg(groups: readonly Group[]): string {
 ${text('head', MARGIN, 24, TITLE)}
 ${text('note', MARGIN, 42, 'The median and the range of the rounds, on a logarithmic scale. Left of 1, Folkmoot is slower.')}
 ${[...axis, ...body].join('\n')}
-${text('note', MARGIN, height - 12, `Folkmoot ${[...new Set(builds)].join('; ')}, shared by all servers and the load.`)}
+${text('note', MARGIN, height - 12, `All servers and the load share ${[...cores].join(' or ')} cores. Each group names its commit.`)}
 </svg>
 `;
 }

@@ -32,7 +32,7 @@ Measured on ${machine.date}: Folkmoot ${machine.folkmoot} (commit ${machine.comm
 All processes share ${machine.cores} cores (${machine.processor}), of which ${machine.coresBusyBefore.toFixed(1)} were busy before the run.
 pgbench runs at scale ${settings.scale} with ${settings.clients} clients, unless a title names another number. The rows of a table take turns, for ${settings.rounds} rounds
 of ${settings.seconds} s after a warm-up. Ratios are to the first row, round by round, as median and range. CPU is in µs for a transaction.
-[The manual](../../docs/performance/postgres.md) explains the rows.
+[The method](../README.md#postgresql) explains the rows.
 
 ${tables.map(tableText).join('\n')}`;
 }

@@ -18,6 +18,10 @@ const PAGES = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'examples/README.md',
+  'bench/README.md',
+  ...readdirSync(join(root, 'bench/results'))
+    .filter((file) => file.endsWith('.md'))
+    .map((file) => `bench/results/${file}`),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.md'))
     .map((file) => `docs/${file}`),

@@ -1,6 +1,9 @@
 /** The generated parts of the manual agree with the code. `npm run docs` rewrites them. */
 import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { readGroups } from '../../bench/chart/ratios.ts';
+import { chartSvg } from '../../bench/chart/svg.ts';
 import { PrometheusMetrics } from '../../src/admin/prometheus.ts';
 import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
 import { completeNodeOptions, Node } from '../../src/index.ts';
@@ -30,17 +33,22 @@ test.each([
   await expect(write()).toMatchFileSnapshot(`${DOCS}/reference/${name}.md`);
 });
 
-test.each(['redis', 'cql', 'postgres'])(
-  'docs/getting-started/%s.md shows the programs that are tested',
-  async (door) => {
-    const path = `${DOCS}/getting-started/${door}.md`;
-    const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
-    const listing = /(<!-- (examples\/\S+) -->\n```\w+\n).*?```/gs;
-    expect(read(path).match(listing)).toHaveLength(2);
-    const text = read(path).replace(listing, (_all, head, file) => `${head}${read(`${DOCS}/../${file}`)}\`\`\``);
-    await expect(text).toMatchFileSnapshot(path);
-  },
-);
+test('docs/getting-started/first-programs.md shows the programs that are tested', async () => {
+  const path = `${DOCS}/getting-started/first-programs.md`;
+  const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
+  const listing = /(<!-- (examples\/\S+) -->\n```\w+\n).*?```/gs;
+  expect(read(path).match(listing)).toHaveLength(3);
+  const text = read(path).replace(listing, (_all, head, file) => `${head}${read(`${DOCS}/../${file}`)}\`\`\``);
+  await expect(text).toMatchFileSnapshot(path);
+});
+
+test('the chart is current, has the losing rows, and compares only replicated writes of equal durability', async () => {
+  const chart = chartSvg(readGroups(fileURLToPath(new URL('../../bench/results', import.meta.url))));
+  expect(chart).toContain('ZRANK');
+  expect(chart).toContain('ten million keys');
+  expect(chart).not.toMatch(/without WAIT|IF NOT EXISTS/);
+  await expect(chart).toMatchFileSnapshot(`${DOCS}/performance.svg`);
+});
 
 /** Watches a node being put together. A scrape would not do: it names no labels of a metric without samples. */
 function registeredMetrics(): MetricDescription[] {
