@@ -1,4 +1,4 @@
-/** The differences from Cassandra that random statements meet. Each is listed in docs/doors/cql.md. */
+/** The differences from Cassandra that random statements meet. Each is listed in docs/internals/cql-edge-cases.md. */
 
 export interface Difference {
   readonly schema: string;
