@@ -12,7 +12,7 @@ import { freePorts } from '../support/ports.ts';
 import { nodeOfLine } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
-const LINES = [22, 24, 26];
+const LINES = [20, 22, 24, 26].filter((line) => line !== Number.parseInt(process.versions.node, 10));
 
 afterEach(killCommands);
 
