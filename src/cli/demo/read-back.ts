@@ -1,9 +1,10 @@
 /** Reads everything that was acknowledged through one door of one node, and says what is missing. */
 import { CqlConnection } from '../../clients/cql/cql-connection.ts';
 import { CqlServerError } from '../../clients/cql/frame-connection.ts';
-import { PostgresConnection, PostgresServerError } from '../../clients/postgres/postgres-connection.ts';
+import { PostgresConnection } from '../../clients/postgres/postgres-connection.ts';
 import type { Endpoint } from '../../clients/redis/cluster-client.ts';
 import { RespConnection, RespError } from '../../clients/redis/resp-connection.ts';
+import { PostgresError } from '../../pg/server/wire-client.ts';
 import { CQL_USER, POSTGRES_USER, SELECT } from './write-clients.ts';
 
 const BATCH = 500;
@@ -38,7 +39,7 @@ export async function readBackPostgres(
   const connection = new PostgresConnection(endpoint.host, endpoint.port, POSTGRES_USER);
   return compare(connection, acknowledged, async (key) => {
     const reply = await connection.send(`SELECT v FROM demo.writes WHERE k = '${key}'`);
-    if (reply instanceof PostgresServerError) throw new Error(`SELECT of ${key} answered ${reply.text}`);
+    if (reply instanceof PostgresError) throw new Error(`SELECT of ${key} answered ${reply.message}`);
     return reply[0]?.[0]?.[0];
   });
 }

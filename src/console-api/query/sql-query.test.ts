@@ -1,7 +1,6 @@
 import type { Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { messageOf } from '../../clients/postgres/postgres-connection.ts';
-import { MessageReader } from '../../pg/server/wire-messages.ts';
+import { MessageReader, messageOf } from '../../pg/server/wire-messages.ts';
 import type { ConsoleNode } from '../console-node.ts';
 import { DoorQueries } from './door-queries.ts';
 

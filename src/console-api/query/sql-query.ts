@@ -7,10 +7,18 @@
 import type { Socket } from 'node:net';
 import type { Query, QueryResult } from '../../admin/console-api.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
-import { errorOf, messageOf, startup } from '../../clients/postgres/postgres-connection.ts';
 import { ReplyTooLarge } from '../../doors/common/local-socket.ts';
 import { analyse } from '../../doors/postgres/sql/analyse.ts';
-import { type Message, MessageReader, rowOf, textFields, zeroEnded } from '../../pg/server/wire-messages.ts';
+import { errorOf } from '../../pg/server/wire-client.ts';
+import {
+  type Message,
+  MessageReader,
+  messageOf,
+  rowOf,
+  startup,
+  textFields,
+  zeroEnded,
+} from '../../pg/server/wire-messages.ts';
 import { statementsOf, type Token, wordAt } from '../../postgres-rules/tokens.ts';
 import { refuseSqlState } from './connection-state.ts';
 import { QUERY_TIMEOUT_MS, readOnlyError, rowLimit, statementOf } from './limits.ts';
@@ -148,13 +156,12 @@ function extendedQuery(sql: string, rows: number): Buffer {
 }
 
 function resultOf({ messages, hasMore }: Answers, ownWarnings: readonly string[] = []): QueryResult {
-  const find = (wanted: string): Buffer | undefined => messages.find(({ type }) => type === wanted)?.body;
-  const failure = find('E');
+  const failure = messages.find(({ type }) => type === 'E');
   if (failure !== undefined) {
-    const { sqlstate, text } = errorOf(failure);
-    return { error: `${text} (SQLSTATE ${sqlstate})` };
+    const { sqlstate, message } = errorOf(failure);
+    return { error: `${message} (SQLSTATE ${sqlstate})` };
   }
-  const completion = find('C');
+  const completion = messages.find(({ type }) => type === 'C')?.body;
   const warnings = [...noticesIn(messages), ...ownWarnings];
   return {
     columns: columnsOf(messages).map(({ name }) => name),
@@ -167,7 +174,7 @@ function resultOf({ messages, hasMore }: Answers, ownWarnings: readonly string[]
 
 function noticesIn(messages: readonly Message[]): string[] {
   const notices = messages.filter(({ type }) => type === 'N');
-  const shown = notices.slice(0, NOTICES_MAX).map(({ body }) => errorOf(body).text);
+  const shown = notices.slice(0, NOTICES_MAX).map((notice) => errorOf(notice).message);
   return notices.length > NOTICES_MAX
     ? [...shown, `Only ${NOTICES_MAX} of ${notices.length} notices are shown.`]
     : shown;

@@ -1,14 +1,13 @@
 /**
- * A client of PostgreSQL's protocol 3.0, for the node's own few connections: simple queries, and commands of the replication
- * protocol that answer with a stream. It knows no authentication, because the server trusts whoever reaches its socket. Everything is
- * text. Sections of PostgreSQL's documentation: "Message Flow", "Message Formats", "Streaming Replication Protocol".
+ * The client of PostgreSQL's protocol 3.0: simple queries, and commands of the replication protocol that answer with a stream.
+ * Everything is text. It has no timeouts: a caller that has waited long enough closes it or its stream.
+ * Sections of PostgreSQL's documentation: "Message Flow", "Message Formats", "Streaming Replication Protocol".
  */
 import type { Duplex } from 'node:stream';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Row } from './local-server.ts';
-import { type Message, MessageReader, rowOf, textFields, zeroEnded } from './wire-messages.ts';
+import { type Message, MessageReader, messageOf, rowOf, startup, textFields, zeroEnded } from './wire-messages.ts';
 
-const PROTOCOL_3_0 = 196_608;
 const TERMINATE = Buffer.from('X\0\0\0\x04', 'latin1');
 /** What may wait unread before the stream is asked to pause. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
@@ -29,6 +28,9 @@ export class PostgresError extends Error {
 /** Startup parameters: `user`, `database`, `replication`, `application_name`, and any setting by its name. */
 export type StartupParameters = Readonly<Record<string, string>>;
 
+/** Answers the body of an authentication request with that of the response, or null if none is due. Throws to give up. */
+export type Authenticate = (request: Buffer) => Buffer | null;
+
 export class WireClient {
   readonly #stream: Duplex;
   readonly #reader = new MessageReader();
@@ -38,14 +40,19 @@ export class WireClient {
   #unreadBytes = 0;
   #waiting: { resolve: (message: Message) => void; reject: (error: Error) => void } | null = null;
   #failure: Error | null = null;
+  #isInFailedTransaction = false;
   /** The exchange before the next one; exchanges take turns. */
   #last: Promise<unknown> = Promise.resolve();
 
   /** Takes over `stream`, which may still be connecting. */
-  static async open(stream: Duplex, parameters: StartupParameters): Promise<WireClient> {
+  static async open(
+    stream: Duplex,
+    parameters: StartupParameters,
+    authenticate: Authenticate = expectTrust,
+  ): Promise<WireClient> {
     const client = new WireClient(stream);
     try {
-      await client.#start(parameters);
+      await client.#start(parameters, authenticate);
       return client;
     } catch (error) {
       client.close();
@@ -64,6 +71,11 @@ export class WireClient {
     return this.#failure === null;
   }
 
+  /** Whether the server refuses all statements until a rollback. */
+  get isInFailedTransaction(): boolean {
+    return this.#isInFailedTransaction;
+  }
+
   /** The number before the point of the server's version. */
   get majorVersion(): number {
     return Number.parseInt(this.#parameters.get('server_version') ?? '0', 10);
@@ -74,6 +86,16 @@ export class WireClient {
     return this.#inTurn(async () => {
       this.#send('Q', sql);
       return this.#rowsUntilReady();
+    });
+  }
+
+  /** The rows of each statement of `sql` that gives rows. */
+  queryEach(sql: string): Promise<readonly (readonly Row[])[]> {
+    return this.#inTurn(async () => {
+      this.#send('Q', sql);
+      const results: Row[][] = [];
+      await this.#rowsUntilReady(results);
+      return results;
     });
   }
 
@@ -105,33 +127,28 @@ export class WireClient {
     this.#fail(null);
   }
 
-  async #start(parameters: StartupParameters): Promise<void> {
-    const text = Object.entries(parameters).flatMap(([name, value]) => [zeroEnded(name), zeroEnded(value)]);
-    const head = Buffer.alloc(8);
-    const packet = Buffer.concat([head, ...text, Buffer.alloc(1)]);
-    packet.writeInt32BE(packet.length, 0);
-    packet.writeInt32BE(PROTOCOL_3_0, 4);
-    this.#stream.write(packet);
+  async #start(parameters: StartupParameters, authenticate: Authenticate): Promise<void> {
+    this.#stream.write(startup(parameters));
     for (;;) {
       const message = await this.#next();
       if (message.type === 'E') throw errorOf(message);
       if (message.type === 'R' && message.body.readInt32BE(0) !== 0) {
-        throw new FolkmootError(
-          'NODE_UNREACHABLE',
-          'PostgreSQL asks for a password on its private socket',
-          'Remove what was added to pg_hba.conf beside the data folder.',
-        );
+        const response = authenticate(message.body);
+        if (response !== null) this.#stream.write(messageOf('p', response));
       }
       if (message.type === 'Z') return;
     }
   }
 
-  async #rowsUntilReady(): Promise<readonly Row[]> {
+  /** The last result; each is also added to `results`. */
+  async #rowsUntilReady(results?: Row[][]): Promise<readonly Row[]> {
     let rows: Row[] = [];
     for (;;) {
       const message = await this.#next();
-      if (message.type === 'T') rows = [];
-      else if (message.type === 'D') rows.push(rowOf(message.body));
+      if (message.type === 'T') {
+        rows = [];
+        results?.push(rows);
+      } else if (message.type === 'D') rows.push(rowOf(message.body));
       else if (message.type === 'E') throw await this.#refused(message);
       else if (message.type === 'Z') return rows;
     }
@@ -155,11 +172,7 @@ export class WireClient {
   }
 
   #send(type: string, text: string): void {
-    const body = zeroEnded(text);
-    const message = Buffer.alloc(5 + body.length);
-    message.write(type, 0, 'latin1');
-    message.writeInt32BE(4 + body.length, 1);
-    body.copy(message, 5);
+    const message = messageOf(type, zeroEnded(text));
     if (this.#failure === null) this.#stream.write(message);
   }
 
@@ -178,6 +191,9 @@ export class WireClient {
         this.#parameters.set(name, value);
         return;
       }
+      case 'Z':
+        this.#isInFailedTransaction = message.body.toString('latin1') === 'E';
+        break;
       case 'N':
       case 'A':
       case 'K':
@@ -224,8 +240,17 @@ export class WireClient {
   }
 }
 
-/** Fields of an ErrorResponse: a letter each, V for the severity that is not translated. */
-function errorOf(message: Message): PostgresError {
+/** The node's own server trusts whoever reaches its socket. */
+function expectTrust(): never {
+  throw new FolkmootError(
+    'NODE_UNREACHABLE',
+    'PostgreSQL asks for a password on its private socket',
+    'Remove what was added to pg_hba.conf beside the data folder.',
+  );
+}
+
+/** Fields of an ErrorResponse or NoticeResponse: a letter each, V for the severity that is not translated. */
+export function errorOf(message: Message): PostgresError {
   const fields = new Map(textFields(message.body).map((field) => [field.charAt(0), field.slice(1)]));
   const detail = fields.get('D');
   const text = fields.get('M') ?? 'unknown error';

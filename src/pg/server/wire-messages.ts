@@ -15,6 +15,7 @@ export interface Message {
 /** Ours are at most a piece of a backup; whatever claims more is no message. */
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 const HEAD_BYTES = 5;
+const PROTOCOL_3_0 = 196_608;
 
 /** Cuts what arrives, in pieces of any size, into messages. */
 export class MessageReader {
@@ -50,6 +51,21 @@ export class MessageReader {
     this.#bytes = bytes.length - at;
     return messages;
   }
+}
+
+/** The first packet of a connection, which has no type. */
+export function startup(parameters: Readonly<Record<string, string>>): Buffer {
+  const text = Object.entries(parameters).flatMap(([name, value]) => [zeroEnded(name), zeroEnded(value)]);
+  const packet = Buffer.concat([Buffer.alloc(8), ...text, Buffer.alloc(1)]);
+  packet.writeInt32BE(packet.length, 0);
+  packet.writeInt32BE(PROTOCOL_3_0, 4);
+  return packet;
+}
+
+export function messageOf(type: string, ...parts: readonly Buffer[]): Buffer {
+  const message = Buffer.concat([Buffer.from(`${type}\0\0\0\0`, 'latin1'), ...parts]);
+  message.writeInt32BE(message.length - 1, 1);
+  return message;
 }
 
 export function zeroEnded(text: string): Buffer {

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterStatus } from '../../admin/cluster-status.ts';
 import type { Prng } from '../../base/prng.ts';
-import { PostgresServerError } from '../../clients/postgres/postgres-connection.ts';
+import { PostgresError } from '../../pg/server/wire-client.ts';
 import type { Cluster } from '../cluster.ts';
 import type { ClusterNode } from '../cluster-node.ts';
 import { connectPostgres } from './postgres-session.ts';
@@ -45,7 +45,7 @@ export async function prepareMoves(cluster: Cluster): Promise<void> {
   await setInAllGroups(cluster, LOG_OF_GROUPS);
   const line = connectPostgres(node.host, node.ports.postgres, BOUND_MS);
   const reply = await line.send(`CREATE DATABASE ${MOVING_DATABASE}`).finally(() => line.close());
-  const refusal = reply instanceof PostgresServerError ? reply.text : await askPostgres(node, 'readers', { count: 1 });
+  const refusal = reply instanceof PostgresError ? reply.message : await askPostgres(node, 'readers', { count: 1 });
   if (refusal !== '') throw new Error(`moves were not prepared: ${refusal}`);
   await untilGroupsAreWhole(cluster);
 }

@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
-import { type PostgresReply, PostgresServerError } from '../../clients/postgres/postgres-connection.ts';
+import type { PostgresReply } from '../../clients/postgres/postgres-connection.ts';
+import { PostgresError } from '../../pg/server/wire-client.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 import { type PostgresLine, PostgresSession } from './postgres-session.ts';
 import { sabotagedPostgres } from './sabotage.ts';
 import { postgresCounterWorkload, postgresRegisterWorkload } from './workloads/postgres.ts';
 
-type Answer = (sql: string, sent: number) => PostgresReply | Error;
+type Answer = (sql: string, sent: number) => PostgresReply | ConnectionLost;
 
 /** A session over lines that answer as they are told, and all that was sent on them. */
 function session(answer: Answer, through?: (line: PostgresLine) => PostgresLine) {
@@ -18,7 +19,7 @@ function session(answer: Answer, through?: (line: PostgresLine) => PostgresLine)
     async send(sql) {
       sent.push(sql);
       const reply = answer(sql, sent.length);
-      if (reply instanceof Error) throw reply;
+      if (reply instanceof ConnectionLost) throw reply;
       return reply;
     },
   });
@@ -29,7 +30,7 @@ function session(answer: Answer, through?: (line: PostgresLine) => PostgresLine)
 
 test('errors tell what was certainly not done from what nobody knows', async () => {
   const outcomeOf = (sqlstate: string, severity = 'ERROR') =>
-    session(() => new PostgresServerError(severity, sqlstate, 'no')).session.execute('SELECT 1');
+    session(() => new PostgresError(severity, sqlstate, 'no')).session.execute('SELECT 1');
   for (const sqlstate of ['40001', '40P01', '25006', '53100', '53300', '57P01', '57P03'])
     await expect(outcomeOf(sqlstate)).rejects.toBeInstanceOf(NotDone);
   await expect(outcomeOf('08007', 'FATAL')).rejects.toBeInstanceOf(OutcomeOpen);

@@ -5,9 +5,9 @@ import {
   PostgresConnection,
   type PostgresReply,
   type PostgresRow,
-  PostgresServerError,
 } from '../../clients/postgres/postgres-connection.ts';
 import type { Endpoint } from '../../clients/redis/cluster-client.ts';
+import { PostgresError } from '../../pg/server/wire-client.ts';
 import type { Line } from './line.ts';
 import { NotDone, OutcomeOpen, WrongReply } from './outcome.ts';
 
@@ -78,8 +78,8 @@ export class PostgresSession {
         if (attempts < ATTEMPTS_MAX) continue;
         throw new NotDone(error.message);
       }
-      if (!(reply instanceof PostgresServerError)) return reply;
-      const text = `${reply.sqlstate} ${reply.text}`;
+      if (!(reply instanceof PostgresError)) return reply;
+      const text = `${reply.sqlstate} ${reply.message}`;
       if (reply.severity !== 'ERROR') this.#drop(line);
       if (REFUSED.has(reply.sqlstate)) throw new NotDone(text);
       if (reply.sqlstate === UNKNOWN) throw new OutcomeOpen(text);
