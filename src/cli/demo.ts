@@ -11,15 +11,23 @@ import type { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
 import { type BinarySearch, findBinaries } from '../pg/server/binaries.ts';
 import { findSystemUser } from '../pg/server/system-user.ts';
+import { longestGap_ms } from '../testing/writes/gaps.ts';
+import { readBack } from '../testing/writes/read-back.ts';
+import { type Write, WriteLoad } from '../testing/writes/write-load.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
+import { CQL, type DemoDoor, POSTGRES, REDIS, type TableWriter } from './demo/doors.ts';
 import { describeShares, hasItsShare, joiningNode } from './demo/growth.ts';
-import { readBack, readBackCql, readBackPostgres } from './demo/read-back.ts';
-import { CqlWriteClient, cqlSlot, PostgresWriteClient, RedisWriteClient, redisSlot } from './demo/write-clients.ts';
-import { Writers } from './demo/writers.ts';
+import { steadyLanes } from './demo/steady-lanes.ts';
 import { LocalFolder } from './local-folder.ts';
 import { left, right, table } from './table.ts';
 
 const NODES = 3;
+/**
+ * A second, for each door. In its first seconds a node runs code that is not compiled yet, and a write costs the three of them 3 ms
+ * of processor time: more would saturate two cores, and the gaps would show queues instead of the failover.
+ */
+const RATE_MAX = 100;
+const WRITES_MAX = 6_000;
 const READ_ATTEMPTS = 5;
 const GROWTH_TIMEOUT_MS = 60_000;
 const SILENCE_MS = 3_000;
@@ -93,13 +101,11 @@ async function startSomewhere(folder: string, flags: readonly string[]): Promise
 }
 
 /** A door that is written to. */
-interface DoorUnderLoad {
-  readonly name: string;
-  /** Makes the table that is written to. */
-  readonly prepare?: () => Promise<void>;
-  readonly writers: Writers;
-  /** Keys that are not there, as a node says. */
-  readonly readBack: (node: ChildNode, acknowledged: ReadonlyMap<string, string>) => Promise<string[]>;
+interface DoorUnderLoad extends DemoDoor {
+  readonly writers: readonly TableWriter[];
+  readonly tabletOf: (key: string) => number;
+  /** One after the other, by the same writers. */
+  readonly loads: WriteLoad[];
   readonly lost: Set<string>;
 }
 
@@ -128,11 +134,9 @@ class Demo {
     this.say(`console, while this runs: http://${host}:${ports.admin}/`);
     const status = await this.#status();
     const doors = this.#doors(status, this.#nodes, 'redis');
-    for (const door of doors) await door.prepare?.();
-    const each = (work: (writers: Writers) => unknown): Promise<unknown> =>
-      Promise.all(doors.map(({ writers }) => work(writers)));
+    for (const { writers } of doors) await writers[0]?.makeTable?.();
 
-    await each((writers) => writers.start('a', seconds));
+    const firstLoads = startLoads(doors, 'a', seconds);
     this.say(`${writerCount} writers at each door write; a majority syncs to disk before each acknowledgement`);
     await sleep((seconds * 1_000) / 3);
     const victim = this.#busiest(await this.#statusWithStandbys());
@@ -142,14 +146,13 @@ class Demo {
     const again_ms = await timed(() => startAll([victim.node]));
     this.say(`${victim.node.name} is back after ${Math.round(again_ms)} ms`);
     await sleep((seconds * 1_000) / 3);
-    await each((writers) => writers.stop());
+    await Promise.all(firstLoads.map((load) => load.drain()));
     await this.#readBack(doors);
 
-    await each((writers) => writers.start('b', 60));
+    const secondLoads = startLoads(doors, 'b', 60);
     await sleep(1_000);
-    await each((writers) => writers.stopMeasuring());
     await killAll(this.#nodes);
-    await each((writers) => writers.abandon());
+    await Promise.all(secondLoads.map((load) => load.abandon()));
     this.say('kill -9 all three nodes while they are written to');
     const all_ms = await timed(() => startAll(this.#nodes));
     this.say(`all three are back after ${Math.round(all_ms)} ms`);
@@ -164,7 +167,7 @@ class Demo {
     const doors = this.#doors(await this.#status(), [...this.#nodes], 'redis')
       .filter(({ name }) => name !== 'postgresql')
       .map((door) => ({ ...door, name: `${door.name}, new node` }));
-    for (const { writers } of doors) writers.start('d', GROWTH_TIMEOUT_MS / 1_000);
+    const loads = startLoads(doors, 'd', GROWTH_TIMEOUT_MS / 1_000);
     const node = await joiningNode(this.#nodes);
     this.#nodes.push(node);
     await startAll([node]);
@@ -177,7 +180,7 @@ class Demo {
     }
     const how = hasItsShare(status, node.name) ? 'were split and moved' : 'are still being split and moved';
     this.say(`tablets ${how} under load: ${describeShares(status)}`);
-    await Promise.all(doors.map(({ writers }) => writers.stop().then(() => writers.abandon())));
+    await Promise.all(loads.map((load) => load.stop()));
     await this.#readBack(doors);
     return doors;
   }
@@ -194,81 +197,53 @@ class Demo {
       ...door,
       name: `${door.name}, silent node`,
     }));
-    for (const { writers } of doors) writers.start('c', 60);
+    const loads = startLoads(doors, 'c', 60);
     // On a slow machine it takes seconds until every door's writers have logged in.
     for (let second = 0; second < 15; second++) {
       await sleep(1_000);
-      if (doors.every(({ writers }) => writers.log.acknowledged.size > 0)) break;
+      if (loads.every((load) => load.count('acknowledged') > 0)) break;
     }
     node.pause();
     this.say(`kill -STOP ${node.name}, ${roles}: silent for ${SILENCE_MS / 1_000} s, its connections open`);
     await sleep(SILENCE_MS);
     node.resume();
-    await Promise.all(doors.map(({ writers }) => writers.stop().then(() => writers.abandon())));
+    await Promise.all(loads.map((load) => load.stop()));
     await this.#readBack(doors);
     return doors;
   }
 
   #doors(status: ClusterStatus, nodes: readonly ChildNode[], redisPort: 'redis' | 'redisSingle'): DoorUnderLoad[] {
-    const { writers: count } = this.#context.options;
     const tabletOf = tabletFinder(status);
-    const redisSeeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports[redisPort] }));
-    const redisClients = Array.from({ length: count }, () => new RedisWriteClient(redisSeeds));
-    const cqlSeeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports.cql }));
-    const cqlClients = Array.from({ length: count }, () => new CqlWriteClient(cqlSeeds));
-    const doors: DoorUnderLoad[] = [
-      {
-        name: 'redis',
-        writers: new Writers(redisClients, (key) => tabletOf(redisSlot(key))),
-        readBack: ({ options: { host, ports } }, keys) => readBack({ host, port: ports.redisSingle }, keys),
-        lost: new Set(),
-      },
-      {
-        name: 'cql',
-        prepare: async () => cqlClients[0]?.makeTable(),
-        writers: new Writers(cqlClients, (key) => tabletOf(cqlSlot(key))),
-        readBack: ({ options: { host, ports } }, keys) => readBackCql({ host, port: ports.cql }, keys),
-        lost: new Set(),
-      },
-    ];
-    if (this.#hasPostgres) doors.push(this.#postgresDoor(nodes));
-    return doors;
-  }
-
-  #postgresDoor(nodes: readonly ChildNode[]): DoorUnderLoad {
-    const seeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports.postgres }));
-    const clients = Array.from({ length: this.#context.options.writers }, () => new PostgresWriteClient(seeds));
-    return {
-      name: 'postgresql',
-      prepare: async () => clients[0]?.makeTable(),
-      // One primary takes all writes.
-      writers: new Writers(clients, () => 0),
-      readBack: ({ options: { host, ports } }, keys) => readBackPostgres({ host, port: ports.postgres }, keys),
-      lost: new Set(),
-    };
+    return [{ ...REDIS, writePort: redisPort }, CQL, ...(this.#hasPostgres ? [POSTGRES] : [])].map((door) => {
+      const seeds = nodes.map(({ options }) => ({ host: options.host, port: options.ports[door.writePort] }));
+      const writers = Array.from({ length: this.#context.options.writers }, () => door.writer(seeds));
+      return { ...door, writers, tabletOf: (key) => tabletOf(door.slotOf(key)), loads: [], lost: new Set() };
+    });
   }
 
   async #readBack(doors: readonly DoorUnderLoad[]): Promise<void> {
-    for (const { name, writers, readBack: read, lost } of doors) {
-      const { acknowledged } = writers.log;
+    for (const { name, loads, reader, readPort, lost } of doors) {
+      const acknowledged = writesOf(loads, 'acknowledged');
       const before = lost.size;
-      for (const node of this.#nodes) {
-        for (const key of await patiently(() => read(node, acknowledged))) lost.add(key);
+      for (const { options } of this.#nodes) {
+        const endpoint = { host: options.host, port: options.ports[readPort] };
+        const verdict = await patiently(() => readBack(acknowledged, reader(endpoint)));
+        for (const { key } of verdict.lost) lost.add(key);
       }
       const result = lost.size === before ? 'all there' : `${count(lost.size - before)} LOST`;
-      this.say(`${name}: ${count(acknowledged.size)} acknowledged writes read back through each node: ${result}`);
+      this.say(`${name}: ${count(acknowledged.length)} acknowledged writes read back through each node: ${result}`);
     }
   }
 
   #verdict(doors: readonly DoorUnderLoad[], ready_ms: number): ExitCode {
-    const rows = doors.map(({ name, writers, lost }) => {
-      const { acknowledged, unknown, longestGap_ms } = writers.log;
-      const gap = `${count(Math.round(longestGap_ms))} ms`;
+    const rows = doors.map(({ name, loads, lost }) => {
+      const gap_ms = Math.max(...loads.map(({ writes }) => longestGap_ms(writes)));
+      const gap = `${count(Math.round(gap_ms))} ms`;
       return [
         name,
-        count(acknowledged.size),
+        count(writesOf(loads, 'acknowledged').length),
         count(lost.size),
-        count(unknown),
+        count(writesOf(loads, 'unknown').length),
         gap,
         `${count(Math.round(ready_ms))} ms`,
       ];
@@ -285,7 +260,7 @@ class Demo {
     print('');
     for (const line of table(columns, rows)) print(`  ${line}`);
     print('');
-    const idle = doors.find(({ writers }) => writers.log.acknowledged.size === 0);
+    const idle = doors.find(({ loads }) => writesOf(loads, 'acknowledged').length === 0);
     if (idle !== undefined) {
       print(`  Nothing was acknowledged through the ${idle.name} door: the cluster did not work.`);
       return ExitCode.failed;
@@ -331,6 +306,19 @@ class Demo {
     const seconds = (performance.now() - this.#begin_ms) / 1_000;
     this.#context.print(`${seconds.toFixed(1).padStart(5)} s  ${text}`);
   }
+}
+
+/** For about `seconds`; the rate keeps the number of writes within what can be read back. */
+function startLoads(doors: readonly DoorUnderLoad[], prefix: string, seconds: number): WriteLoad[] {
+  return doors.map(({ writers, tabletOf, loads }) => {
+    const load = new WriteLoad(steadyLanes(writers, prefix, Math.min(RATE_MAX, WRITES_MAX / seconds), tabletOf));
+    loads.push(load);
+    return load;
+  });
+}
+
+function writesOf(loads: readonly WriteLoad[], outcome: Write['outcome']): Write[] {
+  return loads.flatMap(({ writes }) => writes.filter((write) => write.outcome === outcome));
 }
 
 /** Which tablet a slot belongs to, for gaps by tablet. */

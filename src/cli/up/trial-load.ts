@@ -2,12 +2,15 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LabLoad } from '../../admin/console-api.ts';
-import { ClusterClient, type Connect, type Endpoint, OutcomeUnknown } from '../../clients/redis/cluster-client.ts';
+import { ClusterClient, type Connect, type Endpoint } from '../../clients/redis/cluster-client.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
-import { Writers } from '../demo/writers.ts';
+import { longestGap_ms } from '../../testing/writes/gaps.ts';
+import { isLost } from '../../testing/writes/read-back.ts';
+import { type Write, WriteLoad } from '../../testing/writes/write-load.ts';
+import { redisWriter } from '../demo/doors.ts';
+import { steadyLanes } from '../demo/steady-lanes.ts';
 
-/** With the pace that `Writers` takes from this, 100 writes a second. */
-const PACE_S = 60;
+const WRITES_A_SECOND = 100;
 const DURATION_MS = 10 * 60_000;
 /** The keys remove themselves, long after they were last looked for. */
 const KEY_LIFE_S = 3_600;
@@ -17,43 +20,38 @@ const NEW_READS_MAX = 500;
 const REPEATED_READS = 20;
 
 export class TrialLoad {
-  readonly #writer: ClusterClient;
   readonly #reader: ClusterClient;
-  readonly #writers: Writers;
+  readonly #load: WriteLoad;
   readonly #timer: NodeJS.Timeout;
   /** Acknowledged, and not read back in this pass yet. */
-  readonly #unread = new Map<string, string>();
-  readonly #read: (readonly [key: string, value: string])[] = [];
+  readonly #unread = new Set<Write>();
+  readonly #read: Write[] = [];
   readonly #lost = new Set<string>();
   #pass = 0;
   #nextRepeated = 0;
+  #stopped_ms: number | undefined;
   #isWriting = true;
   #isClosed = false;
   #refusal = '';
 
   constructor(seeds: readonly Endpoint[], connect: Connect) {
-    this.#writer = new ClusterClient(seeds, connect);
     this.#reader = new ClusterClient(seeds, connect);
-    const client = {
-      write: (key: string, value: string) => this.#write(key, value),
-      close: () => this.#writer.close(),
-    };
+    const writer = redisWriter(new ClusterClient(seeds, connect), 'EX', String(KEY_LIFE_S));
     // As one tablet: a gap is a time in which no write at all was acknowledged.
-    this.#writers = new Writers([client], () => 0);
-    this.#writers.start(`try:${randomBytes(3).toString('hex')}`, PACE_S);
+    const lanes = steadyLanes([writer], `try:${randomBytes(3).toString('hex')}`, WRITES_A_SECOND, () => 0);
+    this.#load = new WriteLoad(lanes, (write) => this.#note(write));
     this.#timer = setTimeout(() => this.stop(), DURATION_MS);
     void this.#keepReading();
   }
 
   get state(): LabLoad {
-    const { acknowledged, unknown } = this.#writers.log;
     return {
       isRunning: this.#isWriting,
-      acknowledged: acknowledged.size,
+      acknowledged: this.#load.count('acknowledged'),
       verified: this.#read.length,
       lost: this.#lost.size,
-      unknown,
-      longestGap_ms: Math.round(this.#writers.longestGapSoFar_ms),
+      unknown: this.#load.count('unknown'),
+      longestGap_ms: Math.round(longestGap_ms(this.#load.writes, 0, this.#stopped_ms ?? performance.now())),
       refusal: this.#refusal,
     };
   }
@@ -61,11 +59,11 @@ export class TrialLoad {
   /** Ends the writing; the reader goes on until it has seen every write once more. */
   stop(): void {
     clearTimeout(this.#timer);
+    this.#stopped_ms ??= performance.now();
     // Without a majority, the last writes would wait for ever.
-    const deadline = setTimeout(() => this.#writer.close(), LAST_WRITES_MS);
-    void this.#writers.stop().then(() => {
+    const deadline = setTimeout(() => void this.#load.abandon(), LAST_WRITES_MS);
+    void this.#load.stop().then(() => {
       clearTimeout(deadline);
-      this.#writer.close();
       this.#isWriting = false;
       this.readAllAgain();
     });
@@ -75,28 +73,21 @@ export class TrialLoad {
   readAllAgain(): void {
     if (this.#isClosed) return;
     this.#pass += 1;
-    for (const [key, value] of this.#read.splice(0)) this.#unread.set(key, value);
+    for (const write of this.#read.splice(0)) this.#unread.add(write);
   }
 
   close(): void {
     this.stop();
     this.#isClosed = true;
-    this.#writer.close();
+    void this.#load.abandon();
     this.#reader.close();
   }
 
-  async #write(key: string, value: string): Promise<boolean> {
-    try {
-      const reply = await this.#writer.execute(key, 'SET', key, value, 'EX', String(KEY_LIFE_S));
-      if (reply === 'OK') this.#unread.set(key, value);
-      else if (reply instanceof RespError && /^(NOAUTH|NOPERM|OOM)/.test(reply.text)) {
-        this.#refusal = reply.text;
-        this.stop();
-      }
-      return reply === 'OK';
-    } catch (error) {
-      if (error instanceof OutcomeUnknown) return false;
-      throw error;
+  #note(write: Write): void {
+    if (write.outcome === 'acknowledged') this.#unread.add(write);
+    else if (/^(NOAUTH|NOPERM|OOM)/.test(write.reason)) {
+      this.#refusal = write.reason;
+      this.stop();
     }
   }
 
@@ -109,18 +100,18 @@ export class TrialLoad {
       const repeats = this.#isWriting ? REPEATED_READS : 0;
       const repeated = this.#read.slice(this.#nextRepeated, this.#nextRepeated + repeats);
       this.#nextRepeated += repeated.length;
-      await Promise.all([...fresh, ...repeated].map(([key, value]) => this.#check(key, value)));
+      await Promise.all([...fresh, ...repeated].map((write) => this.#check(write)));
       await sleep(READ_PAUSE_MS);
     }
     clearTimeout(deadline);
   }
 
-  async #check(key: string, value: string): Promise<void> {
+  async #check(write: Write): Promise<void> {
     const pass = this.#pass;
-    const reply = await this.#reader.execute(key, 'GET', key).catch(() => undefined);
+    const reply = await this.#reader.execute(write.key, 'GET', write.key).catch(() => undefined);
     // No answer is no loss, and no proof either: it is asked for again.
     if (reply === undefined || reply instanceof RespError) return;
-    if (reply !== value) this.#lost.add(key);
-    if (pass === this.#pass && this.#unread.delete(key)) this.#read.push([key, value]);
+    if (isLost(write, reply)) this.#lost.add(write.key);
+    if (pass === this.#pass && this.#unread.delete(write)) this.#read.push(write);
   }
 }
