@@ -23,7 +23,7 @@ const COMPARE_INTERVAL_MS = 1_000;
 const STEP_MS_MIN = 100;
 export const STEP_PATIENCE_MS = 5_000;
 /** A machine that is further from the majority is corrected, until it is within half of this again. */
-export const SKEW_MS_MAX = 250;
+const SKEW_MS_MAX = 250;
 /** Some systems count their uptime in whole seconds. */
 const UPTIME_ERROR_MS = 2_000;
 /** Clocks that agree within this, round trips included, confirm a time. */

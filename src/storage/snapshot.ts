@@ -20,7 +20,7 @@ import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
 import type { Overlay } from './overlay/overlay.ts';
 import { type ByteCursor, getVarint, putVarint } from './varint.ts';
 
-export const SNAPSHOT_CHUNK_VERSION = 1;
+const SNAPSHOT_CHUNK_VERSION = 1;
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 export let SNAPSHOT_CHUNK_ENTRIES = 1_000;
 

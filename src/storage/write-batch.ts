@@ -21,7 +21,7 @@ import { DamagedError } from './errors.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
 import { type ByteCursor, getVarint, putVarint, sizeOfVarint } from './varint.ts';
 
-export const WRITE_BATCH_VERSION = 1;
+const WRITE_BATCH_VERSION = 1;
 
 export interface WriteBatchVisitor {
   range(lo: ByteKey, hi: ByteKey): void;

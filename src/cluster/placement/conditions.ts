@@ -29,7 +29,7 @@ export interface Conditions {
  * With a third of the nodes away the cause is probably a zone or the network, and the rest could not hold all copies. Dead
  * nodes whose replicas have all been replaced do not count.
  */
-export function mayHeal({ nodes, tablets }: Metadata, isAlive: (node: NodeId) => boolean): boolean {
+function mayHeal({ nodes, tablets }: Metadata, isAlive: (node: NodeId) => boolean): boolean {
   const dead = [...nodes.keys()].filter((node) => !isAlive(node));
   if (dead.length === 0) return true;
   const holders = new Set([...tablets.values()].flatMap(({ confirmed }) => confirmed.map(nodeOf)));

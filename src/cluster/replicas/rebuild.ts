@@ -25,7 +25,7 @@ const HOPELESS_POLLS = 10;
 /** Answers that asking again does not change. */
 const FATAL: ReadonlySet<string> = new Set(['UNRECOVERABLE', 'NODE_REMOVED'] satisfies ErrorCode[]);
 /** Stands for a replica that nobody counts on any more. */
-export const NOBODY = -1;
+const NOBODY = -1;
 
 interface Address {
   readonly host: string;

@@ -93,7 +93,7 @@ export function planReshape(state: Metadata, conditions: ReshapeConditions): Res
 }
 
 /** Never fewer than the cluster was formed with; for each later node as many as the first ones had, up to a few. */
-export function tabletsWanted({ cluster, nodes }: Metadata): number {
+function tabletsWanted({ cluster, nodes }: Metadata): number {
   if (cluster === null) return 0;
   const { tabletCount, initialNodes } = cluster;
   const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true).length;

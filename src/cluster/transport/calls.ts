@@ -37,7 +37,7 @@ export interface PeerCallsOptions {
   readonly outstanding_max: number;
 }
 
-export const defaultPeerCallsOptions: PeerCallsOptions = { outstanding_max: 16_384 };
+const defaultPeerCallsOptions: PeerCallsOptions = { outstanding_max: 16_384 };
 
 /** One stretch of being connected to a peer; what belongs to an earlier one is void. */
 class CallSession {

@@ -73,7 +73,7 @@ export class PeerAddresses {
   }
 }
 
-export function isSame(a: HostPort, b: HostPort): boolean {
+function isSame(a: HostPort, b: HostPort): boolean {
   return a.host === b.host && a.port === b.port;
 }
 

@@ -26,8 +26,8 @@ const PREFIX_BYTES = 8;
 const NO_BYTES = Buffer.alloc(0);
 const nothing = (): void => undefined;
 
-export const UNPROVEN = 'the nodes of this cluster know a secret, and the caller has not shown that it does';
-export const WRONG_SECRET = 'the caller has another secret than the nodes of this cluster';
+const UNPROVEN = 'the nodes of this cluster know a secret, and the caller has not shown that it does';
+const WRONG_SECRET = 'the caller has another secret than the nodes of this cluster';
 
 export class ProvingNetwork implements Network {
   readonly #network: Network;

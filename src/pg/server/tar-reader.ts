@@ -20,7 +20,7 @@ export interface TarSink {
   end(): Promise<void>;
 }
 
-export class TarError extends Error {
+class TarError extends Error {
   override readonly name = 'TarError';
 }
 

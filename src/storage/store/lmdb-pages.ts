@@ -15,7 +15,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { DamagedError } from '../errors.ts';
 
-export const HEADER_BYTES = 24;
+const HEADER_BYTES = 24;
 const BRANCH = 0x01;
 const LEAF = 0x02;
 const OVERFLOW = 0x04;

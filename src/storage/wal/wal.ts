@@ -27,7 +27,7 @@ import type { WalOptions, WalRecovery } from './types.ts';
 
 export type { LogBase, RecoveredGroup, WalDamage, WalOptions, WalRecovery } from './types.ts';
 
-export const WAL_SEGMENT_BYTES = 64 * 1024 * 1024;
+const WAL_SEGMENT_BYTES = 64 * 1024 * 1024;
 /** Room for the header, a small checkpoint and a batch. */
 const WAL_SEGMENT_BYTES_MIN = 64 * 1024;
 

@@ -18,7 +18,7 @@ import { Slab } from '../../base/slab.ts';
 import type { Entry, EntryType, Message, MessageType, SnapshotMeta } from '../../raft/types.ts';
 import { decodeConfState, encodeConfState } from '../conf-state-codec.ts';
 
-export const RAFT_FRAME_VERSION = 1;
+const RAFT_FRAME_VERSION = 1;
 const HEADER_BYTES = 4 + 1 + 1 + 8 * 8 + 4;
 const ENTRY_HEADER_BYTES = 8 + 1 + 4;
 const FLAG_REJECT = 1;

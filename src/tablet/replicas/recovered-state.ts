@@ -82,7 +82,7 @@ export function isInLog(group: RecoveredGroup | undefined, index: number, term: 
 }
 
 /** The last entry that the log has had, 0 for none. */
-export function lastIndexOf(group: RecoveredGroup | undefined): number {
+function lastIndexOf(group: RecoveredGroup | undefined): number {
   const last = group?.entries[group.entries.length - 1];
   return last?.index ?? Math.max(group?.base?.index ?? 0, group?.releasedThrough ?? 0);
 }

@@ -13,8 +13,8 @@
  */
 import type { History, Operation, Outcome } from './history.ts';
 
-export const HISTORY_FORMAT = 'folkmoot-history';
-export const HISTORY_VERSION = 1;
+const HISTORY_FORMAT = 'folkmoot-history';
+const HISTORY_VERSION = 1;
 
 /** The whole text, each line ended by a newline. */
 export function encodeHistory(history: History): string {

@@ -18,7 +18,7 @@ import { makeTables } from './workloads/cql-tables.ts';
 import { makePostgresTables } from './workloads/postgres-tables.ts';
 
 /** `silent`: stopped by SIGSTOP, so that no connection is closed, as when a machine loses its power or its network. */
-export const LOSSES = ['killed', 'silent'] as const;
+const LOSSES = ['killed', 'silent'] as const;
 export type Loss = (typeof LOSSES)[number];
 
 /** Written in turn: enough to meet tablets of every node. */

@@ -70,7 +70,7 @@ export function setValue(column: Column, value: Evaluable): ColumnOperation {
 }
 
 /** A collection as a whole takes the place of what was there. */
-export function replacement(column: Column, cell: Cell): CollectionChange {
+function replacement(column: Column, cell: Cell): CollectionChange {
   const { type } = column;
   if (cell === null) return { kind: 'put', column, replace: true, keys: [], values: [] };
   switch (type.kind) {

@@ -12,7 +12,7 @@ import type { Evaluable, Evaluation } from '../types/value.ts';
 import { comparedValue } from './column-values.ts';
 import type { PrepareContext } from './prepare-context.ts';
 
-export const NEAREST_MAX = 1_000;
+const NEAREST_MAX = 1_000;
 
 export class VectorSearch {
   readonly column: Column;

@@ -28,7 +28,7 @@ class PassingClock extends StillClock {
   }
 }
 
-export class TestNode {
+class TestNode {
   readonly services: RowServices;
   readonly background: RowBackground;
 

@@ -358,7 +358,7 @@ function writeFields(
   if (isEmpty) page.size = start;
 }
 
-export function fieldOf(key: string): number {
+function fieldOf(key: string): number {
   return (key.charCodeAt(0) << 8) | key.charCodeAt(1);
 }
 

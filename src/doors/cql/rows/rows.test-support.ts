@@ -294,7 +294,7 @@ function number(cell: Cell): number | null {
   return cell.length === 4 ? cell.readInt32BE(0) : Number(cell.readBigInt64BE(0));
 }
 
-export function replacement(column: Column, value: Value | null): CollectionChange {
+function replacement(column: Column, value: Value | null): CollectionChange {
   const keys: Buffer[] = [];
   const values: Cell[] = [];
   const { type } = column;

@@ -61,7 +61,7 @@ const KINDS: Readonly<Record<string, Kind>> = {
 };
 
 /** 20 years, in seconds. */
-export const TTL_MAX_S = 630_720_000;
+const TTL_MAX_S = 630_720_000;
 const BLOOM_FILTER_CHANCE_MIN = 6.71e-5;
 
 /** Only those that were given are in records; `before` and what is returned are such. */

@@ -12,7 +12,7 @@ export interface KeyspaceOptions {
 
 export const LOCATOR = 'org.apache.cassandra.locator.';
 export const SIMPLE_STRATEGY = `${LOCATOR}SimpleStrategy`;
-export const NETWORK_STRATEGY = `${LOCATOR}NetworkTopologyStrategy`;
+const NETWORK_STRATEGY = `${LOCATOR}NetworkTopologyStrategy`;
 export const LOCAL_STRATEGY = `${LOCATOR}LocalStrategy`;
 /** The one that nodes say they are in. */
 export const DATA_CENTER = 'datacenter1';

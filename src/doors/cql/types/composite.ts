@@ -174,7 +174,7 @@ export function unsignedVint(value: number | bigint): Buffer {
   return bytes;
 }
 
-export function readUnsignedVint(bytes: Buffer, at: number): [value: number, next: number] {
+function readUnsignedVint(bytes: Buffer, at: number): [value: number, next: number] {
   const [value, next] = readUnsignedVintBig(bytes, at);
   return [Number(value), next];
 }

@@ -82,7 +82,7 @@ function toScale(value: Decimal, wanted: number): Decimal {
   return stripZeros(value, wanted);
 }
 
-export function negateDecimal({ unscaled, scale }: Decimal): Decimal {
+function negateDecimal({ unscaled, scale }: Decimal): Decimal {
   return { unscaled: -unscaled, scale };
 }
 

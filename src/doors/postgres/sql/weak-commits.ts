@@ -24,7 +24,7 @@ const PIECE = `(?:${LITERAL}|quote_\\w+\\s*\\(${ARGUMENTS}\\)|format\\s*\\(\\s*(
 const FIXED_TEXT = `${PIECE}(?:\\s*\\|\\|\\s*${PIECE})*\\s*(?:;|(?:into|using|loop)\\b)`;
 /** PostgreSQL's own functions that run the query that they are given. */
 export const QUERY_RUNNERS = ['query_to_xml', 'query_to_xml_and_xmlschema', 'ts_stat', 'ts_rewrite'];
-export const RUNS_ANY_SQL = `\\bexecute\\b\\s*(?!\\s|${FIXED_TEXT}|(?:function|procedure|on)\\b)|\\b(?:${QUERY_RUNNERS.join('|')})\\b`;
+const RUNS_ANY_SQL = `\\bexecute\\b\\s*(?!\\s|${FIXED_TEXT}|(?:function|procedure|on)\\b)|\\b(?:${QUERY_RUNNERS.join('|')})\\b`;
 
 const NAMES_OR_COMPUTES = `${NAMES_IT.source}|${COMPUTES_A_NAME.source}`;
 const MAY_LOWER = new RegExp(`${NAMES_OR_COMPUTES}|${BUILDS_A_SET.source}|${RUNS_ANY_SQL}`, 'i');

@@ -25,7 +25,7 @@ export const Order = { member: 'd', score: 's', position: 'l', expiry: 'x' } as 
 export const OrderEnd = { member: 'e', score: 't', position: 'm', expiry: 'y' } as const;
 export const TIDY_CURSOR = 'c';
 
-export const MEMBER_BYTES_MAX = 1_700;
+const MEMBER_BYTES_MAX = 1_700;
 const DIGEST_BYTES = 32;
 const STAND_IN_BYTES = MEMBER_BYTES_MAX + 1;
 /** So many first bytes of a member are in its key in any case. */
@@ -48,7 +48,7 @@ export function isStandIn(part: string): boolean {
   return part.length === STAND_IN_BYTES;
 }
 
-export function memberHash(member: string): number {
+function memberHash(member: string): number {
   const [high, low] = scanHashHalves(member);
   return (high >>> 16) * 0x1_0000_0000 + low;
 }

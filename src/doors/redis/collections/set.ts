@@ -170,7 +170,7 @@ export class RedisSet extends Collection {
 }
 
 /** A 64-bit integer in the one way of writing it. */
-export function isIntegerText(text: string): boolean {
+function isIntegerText(text: string): boolean {
   if (text.length === 0 || text.length > 20) return false;
   const bytes = Buffer.from(text, 'latin1');
   return parseInteger(bytes, 0, bytes.length) !== undefined;

@@ -14,7 +14,7 @@ export interface Position {
   readonly latitude: number;
 }
 
-export const LONGITUDE_MAX = 180;
+const LONGITUDE_MAX = 180;
 export const LATITUDE_MAX = 85.051_128_78;
 /** The latitudes of standard geohashes. */
 const POLE_LATITUDE = 90;

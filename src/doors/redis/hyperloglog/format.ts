@@ -16,9 +16,9 @@ import { REGISTER_COUNT } from './registers.ts';
 
 export const HEADER_BYTES = 16;
 const REGISTER_BITS = 6;
-export const DENSE_BYTES = HEADER_BYTES + (REGISTER_COUNT * REGISTER_BITS) / 8;
+const DENSE_BYTES = HEADER_BYTES + (REGISTER_COUNT * REGISTER_BITS) / 8;
 
-export const Encoding = { dense: 0, sparse: 1 } as const;
+const Encoding = { dense: 0, sparse: 1 } as const;
 const ENCODING_AT = 4;
 const CACHE_AT = 8;
 /** Byte with the bit that says that the estimate is out of date. */

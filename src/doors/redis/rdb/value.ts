@@ -20,7 +20,7 @@ const RDB_VERSION_STREAMS = 10;
 /** Valkey 9's, for hashes with fields that expire. From here on, forms above 21 are not those of Redis. */
 export const RDB_VERSION_VALKEY = 80;
 /** Redis 7.4's, for the same. */
-export const RDB_VERSION_FIELDS = 12;
+const RDB_VERSION_FIELDS = 12;
 const NEVER = -1n;
 
 export type RdbValue =

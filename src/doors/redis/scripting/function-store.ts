@@ -4,8 +4,8 @@
  */
 import { type Catalog, type CatalogRecords, CatalogRefusal } from '../../../cluster/catalog/catalog.ts';
 
-export const FUNCTION_SECTION = 'redis-functions';
-export const LIBRARIES_BYTES_MAX = 16 * 1_048_576;
+const FUNCTION_SECTION = 'redis-functions';
+const LIBRARIES_BYTES_MAX = 16 * 1_048_576;
 
 export interface FunctionRecord {
   readonly name: string;

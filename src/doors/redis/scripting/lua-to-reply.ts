@@ -6,7 +6,7 @@ import type { LuaMachine } from './lua/machine.ts';
 
 const INT64_MIN = -(2n ** 63n);
 const LEVEL_SLOTS = 8;
-export const LEVELS_MAX = 1_000;
+const LEVELS_MAX = 1_000;
 
 /** Writes the value on the top of the stack and takes it away. `resp3`: the script has asked for RESP3. */
 export function writeLuaValue(machine: LuaMachine, state: number, reply: ReplyWriter, resp3: boolean, depth = 0): void {

@@ -31,7 +31,7 @@ const SHORT_TEXT_BYTES_MAX = 16_384;
 /** Compiled texts: beyond that all are compiled anew. */
 const COMPILED_MAX = threshold('redis.compiledScripts', 5_000, 32);
 const WRITES_IN_READ_ONLY = 'ERR Can not execute a script with write flag using *_ro command.';
-export const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
+const NO_SCRIPT = 'NOSCRIPT No matching script. Please use EVAL.';
 
 export class Scripts implements ScriptRunner {
   readonly store: ScriptStore;
@@ -234,7 +234,7 @@ function admit(context: CommandContext, flags: readonly string[], isReadOnly: bo
   return false;
 }
 
-export function keyCountOf({ request }: CommandContext, notInteger: string = ErrorText.notInteger): number {
+function keyCountOf({ request }: CommandContext, notInteger: string = ErrorText.notInteger): number {
   const count = request.integer(2);
   if (count === undefined) throw replyError(notInteger);
   if (count > BigInt(request.count - 3)) throw replyError("ERR Number of keys can't be greater than number of args");

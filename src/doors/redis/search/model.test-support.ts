@@ -93,7 +93,7 @@ export function writeArguments(prng: Prng, key: string, item: Item, isJson: bool
 
 const escaped = (tag: string): string => tag.replace(/[-. @]/g, '\\$&');
 
-export const squaredDistance = (a: readonly number[], b: readonly number[]): number =>
+const squaredDistance = (a: readonly number[], b: readonly number[]): number =>
   a.reduce((sum, each, at) => sum + (each - (b[at] as number)) ** 2, 0);
 
 const sum = (values: readonly number[]): number => values.reduce((total, each) => total + each, 0);

@@ -43,7 +43,7 @@ export const blobBytes = ({ type, dimensions }: VectorShape): number => ELEMENT_
 const viewOf = (bytes: Buffer): DataView => new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
 
 /** `blob` has `blobBytes`. */
-export function elementsOf({ type, dimensions }: VectorShape, blob: string): Float64Array {
+function elementsOf({ type, dimensions }: VectorShape, blob: string): Float64Array {
   const view = viewOf(Buffer.from(blob, 'latin1'));
   const { bytes, read } = ELEMENT_TYPES[type];
   const elements = new Float64Array(dimensions);

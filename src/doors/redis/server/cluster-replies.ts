@@ -17,7 +17,7 @@ export function clusterNodes(topology: Topology): NodeView[] {
 }
 
 /** Ranges without their replicas, adjacent ones of one leader put together. */
-export function masterRanges(ranges: readonly LedRange[]): LedRange[] {
+function masterRanges(ranges: readonly LedRange[]): LedRange[] {
   const merged: LedRange[] = [];
   for (const range of ranges) {
     const previous = merged.at(-1);
@@ -29,7 +29,7 @@ export function masterRanges(ranges: readonly LedRange[]): LedRange[] {
 }
 
 /** Ranges with replicas, each master's first slot before all others. */
-export function rangesMastersFirst(ranges: readonly LedRange[]): LedRange[] {
+function rangesMastersFirst(ranges: readonly LedRange[]): LedRange[] {
   const heads: LedRange[] = [];
   const rest: LedRange[] = [];
   const seen = new Set<number>();
@@ -99,7 +99,7 @@ export function writeShards(reply: ReplyWriter, topology: Topology): void {
 }
 
 /** One line of CLUSTER NODES. */
-export function nodeLine(topology: Topology, node: NodeView): string {
+function nodeLine(topology: Topology, node: NodeView): string {
   const self = topology.view().self === node.id;
   const flags = `${self ? 'myself,' : ''}master${node.alive ? '' : ',fail'}`;
   const link = node.connected || self ? 'connected' : 'disconnected';

@@ -6,7 +6,7 @@ export type StreamId = bigint;
 
 export const ID_BYTES = 16;
 const PART_BYTES = 8;
-export const PART_MAX = 2n ** 64n - 1n;
+const PART_MAX = 2n ** 64n - 1n;
 export const ID_MAX = 2n ** 128n - 1n;
 const INVALID = 'ERR Invalid stream ID specified as stream command argument';
 const TEXT_LENGTH_MAX = 127;

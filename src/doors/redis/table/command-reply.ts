@@ -51,7 +51,7 @@ export function aclCategories(command: Command): string[] {
 }
 
 /** First key, last key and step, as COMMAND tells them: they cover the fixed places only. */
-export function legacyRange(command: Command): [number, number, number] {
+function legacyRange(command: Command): [number, number, number] {
   const ranges = (command.spec.keys ?? []).filter((spec) => spec.kind === 'range');
   const first = ranges[0];
   if (first === undefined) return [0, 0, 0];

@@ -8,9 +8,9 @@ import type { SystemContext } from './context.ts';
 import { tokensOf } from './tokens.ts';
 
 /** What drivers take this server for. */
-export const RELEASE_VERSION = '4.1.7';
-export const CQL_VERSION = '3.4.6';
-export const PARTITIONER = 'org.apache.cassandra.dht.Murmur3Partitioner';
+const RELEASE_VERSION = '4.1.7';
+const CQL_VERSION = '3.4.6';
+const PARTITIONER = 'org.apache.cassandra.dht.Murmur3Partitioner';
 const NATIVE_PROTOCOL_VERSION = '5';
 
 export function* localRows(context: SystemContext): Iterable<SystemRow> {
@@ -88,7 +88,7 @@ export function hostIdOf(node: NodeView): string {
 }
 
 /** The same on all nodes that have applied the same changes. A change is answered when all live nodes have, so drivers see them agree. */
-export function schemaVersionOf(schema: Schema, clusterId: string): string {
+function schemaVersionOf(schema: Schema, clusterId: string): string {
   const hash = createHash('sha256').update(`schema of ${clusterId}, version ${schema.version}`).digest('hex');
   return randomUuid(hash.slice(0, 32));
 }

@@ -43,7 +43,7 @@ export function virtualTableRow(table: Table): SystemRow {
   return { keyspace_name: table.keyspace, table_name: table.name, comment: table.options['comment'] };
 }
 
-export function columnRow(table: Table, column: Column): SystemRow {
+function columnRow(table: Table, column: Column): SystemRow {
   const order = column.kind !== 'clustering' ? 'none' : column.isDescending ? 'desc' : 'asc';
   return {
     keyspace_name: table.keyspace,

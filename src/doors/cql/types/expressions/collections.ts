@@ -17,7 +17,7 @@ import {
 import { ConstantValue, Evaluable, type Evaluation, folded, type Receiver, UNSET } from '../value.ts';
 import { commonType, Expression } from './expression.ts';
 
-export function elementReceiver(receiver: Receiver, name: string, type: DataType): Receiver {
+function elementReceiver(receiver: Receiver, name: string, type: DataType): Receiver {
   return { keyspace: receiver.keyspace, table: receiver.table, name: `${name}(${receiver.name})`, type };
 }
 
