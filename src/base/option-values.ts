@@ -1,12 +1,23 @@
 /**
  * From what the user said (flags, environment, config file) to checked values. The first of these that names an option
- * wins. Every complaint names where the bad value came from. Pure: reading the file is `node/options.ts`.
+ * wins. Every complaint names where the bad value came from. Pure: reading the file is `node/config-file.ts`.
  */
 import { canonicalHost } from './address.ts';
 import { FolkmootError } from './errors.ts';
 import { type CommandName, type OptionSpec, runsNodes } from './options/option-spec.ts';
-import { defaultOf, environmentName, type OptionName, type OptionValues, optionList, optionsOf } from './options.ts';
+import {
+  defaultOf,
+  environmentName,
+  OPTIONS,
+  type OptionName,
+  type OptionValues,
+  optionList,
+  optionsOf,
+} from './options.ts';
 import { allPorts } from './ports.ts';
+
+/** No error shows their values. */
+const SECRET_OPTION = /(password|passphrase|secret|secret-key|token)$/;
 
 export interface OptionSources {
   /** By option name. */
@@ -26,6 +37,12 @@ export interface ResolvedOptions {
   readonly warnings: readonly string[];
 }
 
+interface RawValue {
+  readonly raw: unknown;
+  /** How the user wrote it. */
+  readonly source: string;
+}
+
 /** Throws a `FolkmootError` (OPTION_INVALID, OPTION_UNKNOWN, CONFIG_FILE) that names the value's source. */
 export function resolveOptions(command: CommandName, sources: OptionSources): ResolvedOptions {
   const values: Record<string, unknown> = {};
@@ -36,14 +53,31 @@ export function resolveOptions(command: CommandName, sources: OptionSources): Re
     const found = findRaw(name, spec, sources, fileValues);
     if (found === undefined) continue;
     const own = { ...spec, default: defaultOf(command, spec) } as OptionSpec;
-    const value = parseOption(name, own, found.raw, found.source);
-    values[name] = isPath(spec) ? withHome(value, sources) : value;
-    if (name === 'listen' || name === 'announce') values[name] = canonicalHost(String(value));
+    values[name] = checkedValue(name, own, found, sources);
     given.add(name);
   }
   const resolved = values as unknown as OptionValues;
   checkTogether(command, resolved);
   return { values: resolved, given, warnings: unknownVariables(command, sources.environment) };
+}
+
+/** These options of `start`, as the file alone sets them. Its other entries are not checked: they may be those of another release. */
+export function valuesInFile<Name extends OptionName>(
+  names: readonly Name[],
+  sources: OptionSources,
+): Pick<OptionValues, Name> {
+  const written = Object.fromEntries(entriesOf(sources.file));
+  const values = names.map((name) => {
+    const found = findRaw(name, OPTIONS[name], { file: sources.file, flags: {}, environment: {} }, written);
+    return [name, found === undefined ? OPTIONS[name].default : checkedValue(name, OPTIONS[name], found, sources)];
+  });
+  return Object.fromEntries(values);
+}
+
+function checkedValue(name: OptionName, spec: OptionSpec, { raw, source }: RawValue, sources: OptionSources): unknown {
+  const value = parseOption(name, spec, raw, source);
+  if (name === 'listen' || name === 'announce') return canonicalHost(String(value));
+  return isPath(spec) ? withHome(value, sources) : value;
 }
 
 function isPath(spec: OptionSpec): boolean {
@@ -65,7 +99,7 @@ function findRaw(
   spec: OptionSpec,
   sources: OptionSources,
   fileValues: Readonly<Record<string, unknown>>,
-): { raw: unknown; source: string } | undefined {
+): RawValue | undefined {
   const flag = sources.flags[name];
   if (flag !== undefined) return { raw: flag, source: `--${name}` };
   if (spec.flagOnly) return undefined;
@@ -79,9 +113,8 @@ function findRaw(
   return undefined;
 }
 
-/** The file may hold options of other commands (one file serves all), but no name that does not exist. */
-function checkedFile(command: CommandName, file: OptionSources['file']): Readonly<Record<string, unknown>> {
-  if (file === undefined) return {};
+function entriesOf(file: OptionSources['file']): [string, unknown][] {
+  if (file === undefined) return [];
   if (typeof file.values !== 'object' || file.values === null || Array.isArray(file.values)) {
     throw new FolkmootError(
       'CONFIG_FILE',
@@ -89,9 +122,14 @@ function checkedFile(command: CommandName, file: OptionSources['file']): Readonl
       'Write it as {"redis-port": 6379, ...}.',
     );
   }
+  return Object.entries(file.values).map(([written, value]) => [written.trim().toLowerCase(), value]);
+}
+
+/** The file may hold options of other commands (one file serves all), but no name that does not exist. */
+function checkedFile(command: CommandName, file: OptionSources['file']): Readonly<Record<string, unknown>> {
+  if (file === undefined) return {};
   const values: Record<string, unknown> = {};
-  for (const [written, value] of Object.entries(file.values)) {
-    const key = written.trim().toLowerCase();
+  for (const [key, value] of entriesOf(file)) {
     values[key] = value;
     const spec = optionList.find(([name]) => name === key)?.[1];
     if (spec === undefined) {
@@ -119,7 +157,11 @@ function checkedFile(command: CommandName, file: OptionSources['file']): Readonl
 /** One raw value, checked. `source` is how the user wrote it, for the error. */
 export function parseOption(name: OptionName, spec: OptionSpec, raw: unknown, source: string): unknown {
   const fail = (rule: string): never => {
-    throw new FolkmootError('OPTION_INVALID', `${source} is ${shown(raw)}, but ${rule}`, cureFor(name, spec));
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `${source} is ${SECRET_OPTION.test(name) ? 'set' : shown(raw)}, but ${rule}`,
+      cureFor(name, spec),
+    );
   };
   switch (spec.type) {
     case 'integer':

@@ -82,3 +82,15 @@ test('a program that embeds a node says what differs from the defaults', () => {
   const member = completeNodeOptions({ dataFolder: '/data', join: ['a', 'b'], tick_ms: 10 });
   expect(member).toMatchObject({ autoInit: false, tick_ms: 10, ports: { redis: 6_379 } });
 });
+
+test.each([
+  ['{\n"name": "a",\n"superuser-password":hunter2,\n"zone": "b"\n}', /at line 3$/],
+  ['{\n"superuser-password": "hunter2",\n\n"join": ["a",],\n"zone": "b"\n}', /at line 4$/],
+  ['{\r\n"superuser-password": "hunter2,\r\n"zone": "b"\r\n}', /at line 2$/],
+  ['{\n"superuser-password": "hunter2"\n', /at line 2$/],
+  ['{"superuser-password": ["hunter2"]}', /in double quotes$/],
+])('no error quotes a password of the config file %j', async (text, message) => {
+  const error = await loadOptions('start', { config: await fileWith(text) }, {}).catch((thrown) => thrown);
+  expect(error.message).toMatch(message);
+  expect(`${error.message} ${error.cause}`).not.toContain('hunter');
+});

@@ -1,14 +1,12 @@
 /** From the option table's values to a node's options, and the config file that may hold them. */
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import type { FirstAccess } from '../admin/admin-source.ts';
-import { decodeText } from '../base/decode-text.ts';
-import { describeError, FolkmootError } from '../base/errors.ts';
 import { type Logger, silentLogger } from '../base/log.ts';
 import { type OptionSources, type ResolvedOptions, resolveOptions } from '../base/option-values.ts';
 import type { CommandName } from '../base/options/option-spec.ts';
 import { OPTIONS, type OptionValues } from '../base/options.ts';
 import { allPorts, type NodePorts, portsBy } from '../base/ports.ts';
+import { readConfigFile } from './config-file.ts';
 import { NO_USERS } from './first-access.ts';
 import { fittedToMemory, memoryLimit_bytes } from './machine-limits.ts';
 import type { Announce, NodeOptions } from './node-api.ts';
@@ -24,31 +22,6 @@ export async function loadOptions(
   if (path === undefined) return first;
   const file = { path, values: await readConfigFile(path) };
   return resolveOptions(command, { flags, environment, file, exists: existsSync });
-}
-
-async function readConfigFile(path: string): Promise<unknown> {
-  let text: string;
-  try {
-    text = decodeText(await readFile(path));
-  } catch (error) {
-    throw new FolkmootError(
-      'CONFIG_FILE',
-      `cannot read the config file ${path}`,
-      'Check the path and its permissions.',
-      {
-        cause: error,
-      },
-    );
-  }
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    const detail = describeError(error)
-      .text.replace(/position (\d+).*/, (_all, at) => `line ${text.slice(0, Number(at)).split('\n').length}`)
-      .replace(/\s+/g, ' ');
-    const cure = 'Write it as {"redis-port": 6379, ...}, without comments and without a comma after the last entry.';
-    throw new FolkmootError('CONFIG_FILE', `${path} is not JSON: ${detail}`, cure, { cause: error });
-  }
 }
 
 /** A node's options from checked values. `data` must be set. */
