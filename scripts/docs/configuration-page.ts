@@ -25,7 +25,8 @@ An invalid value is an error, and so is an unknown name on the command line or i
 is not an error. \`start\` and \`up\` log a warning about it; the other commands warn only if it looks like a misspelling of
 one of their options.
 
-Only \`start\` and \`up\` read the file, and both can use the same one. [Command line](cli.md) lists the options of each command.
+Only \`start\` and \`up\` read the whole file, and both can use the same one. Other commands
+[find their node](cli.md#connecting-to-a-node) by it. [Command line](cli.md) lists the options of each command.
 
 A size is a number of bytes, or has one of the units \`kb\`, \`mb\`, \`gb\` and \`tb\`, which are powers of 1,024: \`64mb\`, \`1.5gb\`.
 To give a list, separate its items with commas or repeat the flag. If a value begins with a dash, attach it with \`=\`.

@@ -6,7 +6,7 @@
 import { Command as CommanderCommand, CommanderError, Option } from 'commander';
 import { describeError, FolkmootError } from '../base/errors.ts';
 import { plain } from '../base/option-values.ts';
-import { type OptionSpec, runsNodes } from '../base/options/option-spec.ts';
+import { CLIENT, type OptionSpec, runsNodes } from '../base/options/option-spec.ts';
 import { defaultOf, environmentName, type OptionName, optionsOf } from '../base/options.ts';
 import { VERSION } from '../base/package.ts';
 import { loadOptions } from '../node/options.ts';
@@ -19,6 +19,7 @@ import {
   type SingleCommand,
   usageOf,
 } from './command.ts';
+import { loadClientOptions } from './own-node.ts';
 
 export interface Output {
   out(text: string): void;
@@ -188,7 +189,8 @@ async function runCommand(
   environment: Environment,
   output: Output,
 ): Promise<ExitCode> {
-  const load = () => loadOptions(command.name, flags, environment);
+  const load = () =>
+    (CLIENT.includes(command.name) ? loadClientOptions : loadOptions)(command.name, flags, environment);
   try {
     const { values, given, warnings } = await load();
     const warn = (text: string): void => output.err(`folkmoot ${command.name}: warning: ${text}\n`);

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises';
+import { mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -219,7 +219,9 @@ describe('folkmoot start', () => {
     const waiting = await folkmoot('status', admin);
     expect(waiting.stdout).toContain('not formed yet');
 
-    const init = await folkmoot('init', admin);
+    const config = join(folder, 'node.json');
+    await writeFile(config, JSON.stringify({ listen: '127.0.0.2', 'admin-port': ports.admin, superuser: 'unread' }));
+    const init = await folkmoot('init', `--config=${config}`);
     expect(init).toMatchObject({ code: 0, stderr: '' });
     await Promise.all(nodes.map((node) => node.ready()));
     const { clusterId } = await status();

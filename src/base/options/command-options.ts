@@ -62,7 +62,7 @@ export const COMMAND_OPTIONS = {
     default: '127.0.0.1',
     placeholder: 'HOST',
     description:
-      'The node to connect to, as HOST or HOST:ADMIN-PORT. `backup` and `restore` accept several nodes, separated by commas.',
+      'The node to connect to, as HOST or HOST:ADMIN-PORT. Without it, the address comes from --config if that file exists. `backup` and `restore` accept several nodes, separated by commas.',
     commands: CLIENT,
     reloadable: false,
   },

@@ -1,5 +1,8 @@
 /** A node: where its files are, who it is, and whether it runs PostgreSQL. */
-import { LOCAL, type OptionSpec, START } from './option-spec.ts';
+import { CLIENT, LOCAL, type OptionSpec, START } from './option-spec.ts';
+
+/** Where the manual and the systemd unit have it. */
+export const NODE_CONFIG_FILE = '/etc/folkmoot/node.json';
 
 export const NODE_OPTIONS = {
   config: {
@@ -7,8 +10,8 @@ export const NODE_OPTIONS = {
     type: 'string',
     default: undefined,
     placeholder: 'FILE',
-    description: 'A JSON file with options. Flags and environment variables override it.',
-    commands: LOCAL,
+    description: `A JSON file with the options of a node. Flags and environment variables override it. Commands that connect to a node take only its address and CA from the file, and only without --host; for them the default is ${NODE_CONFIG_FILE}.`,
+    commands: [...LOCAL, ...CLIENT],
     reloadable: false,
   },
   data: {

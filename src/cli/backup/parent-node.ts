@@ -1,10 +1,10 @@
 /** The node that runs a backup or a follower, and the ways to its cluster. */
-import { join } from 'node:path';
 import { formatAddress } from '../../base/network.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { CommandRequest } from '../../cluster/backup/backup-service.ts';
 import { type Asker, type AskOptions, decodeMessage, encodeMessage } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
+import { ownNodeOf } from '../own-node.ts';
 
 export interface ParentNode {
   readonly leadsMetadata: boolean;
@@ -15,11 +15,8 @@ export interface ParentNode {
 
 /** The child logs in by the token of this node's admin port. */
 export function childOptionsOf({ adminPort }: ParentNode, options: OptionValues): OptionValues {
-  const { listen, announce, 'tls-dir': certificates } = options;
-  const isEverywhere = listen === '0.0.0.0' || listen === '::';
-  // A certificate is for the announced name.
-  const host = isEverywhere ? ((certificates && announce) ?? '127.0.0.1') : listen;
-  return { ...options, host: formatAddress(host, adminPort), ca: certificates && join(certificates, 'ca.crt') };
+  const { host, ca } = ownNodeOf(options);
+  return { ...options, host: formatAddress(host, adminPort), ca };
 }
 
 /** The node's own way to its cluster, which needs no log-in. */
