@@ -50,6 +50,8 @@ export class AdminClient {
    */
   readonly #binaryAgent: Agent;
   #authorization: string | undefined;
+  /** The login is tried all the same, since a password may be empty. */
+  #userWithoutPassword: string | undefined;
 
   constructor(address: AdminAddress, timeout_ms: number) {
     this.#address = address;
@@ -208,6 +210,10 @@ export class AdminClient {
     const token = reply.tokenHint && (await findToken(reply.tokenHint.header, reply.tokenHint.from));
     if (token !== null) reply = await this.#exchange(method, path, body, `Bearer ${token}`);
     if (reply.status === 401 && (await this.#logIn(sent))) reply = await this.#exchange(method, path, body);
+    if (reply.status === 401 && this.#userWithoutPassword !== undefined) {
+      const cure = 'Set --password-file or FOLKMOOT_PASSWORD, or type it when the command asks in a terminal.';
+      throw new FolkmootError('UNAUTHORIZED', `no password was given for "${this.#userWithoutPassword}"`, cure);
+    }
     return reply;
   }
 
@@ -233,6 +239,7 @@ export class AdminClient {
   async #logIn(refused: string | undefined): Promise<boolean> {
     const login = (await this.#address.login?.()) ?? null;
     if (login === null) return false;
+    this.#userWithoutPassword = login.password === '' ? login.user : undefined;
     this.#authorization = `Basic ${Buffer.from(`${login.user}:${login.password}`).toString('base64')}`;
     return this.#authorization !== refused;
   }

@@ -43,9 +43,9 @@ describe('what people see of a cluster', () => {
       [
         'cluster c1   folkmoot 1.2.3',
         '1 of 2 nodes alive; 2 tablets, 1 without a leader, 2 under-replicated',
-        'metadata voters node-1; leader node-1',
-        'AT RISK: the loss of node-1 would stop the metadata (changes of users and schemas, SQL failovers, healing)',
         'NO MAJORITY: start the dead nodes. Only if they are lost for good, see "folkmoot recover --help": it loses the writes that only they have.',
+        'AT RISK: the loss of node-1 would stop the metadata (changes of users and schemas, SQL failovers, healing)',
+        'metadata voters node-1; leader node-1',
         '',
         'id  name    host       zone  state  leads  replicas  redis  single   cql  admin',
         ' 1  node-1  127.0.0.1  east  alive      1         1   6379    6380  9042   7070',
@@ -67,6 +67,17 @@ describe('what people see of a cluster', () => {
     ];
     const postgres = { availability: 'serving', reason: '', primary: 1, servers } as unknown as PostgresStatus;
     expect(statusLines({ ...STATUS, postgres })).toContain('PostgreSQL: serving; primary node-1; node-2 DEAD');
+  });
+
+  test('servers that have never served are starting, not down', () => {
+    const servers = [
+      { node: 1, name: 'node-1', role: 'primary', alive: true },
+      { node: 2, name: 'node-2', role: 'down', alive: true },
+    ];
+    const postgres = { availability: 'starting', reason: '', primary: 0, servers } as unknown as PostgresStatus;
+    expect(statusLines({ ...STATUS, postgres })).toContain(
+      'PostgreSQL: starting; no primary; node-1 starting; node-2 starting',
+    );
   });
 
   test('tablets', () => {
@@ -113,6 +124,9 @@ test('a command that asks two nodes finds the password once, as a pipe has it', 
     rmSync(file);
     const other = { id: 2, name: 'node-2', host: '127.0.0.1', alive: true, ports: { ...ports, admin: port } };
     expect(await adminClientOf(options, other).status()).toEqual({ self: 1 });
+    await expect(adminClient({ ...options, password: '' }).status()).rejects.toThrow(
+      'no password was given for "admin"',
+    );
   } finally {
     server.close();
     rmSync(folder, { recursive: true });

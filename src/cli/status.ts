@@ -83,19 +83,27 @@ function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): stri
   const alive = status.nodes.filter((node) => node.alive).length;
   const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
   if (status.standby !== undefined) summary.push(...standbyLines(status.standby));
+  summary.push(...attentionLines(status, waits), ...postgresLines(status));
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
   if (status.metadata?.voters.length) summary.push(metadataLine(status, status.metadata));
   if (status.redisKeys !== undefined)
     summary.push(
       `Redis database 0 is ${status.redisKeys === 'spread' ? 'spread over all tablets' : 'together on one tablet'}`,
     );
-  summary.push(...postgresLines(status));
   if (status.preferredZone !== undefined) summary.push(zoneLine(status));
-  summary.push(...memoryLines(status));
-  for (const risk of riskSentences(risksOf(layoutOf(status)), totalsOf(status))) summary.push(`AT RISK: ${risk}`);
-  for (const { problem, cure } of waits) summary.push(`WAITING: ${problem}. ${cure}`);
-  for (const { name, sick } of status.nodes) if (sick !== undefined) summary.push(`${name} is DEGRADED: ${sick}`);
-  return [...summary, ...upgradeLines(status), ...migrationLines(status), ...recoveryLines(status)];
+  return [...summary, ...memoryLines(status), ...recoveryLines(status)];
+}
+
+/** What an operator has to act on, or to wait for. */
+function attentionLines(status: ClusterStatus, waits: readonly WaitReport[]): string[] {
+  return [
+    ...(stoppedTablets(status) > 0 ? [`NO MAJORITY: start the dead nodes. ${LAST_RESORT}`] : []),
+    ...riskSentences(risksOf(layoutOf(status)), totalsOf(status)).map((risk) => `AT RISK: ${risk}`),
+    ...waits.map(({ problem, cure }) => `WAITING: ${problem}. ${cure}`),
+    ...status.nodes.flatMap(({ name, sick }) => (sick === undefined ? [] : [`${name} is DEGRADED: ${sick}`])),
+    ...upgradeLines(status),
+    ...migrationLines(status),
+  ];
 }
 
 function postgresLines(status: ClusterStatus): string[] {
@@ -103,10 +111,12 @@ function postgresLines(status: ClusterStatus): string[] {
   return groups.map(({ id, availability, reason, primary, servers }) => {
     const leader = servers.find(({ node }) => node === primary)?.name;
     const others = servers.filter(({ node }) => node !== primary);
+    // Before a group first serves, its servers are not yet what their roles say.
+    const stateOf = (role: string): string => (availability === 'starting' ? 'starting' : role);
     return [
       `PostgreSQL${groups.length > 1 ? `, group ${id}` : ''}: ${availability}${reason === '' ? '' : `: ${reason}`}`,
       leader === undefined ? 'no primary' : `primary ${leader}`,
-      ...others.map(({ name, role, alive }) => `${name} ${alive ? role : 'DEAD'}`),
+      ...others.map(({ name, role, alive }) => `${name} ${alive ? stateOf(role) : 'DEAD'}`),
     ].join('; ');
   });
 }
@@ -142,13 +152,11 @@ function metadataLine({ nodes }: ClusterStatus, { voters, leader }: NonNullable<
   return `metadata voters ${voters.map(nameOf).join(', ')}; ${leader === 0 ? 'NO LEADER' : `leader ${nameOf(leader)}`}`;
 }
 
-function recoveryLines({ recoveries = [], nodes, tablets }: ClusterStatus): string[] {
-  const lines = recoveries.map(({ at_ms, survivors, emptied }) => {
+function recoveryLines({ recoveries = [] }: ClusterStatus): string[] {
+  return recoveries.map(({ at_ms, survivors, emptied }) => {
     const lost = emptied.length > 0 ? `; tablets ${emptied.join(', ')} began empty` : '';
     return `recovered ${new Date(at_ms).toISOString()} from nodes ${survivors.join(', ')} alone${lost}`;
   });
-  if (stoppedTablets({ nodes, tablets }) > 0) lines.push(`NO MAJORITY: start the dead nodes. ${LAST_RESORT}`);
-  return lines;
 }
 
 export function replicationLine({ replicationFactor: factor = 0, nodes }: ClusterStatus): string {
