@@ -48,6 +48,12 @@ const source: AdminSource = {
   moves: async () => [],
   reshaper: { split: async () => ({ tablets: [] }), merge: async () => ({ tablets: [] }) },
   store: { status: () => ({ size_bytes: 0, free_bytes: 0, compaction: 'none' }), compact: () => undefined },
+  loginCheckup: async () => ({
+    isRequired: true,
+    hasPasswordlessUser: false,
+    withDefaultPassword: [],
+    hasOrdinaryUser: true,
+  }),
   postgresCheckups: () => Promise.resolve([]),
   checkup: () => Promise.resolve({ now_ms: 0, status: source.status(), vitals: [], lastSeal_ms: null }),
   status: () => status,

@@ -8,7 +8,7 @@ import type { Reshaper } from '../cluster/reshape/reshaper.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { ConsoleSource } from './console-api.ts';
-import type { Checkup, PostgresCheckup } from './doctor/checkup.ts';
+import type { Checkup, LoginCheckup, PostgresCheckup } from './doctor/checkup.ts';
 import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 
 /** Whom and what a cluster begins with. */
@@ -55,6 +55,7 @@ export interface AdminSource {
   checkup(): Promise<Checkup>;
   /** Enters every database, so it is not for polling. */
   postgresCheckups(): Promise<readonly PostgresCheckup[]>;
+  loginCheckup(): Promise<LoginCheckup>;
   moves(): Promise<readonly MoveStatus[]>;
   /** True when every door serves. */
   ready(): boolean;

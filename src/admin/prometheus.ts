@@ -36,6 +36,7 @@ export class PrometheusMetrics implements Metrics {
   readonly #takeDelays_ns: (() => Delays) | undefined;
   readonly #metrics = new Map<string, Metric>();
   #registry: Promise<Registry> | undefined;
+  #scrapedAt_ms: number | null = null;
   #delays_ns: Delays | undefined;
   /** By name: histograms that differ in their labels are one metric to Prometheus. */
   readonly #histograms = new Map<string, { labels: Readonly<Record<string, string>>; histogram: Histogram }[]>();
@@ -60,8 +61,14 @@ export class PrometheusMetrics implements Metrics {
     }
   }
 
+  /** Null before the first. */
+  get sinceScrape_ms(): number | null {
+    return this.#scrapedAt_ms === null ? null : performance.now() - this.#scrapedAt_ms;
+  }
+
   /** What `/metrics` answers with. */
   async text(): Promise<string> {
+    this.#scrapedAt_ms = performance.now();
     this.#registry ??= this.#loadRegistry();
     const registry = await this.#registry;
     for (const [name, metric] of this.#metrics) {

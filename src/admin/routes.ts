@@ -5,6 +5,7 @@ import type { AdminSource, FirstAccess, SqlGroupAdmin } from './admin-source.ts'
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
 import { CONSOLE_ROUTES } from './console-routes.ts';
+import { checklistOf } from './doctor/checklist.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
 import { checkedFactor, PLAN_ROUTES } from './plan-routes.ts';
@@ -66,10 +67,11 @@ export const ROUTES: readonly Route[] = [
     access: 'user',
     path: '/api/doctor',
     summary:
-      'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the fix (`cure`).',
+      'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the fix (`cure`). `checklist` has the open points of the production checklist, in the same form.',
     answer: async (source) => {
       const [checkup, postgres] = await Promise.all([source.checkup(), source.postgresCheckups()]);
-      return json(200, { findings: findingsOf({ ...checkup, postgres }) });
+      const checklist = checklistOf(checkup, await source.loginCheckup());
+      return json(200, { findings: findingsOf({ ...checkup, postgres }), checklist });
     },
   },
   {

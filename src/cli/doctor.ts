@@ -10,19 +10,20 @@ export const doctorCommand: Command = {
   name: 'doctor',
   summary: 'find current and upcoming problems, and say how to fix them',
   details:
-    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups and overloaded hash slots, through the node on --host. It works even when a majority of the nodes is down. The exit code is 0 if there is at most advice, 3 if there are warnings, and 1 if there is an error or the node does not answer.',
+    'Checks nodes, replicas, zones, disks, clocks, certificates, versions, PostgreSQL and its extensions, backups and overloaded hash slots, through the node on --host. It works even when a majority of the nodes is down. The exit code is 0 if there is at most advice, 3 if there are warnings, and 1 if there is an error or the node does not answer.\n\nIt also goes through the production checklist: separate machines and their size, TLS, logins and default passwords, a user for applications, --admin-trust, and whether metrics are scraped. The open points are advice. They are printed last, and with --json they are in the field "checklist".',
   async run({ options, print }) {
-    const findings = await askForFindings(adminClient(options));
-    if (options.json) print(JSON.stringify({ findings } satisfies DoctorReport, undefined, 2));
-    else for (const line of findingLines(findings)) print(line);
+    const report = await askForReport(adminClient(options));
+    const { findings } = report;
+    if (options.json) print(JSON.stringify(report, undefined, 2));
+    else for (const line of reportLines(report)) print(line);
     if (findings.some(({ severity }) => severity === 'error')) return ExitCode.failed;
     return findings.some(({ severity }) => severity === 'warning') ? ExitCode.unproved : ExitCode.ok;
   },
 };
 
-async function askForFindings(client: AdminClient): Promise<readonly Finding[]> {
+async function askForReport(client: AdminClient): Promise<DoctorReport> {
   try {
-    return ((await client.call('GET', '/api/doctor')) as DoctorReport).findings;
+    return (await client.call('GET', '/api/doctor')) as DoctorReport;
   } catch (error) {
     const { code } = describeError(error);
     // A node of an earlier release.
@@ -30,27 +31,29 @@ async function askForFindings(client: AdminClient): Promise<readonly Finding[]> 
       const status = await client.status();
       const tooOld = status.nodes.map(({ id }) => id);
       const checkup = { now_ms: Date.now(), status, vitals: [], tooOld, lastSeal_ms: null };
-      return findingsOf(checkup).filter((finding) => finding.code !== 'no-backup');
+      return { findings: findingsOf(checkup).filter((finding) => finding.code !== 'no-backup') };
     }
     if (code !== 'NOT_READY') throw error;
     const reasons = await client.clusterProblems();
-    return [
-      {
-        code: 'login-unavailable',
-        severity: 'error',
-        problem: [...reasons, 'this node cannot check a login'].join('; '),
-        effect: 'It is starting, or reaches no majority; until then it refuses clients.',
-        cure: 'Ask another node, and start those that are down. For its own findings, run "folkmoot doctor" on its machine, as root or as its user.',
-      },
-    ];
+    const finding: Finding = {
+      code: 'login-unavailable',
+      severity: 'error',
+      problem: [...reasons, 'this node cannot check a login'].join('; '),
+      effect: 'It is starting, or reaches no majority; until then it refuses clients.',
+      cure: 'Ask another node, and start those that are down. For its own findings, run "folkmoot doctor" on its machine, as root or as its user.',
+    };
+    return { findings: [finding] };
   }
 }
 
-function findingLines(findings: readonly Finding[]): string[] {
-  const lines = findings.flatMap(({ severity, problem, effect, cure }) => [
-    `${severity.toUpperCase()}: ${problem}`,
-    `  ${effect}`,
-    `  ${cure}`,
-  ]);
-  return findings.every(({ severity }) => severity === 'advice') ? ['the cluster is healthy', ...lines] : lines;
+function reportLines({ findings, checklist = [] }: DoctorReport): string[] {
+  return [
+    ...(findings.every(({ severity }) => severity === 'advice') ? ['the cluster is healthy'] : []),
+    ...findings.flatMap(findingLines),
+    ...(checklist.length > 0 ? ['', 'before production:', ...checklist.flatMap(findingLines)] : []),
+  ];
+}
+
+function findingLines({ severity, problem, effect, cure }: Omit<Finding, 'code'>): string[] {
+  return [`${severity.toUpperCase()}: ${problem}`, `  ${effect}`, `  ${cure}`];
 }

@@ -1,7 +1,7 @@
 /** Gathers what `folkmoot doctor` goes by: this node's picture of the cluster, and the vitals of all nodes that answer. */
 
 import type { ClusterStatus } from '../admin/cluster-status.ts';
-import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
+import type { Checkup, NodeSetup, NodeVitals } from '../admin/doctor/checkup.ts';
 import { VERSION } from '../base/package.ts';
 import { count, finite, flag, listOf, optional, orNull, recordOf, text } from '../base/shape.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -24,6 +24,17 @@ const VITALS: Procedure<boolean, NodeVitals> = {
     load: recordOf({ requests: count, topSlot: count, topRequests: count }),
     unsentHeartbeats: optional(listOf(recordOf({ to: count, address: text, cause: text }))),
     migration: optional(recordOf({ percent: count, problem: optional(text) })),
+    setup: optional(
+      recordOf({
+        machine: text,
+        cores: count,
+        memory_bytes: finite,
+        requiresClientTls: flag,
+        requiresPeerTls: flag,
+        trustsAllAccounts: flag,
+        sinceScrape_ms: orNull(finite),
+      }),
+    ),
   }),
 };
 const TIMEOUT_MS = 3_000;
@@ -33,6 +44,7 @@ export function serveVitals(
   disk: DiskUsage,
   certificates: CertificateFiles | null,
   unsent: UnsentHeartbeats,
+  setup: () => NodeSetup,
 ): void {
   cluster.rpc.serve(VITALS, () => ({
     node: cluster.identity.node,
@@ -44,6 +56,7 @@ export function serveVitals(
     // Where TCP fails too, the heartbeats are not what is wrong.
     unsentHeartbeats: unsent.list().filter(({ to }) => isConnected(cluster, to)),
     migration: cluster.storage?.format?.migration() ?? undefined,
+    setup: setup(),
   }));
 }
 

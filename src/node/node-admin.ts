@@ -2,7 +2,7 @@
 
 import type { AdminSource, FirstAccess, SqlGroupAdmin, StoreAdmin } from '../admin/admin-source.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
-import type { Checkup, PostgresCheckup } from '../admin/doctor/checkup.ts';
+import type { Checkup, LoginCheckup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
 import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
@@ -24,6 +24,7 @@ import { NodePlans } from './plans.ts';
 import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
+import { checkLogins } from './setup-checkups.ts';
 import { storeAdmin } from './store-admin.ts';
 
 /** The answers that depend on how far the node is with starting or stopping. */
@@ -107,6 +108,10 @@ export class NodeAdmin implements AdminSource {
   postgresCheckups(): Promise<readonly PostgresCheckup[]> {
     const { groups, cluster, clock } = this.#parts;
     return Promise.all(groups.all.map((group) => checkGroup(group, cluster.rpc, clock)));
+  }
+
+  loginCheckup(): Promise<LoginCheckup> {
+    return checkLogins(this.#parts.cluster.access);
   }
 
   moves(): Promise<readonly MoveStatus[]> {

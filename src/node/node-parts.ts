@@ -50,6 +50,7 @@ import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { recoverSections } from './recover-sections.ts';
 import { RelayThreads } from './relay-threads.ts';
+import { setupOf } from './setup-checkups.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { peerNetwork } from './tls/transition.ts';
@@ -119,7 +120,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   const diskUsage = new DiskUsage(options.dataFolder);
   const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
   liveness.onSendError = (address, code) => unsent.note(address, code);
-  serveVitals(cluster, diskUsage, certificates, unsent);
+  serveVitals(cluster, diskUsage, certificates, unsent, () => setupOf(options, metrics.sinceScrape_ms));
   const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
   cluster.access.audit = audit;
   const servers = new LocalServers(options, logger);

@@ -50,7 +50,8 @@ test.skipIf(!hasScript)(
     const { code, screen } = await initTyping(host, 'hush-1', 'hush-1');
     expect([code, screen.includes('hush')]).toEqual([0, false]);
     await node.ready();
-    expect((await folkmoot('doctor', host)).stdout).toContain('fewer than 3 nodes');
+    const advice = /fewer than 3 nodes.*\nbefore production:\n.*ADVICE: nothing has lately read the metrics/s;
+    expect((await folkmoot('doctor', host)).stdout).toMatch(advice);
     const headers = { Authorization: `Basic ${btoa('admin:hush-1')}` };
     expect((await fetch(`http://127.0.0.1:${ports.admin}/api/login`, { method: 'POST', headers })).status).toBe(200);
     expect((await folkmoot('backup', '--now', host)).stderr).toContain('this cluster does not back itself up');

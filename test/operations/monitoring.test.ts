@@ -69,6 +69,20 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
 
   test('that is healthy has only advice, and no alert', async () => {
     await expect.poll(findings, POLL).toEqual(['no-backup']);
+    const checklist = async () => {
+      const report = (await (await fetch(`http://${admin()}/api/doctor`)).json()) as DoctorReport;
+      return report.checklist?.map(({ code }) => code).filter((code) => code !== 'small-machine');
+    };
+    const open = [
+      'shared-machines',
+      'no-login',
+      'default-password',
+      'no-application-user',
+      'plain-clients',
+      'plain-peers',
+      'admin-trust',
+    ];
+    await expect.poll(checklist, POLL).toEqual(prometheus ? open : [...open, 'not-scraped']);
     if (prometheus === undefined) return;
     const { alerts, count } = prometheus;
     await expect.poll(() => count('folkmoot_postgres_serving == 1'), POLL).toBe(3);

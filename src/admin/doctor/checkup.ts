@@ -65,6 +65,31 @@ export interface NodeVitals {
   readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
   /** While its store is migrated to sorted files. */
   readonly migration?: StoreMigration | undefined;
+  /** Left out before 0.5. */
+  readonly setup?: NodeSetup | undefined;
+}
+
+/** What the production checklist asks of a node. */
+export interface NodeSetup {
+  /** The same for all nodes of a machine. */
+  readonly machine: string;
+  readonly cores: number;
+  readonly memory_bytes: number;
+  readonly requiresClientTls: boolean;
+  readonly requiresPeerTls: boolean;
+  /** Those of its machine, at the admin port. */
+  readonly trustsAllAccounts: boolean;
+  /** Null if nobody has read its metrics since its start. */
+  readonly sinceScrape_ms: number | null;
+}
+
+/** What it asks of the users. Every user may read the checklist, so only names that everybody knows are told. */
+export interface LoginCheckup {
+  readonly isRequired: boolean;
+  readonly hasPasswordlessUser: boolean;
+  readonly withDefaultPassword: readonly string[];
+  /** One who has a password and is no superuser. */
+  readonly hasOrdinaryUser: boolean;
 }
 
 export interface UnsentHeartbeat {
@@ -141,7 +166,23 @@ export interface Finding {
   readonly cure: string;
 }
 
+export interface ChecklistPoint extends Pick<Finding, 'problem' | 'effect' | 'cure'> {
+  readonly code:
+    | 'shared-machines'
+    | 'small-machine'
+    | 'no-login'
+    | 'default-password'
+    | 'no-application-user'
+    | 'plain-clients'
+    | 'plain-peers'
+    | 'admin-trust'
+    | 'not-scraped';
+  readonly severity: 'advice';
+}
+
 export interface DoctorReport {
   /** The most severe first. */
   readonly findings: readonly Finding[];
+  /** The points of the production checklist that are not met. Left out before 0.5. */
+  readonly checklist?: readonly ChecklistPoint[];
 }

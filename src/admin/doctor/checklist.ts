@@ -1,0 +1,134 @@
+/**
+ * The points of the production checklist (docs/operations/production.md) that a cluster does not meet. They are advice, and stand apart
+ * from the findings, which scripts compare. Too few nodes and a missing backup are findings already.
+ */
+import { bytesText, counted } from '../../base/count.ts';
+import { listed } from '../../base/listed.ts';
+import { isCutOff } from '../cut-off.ts';
+import type { ChecklistPoint, Checkup, LoginCheckup, NodeSetup, NodeVitals } from './checkup.ts';
+
+const GIB = 1_024 ** 3;
+const MACHINES_MIN = 3;
+const CORES_MIN = 2;
+/** With less, a node lowers its limits. */
+const MEMORY_BYTES_MIN = 3 * GIB;
+const DISK_BYTES_MIN = 10 * GIB;
+const SCRAPE_MINUTES_MAX = 10;
+
+type Point = Omit<ChecklistPoint, 'severity'>;
+type CheckedNode = NodeSetup & Pick<NodeVitals, 'disk'> & { readonly name: string };
+
+/** `problem` is followed by the names of the nodes that fail. */
+const NODE_CHECKS: readonly (Point & { readonly fails: (node: CheckedNode) => boolean })[] = [
+  {
+    code: 'plain-clients',
+    fails: (node) => !node.requiresClientTls,
+    problem: 'clients can connect without TLS to',
+    effect: 'Their data and passwords can be read on the network.',
+    cure: 'Make certificates with "folkmoot cert", and start each node with --tls-dir and without --client-tls=optional.',
+  },
+  {
+    code: 'plain-peers',
+    fails: (node) => !node.requiresPeerTls,
+    problem: 'other nodes can connect without TLS to',
+    effect: 'Replicated data can be read on the network.',
+    cure: 'Give each node --tls-dir. A running cluster needs three rolling restarts: with --peer-tls=accept, use and require.',
+  },
+  {
+    code: 'admin-trust',
+    fails: (node) => node.trustsAllAccounts,
+    problem: 'every local account can use the admin port of',
+    effect: 'Any program on such a machine gets in without a password.',
+    cure: 'Start each node with --admin-trust=owner.',
+  },
+  {
+    code: 'not-scraped',
+    fails: ({ sinceScrape_ms }) => sinceScrape_ms === null || sinceScrape_ms > SCRAPE_MINUTES_MAX * 60_000,
+    problem: 'nothing has lately read the metrics of',
+    effect: 'No alert tells you of a dead node, a full disk or a failing backup.',
+    cure: 'Let Prometheus scrape /metrics at each admin port, with the rules in deploy/monitoring/alerts.yml.',
+  },
+];
+
+export function checklistOf({ status, vitals }: Checkup, logins: LoginCheckup): ChecklistPoint[] {
+  if (status.tablets.length === 0 || isCutOff(status)) return [];
+  const nodes = status.nodes.flatMap(({ id, name }) => {
+    const own = vitals.find(({ node }) => node === id);
+    return own?.setup === undefined ? [] : [{ ...own.setup, disk: own.disk, name }];
+  });
+  const points = [...machinePoints(nodes, status.nodes.length), ...loginPoints(logins), ...nodePoints(nodes)];
+  return points.map((point) => ({ ...point, severity: 'advice' }));
+}
+
+function* machinePoints(nodes: readonly CheckedNode[], members: number): Iterable<Point> {
+  // A node that has not answered may have a machine of its own.
+  const machines = new Set(nodes.map(({ machine }) => machine)).size + members - nodes.length;
+  if (members >= MACHINES_MIN && machines < MACHINES_MIN) {
+    yield {
+      code: 'shared-machines',
+      problem: `the ${members} nodes run on no more than ${counted(machines, 'machine')}`,
+      effect: 'The loss of one machine can stop the cluster.',
+      cure: `Run nodes on at least ${MACHINES_MIN} machines.`,
+    };
+  }
+  const small = nodes.filter((node) => shortageOf(node) !== '');
+  if (small.length > 0) {
+    yield {
+      code: 'small-machine',
+      problem: listed(small.map((node) => `${node.name} has only ${shortageOf(node)}`)),
+      effect: 'That leaves little room for a peak of load, or for the work of a failed node.',
+      cure: `Give each node at least ${CORES_MIN} cores, ${bytesText(MEMORY_BYTES_MIN)} of memory and ${bytesText(DISK_BYTES_MIN)} of disk.`,
+    };
+  }
+}
+
+function shortageOf({ cores, memory_bytes, disk }: CheckedNode): string {
+  return [
+    ...(cores < CORES_MIN ? [counted(cores, 'core')] : []),
+    ...(memory_bytes < MEMORY_BYTES_MIN ? [`${bytesText(memory_bytes)} of memory`] : []),
+    ...(disk !== null && disk.size_bytes < DISK_BYTES_MIN ? [`${bytesText(disk.size_bytes)} of disk`] : []),
+  ].join(' and ');
+}
+
+function* loginPoints(logins: LoginCheckup): Iterable<Point> {
+  if (!logins.isRequired) {
+    yield {
+      code: 'no-login',
+      problem: 'the cluster asks nobody to log in',
+      effect: 'Whoever reaches a port can read and change everything.',
+      cure: 'That is decided when a cluster is formed. Form one with "folkmoot init --superuser=NAME", and move the data there.',
+    };
+    return;
+  }
+  if (logins.hasPasswordlessUser) {
+    yield {
+      code: 'no-login',
+      problem: 'a Redis user needs no password',
+      effect: 'Whoever reaches a Redis port has its rights.',
+      cure: 'ACL LIST marks it "nopass". Give it a password, or run "ACL SETUSER NAME off".',
+    };
+  }
+  if (logins.withDefaultPassword.length > 0) {
+    yield {
+      code: 'default-password',
+      problem: `the default password still works for ${listed(logins.withDefaultPassword)}`,
+      effect: 'Anybody can guess it.',
+      cure: 'Run "folkmoot user passwd NAME" for each.',
+    };
+  }
+  if (!logins.hasOrdinaryUser) {
+    yield {
+      code: 'no-application-user',
+      problem: 'every user with a password is a superuser',
+      effect: 'A flaw in an application can then change all data, the users and the cluster.',
+      cure: 'Run "folkmoot user add NAME", and grant that user only what the application needs.',
+    };
+  }
+}
+
+function* nodePoints(nodes: readonly CheckedNode[]): Iterable<Point> {
+  for (const { fails, ...point } of NODE_CHECKS) {
+    const names = nodes.filter(fails).map(({ name }) => name);
+    if (names.length > 0) yield { ...point, problem: `${point.problem} ${listed(names)}` };
+  }
+}

@@ -1,0 +1,51 @@
+/** Gathers what the production checklist goes by: a node's machine and options, and the cluster's users. */
+import { readFileSync } from 'node:fs';
+import { availableParallelism, hostname } from 'node:os';
+import type { LoginCheckup, NodeSetup } from '../admin/doctor/checkup.ts';
+import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
+import type { AccessControl } from '../cluster/access/access-control.ts';
+import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
+import { isPasswordOf } from '../cluster/access/scram.ts';
+import type { NodeOptions } from './node-api.ts';
+
+export function setupOf(options: NodeOptions, sinceScrape_ms: number | null): NodeSetup {
+  const { tlsFolder, plainClients, peerTls = 'require', adminTrust = 'loopback' } = options;
+  return {
+    machine: machineId(),
+    cores: availableParallelism(),
+    memory_bytes: PROCESS_MEMORY_BYTES,
+    requiresClientTls: tlsFolder !== undefined && !plainClients,
+    requiresPeerTls: tlsFolder !== undefined && peerTls === 'require',
+    trustsAllAccounts: adminTrust === 'loopback',
+    sinceScrape_ms,
+  };
+}
+
+/** Containers on one host have addresses and names of their own, but one kernel. */
+function machineId(): string {
+  try {
+    return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim();
+  } catch {
+    // Only Linux tells.
+    return hostname();
+  }
+}
+
+/** Compares with the verifiers: a trial login would be audited and throttled. */
+export async function checkLogins(
+  access: Pick<AccessControl, 'isRequired' | 'roles' | 'isSuperuser'>,
+): Promise<LoginCheckup> {
+  const users = [...access.roles.values()].filter(({ login }) => login);
+  const withDefaultPassword: string[] = [];
+  for (const name of LOCAL_SUPERUSERS) {
+    const verifiers = users.find((user) => user.name === name)?.passwords ?? [];
+    const matches = await Promise.all(verifiers.map((verifier) => isPasswordOf(verifier, name)));
+    if (matches.includes(true)) withDefaultPassword.push(name);
+  }
+  return {
+    isRequired: access.isRequired,
+    hasPasswordlessUser: users.some(({ redis }) => redis?.noPassword),
+    withDefaultPassword,
+    hasOrdinaryUser: users.some(({ name, passwords }) => passwords.length > 0 && !access.isSuperuser(name)),
+  };
+}
