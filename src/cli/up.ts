@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { flagsFor } from '../base/option-values.ts';
 import type { OptionValues } from '../base/options.ts';
 import { allPorts, type NodePorts } from '../base/ports.ts';
-import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import { checkAddresses, type NodeAddress, standardAddresses } from '../node/launch/addresses.ts';
 import type { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
@@ -12,8 +11,8 @@ import { createLogger, type RootLogger } from '../node/logger.ts';
 import { portsFrom } from '../node/options.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { LocalFolder, localNodeCount } from './local-folder.ts';
-import { readyLine } from './ready-line.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
+import { announcement } from './up/announcement.ts';
 
 export const upCommand: Command = {
   name: 'up',
@@ -74,16 +73,9 @@ function announce(
   certificates: string | null,
   account: string | null,
 ): void {
-  print(readyLine(options.nodes === 1 ? '1 node' : `${options.nodes} nodes`, addresses, options.tls));
-  if (options.auth !== 'off')
-    print(`users ${LOCAL_SUPERUSERS.join(', ')}: the password is the name; Redis clients need none`);
-  if (account !== null)
-    print(
-      `PostgreSQL runs as the user ${account}, since it refuses root; all programs of that user can read its data. See --postgres-user`,
-    );
-  if (certificates !== null) print(`TLS: clients trust ${join(certificates, 'ca.crt')}`);
-  for (const { host, ports } of addresses.slice(0, 1))
-    print(`console ${options.tls ? 'https' : 'http'}://${host}:${ports.admin}/`);
+  const authority = certificates === null ? null : join(certificates, 'ca.crt');
+  const cluster = { addresses, hasUsers: options.auth !== 'off', authority, account };
+  print(announcement(cluster, process.stdout.isTTY === true).join('\n'));
 }
 
 /** The user that the nodes have chosen for PostgreSQL; null unless it is another one than theirs. */
