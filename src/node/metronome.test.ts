@@ -41,3 +41,13 @@ test('it goes on while timers are faked, and after', async () => {
   await beat();
   timer.cancel();
 });
+
+test('a beat that is overdue asks for no negative delay, of which Node.js warns', () => {
+  const now = vi.spyOn(performance, 'now').mockReturnValue(0);
+  const timeouts = vi.spyOn(globalThis, 'setTimeout');
+  new Metronome().every(50, () => now.mockReturnValue(104));
+  vi.advanceTimersToNextTimer();
+  const delays_ms = timeouts.mock.calls.map(([, delay_ms]) => delay_ms);
+  vi.restoreAllMocks();
+  expect(delays_ms).toEqual([50, 0]);
+});

@@ -46,7 +46,7 @@ export class Metronome {
     this.#wake_ms = wake_ms;
     this.#runtime.clearTimeout(this.#handle);
     if (this.#repeated.size > 0)
-      this.#handle = this.#runtime.setTimeout(this.#beat, Math.ceil(wake_ms - this.#runtime.now_ms()));
+      this.#handle = this.#runtime.setTimeout(this.#beat, Math.max(0, Math.ceil(wake_ms - this.#runtime.now_ms())));
   }
 
   readonly #beat = (): void => {

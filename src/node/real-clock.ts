@@ -48,7 +48,7 @@ export class RealClock implements Clock {
       if (left_ms > 0) handle = setTimeout(fire, Math.ceil(left_ms));
       else callback();
     };
-    let handle = setTimeout(fire, Math.ceil(delay_ms));
+    let handle = setTimeout(fire, Math.max(0, Math.ceil(delay_ms)));
     return { cancel: () => clearTimeout(handle) };
   }
 
