@@ -5,7 +5,7 @@
  * they are told by their title, which begins with the cluster's name, and the postmaster by its command line.
  */
 import { execFile } from 'node:child_process';
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { errnoOf } from '../../base/errors.ts';
 
 /** Which server: its data folder without symbolic links in it, and its `cluster_name`. */
@@ -92,10 +92,24 @@ function isOf(mark: ServerMark, pid: string): boolean {
   if (textOf(`/proc/${pid}/comm`) !== 'postgres\n') return false;
   try {
     const folder = readlinkSync(`/proc/${pid}/cwd`);
-    return folder === mark.dataFolder || folder === `${mark.dataFolder} (deleted)`;
+    const hasPath = folder === mark.dataFolder || folder === `${mark.dataFolder} (deleted)`;
+    return hasPath && !isInOtherFolder(mark, pid);
   } catch (error) {
     // Only root runs a server as another user. What is hidden from anybody else is somebody else's.
     return errnoOf(error) === 'EACCES' && process.getuid?.() === 0 && hasTitleOf(mark, pid);
+  }
+}
+
+/** Under other mounts, as in a container, the same path may be another folder. Under ours it is ours, even if it was deleted. */
+function isInOtherFolder({ dataFolder }: ServerMark, pid: string): boolean {
+  try {
+    if (readlinkSync(`/proc/${pid}/ns/mnt`) === readlinkSync('/proc/self/ns/mnt')) return false;
+    const theirs = statSync(`/proc/${pid}/cwd`, { bigint: true });
+    const ours = statSync(dataFolder, { bigint: true, throwIfNoEntry: false });
+    return theirs.dev !== ours?.dev || theirs.ino !== ours.ino;
+  } catch {
+    // In doubt it is fenced: a server that is left over could acknowledge a commit.
+    return false;
   }
 }
 
