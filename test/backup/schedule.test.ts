@@ -1,6 +1,6 @@
 /** `start --backup-to`: the cluster backs itself up. */
 import { existsSync } from 'node:fs';
-import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
@@ -33,13 +33,21 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
   await expect.poll(seals, POLL).toBeGreaterThan(1);
   expect(existsSync(leftover)).toBe(false);
   const runner = cluster.nodes.find((node) => node.logTail(200).includes('full backup')) as ClusterNode;
+  // The backup is held up when it accepts a request, and never gets to it.
+  const admin = `--host=${runner.host}:${runner.ports.admin}`;
+  const child = Number.parseInt(await readFile(`/proc/${runner.pid}/task/${runner.pid}/children`, 'utf8'), 10);
+  process.kill(child, 'SIGSTOP');
+  const accepted = await folkmoot('backup', '--now', admin, `--ca=${cluster.ca}`);
+  process.kill(child, 'SIGKILL');
   await cluster.kill(runner);
+  expect(accepted.code).toBe(0);
+  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(2);
   await expect.poll(seals, POLL).toBeGreaterThan((await seals()) + 5);
   const { host, ports } = cluster.nodes.find((node) => node !== runner) as ClusterNode;
   const before = await repository.findSeal();
   const asked = await folkmoot('backup', '--now', `--host=${host}:${ports.admin}`, `--ca=${cluster.ca}`);
   expect(asked).toMatchObject({ code: 0, stdout: expect.stringContaining('begins a full backup') });
-  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(2);
+  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(3);
   const feed = new TargetFeed(repository);
   await expect
     .poll(() => feed.next(before.name, { time_ms: Number.POSITIVE_INFINITY, generation: 0 }), POLL)
@@ -53,9 +61,8 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
   await cluster.restart(runner);
   const second = cluster.nodes.find(({ name }) => asked.stdout.startsWith(`${name} `)) as ClusterNode;
   await cluster.kill(second);
-  const admin = `--host=${runner.host}:${runner.ports.admin}`;
   expect(await folkmoot('backup', '--now', admin, `--ca=${cluster.ca}`)).toMatchObject({ code: 0, stderr: '' });
-  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(3);
+  await expect.poll(async () => new Set((await repository.seals()).map(({ chain }) => chain)).size, POLL).toBe(4);
 
   await repository.markPromoted({ generation: 1, clusterId: 'other' });
   const status = () => folkmoot('backup', 'status', admin, `--ca=${cluster.ca}`);

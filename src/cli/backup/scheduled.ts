@@ -9,6 +9,7 @@ import { environmentName, type OptionValues, optionsOf } from '../../base/option
 import type { Schedule } from '../../cluster/backup/schedules.ts';
 import { FIRST_PRIMARY, hasOwnData } from '../../cluster/standby/transitions.ts';
 import { ChildCommand } from './child-command.ts';
+import { KeptWish } from './kept-wish.ts';
 import { askerOf, childOptionsOf, type ParentNode, standbyRecordAt } from './parent-node.ts';
 import { repositoryOptionsOf, scheduleOf } from './target.ts';
 import { refuseMistypedBucket } from './target-slips.ts';
@@ -21,7 +22,7 @@ export class ScheduledBackup {
   readonly #options: OptionValues;
   readonly #log: Logger;
   readonly #child: ChildCommand;
-  #node: ParentNode | undefined;
+  #wish: KeptWish | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   /** Rejects with OPTION_INVALID for what no backup could work with. The target itself is not asked: it may be down. */
@@ -40,9 +41,14 @@ export class ScheduledBackup {
   }
 
   start(node: ParentNode): void {
-    this.#node = node;
     const cluster = askerOf(node);
     const notes = new ScheduleNotes(cluster, this.#schedule);
+    const wish = new KeptWish(
+      async () => (await notes.history()).seal?.chain ?? null,
+      // Without the lead, the next look ends the child.
+      () => node.leadsMetadata && this.#child.isWriter && this.#child.send('full'),
+    );
+    this.#wish = wish;
     let looks = 0;
     const look = async (): Promise<void> => {
       const isDue = hasOwnData((await standbyRecordAt(cluster)) ?? FIRST_PRIMARY);
@@ -50,14 +56,14 @@ export class ScheduledBackup {
       if (isDue && looks++ % LOOKS_PER_OFFER === 0) void notes.note('offered');
       if (!isDue || !node.leadsMetadata) await this.#child.end();
       else if (this.#child.mayStart) this.#run(node, notes);
+      if (isDue) await wish.look();
     };
     this.#timer = setInterval(() => void look(), LOOK_MS).unref();
   }
 
   /** False where another node or command runs the backup. */
   takeFull(): boolean {
-    // The next look would end the child, and the request with it.
-    return this.#node?.leadsMetadata === true && this.#child.isWriter && this.#child.send('full');
+    return this.#wish?.make() ?? false;
   }
 
   async stop(): Promise<void> {
@@ -68,6 +74,7 @@ export class ScheduledBackup {
   #run(node: ParentNode, notes: ScheduleNotes): void {
     const { target } = this.#schedule;
     this.#log.info({ target }, 'this node runs the backup');
+    this.#wish?.processStarted();
     const values = childOptionsOf(node, this.#options);
     const variables = optionsOf('backup')
       .filter(([name]) => values[name] !== undefined && name !== 'supervised')
