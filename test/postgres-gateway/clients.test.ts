@@ -303,6 +303,18 @@ describe.skipIf(!hasPostgres)(`unmodified clients of the gateway${needsPostgres}
     }
   });
 
+  test('folkmoot export and import say that CSV is a job for psql', async () => {
+    const database = { url: `postgres://anna:annas@127.0.0.1:${door.port}/moving`, password: undefined };
+    const file = join(folder, 'rows.csv');
+    const printed: string[] = [];
+    await exportDump(database, file, (line) => printed.push(line));
+    expect(printed.at(-1)).toMatch(/is not CSV.*\\copy TABLE TO/);
+    writeFileSync(file, 'id,name\n1,Oulu\n');
+    await expect(importDump(file, database, () => undefined)).rejects.toMatchObject({
+      cure: expect.stringContaining('\\copy TABLE FROM'),
+    });
+  });
+
   test('a program with Drizzle migrates and works', async () => {
     const migrations = join(folder, 'migrations');
     mkdirSync(join(migrations, 'meta'), { recursive: true });

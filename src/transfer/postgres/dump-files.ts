@@ -6,7 +6,7 @@ import { extname, resolve } from 'node:path';
 import type { Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { FolkmootError } from '../../base/errors.ts';
-import { headOf, type InputFile, withInputFile } from '../input-file.ts';
+import { headOf, type InputFile, unpackedName, withInputFile } from '../input-file.ts';
 import { fileError, writeWhole } from '../whole-file.ts';
 import { checkPlainDump } from './plain-dump.ts';
 
@@ -28,6 +28,7 @@ export async function exportDump(from: Database, path: string, print: (line: str
   const format = FORMATS[path.endsWith('/') ? '' : extname(path).toLowerCase()] ?? 'custom';
   await writeWhole(path, (file) => run('pg_dump', from, [`--format=${format}`, `--file=${file}`]));
   print(`written to ${path}, in pg_dump's ${format} format`);
+  if (isNamedCsv(path)) print(`warning: ${path} is not CSV. ${csvAdvice('TO')}`);
 }
 
 /** In one transaction. */
@@ -37,9 +38,24 @@ export async function importDump(path: string, to: Database, print: (line: strin
     if (isFolder) await run('pg_restore', to, ['--single-transaction', resolve(path)]);
     else await withInputFile(path, (file) => importFile(file, to));
   } catch (error) {
+    // Only now, since a dump may have any name.
+    if (isNamedCsv(path) && error instanceof FolkmootError && error.code === 'BAD_REQUEST')
+      throw new FolkmootError(
+        error.code,
+        `${path} was read as a dump of pg_dump, not as CSV: ${error.message}`,
+        csvAdvice('FROM'),
+      );
     throw fileError(error, path);
   }
   print(`${path} imported`);
+}
+
+function isNamedCsv(path: string): boolean {
+  return /\.[ct]sv$/i.test(unpackedName(path));
+}
+
+function csvAdvice(direction: 'FROM' | 'TO'): string {
+  return `For an SQL table as CSV, run: psql URL -c "\\copy TABLE ${direction} 'FILE' CSV HEADER"`;
 }
 
 async function importFile(file: InputFile, to: Database): Promise<void> {

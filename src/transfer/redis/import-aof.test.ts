@@ -45,6 +45,13 @@ function write(name: string, content: string | Buffer): string {
   return join(folder, name);
 }
 
+test('a document of RedisJSON 1 is left out for its version', async () => {
+  // The key "k", the module's id with version 0, a null, and the end of a file without a checksum.
+  const records = Buffer.from(`07016b8145e25238df912c00020100ff${'00'.repeat(8)}`, 'hex');
+  expect(await load(write('old.rdb', Buffer.concat([Buffer.from('REDIS0009'), records])))).toBe(false);
+  expect(printed.join()).toContain('another version than RedisJSON 2');
+});
+
 test.skipIf(!hasRedisSource()).each(['yes', 'no'])(
   'the AOF of redis-server gives its data; RDB base: %s',
   async (rdb) => {

@@ -21,7 +21,7 @@ import { spreadWarning } from './spread-warning.ts';
 const BATCH_BYTES = 1_048_576;
 const RDB_CURE = 'Give a complete RDB file, or import from the running server.';
 const UNSUPPORTED_CURE =
-  'If an old Redis wrote it, load it with a current Redis, run SAVE there, and import the new RDB file.';
+  'Import from the running server instead. If an old Redis wrote it, load it with a current Redis, run SAVE there, and import the new RDB file.';
 const FOREIGN_INDEXES_WARNING =
   'warning: the search indexes in a file of Redis are not imported. Run FT.CREATE again, or import from the running server.';
 const AOF_CURE =

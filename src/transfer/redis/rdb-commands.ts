@@ -25,7 +25,10 @@ export const LEFT_OUT = '@LEFT-OUT';
 /** In the place of a command: the file has search indexes in a form that only Redis reads. */
 export const FOREIGN_INDEXES = '@FOREIGN-INDEXES';
 
-export const unsupportedType = (name: string): string => `its type, ${name}, is not supported`;
+export function unsupportedType(name: string): string {
+  if (name !== 'ReJSON-RL') return `its type, ${name}, is not supported`;
+  return 'it is a document of another version than RedisJSON 2; import it from the running server';
+}
 
 export const loadCommand = (code: string): string[] => ['FUNCTION', 'LOAD', 'REPLACE', code];
 

@@ -13,7 +13,8 @@ function refused(
 }
 
 const REPLICATION = 'ERR replicas are placed by the cluster itself; see `folkmoot status` and `folkmoot drain`';
-const STREAM = 'ERR the replication stream of Redis is not offered; use SCAN and DUMP to copy data';
+const STREAM =
+  'ERR the replication stream of Redis is not offered; use folkmoot export for an RDB file, or folkmoot import --follow to copy data';
 
 export const replicaof = refused(
   'REPLICAOF',

@@ -19,6 +19,7 @@ export const CHECKSUM_BYTES = 8;
 export const FIRST_VERSION_WITH_CHECKSUM = 5;
 
 const Mark = {
+  hashTemplate: 242,
   slotInfo: 244,
   moduleData: 247,
   idle: 248,
@@ -97,6 +98,8 @@ function readMarked(reader: RdbReader, mark: number): FileRecord | undefined {
       return { type: 'expiry', moment_ms: reader.moment() };
     case Mark.expirySeconds:
       return { type: 'expiry', moment_ms: reader.bytes(4).readInt32LE() * 1_000 };
+    case Mark.hashTemplate:
+      throw new RdbUnsupportedError('it has the hash templates of Redis 8.10, which are not supported');
     case Mark.moduleData:
       return readModuleData(reader);
     case Mark.database:

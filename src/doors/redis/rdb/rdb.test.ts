@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { crc64 } from './crc64.ts';
+import { readRecord } from './file.ts';
 import { decompressLzf } from './lzf.ts';
 import { readIntset, readListpack, readZiplist } from './packed-formats.ts';
 import { RdbError } from './rdb-error.ts';
@@ -9,6 +10,10 @@ describe('the RDB format', () => {
   test("the checksum is Redis's", () => {
     // The check value of this CRC, as its catalogue gives it.
     expect(crc64(Buffer.from('123456789'))).toBe(0xe9c6d914c4b8d9can);
+  });
+
+  test('a hash template is named, and not read as a key', () => {
+    expect(() => readRecord(Buffer.of(242, 0, 0), 15)).toThrow('hash templates of Redis 8.10');
   });
 
   test('LZF copies from before, also over what the copy writes', () => {
