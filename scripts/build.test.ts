@@ -8,6 +8,7 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -55,3 +56,18 @@ test('npx runs what is built, which running nodes may still load parts of', () =
   const flags = ['--offline', `--cache=${join(cwd, 'cache')}`];
   expect(spawnSync('npx', [...flags, 'folkmoot'], { cwd, encoding: 'utf8' }).stdout).toBe('first\n');
 });
+
+test('a global install from git gets the files that npm has lost while it linked the clone', () => {
+  mkdirSync(join(cwd, 'package'));
+  writeFileSync(join(cwd, 'package/package.json'), '{ "name": "part", "version": "1.0.0" }');
+  writeFileSync(join(cwd, 'package/lost.js'), 'whole');
+  spawnSync('tar', ['-czf', 'part.tgz', 'package'], { cwd });
+  const own = JSON.parse(readFileSync(join(cwd, 'package.json'), 'utf8'));
+  writeFileSync(join(cwd, 'package.json'), JSON.stringify({ ...own, dependencies: { part: `file:${cwd}/part.tgz` } }));
+  const modules = join(cwd, 'prefix/lib/node_modules');
+  mkdirSync(join(modules, '.folkmoot-12345678/node_modules/part'), { recursive: true });
+  symlinkSync(cwd, join(modules, 'folkmoot'));
+  const env = { ...process.env, _PACOTE_NO_PREPARE_: 'url', npm_config_prefix: join(cwd, 'prefix') };
+  spawnSync('npm', ['run', 'prepare', '--offline', `--cache=${join(cwd, 'cache')}`], { cwd, env });
+  expect(readFileSync(join(modules, 'folkmoot/node_modules/part/lost.js'), 'utf8')).toBe('whole');
+}, 60_000);

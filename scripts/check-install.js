@@ -35,7 +35,8 @@ const checks = {
   },
   git(prefix) {
     const commit = execFileSync('git', ['rev-parse', 'HEAD'], { cwd: root, encoding: 'utf8' }).trim();
-    run(prefix, 'npm', 'install', ...QUIET, '--global', `--prefix=${prefix}`, `git+${pathToFileURL(root)}#${commit}`);
+    const url = `git+${pathToFileURL(root)}#${commit}`;
+    run(prefix, 'npm', 'install', ...QUIET, '--global', '--allow-git=root', `--prefix=${prefix}`, url);
     run(prefix, 'bin/folkmoot', '--version');
     const program = "require('folkmoot/testing').createCluster({ nodes: 1 }).then((cluster) => cluster.close())";
     run(join(prefix, 'lib'), process.execPath, '--eval', program);
