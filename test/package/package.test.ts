@@ -38,8 +38,17 @@ test('has what its users need, and no more', () => {
   expect(packed.files.length).toBeLessThan(600);
   expect(packed.unpackedSize).toBeLessThan(8_000_000);
   const unwanted = /\.(json|map|ts|tgz|env|jar|class|pyc)$/;
-  const wanted = /\.d\.ts$|^package\.json$|^deploy\/(helm|monitoring)\/.*\.json$/;
+  const wanted = /\.d\.ts$|^(examples\/)?package\.json$|^deploy\/(helm|monitoring)\/.*\.json$/;
   expect(packed.files.filter(({ path }) => unwanted.test(path) && !wanted.test(path))).toEqual([]);
+});
+
+test('its examples name the drivers that they import, in the versions that are tested', async () => {
+  const read = (path: string) => readFile(join(folder, 'node_modules/folkmoot', path), 'utf8');
+  const programs = packed.files.filter(({ path }) => /^examples\/.*\.js$/.test(path));
+  const texts = await Promise.all(programs.map(({ path }) => read(path)));
+  const { dependencies } = JSON.parse(await read('examples/package.json'));
+  expect(new Set(Object.keys(dependencies))).toEqual(new Set(texts.join().match(/(?<= from ')[\w-]+(?=')/g)));
+  expect(JSON.parse(await read('package.json')).devDependencies).toMatchObject(dependencies);
 });
 
 test('its pages link only to files that it has, and it has the deployment files and examples that they name', async () => {
