@@ -187,7 +187,7 @@ async function nextFullBackup(
     await persist(run, () => prune(run));
     const age_ms = Math.max(0, Date.now() - last.time_ms);
     const isBegun = (await persist(run, () => savedProgress(run))) !== null;
-    await wish.wait(isBegun ? 0 : Math.max(0, full_ms - age_ms), run.signal);
+    await wish.wait(last.chain, isBegun ? 0 : Math.max(0, full_ms - age_ms), run.signal);
   }
   return persist(run, () => fullBackup(run, true, last?.chain));
 }

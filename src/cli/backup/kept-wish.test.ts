@@ -1,23 +1,18 @@
 import { expect, test } from 'vitest';
 import { KeptWish } from './kept-wish.ts';
 
-test('a wish goes once to each writer, until a new chain is sealed', async () => {
-  const node = { chain: 'old', isWriter: false, told: 0 };
+test('the writer is reminded of a wish until a new chain is sealed', async () => {
+  const node = { chain: 'old', isWriter: false };
+  const told: unknown[] = [];
   const wish = new KeptWish(
     async () => node.chain,
-    () => node.isWriter && ++node.told > 0,
+    (message) => node.isWriter && told.push(message) > 0,
   );
-  const toldAfter = async (looks: number): Promise<number> => {
-    for (let look = 0; look < looks; look += 1) await wish.look();
-    return node.told;
-  };
+  const toldAtLook = () => wish.look().then(() => told.splice(0));
   expect(wish.make()).toBe(false);
   node.isWriter = true;
-  expect([await toldAfter(1), await toldAfter(5)]).toEqual([0, 1]);
-  wish.processStarted();
-  expect(await toldAfter(5)).toBe(2);
+  expect([await toldAtLook(), await toldAtLook()]).toEqual([[], [{ after: 'old' }]]);
   node.chain = 'new';
-  wish.processStarted();
-  expect(await toldAfter(5)).toBe(2);
-  expect([wish.make(), await toldAfter(5)]).toEqual([true, 3]);
+  expect([await toldAtLook(), await toldAtLook()]).toEqual([[], []]);
+  expect([wish.make(), told]).toEqual([true, [{}]]);
 });

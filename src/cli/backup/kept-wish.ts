@@ -3,38 +3,36 @@
  * one that accepted it ends before it has stored any progress.
  */
 
-/** Until a writer accepts, the request itself is repeated. Telling that writer twice would make two backups. */
+/** Until a writer accepts, the request itself is repeated. A reminder ahead of it would make two backups. */
 const QUIET_LOOKS = 2;
+
+/** To the writer's process. With `after` it is a reminder, which may be repeated. */
+export interface WishMessage {
+  readonly after?: string;
+}
 
 interface Wish {
   /** The newest sealed one when the wish was made; undefined until that is known. */
   chain?: string | null;
   looks: number;
-  /** To the process that this node runs now. */
-  isTold: boolean;
 }
 
 export class KeptWish {
   readonly #newestChain: () => Promise<string | null>;
-  readonly #tell: () => boolean;
+  readonly #tell: (message: WishMessage) => boolean;
   #wish: Wish | null = null;
 
   /** `tell` is false unless this node runs the writer. */
-  constructor(newestChain: () => Promise<string | null>, tell: () => boolean) {
+  constructor(newestChain: () => Promise<string | null>, tell: (message: WishMessage) => boolean) {
     this.#newestChain = newestChain;
     this.#tell = tell;
   }
 
   /** Whether the writer has been told. */
   make(): boolean {
-    const isTold = this.#tell();
-    this.#wish = { looks: 0, isTold };
+    this.#wish = { looks: 0 };
     void this.look();
-    return isTold;
-  }
-
-  processStarted(): void {
-    if (this.#wish !== null) this.#wish.isTold = false;
+    return this.#tell({});
   }
 
   /** To be called about once a second. Never rejects. */
@@ -47,6 +45,6 @@ export class KeptWish {
     wish.chain ??= chain;
     // Without any chain, every writer begins with a full backup.
     if (chain === null || chain !== wish.chain) this.#wish = null;
-    else if (isQuiet) wish.isTold ||= this.#tell();
+    else if (isQuiet) this.#tell({ after: chain });
   }
 }

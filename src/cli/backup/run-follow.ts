@@ -11,6 +11,7 @@ import { isRetriable } from '../../cluster/backup/messages.ts';
 import { hasPasswordFile } from '../admin-host.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { tellNode } from './child-messages.ts';
+import type { WishMessage } from './kept-wish.ts';
 import { openLink, stopSignal } from './link.ts';
 import { backupOptionsOf, retentionOf } from './run-backup.ts';
 import { repositoryOptionsOf, scheduleOf } from './target.ts';
@@ -49,7 +50,7 @@ async function follow({ argument, options, print }: CommandContext): Promise<voi
     void notes.note('failed', failure);
   };
   const wish = new FullBackupWish();
-  process.on('message', () => wish.make());
+  process.on('message', ({ after }: WishMessage) => (after === undefined ? wish.make() : wish.remind(after)));
   const schedule = {
     seal_ms: options['seal-every-ms'],
     full_ms: options['full-every-hours'] * HOUR_MS,

@@ -46,7 +46,7 @@ export class ScheduledBackup {
     const wish = new KeptWish(
       async () => (await notes.history()).seal?.chain ?? null,
       // Without the lead, the next look ends the child.
-      () => node.leadsMetadata && this.#child.isWriter && this.#child.send('full'),
+      (message) => node.leadsMetadata && this.#child.isWriter && this.#child.send(message),
     );
     this.#wish = wish;
     let looks = 0;
@@ -74,7 +74,6 @@ export class ScheduledBackup {
   #run(node: ParentNode, notes: ScheduleNotes): void {
     const { target } = this.#schedule;
     this.#log.info({ target }, 'this node runs the backup');
-    this.#wish?.processStarted();
     const values = childOptionsOf(node, this.#options);
     const variables = optionsOf('backup')
       .filter(([name]) => values[name] !== undefined && name !== 'supervised')
