@@ -551,3 +551,13 @@ test('the requests of a backup share one connection', async () => {
     expect(String(await client.exchangeBytes('/api/backup/logs', Buffer.from(text)))).toBe(text);
   expect(accepted).toHaveBeenCalledTimes(1);
 });
+
+test('the checklist, which names default passwords, is not shown to ordinary users', async () => {
+  required = true;
+  const { port } = await serve(false, 0, { trust: 'none' });
+  const fieldsFor = async (user: string): Promise<string[]> => {
+    const authorization = `Basic ${btoa(`${user}:right`)}`;
+    return Object.keys(JSON.parse((await ask(port, 'GET', '/api/doctor', undefined, { authorization })).text));
+  };
+  expect([await fieldsFor('admin'), await fieldsFor('app')]).toEqual([['findings', 'checklist'], ['findings']]);
+});

@@ -67,10 +67,12 @@ export const ROUTES: readonly Route[] = [
     access: 'user',
     path: '/api/doctor',
     summary:
-      'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the fix (`cure`). `checklist` has the open points of the production checklist, in the same form.',
-    answer: async (source) => {
+      'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the fix (`cure`). `checklist` has the open points of the production checklist, in the same form; users who are no superusers do not get it.',
+    answer: async (source, { caller }) => {
       const [checkup, postgres] = await Promise.all([source.checkup(), source.postgresCheckups()]);
-      const checklist = checklistOf(checkup, await source.loginCheckup());
+      // It names the ways in, such as a default password.
+      const isOrdinaryUser = caller.user !== '' && !caller.isSuperuser;
+      const checklist = isOrdinaryUser ? undefined : checklistOf(checkup, await source.loginCheckup());
       return json(200, { findings: findingsOf({ ...checkup, postgres }), checklist });
     },
   },

@@ -83,7 +83,7 @@ export interface NodeSetup {
   readonly sinceScrape_ms: number | null;
 }
 
-/** What it asks of the users. Every user may read the checklist, so only names that everybody knows are told. */
+/** What it asks of the users. */
 export interface LoginCheckup {
   readonly isRequired: boolean;
   readonly hasPasswordlessUser: boolean;
@@ -183,6 +183,6 @@ export interface ChecklistPoint extends Pick<Finding, 'problem' | 'effect' | 'cu
 export interface DoctorReport {
   /** The most severe first. */
   readonly findings: readonly Finding[];
-  /** The points of the production checklist that are not met. Left out before 0.5. */
+  /** The points of the production checklist that are not met. Left out for ordinary users, and before 0.5. */
   readonly checklist?: readonly ChecklistPoint[];
 }
