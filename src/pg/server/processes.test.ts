@@ -25,5 +25,5 @@ test.skipIf(!works('unshare', '-m', 'true'))('a server in another folder with th
   await start('unshare', '-m', 'sh', '-c', `mount -t tmpfs none "$1" && mkdir "$0" && ${AS_SERVER}`);
   expect(new Set(await processesOf(mark))).toEqual(new Set([own, ofEarlierContainer]));
   rmSync(mark.dataFolder, { recursive: true });
-  expect(await processesOf(mark)).toEqual([own]);
+  expect(new Set(await processesOf(mark))).toEqual(new Set([own, ofEarlierContainer]));
 });

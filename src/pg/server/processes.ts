@@ -6,6 +6,7 @@
  */
 import { execFile } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { errnoOf } from '../../base/errors.ts';
 
 /** Which server: its data folder without symbolic links in it, and its `cluster_name`. */
@@ -105,6 +106,8 @@ function isInOtherFolder({ dataFolder }: ServerMark, pid: string): boolean {
   try {
     if (readlinkSync(`/proc/${pid}/ns/mnt`) === readlinkSync('/proc/self/ns/mnt')) return false;
     const theirs = statSync(`/proc/${pid}/cwd`, { bigint: true });
+    // A deleted folder has no identity left but its file system.
+    if (theirs.nlink === 0n) return theirs.dev !== statSync(dirname(dataFolder), { bigint: true }).dev;
     const ours = statSync(dataFolder, { bigint: true, throwIfNoEntry: false });
     return theirs.dev !== ours?.dev || theirs.ino !== ours.ino;
   } catch {
