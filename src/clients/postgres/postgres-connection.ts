@@ -56,6 +56,7 @@ export class PostgresConnection {
   async #ask(client: WireClient | Error, sql: string): Promise<PostgresReply> {
     if (client instanceof PostgresError) return client;
     if (client instanceof Error) throw connectionLost(false, client);
+    if (client.hasUnreadError) this.close();
     if (this.lost) throw new ConnectionLost(false, this.#socket.errored?.message);
     return client.queryEach(sql).catch((error: Error) => {
       if (error instanceof PostgresError) return error;

@@ -71,6 +71,11 @@ export class WireClient {
     return this.#failure === null;
   }
 
+  /** Between two exchanges: whether the server has said that it ends the connection, which may not have closed yet. */
+  get hasUnreadError(): boolean {
+    return this.#unread.some(({ type }) => type === 'E');
+  }
+
   /** Whether the server refuses all statements until a rollback. */
   get isInFailedTransaction(): boolean {
     return this.#isInFailedTransaction;

@@ -69,11 +69,12 @@ export class CqlSession {
       const { host, port } = this.#options.prng.pick(this.#options.endpoints());
       const target = `${host}:${port}`;
       let reply: CqlReply;
+      const line = this.#line(target, host, port);
       try {
-        reply = await this.#line(target, host, port).send(request);
+        reply = await line.send(request);
       } catch (error) {
-        this.#lines.get(target)?.close();
-        this.#lines.delete(target);
+        line.close();
+        if (this.#lines.get(target) === line) this.#lines.delete(target);
         if (!(error instanceof ConnectionLost)) throw error;
         if (error.sent) throw new OutcomeOpen(error.message);
         // A node that does not run: any other one takes the request.

@@ -109,12 +109,14 @@ export class Session {
     for (let redirections = 0; ; redirections++) {
       const target = this.#homes.get(key) ?? this.#anyNode();
       let reply: RespValue;
+      const line = this.#line(target);
       try {
-        reply = await work(this.#line(target));
+        reply = await work(line);
       } catch (error) {
         this.#homes.delete(key);
         // What was watched, or queued behind MULTI, must not reach the next operation.
-        this.#drop(target);
+        line.close();
+        if (this.#lines.get(target) === line) this.#lines.delete(target);
         if (!(error instanceof ConnectionLost)) throw error;
         if (error.sent) throw new OutcomeOpen(error.message);
         // A node that does not run: any other one takes the command.
@@ -157,11 +159,6 @@ export class Session {
     const line = through === undefined ? connection : through(connection);
     this.#lines.set(target, line);
     return line;
-  }
-
-  #drop(target: string): void {
-    this.#lines.get(target)?.close();
-    this.#lines.delete(target);
   }
 }
 
