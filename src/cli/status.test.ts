@@ -71,12 +71,12 @@ describe('what people see of a cluster', () => {
 
   test('servers that have never served are starting, not down', () => {
     const servers = [
-      { node: 1, name: 'node-1', role: 'primary', alive: true },
-      { node: 2, name: 'node-2', role: 'down', alive: true },
+      { node: 1, name: 'node-1', role: 'primary', alive: true, note: '' },
+      { node: 2, name: 'node-2', role: 'down', alive: true, note: 'disk full' },
     ];
     const postgres = { availability: 'starting', reason: '', primary: 0, servers } as unknown as PostgresStatus;
     expect(statusLines({ ...STATUS, postgres })).toContain(
-      'PostgreSQL: starting; no primary; node-1 starting; node-2 starting',
+      'PostgreSQL: starting; no primary; node-1 starting; node-2 starting (disk full)',
     );
   });
 

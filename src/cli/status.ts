@@ -112,11 +112,12 @@ function postgresLines(status: ClusterStatus): string[] {
     const leader = servers.find(({ node }) => node === primary)?.name;
     const others = servers.filter(({ node }) => node !== primary);
     // Before a group first serves, its servers are not yet what their roles say.
-    const stateOf = (role: string): string => (availability === 'starting' ? 'starting' : role);
+    const stateOf = (role: string, note: string): string =>
+      availability === 'starting' ? `starting${note && ` (${note})`}` : role;
     return [
       `PostgreSQL${groups.length > 1 ? `, group ${id}` : ''}: ${availability}${reason === '' ? '' : `: ${reason}`}`,
       leader === undefined ? 'no primary' : `primary ${leader}`,
-      ...others.map(({ name, role, alive }) => `${name} ${alive ? stateOf(role) : 'DEAD'}`),
+      ...others.map(({ name, role, alive, note }) => `${name} ${alive ? stateOf(role, note) : 'DEAD'}`),
     ].join('; ');
   });
 }
