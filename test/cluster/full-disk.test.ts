@@ -393,6 +393,7 @@ lane('data that is deleted', () => {
       expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
       const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
       expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
+      expect(doctor.stdout).toMatch(/before production:.*node-3 has only [^,]*MB of disk/s);
 
       expect(await send('FLUSHALL')).toBe('OK');
       await poll(fullNodes, { timeout: 60_000 }).toEqual([]);
