@@ -7,7 +7,7 @@ import { isLoopback } from '../base/loopback.ts';
 import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
 import { allowGarbage } from '../node/garbage.ts';
-import { report } from '../node/launch/supervision.ts';
+import { type ParentOrder, report } from '../node/launch/supervision.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
 import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
@@ -49,7 +49,7 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
     colour: process.stderr.isTTY === true && process.env['NO_COLOR'] === undefined,
   });
   for (const warning of context.warnings) logger.warn({}, warning);
-  if (options.supervised) followParent();
+  if (options.supervised) followParent(logger);
   endOnFailure(options.data, logger);
   const told = toldToStop(context, logger);
   try {
@@ -183,11 +183,14 @@ async function stopNode(node: NodeApi, options: OptionValues, logger: RootLogger
 }
 
 /** A child without its parent would be a stray that keeps ports and folder. */
-function followParent(): void {
+function followParent(logger: RootLogger): void {
   process.on('disconnect', () => process.exit(ExitCode.failed));
   if (process.send === undefined) {
     throw new FolkmootError('OPTION_INVALID', '--supervised without an IPC channel', 'Leave it out.');
   }
+  process.on('message', (order: ParentOrder) => {
+    if (order.type === 'quiet') logger.setLevel('error');
+  });
 }
 
 /**

@@ -60,6 +60,8 @@ async function runUp(given: CommandContext): Promise<ExitCode> {
       const code = await serve(cluster, () => announce(context, addresses, certificates, account), stop, logger);
       if (code !== ExitCode.ok) return code;
     }
+    // Nodes that stop together would warn that they lose each other.
+    if (!context.given.has('log-level')) for (const node of nodes) node.tell({ type: 'quiet' });
     return await stopAll(nodes, stop, logger);
   } finally {
     await killAll(nodes);

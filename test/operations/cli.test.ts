@@ -72,8 +72,10 @@ describe('folkmoot up', () => {
     expect(seen.underReplicated).toBe(0);
 
     await withRedis(async (redis) => expect(await redis.set('kept', 'yes')).toBe('OK'));
+    const logged = first.stderr.length;
     first.signal('SIGTERM');
     expect(await first.ended).toMatchObject({ code: 0, signal: null });
+    expect(first.stderr.slice(logged)).not.toContain('no connection');
 
     const second = up('--postgres=auto');
     await second.ready();
@@ -220,7 +222,7 @@ describe('folkmoot start', () => {
     expect(waiting.stdout).toContain('not formed yet');
 
     const config = join(folder, 'node.json');
-    await writeFile(config, JSON.stringify({ listen: '127.0.0.2', 'admin-port': ports.admin, superuser: 'unread' }));
+    await writeFile(config, JSON.stringify({ listen: '127.0.0.1', 'admin-port': ports.admin, superuser: 'unread' }));
     const init = await folkmoot('init', `--config=${config}`);
     expect(init).toMatchObject({ code: 0, stderr: '' });
     await Promise.all(nodes.map((node) => node.ready()));

@@ -25,7 +25,7 @@ export function followLabOrders(node: Node): void {
         blocked.map(({ id }) => id),
         [],
       );
-    } else {
+    } else if (order.type === 'lab-reply') {
       waiting.get(order.id)?.(order.reply);
       waiting.delete(order.id);
     }

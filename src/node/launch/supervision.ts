@@ -18,6 +18,8 @@ export type ChildReport =
 /** From `folkmoot up` to a node. */
 export type ParentOrder =
   | { readonly type: 'offer-lab' }
+  /** Log only errors from now on. */
+  | { readonly type: 'quiet' }
   | { readonly type: 'lab-reply'; readonly id: number; readonly reply: Lab | ReportedError }
   /** Exchange nothing with the nodes of these names. */
   | { readonly type: 'block'; readonly nodes: readonly string[] };
