@@ -21,6 +21,15 @@ export interface SlowEntry {
   readonly took_ms: number;
   readonly text: string;
   readonly client: string;
+  /** In place of `client`, for a command that another node has forwarded. That node knows whose lane it is. */
+  readonly origin?: { readonly node: number; readonly lane: number } | undefined;
+}
+
+export interface LaneClient {
+  readonly lane: number;
+  readonly client: string;
+  /** Wall clock. */
+  readonly connectedAt_ms: number;
 }
 
 /** All requests of one kind since the node has started. */

@@ -2,7 +2,7 @@
 import type { Socket } from 'node:net';
 import type { Metrics } from '../../base/metrics.ts';
 import type { NodePorts } from '../../base/ports.ts';
-import type { DoorActivity, DoorTraffic, RequestCost } from './door-activity.ts';
+import type { DoorActivity, DoorTraffic, LaneClient, RequestCost } from './door-activity.ts';
 
 /** `starting`: the ports are open, but clients are turned away until the node has caught up with the cluster. */
 export type DoorState = 'closed' | 'starting' | 'serving' | 'draining';
@@ -26,6 +26,8 @@ export interface Door {
   traffic(): DoorTraffic;
   /** Walks all connections, so it is for when somebody looks. */
   activity(): DoorActivity;
+  /** The clients that have these lanes now (`SlowEntry.origin`). It walks all connections, too. */
+  clientsOfLanes?(lanes: ReadonlySet<number>): readonly LaneClient[];
   /** Left out by the SQL door, whose statements PostgreSQL counts. */
   costs?(): readonly RequestCost[];
   /** Takes the server's end of `localSockets`, as if it had come to the port. Only while the door is `serving`. */

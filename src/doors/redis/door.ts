@@ -16,7 +16,7 @@ import { CALL_BYTES_MAX } from '../../cluster/transport/calls.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';
 import type { Router } from '../../cluster/view.ts';
 import type { Door, DoorState } from '../common/door.ts';
-import type { DoorActivity, DoorTraffic, RequestCost } from '../common/door-activity.ts';
+import type { DoorActivity, DoorTraffic, LaneClient, RequestCost } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { FlushQueue } from '../common/flush-queue.ts';
 import { HotKeys } from '../common/hot-keys.ts';
@@ -265,6 +265,14 @@ export class RedisDoor implements Door {
       return { address: remoteHost, library: `${libraryName} ${libraryVersion}`.trim(), user };
     });
     return { clients, slow: this.#services.executor.slowLog.recent(), hotKeys: this.#host.hotKeys.top() };
+  }
+
+  clientsOfLanes(lanes: ReadonlySet<number>): LaneClient[] {
+    return [...this.#connections].flatMap(({ order, remote, created_ms }) =>
+      order.laneIds
+        .filter((lane) => lanes.has(lane))
+        .map((lane) => ({ lane, client: remote, connectedAt_ms: created_ms })),
+    );
   }
 
   costs(): RequestCost[] {

@@ -65,3 +65,12 @@ test('each command of a pipeline has the protocol and database of its place', as
   const replies = await pipeline(['GET n', 'HELLO 3', 'GET n', 'INCR n', 'SELECT 1', 'INCR n', 'HELLO 2', 'GET m']);
   expect(replies).toEqual(['$-1', '%7', '_', ':1', '+OK', ':1', '*14', '$-1']);
 });
+
+test('a slow command that was forwarded can be traced to its client', async () => {
+  await (await doors.single(1)).call('CONFIG', 'SET', 'slowlog-log-slower-than', '0');
+  await client.call('INCR', 'n');
+  const origin = doors.doors[0]?.activity().slow.find(({ text }) => text === 'INCR n')?.origin;
+  expect(origin?.node).toBe(2);
+  const [found] = doors.doors[1]?.clientsOfLanes(new Set([origin?.lane ?? 0])) ?? [];
+  expect(String(await client.call('CLIENT', 'INFO'))).toContain(` addr=${found?.client} `);
+});

@@ -1,4 +1,5 @@
 /** Answers the reads at the front of a run without claims (order/write-marks.ts) in the moment in which it arrives. */
+import type { NodeId } from '../../../cluster/view.ts';
 import { Ending } from '../../common/leader-operation.ts';
 import type { ArrivedLane } from '../order/arrivals.ts';
 import type { CommandTable } from '../table/command-table.ts';
@@ -23,12 +24,15 @@ export class MarkedReads {
   }
 
   /** Adds to `replies`. True when those are all, and fit into one piece. */
-  answer(run: DecodedRun, lane: ArrivedLane, replies: RunReply[]): boolean {
+  answer(from: NodeId, run: DecodedRun, lane: ArrivedLane, replies: RunReply[]): boolean {
     const executor = this.#executor;
     const read = this.#read;
     if (run.mark === undefined || lane.runs.length > 0) return false;
     const mark = executor.marks.countOf(run.mark);
-    const owner = { requester: { noTouch: run.noTouch, noLoopId: 0 }, replyReady: ignore };
+    const owner = {
+      requester: { noTouch: run.noTouch, noLoopId: 0, node: from, laneId: run.lane },
+      replyReady: ignore,
+    };
     let bytes = 0;
     for (const { request, keySlot, resp3, mapEpoch, term } of run.commands) {
       const command = this.#table.find(request);

@@ -60,7 +60,7 @@ export class RunServer {
     const run = decodeRun(request);
     const answered: RunReply[] = [];
     const isImmediate = run?.mark !== undefined && this.#executor.router.replyBacklog?.(from) === undefined;
-    if (isImmediate && this.#markedReads.answer(run, this.#arrivals.laneOf(from, run.lane), answered)) {
+    if (isImmediate && this.#markedReads.answer(from, run, this.#arrivals.laneOf(from, run.lane), answered)) {
       this.#executor.statistics.forwardedIn += answered.length;
       respond(encodeReplies(answered, 0, this.#executor.marks.own));
     } else this.#answer(run && this.#accept(from, run, answered), respond);

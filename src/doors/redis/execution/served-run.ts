@@ -67,6 +67,10 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       Object.assign(this.#operations[index] as CommandOperation, reply).finish();
   }
 
+  get laneId(): number {
+    return this.#run.lane;
+  }
+
   #makeOperations(table: CommandTable): void {
     const { commands, position, ticket, endsClaim, mark } = this.#run;
     const operations = this.#operations;

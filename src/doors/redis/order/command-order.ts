@@ -67,6 +67,10 @@ export class CommandOrder {
     return this.#context.turn.isSpent || this.#lastLane?.waitsForTurn === true;
   }
 
+  get laneIds(): number[] {
+    return [this.#lane, ...(this.#tabletLanes?.values() ?? [])].flatMap((lane) => lane?.id ?? []);
+  }
+
   mayStart(effect: Effect): boolean {
     return effect === Effect.none || this.#underWay === Effect.none || this.#underWay === effect;
   }

@@ -97,6 +97,10 @@ export class Lane implements Waiter, WindowOwner {
     this.#id = context.nextLaneId();
   }
 
+  get id(): number {
+    return this.#id;
+  }
+
   /** More may be added in this turn: `advance` has to follow. */
   add(step: LaneStep): void {
     step.lane = this;

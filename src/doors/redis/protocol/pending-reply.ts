@@ -13,6 +13,10 @@ export interface Requester {
   readonly noLoopId: number;
   /** Its node, if that is another one. */
   readonly node?: number;
+  /** The id of its lane on that node. */
+  readonly laneId?: number;
+  /** Its address, if it is connected to this node. */
+  readonly remote?: string;
 }
 
 /** Who waits for a reply: a connection, a command that is spread over tablets, or another node's request. */

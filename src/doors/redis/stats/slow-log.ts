@@ -1,5 +1,6 @@
 /** The commands whose evaluation has kept this node busy for long. Waiting for disks and replicas does not count. */
 import type { SlowEntry } from '../../common/door-activity.ts';
+import type { ReplyOwner } from '../protocol/pending-reply.ts';
 import { Request } from '../protocol/request.ts';
 
 const RECENT_MAX = 32;
@@ -17,6 +18,8 @@ export class SlowLog {
   /** As SLOWLOG GET shows them, the oldest first. */
   readonly entries: Entry[] = [];
   readonly limits: SlowLogLimits;
+  /** What the console is told beyond SLOWLOG GET. */
+  readonly #details = new WeakMap<Entry, Pick<SlowEntry, 'at_ms' | 'client' | 'origin'>>();
   #nextId = 0;
 
   constructor(limits: SlowLogLimits) {
@@ -24,24 +27,23 @@ export class SlowLog {
   }
 
   recent(): SlowEntry[] {
-    return this.entries.slice(-RECENT_MAX).map(([, at_s, took_us, words, client]) => {
+    return this.entries.slice(-RECENT_MAX).map((entry) => {
+      const [, at_s, took_us, words, client] = entry;
       const text = Buffer.from(words.join(' '), 'latin1').toString();
-      return { at_ms: at_s * 1_000, took_ms: took_us / 1_000, text, client };
+      return { at_ms: at_s * 1_000, took_ms: took_us / 1_000, text, client, ...this.#details.get(entry) };
     });
   }
 
-  /** Nothing is known of a client of another node. */
-  add(
-    request: Request,
-    now_ms: number,
-    took_ms: number,
-    client: { readonly remote?: string; readonly name?: string },
-  ): void {
+  /** The address of a client of another node is not sent along with its commands. */
+  add(request: Request, now_ms: number, took_ms: number, client: ReplyOwner): void {
     const sent = asSentByClient(request);
     if (sent === null) return;
     const words = abridged(sent, ARGUMENTS_MAX, ARGUMENT_BYTES_MAX);
-    const { remote = '', name = '' } = client;
-    this.entries.push([this.#nextId, Math.floor(now_ms / 1_000), Math.round(took_ms * 1_000), words, remote, name]);
+    const { remote = '', name = '', requester } = client;
+    const entry: Entry = [this.#nextId, Math.floor(now_ms / 1_000), Math.round(took_ms * 1_000), words, remote, name];
+    const origin = requester?.node === undefined ? undefined : { node: requester.node, lane: requester.laneId ?? 0 };
+    this.#details.set(entry, { at_ms: now_ms, client: requester?.remote ?? remote, origin });
+    this.entries.push(entry);
     this.#nextId += 1;
     this.entries.splice(0, this.entries.length - this.limits.slowLogEntries_max);
   }
