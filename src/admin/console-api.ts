@@ -58,7 +58,7 @@ export interface Live {
   readonly moves: readonly MoveStatus[];
   /** Of the nodes that have answered. */
   readonly usage: readonly NodeUsage[];
-  /** Summed over those nodes; empty until there are two readings. */
+  /** Summed over those nodes; empty until there are two readings. The percentiles are those of the last minute. */
   readonly doors: Partial<Record<DoorName, DoorRates & { readonly connections: number }>>;
   /** Names of the nodes that `usage` and `doors` lack. */
   readonly missing: readonly string[];
@@ -79,6 +79,13 @@ export interface TabletReport {
   readonly tablets: readonly TabletUsage[];
   /** Names of the nodes that have not answered. */
   readonly missing: readonly string[];
+}
+
+/** Of one copy. Null where there is no such data, or a part of it has not been measured. */
+export interface DataSizes {
+  /** Redis and CQL share the tablets. */
+  readonly tablets_bytes: number | null;
+  readonly sql_bytes: number | null;
 }
 
 export type EventKind =
@@ -151,6 +158,8 @@ export interface SlowRequest {
   readonly took_ms: number;
   readonly text: string;
   readonly client: string;
+  /** The name of the node that has forwarded it. `client` is empty when that node no longer knows the connection. */
+  readonly via?: string;
 }
 
 export interface ClientGroup {
@@ -169,6 +178,12 @@ export interface SqlTransaction {
   readonly state: string;
   readonly age_ms: number;
   readonly statement: string;
+  /** Nodes before 0.5 do not tell, and cannot end it. */
+  readonly startedAt_us?: number | undefined;
+}
+
+export interface TransactionId extends Pick<SqlTransaction, 'node' | 'backendPid'> {
+  readonly startedAt_us: number;
 }
 
 export interface Causes {
@@ -295,6 +310,9 @@ export interface ConsoleSource {
   /** With `node`: its own charts, and the events that are about it. */
   history(span_ms: number, node?: NodeId): Promise<History>;
   causes(): Promise<Causes>;
+  /** False: it is over, or is being committed. `user` is for the log. */
+  endTransaction(transaction: TransactionId, user: string): Promise<boolean>;
+  sizes(): Promise<DataSizes>;
   statements(): Promise<Statements>;
   query(door: DoorName, query: Query, user: string, from: string): Promise<QueryResult>;
   /** As `AdminSource.setDrained`, for any node. Resolves with the number of tablets that it leads then. */

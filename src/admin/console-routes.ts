@@ -20,6 +20,7 @@ const isQuery = recordOf({
   page: optional(text),
   piece: optional(recordOf({ index: count, from: count, digest: text })),
 }) as Shape<Query>;
+const isTransactionId = recordOf({ node: text, backendPid: count, startedAt_us: count });
 const isLabRequest = recordOf({
   do: optional(oneOf('start-load', 'stop-load', 'add', 'kill', 'pause', 'cut-off', 'heal')),
   node: optional(text),
@@ -84,6 +85,14 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     method: 'GET',
     access: 'user',
     withoutQuorum: true,
+    path: '/api/console/sizes',
+    summary: 'The size of one copy of all tablets, and of all SQL databases.',
+    answer: async (source) => json(200, await source.console.sizes()),
+  },
+  {
+    method: 'GET',
+    access: 'user',
+    withoutQuorum: true,
     path: '/api/console/history',
     summary: '`?minutes=60`: rates and events, up to a week back. With `&node=ID`, those of one node.',
     answer: async (source, { search }) => {
@@ -102,6 +111,17 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     path: '/api/console/causes',
     summary: 'Hot keys, slow requests, long SQL transactions and clients.',
     answer: async (source) => json(200, await source.console.causes()),
+  },
+  {
+    method: 'POST',
+    access: 'owner',
+    path: '/api/console/end-transaction',
+    summary: 'Ends one of those transactions, named by its `node`, `backendPid` and `startedAt_us`.',
+    answer: async (source, { body, caller }) => {
+      if (!isTransactionId(body))
+        throw bad('the body names no transaction', 'Send one of those of /api/console/causes.');
+      return json(200, { isEnded: await source.console.endTransaction(body, caller.user) });
+    },
   },
   {
     method: 'GET',

@@ -39,7 +39,8 @@ export class Histogram {
   readonly bounds: readonly number[];
   /** One more than `bounds`: the last counts what is above all of them. */
   readonly counts: Float64Array;
-  sum = 0;
+  /** Of the values in each bucket. */
+  readonly sums: Float64Array;
   count = 0;
 
   constructor(bounds: readonly number[]) {
@@ -49,6 +50,11 @@ export class Histogram {
     }
     this.bounds = bounds;
     this.counts = new Float64Array(bounds.length + 1);
+    this.sums = new Float64Array(bounds.length + 1);
+  }
+
+  get sum(): number {
+    return this.sums.reduce((sum, part) => sum + part);
   }
 
   observe(value: number): void {
@@ -56,7 +62,7 @@ export class Histogram {
     let i = 0;
     while (i < bounds.length && value > (bounds[i] as number)) i++;
     this.counts[i] = (this.counts[i] as number) + 1;
-    this.sum += value;
+    this.sums[i] = (this.sums[i] as number) + value;
     this.count += 1;
   }
 }

@@ -1,19 +1,38 @@
 /** Who and what keeps the cluster busy: each node tells of its own doors, and the one that was asked adds it up. */
 import type { Causes, ClientGroup, HotKey } from '../admin/console-api.ts';
-import { count, finite, flag, listOf, recordOf, type TypeOf, text } from '../base/shape.ts';
+import { count, finite, flag, listOf, optional, recordOf, type TypeOf, text } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
+import { STARTED_AT_US } from './end-transaction.ts';
+import { withForwardedClients } from './forwarded-clients.ts';
 import { rounded } from './readings.ts';
 import { SharedAnswer } from './shared-answer.ts';
 import { withoutPasswords } from './without-passwords.ts';
 
 const ownCauses = recordOf({
   hotKeys: listOf(recordOf({ door: text, key: text, requests_per_s: finite })),
-  slow: listOf(recordOf({ door: text, at_ms: finite, took_ms: finite, text, client: text })),
+  slow: listOf(
+    recordOf({
+      door: text,
+      at_ms: finite,
+      took_ms: finite,
+      text,
+      client: text,
+      origin: optional(recordOf({ node: count, lane: count })),
+    }),
+  ),
   clients: listOf(recordOf({ door: text, address: text, library: text, user: text, connections: count })),
   transactions: listOf(
-    recordOf({ backendPid: count, user: text, database: text, state: text, age_ms: finite, statement: text }),
+    recordOf({
+      backendPid: count,
+      user: text,
+      database: text,
+      state: text,
+      age_ms: finite,
+      statement: text,
+      startedAt_us: optional(count),
+    }),
   ),
   isPostgresMissing: flag,
 });
@@ -24,7 +43,8 @@ const ROWS_MAX = 50;
 /** Clients choose their own names. */
 const LIBRARY_CHARS_MAX = 100;
 
-const LONG_TRANSACTIONS = `SELECT pid, usename, datname, state, extract(epoch FROM clock_timestamp() - xact_start) * 1000, query
+const LONG_TRANSACTIONS = `SELECT pid, usename, datname, state, extract(epoch FROM clock_timestamp() - xact_start) * 1000, query,
+    ${STARTED_AT_US}
   FROM pg_catalog.pg_stat_activity
   WHERE backend_type = 'client backend' AND xact_start < clock_timestamp() - interval '1 second'
   ORDER BY xact_start LIMIT ${ROWS_MAX}`;
@@ -47,15 +67,16 @@ export function serveCauses(node: ConsoleNode): void {
     );
     return {
       hotKeys: doors.flatMap(({ door, hotKeys }) => hotKeys.map((entry) => ({ ...entry, door }))),
-      slow: doors.flatMap(({ door, slow }) => slow.map((entry) => ({ ...entry, door }))),
+      slow: doors.flatMap(({ door, slow }) => slow.map((entry) => ({ origin: undefined, ...entry, door }))),
       clients: grouped(clients),
       isPostgresMissing: rows === undefined,
-      transactions: (rows ?? []).map(([pid, user, database, state, age_ms, statement]) => ({
+      transactions: (rows ?? []).map(([pid, user, database, state, age_ms, statement, startedAt_us]) => ({
         backendPid: Number(pid),
         user: user ?? '',
         database: database ?? '',
         state: state ?? '',
         age_ms: Number(age_ms),
+        startedAt_us: Number(startedAt_us),
         statement: withoutPasswords(statement ?? ''),
       })),
     };
@@ -75,7 +96,10 @@ export async function gatherCauses({ cluster }: ConsoleNode): Promise<Causes> {
   );
   return {
     hotKeys: top([...keys.values()], ({ requests_per_s }) => requests_per_s),
-    slow: top(slow, ({ at_ms }) => at_ms),
+    slow: await withForwardedClients(
+      cluster,
+      top(slow, ({ at_ms }) => at_ms),
+    ),
     clients: grouped(answers.flatMap(({ result }) => result.clients)),
     transactions: top(transactions, ({ age_ms }) => age_ms),
     missing,

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { TestClock } from '../base/test-clock.test-support.ts';
+import { RequestMonitor } from '../doors/common/request-monitor.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { ConsoleService } from './console-service.ts';
 import { DoorQueries } from './query/door-queries.ts';
@@ -127,4 +128,49 @@ test('statements are added up and ranked for each door, and show no password', a
     missing: ['node-2'],
     uncountedPostgres: ['node-1'],
   });
+});
+
+function serviceThatTimed(...durations_ms: number[]): ConsoleService {
+  const monitor = new RequestMonitor();
+  // Before the service's first reading, so it is in no span.
+  monitor.took(4_900);
+  const doors = [{ name: 'redis', state: 'serving', traffic: () => ({ requests: 1, connections: 1, monitor }) }];
+  const service = serviceWith({ doors } as unknown as ConsoleNode);
+  for (const duration_ms of durations_ms) monitor.took(duration_ms);
+  return service;
+}
+
+test.each([
+  [[1, 1, 2_100], 2_100],
+  [[1_900, 2_100, 2_300], 2_200],
+  [[60_000], 60_000],
+])('the p99 of requests of %j ms is no more than the slowest', async (durations_ms, p99_ms) => {
+  const { points } = await serviceThatTimed(...durations_ms).history(60_000);
+  expect(points.at(-1)?.doors.redis?.p99_ms).toBe(p99_ms);
+});
+
+test('the overview has a latency also when no request was timed since its last look', async () => {
+  const service = serviceThatTimed(3);
+  await expect.poll(async () => JSON.parse(await service.live('')).doors.redis).toMatchObject({ p50_ms: 3 });
+});
+
+test('a forwarded command is not blamed on a client that has connected after it', async () => {
+  const slow = [30, 10].map((at_ms) => ({
+    at_ms,
+    took_ms: 1,
+    text: 'GET a',
+    client: '',
+    origin: { node: 1, lane: 7 },
+  }));
+  const door = {
+    name: 'redis',
+    state: 'closed',
+    activity: () => ({ clients: [], hotKeys: [], slow }),
+    clientsOfLanes: () => [{ lane: 7, client: '127.0.0.1:1', connectedAt_ms: 20 }],
+  };
+  const service = serviceWith({ doors: [door], queryPostgres: async () => [] } as unknown as ConsoleNode);
+  expect((await service.causes()).slow).toMatchObject([
+    { client: '127.0.0.1:1', via: 'node-1' },
+    { client: '', via: 'node-1' },
+  ]);
 });

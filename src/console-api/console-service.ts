@@ -2,6 +2,7 @@
 import type {
   Causes,
   ConsoleSource,
+  DataSizes,
   DoorName,
   History,
   Lab,
@@ -10,6 +11,7 @@ import type {
   QueryResult,
   Statements,
   TabletReport,
+  TransactionId,
 } from '../admin/console-api.ts';
 import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
 import { count, flag, listOf, optional, orNull, recordOf, type Shape, text } from '../base/shape.ts';
@@ -17,6 +19,9 @@ import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { gatherCauses, serveCauses } from './causes.ts';
 import type { ConsoleNode, LabLink } from './console-node.ts';
+import { gatherDataSizes, serveDataSizes } from './data-sizes.ts';
+import { endTransaction, serveEndTransaction } from './end-transaction.ts';
+import { serveForwardedClients } from './forwarded-clients.ts';
 import { FullBackups } from './full-backups.ts';
 import { Recorder } from './history/recorder.ts';
 import { LiveView } from './live-view.ts';
@@ -39,6 +44,7 @@ const NEW_LEADERS_MS = 3_000;
 const POLL_MS = 100;
 const CAUSES_AGE_MS = 1_500;
 const STATEMENTS_AGE_MS = 4_000;
+const SIZES_AGE_MS = 4_000;
 const HISTORIES_MAX = 8;
 
 export class ConsoleService implements ConsoleSource {
@@ -49,6 +55,7 @@ export class ConsoleService implements ConsoleSource {
   readonly #queries: DoorQueries;
   readonly #causes: SharedAnswer<Causes>;
   readonly #statements: SharedAnswer<Statements>;
+  readonly #sizes: SharedAnswer<DataSizes>;
   /** Any user may ask, and all nodes read their files for it: one at a time. */
   #lastHistory: Promise<unknown> = Promise.resolve();
   /** Those that are being made or wait for it, by their span and node. */
@@ -59,11 +66,15 @@ export class ConsoleService implements ConsoleSource {
     this.#node = node;
     this.recorder = new Recorder(node);
     this.fullBackups = new FullBackups(node.cluster);
-    this.#live = new LiveView(node, this.fullBackups);
+    this.#live = new LiveView(node, this.fullBackups, () => this.recorder.liveReading());
     this.#queries = new DoorQueries(node);
     this.#causes = new SharedAnswer(node.cluster.clock, () => gatherCauses(node));
     this.#statements = new SharedAnswer(node.cluster.clock, () => gatherStatements(node));
+    this.#sizes = new SharedAnswer(node.cluster.clock, async () => gatherDataSizes(node, await this.tablets()));
     serveCauses(node);
+    serveForwardedClients(node);
+    serveEndTransaction(node);
+    serveDataSizes(node);
     serveStatements(node);
     node.cluster.rpc.serve(DRAIN, (isDrained) => {
       const warnings: string[] = [];
@@ -106,6 +117,14 @@ export class ConsoleService implements ConsoleSource {
 
   causes(): Promise<Causes> {
     return this.#causes.get(CAUSES_AGE_MS);
+  }
+
+  endTransaction(transaction: TransactionId, user: string): Promise<boolean> {
+    return endTransaction(this.#node, transaction, user);
+  }
+
+  sizes(): Promise<DataSizes> {
+    return this.#sizes.get(SIZES_AGE_MS);
   }
 
   statements(): Promise<Statements> {

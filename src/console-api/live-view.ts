@@ -13,7 +13,7 @@ import type { NodeId } from '../cluster/view.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
 import type { FullBackups } from './full-backups.ts';
-import { combine, type DoorCounts, type Reading, ratesOf, reading, rounded, takeReading } from './readings.ts';
+import { combine, countsBetween, type DoorCounts, type Reading, ratesOf, reading, rounded } from './readings.ts';
 import { SharedAnswer } from './shared-answer.ts';
 
 const READING = { name: 'console.reading', since: ClusterVersion.v0_3, argument: recordOf({}), result: reading };
@@ -53,7 +53,7 @@ export class LiveView {
   readonly #tablets: SharedAnswer<TabletReport>;
   #readings = new Map<NodeId, Reading>();
 
-  constructor(node: ConsoleNode, backups: Pick<FullBackups, 'hasSchedule'>) {
+  constructor(node: ConsoleNode, backups: Pick<FullBackups, 'hasSchedule'>, ownReading: () => Reading) {
     const { clock, rpc } = node.cluster;
     this.#node = node;
     this.#backups = backups;
@@ -62,7 +62,7 @@ export class LiveView {
     this.#checkup = new SharedAnswer(clock, () => node.checkup());
     this.#moves = new SharedAnswer(clock, () => node.moves());
     this.#tablets = new SharedAnswer(clock, () => this.#askForTablets());
-    rpc.serve(READING, () => takeReading(node));
+    rpc.serve(READING, ownReading);
     rpc.serve(TABLET_RATES, () => this.#ownTabletRates());
   }
 
@@ -119,13 +119,16 @@ export class LiveView {
     const connections = new Map<string, number>();
     const usage: NodeUsage[] = [];
     let perSecond: DoorCounts[] = [];
+    let timed: DoorCounts[] = [];
     for (const { node, result } of answers) {
       const { version, uptime_ms, cpu_ms, memory_bytes, memoryBudget, disk, doors } = result;
       const before = this.#readings.get(node);
       const span_ms = uptime_ms - (before?.uptime_ms ?? 0);
       // Not across a restart, nor across a time in which nobody looked.
       const isSpan = before !== undefined && span_ms > 0 && span_ms < span_ms_max;
-      if (isSpan) perSecond = combine(perSecond, combine(doors, before.doors, -1), 1_000 / span_ms);
+      const counts = isSpan ? countsBetween(before, result) : [];
+      if (isSpan) perSecond = combine(perSecond, counts, 1_000 / span_ms);
+      timed = combine(timed, result.lastMinute ?? counts, 1);
       const cpu = isSpan ? rounded(Math.max(0, cpu_ms - before.cpu_ms) / span_ms) : null;
       usage.push({ node, version, uptime_s: Math.round(uptime_ms / 1_000), cpu, memory_bytes, memoryBudget, disk });
       for (const [index, { door }] of doors.entries()) {
@@ -135,7 +138,13 @@ export class LiveView {
     this.#readings = new Map(answers.map(({ node, result }) => [node, result]));
     const doors = perSecond.map((counts) => [
       counts.door,
-      { ...ratesOf(counts), connections: connections.get(counts.door) },
+      {
+        ...ratesOf(
+          counts,
+          timed.find(({ door }) => door === counts.door),
+        ),
+        connections: connections.get(counts.door),
+      },
     ]);
     return { usage, doors: Object.fromEntries(doors), missing };
   }

@@ -13,6 +13,8 @@ test('a process without a file descriptor to spare is read all the same: a timer
 });
 
 test('a counter that was reset gives no negative rate', () => {
-  const counts = (requests: number) => [{ door: 'redis' as const, requests, rejected: 0, failed: 0, durations: [] }];
+  const counts = (requests: number) => [
+    { door: 'redis' as const, requests, rejected: 0, failed: 0, durations: [], topExcess_us: undefined },
+  ];
   expect(combine(counts(3), counts(900), -1)).toEqual(counts(0));
 });

@@ -56,6 +56,7 @@ test("a token has its user's rights and no more, also on the machine, and none f
   const anna = await logIn('anna', 'first');
   expect(await (await ask('POST', 'console/query/redis', anna)).json()).toEqual({ value: 'anna' });
   expect((await ask('POST', 'console/lab', anna)).status).toBe(403);
+  expect((await ask('POST', 'console/end-transaction', anna)).status).toBe(403);
   expect(await query(anna, { origin: 'http://elsewhere.example' })).toBe(403);
 });
 

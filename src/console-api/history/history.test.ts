@@ -78,7 +78,7 @@ describe('the files of the history', () => {
 describe('points', () => {
   function sampleOf(at_ms: number, span_ms: number, durations: number[]): Sample {
     const requests = durations.reduce((sum, count) => sum + count, 0);
-    const doors = [{ door: 'redis' as const, requests, rejected: 0, failed: 0, durations }];
+    const doors = [{ door: 'redis' as const, requests, rejected: 0, failed: 0, durations, topExcess_us: undefined }];
     return { at_ms, span_ms, cpu_ms: span_ms / 2, memory_bytes: 1, diskFree_bytes: null, doors };
   }
 

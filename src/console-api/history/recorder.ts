@@ -12,7 +12,7 @@ import type { NodeId } from '../../cluster/view.ts';
 import { askAll } from '../ask-all.ts';
 import type { ConsoleNode } from '../console-node.ts';
 import { refreshInterval_ms } from '../live-view.ts';
-import { type Reading, takeReading } from '../readings.ts';
+import { combine, countsBetween, type Reading, takeReading } from '../readings.ts';
 import { DayFiles } from './day-files.ts';
 import { comesInBursts, eventsBetween, mergeEvents, thinnedTo, withBurstsJoined } from './events.ts';
 import { pointsOf, type Sample, Steps, sample, sampleBetween } from './samples.ts';
@@ -68,6 +68,15 @@ export class Recorder {
     for (const timer of timers) timer.cancel();
     if (timers.length > 0 && this.#seen !== undefined) this.#endMinute(takeReading(this.#node));
     await Promise.all([this.#samples.flush(), this.#events.flush()]);
+  }
+
+  /** With the requests of about the last minute: at a low rate, most seconds have no Redis command that was timed. */
+  liveReading(): Reading {
+    const reading = takeReading(this.#node);
+    const lastMinute = this.#recent
+      .slice(1 - SAMPLES_PER_MINUTE)
+      .reduce((sum, { doors }) => combine(sum, doors, 1), countsBetween(this.#reading, reading));
+    return { ...reading, lastMinute };
   }
 
   /** Of the whole cluster, or of one node. All are asked even then: it is the others that record a node's death. */

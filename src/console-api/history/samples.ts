@@ -1,7 +1,7 @@
 /** What a node has done in a span of time, and how such spans become the points of a chart. */
 import type { HistoryPoint } from '../../admin/console-api.ts';
 import { finite, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
-import { combine, doorCounts, type Reading, ratesOf, rounded } from '../readings.ts';
+import { combine, countsBetween, doorCounts, type Reading, ratesOf, rounded } from '../readings.ts';
 
 export const sample = recordOf({
   /** Its start. */
@@ -22,7 +22,7 @@ export function sampleBetween(before: Reading, after: Reading, end_ms: number): 
     cpu_ms: Math.round(after.cpu_ms - before.cpu_ms),
     memory_bytes: after.memory_bytes,
     diskFree_bytes: after.disk?.free_bytes ?? null,
-    doors: combine(after.doors, before.doors, -1),
+    doors: countsBetween(before, after),
   };
 }
 

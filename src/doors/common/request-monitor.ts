@@ -31,6 +31,12 @@ export class RequestMonitor {
     return this.#durations.counts;
   }
 
+  /** For each of `durations`: by how much its requests together have exceeded its lower bound. */
+  get excess_us(): number[] {
+    const { sums, counts, bounds } = this.#durations;
+    return Array.from(sums, (sum_s, at) => Math.round(1e6 * (sum_s - (counts[at] ?? 0) * (bounds[at - 1] ?? 0))));
+  }
+
   errors(...classes: readonly ErrorClass[]): number {
     return classes.reduce((sum, name) => sum + (this.#errors.get(name) ?? 0), 0);
   }
