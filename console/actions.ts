@@ -1,6 +1,7 @@
 /** What an operator can do. Each action asks the path that its command asks, so the node's checks are the same. */
 
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
+import type { SqlTransaction } from '../src/admin/console-api.ts';
 import { formatAddress } from '../src/base/network.ts';
 import type { ReshapeProgress } from '../src/cluster/reshape/reshaper.ts';
 import { ApiError, post } from './api.ts';
@@ -13,7 +14,7 @@ export type Values = Readonly<Record<string, string>>;
 export interface Field {
   readonly name: string;
   readonly label: string;
-  readonly type?: 'password' | 'number';
+  readonly type?: 'password' | 'number' | 'lines';
   readonly choices?: readonly (readonly [value: string, label: string])[];
   readonly initial?: string;
   readonly isOptional?: true;
@@ -23,6 +24,8 @@ export interface Action {
   readonly title: string;
   readonly effect: string;
   readonly fields?: readonly Field[];
+  /** Those that depend on what is chosen in `fields`. */
+  moreFields?(values: Values): readonly Field[];
   /** For what cannot be undone: it has to be typed. */
   readonly confirmation?: string;
   /** Empty where the command line has none. */
@@ -345,5 +348,25 @@ export function removeUser(name: string): Action {
     confirmation: name,
     command: () => commandLine('user', 'remove', name),
     button: posting('Remove', 'users', () => ({ do: 'remove', name }), `${name} is removed.`),
+  };
+}
+
+export function endTransaction({ node, backendPid, startedAt_us, user, database }: SqlTransaction): Action {
+  return {
+    title: 'End the transaction',
+    effect: `The transaction of ${user} in the database ${database} (${node}, pid ${backendPid}) is rolled back, and its client is disconnected.`,
+    confirmation: 'end',
+    command: () => '',
+    button: {
+      verb: 'End',
+      async run() {
+        const { isEnded } = await post<{ isEnded: boolean }>('console/end-transaction', {
+          node,
+          backendPid,
+          startedAt_us,
+        });
+        return isEnded ? 'The transaction is ended.' : 'Nothing was done: it is over, or is being committed.';
+      },
+    },
   };
 }

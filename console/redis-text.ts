@@ -53,3 +53,9 @@ export function replyText(value: RedisValue): string {
   const indented = (item: RedisValue): string => replyText(item).replaceAll('\n', `\n${' '.repeat(width)}`);
   return value.map((item, index) => `${index + 1}) `.padStart(width) + indented(item)).join('\n');
 }
+
+/** A reply that lists names and their values in turn. */
+export function fieldsOf(reply: RedisValue | undefined): Readonly<Record<string, RedisValue>> {
+  const flat = Array.isArray(reply) ? reply : [];
+  return Object.fromEntries(flat.flatMap((name, at) => (at % 2 === 0 ? [[name, flat[at + 1] ?? null]] : [])));
+}

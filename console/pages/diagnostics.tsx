@@ -1,35 +1,59 @@
 /** Who and what keeps the cluster busy. */
+import { useRef } from 'preact/hooks';
 import type {
   Causes,
   ClientGroup,
   DoorName,
   HotKey,
-  SlowRequest,
   SqlTransaction,
   TabletUsage,
 } from '../../src/admin/console-api.ts';
+import { endTransaction } from '../actions.ts';
 import { get } from '../api.ts';
 import { nameOf, useCluster } from '../cluster.ts';
-import { DOOR_TITLES, duration, moment, number, rate, size } from '../format.ts';
-import { useLoaded } from '../hooks.ts';
-import { Card, isRefusal, Loading, LongText, Meter, Missing, Problem, Refusal } from '../parts/basics.tsx';
+import { DOOR_TITLES, duration, moment, NOTHING, number, rate, size } from '../format.ts';
+import { type Loaded, useLoaded } from '../hooks.ts';
+import {
+  ActionButton,
+  Card,
+  isRefusal,
+  Loading,
+  LongText,
+  Meter,
+  Missing,
+  Problem,
+  Refusal,
+} from '../parts/basics.tsx';
 import { numberColumn, Table, textColumn } from '../parts/table.tsx';
 import { useTabletReport } from '../parts/tablet-map.tsx';
 import { textOf } from '../redis-text.ts';
+import { type SlowGroup, slowGroups } from './slow-groups.ts';
 
 const HOT_MAX = 8;
 const STATEMENT_CHARS = 160;
+/** Nodes count keys for so long after they were asked. */
+const SAMPLING_MS = 10_000;
 
 const doorTitle = ({ door }: { readonly door: string }): string => DOOR_TITLES[door as DoorName] ?? door;
 
-export function DiagnosticsPage() {
+type SampledCauses = Causes & { readonly hasSamples: boolean };
+
+function useCauses(): Loaded<SampledCauses> {
   const { refresh_ms } = useCluster().live;
-  // Nodes count keys for ten seconds after they were asked.
-  const { value: causes, error } = useLoaded(
-    'causes',
-    () => get<Causes>('console/causes'),
-    Math.min(2 * refresh_ms, 7_000),
-  );
+  const asked = useRef({ first_ms: 0, last_ms: 0 }).current;
+  const load = async (): Promise<SampledCauses> => {
+    const causes = await get<Causes>('console/causes');
+    const now_ms = Date.now();
+    // Also after the tab was hidden.
+    if (now_ms - asked.last_ms > SAMPLING_MS) asked.first_ms = now_ms;
+    asked.last_ms = now_ms;
+    return { ...causes, hasSamples: now_ms - asked.first_ms >= SAMPLING_MS };
+  };
+  return useLoaded('causes', load, Math.min(2 * refresh_ms, 0.7 * SAMPLING_MS));
+}
+
+export function DiagnosticsPage() {
+  const { value: causes, error } = useCauses();
   const isRefused = isRefusal(error);
   return (
     <>
@@ -86,12 +110,12 @@ function HotTablets() {
   );
 }
 
-function HotKeys({ causes: { hotKeys } }: { readonly causes: Causes }) {
+function HotKeys({ causes: { hotKeys, hasSamples } }: { readonly causes: SampledCauses }) {
   return (
     <Table<HotKey>
       label="Hot keys"
       rows={hotKeys.slice(0, HOT_MAX)}
-      empty="No key stands out. Redis keys and CQL partitions are sampled while this page is open."
+      empty={`${hasSamples ? 'No key stands out.' : 'Taking the first samples…'} Redis keys and CQL partitions are sampled while this page is open.`}
       columns={[
         textColumn('Key', ({ key }) => textOf(key), 'code'),
         textColumn('Door', doorTitle),
@@ -111,17 +135,18 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
   return (
     <>
       <Card title="Slow requests">
-        <Table<SlowRequest>
+        <Table<SlowGroup>
           label="Slow requests"
-          rows={slow}
+          rows={slowGroups(slow)}
           empty="None. Redis commands appear from slowlog-log-slower-than on, statements from --slow-cql-ms and --slow-sql-ms."
           columns={[
-            ['Time', ({ at_ms }) => moment(at_ms), undefined, ({ at_ms }) => at_ms],
-            textColumn('Door', doorTitle),
-            numberColumn('Took', ({ took_ms }) => took_ms, duration),
             ['Request', ({ text }) => <LongText text={text} first={STATEMENT_CHARS} />, 'code', ({ text }) => text],
-            textColumn('Node', ({ node }) => node),
-            textColumn('Client', ({ client }) => client),
+            numberColumn('Slowest', ({ slowest_ms }) => slowest_ms, duration),
+            numberColumn('Times', ({ count }) => count, number),
+            ['Last', ({ lastAt_ms }) => moment(lastAt_ms), undefined, ({ lastAt_ms }) => lastAt_ms],
+            textColumn('Door', doorTitle),
+            ['Node', ({ nodes }) => <Names names={nodes} />, undefined, ({ nodes }) => nodes[0]],
+            ['Client', ({ clients }) => <Names names={clients} />, undefined, ({ clients }) => clients[0]],
           ]}
         />
       </Card>
@@ -138,6 +163,14 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
             textColumn('User', ({ user }) => user),
             textColumn('Database', ({ database }) => database),
             textColumn('Server', ({ node, backendPid }) => `${node}, pid ${backendPid}`),
+            [
+              'Actions',
+              (row) =>
+                row.startedAt_us !== undefined && (
+                  <ActionButton label="End" about={`pid ${row.backendPid}`} action={endTransaction(row)} />
+                ),
+              'buttons',
+            ],
           ]}
         />
       </Card>
@@ -156,5 +189,17 @@ function Details({ causes: { slow, transactions, clients, missing, missingPostgr
         />
       </Card>
     </>
+  );
+}
+
+function Names({ names: [first = NOTHING, ...others] }: { readonly names: readonly string[] }) {
+  if (others.length === 0) return <>{first}</>;
+  return (
+    <details>
+      <summary>{`${first} and ${others.length} more`}</summary>
+      {others.map((name) => (
+        <p key={name}>{name}</p>
+      ))}
+    </details>
   );
 }

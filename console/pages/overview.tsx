@@ -1,11 +1,13 @@
 /** Whether all is well, at a glance, and what to do if it is not. */
 import { useState } from 'preact/hooks';
 import { type NodeStatus, type PostgresGroupStatus, postgresGroupsOf } from '../../src/admin/cluster-status.ts';
-import type { DoorName } from '../../src/admin/console-api.ts';
+import type { DataSizes, DoorName } from '../../src/admin/console-api.ts';
 import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
+import { get } from '../api.ts';
 import { healthOf, openDoors, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
 import { capitalised, counted, DOOR_TITLES, duration, NOTHING, number, percent, rate, size } from '../format.ts';
+import { useLoaded } from '../hooks.ts';
 import { Badge, Card, Empty, Figures, Missing, NodeLink } from '../parts/basics.tsx';
 import { Sparkline } from '../parts/chart.tsx';
 import { numberColumn, Table, textColumn } from '../parts/table.tsx';
@@ -57,6 +59,7 @@ function Health() {
   const { live } = useCluster();
   const { status, tablets, findings, now_ms, lastBackup_ms } = live;
   const { standby } = status;
+  const sizes = useLoaded('sizes', () => get<DataSizes>('console/sizes'), 5 * live.refresh_ms).value;
   const [showsAll, setShowsAll] = useState(false);
   const { tone, text } = healthOf(live);
   const alive = status.nodes.filter((node) => node.alive).length;
@@ -84,6 +87,8 @@ function Health() {
                     'Last backup',
                     lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
                   ],
+              ['Redis and CQL data', size(sizes?.tablets_bytes)],
+              ...(postgresGroupsOf(status).length > 0 ? [['SQL data', size(sizes?.sql_bytes)] as const] : []),
             ]}
           />
         )}
@@ -135,8 +140,12 @@ function DoorCard({ door }: { readonly door: DoorName }) {
       </div>
       <Figures
         items={[
-          ['Median', duration(rates?.p50_ms)],
-          ['p99', duration(rates?.p99_ms)],
+          ...(rates?.p50_ms === null
+            ? ([['Latency, 1 min', 'Too few requests']] as const)
+            : ([
+                ['Median, 1 min', duration(rates?.p50_ms)],
+                ['p99, 1 min', duration(rates?.p99_ms)],
+              ] as const)),
           ['Client errors', rates ? rate(rates.rejected_per_s) : NOTHING],
           ['Failures', rates ? rate(rates.failed_per_s) : NOTHING, rates?.failed_per_s ? 'bad' : undefined],
         ]}

@@ -18,6 +18,7 @@ export function ActionDialog({ action, onClose }: { readonly action: Action; rea
   useLayoutEffect(() => {
     if (outcome !== '') closer.current?.focus();
   }, [outcome]);
+  const command = action.command(values);
   const isOpen = button !== undefined && outcome === '';
   const mayRun = isOpen && !task.isBusy && (confirmation === undefined || typed === confirmation);
   return (
@@ -31,7 +32,7 @@ export function ActionDialog({ action, onClose }: { readonly action: Action; rea
       >
         <p>{effect}</p>
         {outcome === '' &&
-          fields.map((field) => (
+          [...fields, ...(action.moreFields?.(values) ?? [])].map((field) => (
             <FieldInput
               key={field.name}
               field={field}
@@ -39,9 +40,9 @@ export function ActionDialog({ action, onClose }: { readonly action: Action; rea
               onChange={(value) => setValues((before) => ({ ...before, [field.name]: value }))}
             />
           ))}
-        <div>
+        <div hidden={command === ''}>
           <p class="label">{button ? 'The same in a terminal' : 'In a terminal'}</p>
-          <pre class="command">{action.command(values)}</pre>
+          <pre class="command">{command}</pre>
         </div>
         {confirmation !== undefined && isOpen && (
           <label>
@@ -90,6 +91,22 @@ function FieldInput({
   readonly onChange: (value: string) => void;
 }) {
   const { label, choices, type = 'text', isOptional } = field;
+  if (type === 'lines') {
+    return (
+      <label>
+        {label}
+        <textarea
+          class="code"
+          rows={3}
+          value={value}
+          required={!isOptional}
+          autocapitalize="none"
+          spellcheck={false}
+          onInput={(event) => onChange(event.currentTarget.value)}
+        />
+      </label>
+    );
+  }
   if (choices === undefined) {
     return (
       <label>

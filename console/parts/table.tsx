@@ -7,7 +7,8 @@ import { Empty } from './basics.tsx';
 export type Column<Row> = readonly [
   title: ComponentChildren,
   cell: (row: Row) => ComponentChildren,
-  kind?: 'number' | 'code' | 'buttons' | 'meter-cell' | undefined,
+  /** `code` is wrapped anywhere, `code whole` and `code number` never. */
+  kind?: 'number' | 'code' | 'code whole' | 'code number' | 'buttons' | 'meter-cell' | undefined,
   /** With it, a click on the title sorts the table. */
   order?: (row: Row) => Sortable,
 ];
@@ -106,7 +107,7 @@ function Heading<Row>({
   return (
     <th
       scope="col"
-      class={kind === 'number' ? kind : undefined}
+      class={kind === 'number' || kind === 'code number' ? 'number' : undefined}
       aria-sort={isDescending === undefined ? undefined : direction}
     >
       {order ? (

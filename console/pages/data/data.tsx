@@ -9,6 +9,7 @@ import { Card, Choice, Refusal } from '../../parts/basics.tsx';
 import { Command } from './command.tsx';
 import { Keys } from './keys.tsx';
 import { rowsOf } from './queries.ts';
+import { SearchIndexes } from './search-indexes.tsx';
 import { Tables } from './tables.tsx';
 
 const SQL_DATABASES =
@@ -86,6 +87,7 @@ function DoorData({ door, choice }: { readonly door: DoorName; readonly choice: 
       ) : (
         <Tables key={database} door={door} database={database} changes={changes} />
       )}
+      {door === 'redis' && <SearchIndexes key={`indexes ${database}`} database={database} changes={changes} />}
     </>
   );
 }

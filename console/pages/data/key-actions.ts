@@ -1,9 +1,10 @@
-/** What is done to a Redis key as a whole. */
-import type { Action } from '../../actions.ts';
+/** What is done to a Redis key in a dialog, apart from editing a value. */
+import type { Action, Values } from '../../actions.ts';
 import { ApiError } from '../../api.ts';
 import { shellLine } from '../../format.ts';
-import { textOf } from '../../redis-text.ts';
+import { bytesOf, textOf } from '../../redis-text.ts';
 import { query } from './queries.ts';
+import { type RedisType, TYPES, typeTitle } from './redis-types.ts';
 
 async function send(database: string, words: readonly string[]): Promise<unknown> {
   return ((await query('redis', { database, words, write: true })) as { value: unknown }).value;
@@ -12,6 +13,58 @@ async function send(database: string, words: readonly string[]): Promise<unknown
 /** The cluster port has database 0 only. */
 function commandOf(database: string, words: readonly string[]): string {
   return shellLine('redis-cli', ...(database === '0' ? ['-c'] : ['-p', 6380, '-n', database]), ...words.map(textOf));
+}
+
+function additionOf({ add }: RedisType, key: string, typed: Values): readonly string[] {
+  return add.words(key, Object.fromEntries(Object.entries(typed).map(([name, text]) => [name, bytesOf(text)])));
+}
+
+export function addKey(database: string, added: (key: string) => void): Action {
+  const typeOf = ({ type = '' }: Values): RedisType => TYPES[type] as RedisType;
+  const keyOf = ({ key = '' }: Values): string => bytesOf(key);
+  const wordsFor = (values: Values): readonly string[] => additionOf(typeOf(values), keyOf(values), values);
+  return {
+    title: 'Add a key',
+    effect: 'The new key does not expire. A key that exists is left as it is.',
+    fields: [
+      { name: 'key', label: 'Key' },
+      { name: 'type', label: 'Type', choices: Object.keys(TYPES).map((name) => [name, typeTitle(name)]) },
+    ],
+    moreFields: (values) => typeOf(values).add.fields,
+    command: (values) => commandOf(database, wordsFor(values)),
+    button: {
+      verb: 'Add',
+      async run(values) {
+        const key = keyOf(values);
+        const read = ['EXISTS', key];
+        const found = await query('redis', { database, words: read, withDigest: true });
+        const { value, digest } = found as { value: number; digest: string };
+        if (value !== 0) throw new ApiError('CONFLICT', 'the key exists already, and nothing was written');
+        await query('redis', { database, words: wordsFor(values), write: true, ifUnchanged: { key, read, digest } });
+        added(key);
+        return 'The key is added.';
+      },
+    },
+  };
+}
+
+export function addPart(database: string, key: string, type: RedisType, added: () => void): Action {
+  return {
+    title: `Add ${type.noun}`,
+    effect: 'The key keeps its expiry, and all that it holds.',
+    fields: type.add.fields,
+    command: (values) => commandOf(database, additionOf(type, key, values)),
+    button: {
+      verb: 'Add',
+      async run(values) {
+        if ((await send(database, additionOf(type, key, values))) === 0) {
+          throw new ApiError('CONFLICT', `the ${type.noun} exists already, and nothing was written`);
+        }
+        added();
+        return `The ${type.noun} is added.`;
+      },
+    },
+  };
 }
 
 export function changeExpiry(database: string, key: string, life_ms: number, changed: () => void): Action {

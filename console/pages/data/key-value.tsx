@@ -6,10 +6,11 @@ import { counted, duration, size } from '../../format.ts';
 import { useLoaded } from '../../hooks.ts';
 import { Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
 import { textOf } from '../../redis-text.ts';
-import { changeExpiry, deleteKey } from './key-actions.ts';
+import { addPart, changeExpiry, deleteKey } from './key-actions.ts';
 import { type PieceLoader, redis, usePieces } from './queries.ts';
 import { type Ask, type RedisType, TYPES, typeTitle } from './redis-types.ts';
-import { InPieces, PiecesEnd, type Row, RowTable } from './results.tsx';
+import { InPieces, PiecesEnd, type Row, RowTable, WriteButton } from './results.tsx';
+import { StreamGroups } from './stream-groups.tsx';
 import { TextView } from './text-view.tsx';
 import { ValueEditor } from './value-editor.tsx';
 
@@ -41,15 +42,7 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
   const { typeName, type, life_ms, length } = facts;
   const isWhole = type.columns.length === 0;
   const button = (label: string, onClick: () => void, style?: string) => (
-    <button
-      type="button"
-      class={style}
-      disabled={!write}
-      title={write ? undefined : 'Allow changes first'}
-      onClick={onClick}
-    >
-      {label}
-    </button>
+    <WriteButton {...{ label, write, style, onClick }} />
   );
   return (
     <>
@@ -58,16 +51,19 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
       </h3>
       <div class="bar">
         <p class="muted">
-          {typeTitle(typeName)} · {type.noun === 'byte' ? size(length) : counted(length, type.noun)} ·{' '}
+          {typeTitle(typeName)} · {type.noun === 'byte' ? `value of ${size(length)}` : counted(length, type.noun)} ·{' '}
           {life_ms < 0 ? 'does not expire' : `expires in ${duration(life_ms)}`}
         </p>
         <div class="tools">
-          {isWhole && button('Edit', () => setPart(''))}
+          {isWhole
+            ? button('Edit', () => setPart(''))
+            : button(`Add ${type.noun}`, () => propose(addPart(database, name, type, onEdited)))}
           {button('Expiry', () => propose(changeExpiry(database, name, life_ms, onEdited)))}
           {button('Delete', () => propose(deleteKey(database, name, onDeleted)), 'risky')}
         </div>
       </div>
       <Content type={type} load={type.loader(ask, name, length)} onEdit={write && type.edit ? setPart : undefined} />
+      {typeName === 'stream' && <StreamGroups database={database} name={name} />}
       {part !== undefined && type.edit && (
         <ValueEditor
           title={`Edit ${textOf((isWhole ? name : part).slice(0, NAME_CHARS))}`}
@@ -84,7 +80,7 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
 }
 
 function Content({
-  type: { columns, noun, title },
+  type: { columns, numeric, noun, title },
   load,
   onEdit,
 }: {
@@ -111,6 +107,7 @@ function Content({
         <RowTable
           label="Value"
           columns={columns}
+          numeric={numeric}
           rows={items}
           isPartial={pieces.more !== undefined}
           decode={textOf}

@@ -1,15 +1,17 @@
 /** The keys of the Redis door as a tree, beside the value of one. Keys are bytes as Latin-1 until they are shown. */
 import { useMemo, useState } from 'preact/hooks';
+import { useCluster } from '../../cluster.ts';
 import { counted, duration, NOTHING, number, size } from '../../format.ts';
 import { Card, Empty, Problem } from '../../parts/basics.tsx';
 import { Table } from '../../parts/table.tsx';
 import { bytesOf, textOf } from '../../redis-text.ts';
+import { addKey } from './key-actions.ts';
 import { type KeyFacts, useKeyFacts } from './key-facts.ts';
 import { LINES_AT_A_TIME, type Line, linesOf } from './key-tree.ts';
 import { KeyValue } from './key-value.tsx';
 import { type PieceLoader, redis, usePieces } from './queries.ts';
 import { type Scanned, typeTitle } from './redis-types.ts';
-import { PiecesEnd } from './results.tsx';
+import { PiecesEnd, WriteButton } from './results.tsx';
 
 /** A pattern that matches little would walk all keys in one go. */
 const SCANS_PER_PIECE = 20;
@@ -32,10 +34,18 @@ export function Keys({ database, write, changes, onChanged }: KeysProps) {
   const [opened, setOpened] = useState<ReadonlyMap<string, number>>(new Map());
   const [chosen, setChosen] = useState<string>();
   const [edits, setEdits] = useState(0);
+  const { propose } = useCluster();
+  const showAdded = (key: string): void => {
+    setChosen(key);
+    onChanged();
+  };
   const version = `${changes} ${search.round}`;
   return (
     <div class="row">
-      <Card title="Keys">
+      <Card
+        title="Keys"
+        tools={<WriteButton label="Add a key" write={write} onClick={() => propose(addKey(database, showAdded))} />}
+      >
         <form
           class="inline-form"
           onSubmit={(event) => {
@@ -144,7 +154,7 @@ function KeyList(props: TreeProps & { readonly database: string; readonly patter
             columns={[
               ['Key', (line) => <LineButton {...props} line={line} />],
               ['Type', (line) => ofKey(line, typeText)],
-              ['Size', sizeOf, 'number'],
+              ['Total size', sizeOf, 'number'],
               ['Expires in', (line) => ofKey(line, expiryText), 'number'],
             ]}
           />

@@ -1,5 +1,6 @@
 /** How a value of each type of Redis is read in pieces, and how a part of it is changed. Keys and values are bytes as Latin-1. */
 import type { Cell } from '../../../src/admin/console-api.ts';
+import type { Field, Values } from '../../actions.ts';
 import type { PieceLoader } from './queries.ts';
 
 const STRING_PIECE_BYTES = 65_536;
@@ -16,6 +17,16 @@ export interface Edit {
   write(value: string): readonly string[];
 }
 
+/** How a key gets its first value, and a collection one more. Nothing that exists is overwritten. */
+export interface Addition {
+  readonly fields: readonly Field[];
+  words(key: string, values: Values): readonly string[];
+}
+
+const VALUE: Field = { name: 'value', label: 'Value', type: 'lines', isOptional: true };
+const FIELD: Field = { name: 'field', label: 'Field' };
+const MEMBER: Field = { name: 'member', label: 'Member' };
+
 export interface RedisType {
   /** Where TYPE has a name that few know. */
   readonly title?: string;
@@ -23,6 +34,9 @@ export interface RedisType {
   readonly lengthCommand: string;
   readonly noun: string;
   readonly columns: readonly string[];
+  /** The one of `columns` that holds numbers. */
+  readonly numeric?: string;
+  readonly add: Addition;
   loader(ask: Ask, key: string, length: number): PieceLoader<Cell[]>;
   /** `part` is the first cell of a row. Left out where nothing can be changed in place. */
   edit?(key: string, part: string): Edit;
@@ -56,6 +70,7 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'STRLEN',
     noun: 'byte',
     columns: [],
+    add: { fields: [VALUE], words: (key, { value = '' }) => ['SET', key, value, 'NX'] },
     loader: ranging(
       async (ask, key, first, last) => [[await ask<string>('GETRANGE', key, first, last)]],
       STRING_PIECE_BYTES,
@@ -66,6 +81,7 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'HLEN',
     noun: 'field',
     columns: ['Field', 'Value'],
+    add: { fields: [FIELD, VALUE], words: (key, { field = '', value = '' }) => ['HSETNX', key, field, value] },
     loader: scanning('HSCAN', pairs),
     edit: (key, field) => ({
       read: ['HGET', key, field],
@@ -77,12 +93,15 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'SCARD',
     noun: 'member',
     columns: ['Member'],
+    add: { fields: [MEMBER], words: (key, { member = '' }) => ['SADD', key, member] },
     loader: scanning('SSCAN', (items) => items.map((item) => [item])),
   },
   list: {
     lengthCommand: 'LLEN',
     noun: 'element',
     columns: ['Index', 'Element'],
+    numeric: 'Index',
+    add: { fields: [VALUE], words: (key, { value = '' }) => ['RPUSH', key, value] },
     loader: ranging(async (ask, key, first, last) =>
       (await ask<string[]>('LRANGE', key, first, last)).map((item, index) => [String(first + index), item]),
     ),
@@ -92,6 +111,11 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'ZCARD',
     noun: 'member',
     columns: ['Member', 'Score'],
+    numeric: 'Score',
+    add: {
+      fields: [MEMBER, { name: 'score', label: 'Score' }],
+      words: (key, { member = '', score = '' }) => ['ZADD', key, 'NX', score, member],
+    },
     loader: ranging(async (ask, key, first, last) =>
       pairs(await ask<string[]>('ZRANGE', key, first, last, 'WITHSCORES')),
     ),
@@ -101,6 +125,7 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'XLEN',
     noun: 'message',
     columns: ['ID', 'Field', 'Value'],
+    add: { fields: [FIELD, VALUE], words: (key, { field = '', value = '' }) => ['XADD', key, '*', field, value] },
     loader:
       (ask, key) =>
       async (cursor = '-', count) => {
@@ -114,6 +139,7 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
     lengthCommand: 'JSON.DEBUG MEMORY',
     noun: 'byte',
     columns: [],
+    add: { fields: [VALUE], words: (key, { value = '' }) => ['JSON.SET', key, '$', value, 'NX'] },
     loader: (ask, key) => async () => ({ items: [[await ask<string>('JSON.GET', key)]], next: undefined }),
     edit: (key) => ({ read: ['JSON.GET', key], write: (document) => ['JSON.SET', key, '$', document] }),
   },

@@ -6,6 +6,7 @@ import { counted } from '../../format.ts';
 import { useTask } from '../../hooks.ts';
 import { Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
 import { type Column, Table } from '../../parts/table.tsx';
+import { columnKind } from './column-kind.ts';
 import { type Pieces, pieceOf } from './queries.ts';
 
 const CELL_CHARS = 200;
@@ -18,13 +19,15 @@ type Decode = (sent: string) => string;
 interface RowTableProps extends Pick<Rows, 'columns' | 'types' | 'rows'> {
   readonly label: string;
   readonly isPartial: boolean;
+  /** The name of a column of numbers, where there are no `types`. */
+  readonly numeric?: string | undefined;
   readonly decode?: Decode;
   readonly buttons?: ((row: Row) => ComponentChildren) | undefined;
 }
 
-export function RowTable({ label, columns, types, rows, isPartial, decode = String, buttons }: RowTableProps) {
+export function RowTable({ label, columns, types, rows, isPartial, numeric, decode = String, buttons }: RowTableProps) {
   const cell = (value: Cell | undefined) => {
-    if (value == null) return <span class="muted">null</span>;
+    if (value == null) return <span class="null">NULL</span>;
     if (typeof value === 'string') return <LongText text={decode(value)} first={CELL_CHARS} />;
     return <InPieces value={value} decode={decode} />;
   };
@@ -34,14 +37,16 @@ export function RowTable({ label, columns, types, rows, isPartial, decode = Stri
       {type && <span class="column-type"> {type}</span>}
     </>
   );
-  const shown = columns.map(
-    (name, index): Column<Row> => [
+  const shown = columns.map((name, index): Column<Row> => {
+    const cells = rows.map((row) => row[index]);
+    const kind = name === numeric ? 'code number' : columnKind(types?.[index], cells);
+    return [
       title(name, types?.[index]),
-      (row) => cell(row[index]),
-      'code',
+      (row) => (kind === 'code' ? <div class="wrapped">{cell(row[index])}</div> : cell(row[index])),
+      kind,
       (row) => startOf(row[index]),
-    ],
-  );
+    ];
+  });
   if (buttons) shown.push(['Actions', buttons, 'buttons']);
   return <Table label={label} rows={rows} isPartial={isPartial} columns={shown} />;
 }
@@ -108,5 +113,26 @@ export function NameList({ names, chosen, empty, onChoose }: NameListProps) {
         </li>
       ))}
     </ul>
+  );
+}
+
+/** A button that changes data, and so waits for "Allow changes". */
+export function WriteButton(props: {
+  readonly label: string;
+  readonly write: boolean;
+  readonly style?: string | undefined;
+  readonly onClick: () => void;
+}) {
+  const { label, write, style, onClick } = props;
+  return (
+    <button
+      type="button"
+      class={style}
+      disabled={!write}
+      title={write ? undefined : 'Allow changes first'}
+      onClick={onClick}
+    >
+      {label}
+    </button>
   );
 }

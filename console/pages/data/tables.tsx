@@ -1,24 +1,31 @@
-/** The tables of the CQL or the SQL door, and the rows of one. */
+/** The tables of the CQL or the SQL door, and the rows or the definition of one. */
 import { useRef, useState } from 'preact/hooks';
 import type { Rows } from '../../../src/admin/console-api.ts';
 import { counted } from '../../format.ts';
-import { Card, Empty } from '../../parts/basics.tsx';
+import { useLoaded } from '../../hooks.ts';
+import { Card, Choice, Empty, Loading, Problem } from '../../parts/basics.tsx';
 import { rowsOf, usePieces } from './queries.ts';
 import { NameList, PiecesEnd, type Row, RowTable } from './results.tsx';
+import { cqlFacts, sqlFacts } from './table-facts.ts';
 
 type TableDoor = 'cql' | 'postgres';
 
-/** Rows of schema, name and, for SQL, the columns of the primary key as a quoted list. */
+/** Rows of schema, name and, for SQL, the columns of the primary key as a quoted list, and the oid. */
 const LISTS: Readonly<Record<TableDoor, string>> = {
   cql: 'SELECT keyspace_name, table_name FROM system_schema.tables',
   postgres: `SELECT n.nspname, c.relname,
       (SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY array_position(i.indkey::int2[], a.attnum))
         FROM pg_catalog.pg_index i JOIN pg_catalog.pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY (i.indkey)
-        WHERE i.indrelid = c.oid AND i.indisprimary)
+        WHERE i.indrelid = c.oid AND i.indisprimary), c.oid
     FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
     WHERE c.relkind IN ('r', 'p', 'v', 'm', 'f') AND n.nspname !~ '^(pg_|information_schema$)' AND has_table_privilege(c.oid, 'SELECT')
     ORDER BY 1, 2`,
 };
+
+const VIEWS = [
+  ['Rows', 'Rows'],
+  ['Definition', 'Definition and size'],
+] as const;
 
 function quoted(name: Row[number] | undefined): string {
   return `"${String(name).replaceAll('"', '""')}"`;
@@ -46,16 +53,18 @@ interface Place {
 
 export function Tables({ changes, ...place }: Place & { readonly changes: number }) {
   const [chosen, setChosen] = useState<Row>();
+  const [view, setView] = useState<'Rows' | 'Definition'>('Rows');
+  const View = view === 'Rows' ? TableRows : TableDefinition;
   return (
     <div class="row wide-last">
       <Card title="Tables">
         <TableList key={changes} {...place} chosen={chosen} onChoose={setChosen} />
       </Card>
-      <Card title="Rows">
+      <Card title={view} tools={chosen && <Choice label="View" value={view} choices={VIEWS} onChange={setView} />}>
         {chosen === undefined ? (
           <Empty>Choose a table.</Empty>
         ) : (
-          <TableRows key={`${changes} ${idOf(chosen)}`} {...place} table={chosen} />
+          <View key={`${changes} ${idOf(chosen)}`} {...place} table={chosen} />
         )}
       </Card>
     </div>
@@ -113,6 +122,24 @@ function TableRows({ door, database, table }: Place & { readonly table: Row }) {
         <RowTable label="Rows" {...head.current} rows={pieces.items} isPartial={pieces.more !== undefined} />
       )}
       <PiecesEnd pieces={pieces} loaded={counted(pieces.items?.length ?? 0, 'row')} />
+    </>
+  );
+}
+
+function TableDefinition({ door, database, table }: Place & { readonly table: Row }) {
+  const [schema, name, , oid] = table;
+  const { value: facts, error } = useLoaded('facts', () =>
+    door === 'cql' ? cqlFacts(idOf(table), String(schema), String(name)) : sqlFacts(database, Number(oid)),
+  );
+  if (facts === undefined) return error ? <Problem error={error} /> : <Loading />;
+  return (
+    <>
+      <h3 class="code">{`${schema}.${name}`}</h3>
+      {facts.size !== '' && <p class="muted">{facts.size}</p>}
+      {/* biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reachable by keyboard */}
+      <pre class="output" tabIndex={0}>
+        {facts.definition}
+      </pre>
     </>
   );
 }
