@@ -73,7 +73,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.logIn('folkmoot', 'guessed');
     await ui.page.getByRole('alert').filter({ hasText: 'Wrong name or password' }).waitFor();
     await ui.logIn('folkmoot', 'folkmoot');
-    await ui.shows('Health', /Nodes up3 of 3Tablets with a leader6 of 6.*Last backup\d/);
+    await ui.shows('Health', /Nodes up3 of 3Tablets with a leader6 of 6/);
     await ui.shows('Nodes', /node-3Up.*\d MB/);
     await ui.page.getByRole('slider').press('End');
     await ui.shows('Tablets', /to 16,383 · led by node-\d/);
@@ -90,7 +90,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Value', `${MARKUP}\\xffä`);
     await ui.expectAccessible();
     await ui.button('large').click();
-    await ui.shows('Value', '64 KB so far');
+    await ui.shows('Value', /value of 4.77 MB.*64 KB so far/);
     await ui.button('Load more').click();
     await ui.shows('Value', '128 KB so far');
     expect(await ui.run('GET large')).toContain('4,934,464 more characters');
@@ -99,7 +99,9 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.page.getByLabel('Allow changes').check();
     expect(await ui.run('INCRBY "a count" 9007199254740993')).toContain('9007199254740993');
     await ui.button('a count').waitFor();
-    await redis.hset('wide', 'field', `${'x '.repeat(35_000)}second piece${' x'.repeat(2_465_000)}`);
+    // Short lines: to wrap a megabyte takes Chromium seconds.
+    const line = `${'x'.repeat(49)}\n`;
+    await redis.hset('wide', 'field', `${line.repeat(1_400)}second piece${line.repeat(98_600)}`);
     for (const [written = '', shown = ''] of [
       ['RPUSH list a b', '0aEdit1bEdit'],
       ['SADD set m', 'Memberm'],
@@ -115,6 +117,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('4,934,476 more characters').click();
     await ui.shows('Value', 'second piece');
     await ui.button('3,885,900 more characters').waitFor();
+    await ui.button('set').click();
     expect.soft(await ui.run('SELECT 3')).toContain('the field Database');
     await ui.page.getByLabel('Redis command').fill('flushdb');
     await ui.button('Run').click();
@@ -126,19 +129,24 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   });
 
   test('shows keys as a tree with type, size and expiry, and says when the scan is not finished', async () => {
-    const fill = (length: number) => Promise.all(Array.from({ length }, (_, id) => redis.set(`user:${id}`, 'x')));
-    await fill(4_000);
+    // In one slot, they are one write.
+    await redis.mset(Array.from({ length: 4_000 }, (_, id) => [`user:{all}${id}`, 'x']).flat());
     await ui.button('Find').click();
     await ui.shows('Keys', /The scan is not finished.*user:[\d,]+\+ keys/);
     await redis.flushall();
-    await fill(150);
+    await Promise.all(Array.from({ length: 150 }, (_, id) => redis.set(`user:${id}`, 'x')));
     await redis.expire('user:2', 7_200);
     await ui.button('Find').click();
     await ui.button('user:').click();
-    await ui.shows('Keys', /Expires inuser:150 keys0string\d+ Bnever1string\d+ Bnever2string\d+ B2 h3string/);
+    await ui.shows('Keys', /Total sizeExpires inuser:150 keys0string\d+ Bnever1string\d+ Bnever2string\d+ B2 h3string/);
     await ui.button('50 more').click();
     await ui.shows('Keys', /149string\d+ Bnever/);
+    // The time of axe grows with the rows.
+    await ui.page.getByLabel('Pattern').fill('user:?');
+    await ui.button('Find').click();
+    await ui.shows('Keys', /user:10 keys.*9string/);
     await ui.expectAccessible();
+    await ui.page.getByLabel('Pattern').clear();
   });
 
   test('edits values and keeps their expiry, but overwrites neither a newer value nor bytes that are no text', async () => {
@@ -166,6 +174,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('text').click();
     await ui.shows('Value', `{ "id": 9007199254740993, "name": "${MARKUP}" }`);
     expect(await ui.button('Edit').isDisabled()).toBe(true);
+    expect(await ui.button('Add a key').isDisabled()).toBe(true);
     await ui.page.getByLabel('Allow changes').check();
     await edit('text', 'Edit', 'mine');
     await redis.set('text', 'theirs', 'KEEPTTL');
@@ -210,6 +219,32 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await redis.exists('binary')).toBe(0);
   });
 
+  test('adds keys and fields, but overwrites none', async () => {
+    const dialog = ui.page.getByRole('dialog');
+    for (const [opener, fields] of Object.entries({ 'Add a key': { Key: 'text' }, 'Add field': { Field: 'city' } })) {
+      await ui.button('hash').click();
+      await ui.submit(opener, fields);
+      await dialog.getByText('exists already').waitFor();
+      await ui.button('Cancel').click();
+    }
+    await ui.act('Add field', { Field: 'sää', Value: 'two\nlines' });
+    expect(await redis.hgetall('hash')).toEqual({ city: 'Turku', sää: 'two\nlines' });
+    expect(await redis.get('text')).toBe('meidän');
+    await ui.act('Add a key', { Key: 'työt', Type: { choice: 'stream' }, Field: 'do', Value: MARKUP });
+    await ui.shows('Value', `-0do${MARKUP}`);
+  });
+
+  test("shows a stream's groups and the search indexes", async () => {
+    await redis.xgroup('CREATE', 'työt', MARKUP, 0);
+    await redis.xreadgroup('GROUP', MARKUP, 'worker', 'STREAMS', 'työt', '>');
+    await ui.run('FT.CREATE cities PREFIX 1 hash SCHEMA city AS town TAG SORTABLE');
+    await ui.button('cities').click();
+    await ui.shows('Index definition', /PrefixeshashDocuments1.*towncityTAGSEPARATOR , SORTABLE/);
+    await ui.button(MARKUP).click();
+    await ui.shows('Value', /Last delivered<img.*>110\d+-0.*Idle forworker1/);
+    await ui.expectAccessible();
+  });
+
   test('remembers commands over a reload, but none with a password', async () => {
     for (const command of ['ECHO first', 'ACL SETUSER passing >hunter2', 'ACL DELUSER passing', 'AUHT hunter2']) {
       await ui.run(command);
@@ -244,6 +279,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await ui.run('SELECT count(*) FROM shop.carts')).toContain('without partition key');
     await ui.button('shop.carts').click();
     await ui.shows('Rows', `id bigint${MARKUP} text9007199254740993${MARKUP}`);
+    await ui.button('Definition and size').click();
+    await ui.shows('Definition', /Up to \d partitions.*CREATE TABLE shop.carts \(\s+id bigint PRIMARY KEY/);
     await cql.execute(`INSERT INTO shop.carts (id, "${MARKUP}") VALUES (1, ?)`, ['x'.repeat(5_000_000)]);
     await ui.page.getByLabel('Allow changes').uncheck();
     expect(await ui.run('SELECT * FROM shop.carts')).toContain('4,934,464 more characters');
@@ -266,6 +303,23 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.shows('Rows', /150 rows$/);
       await ui.button('id integer').click();
       await ui.shows('Rows', 'id integer150149148');
+      await ui.button('Definition and size').click();
+      await ui.run(`ALTER TABLE "${MARKUP}" ADD PRIMARY KEY (id), ADD price numeric(8, 2) DEFAULT 1`);
+      await ui.shows(
+        'Definition',
+        /Table \d+ KB · indexes 16 KB.*id integer NOT NULL\sprice numeric\(8,2\) DEFAULT 1.*PRIMARY KEY \(id\).*CREATE UNIQUE INDEX/s,
+      );
+      await ui.run(
+        "SELECT 9007199254740993 AS count, gen_random_uuid() AS id, NULL AS none, 'NULL' AS text, repeat('long ', 40)",
+      );
+      const cells = await ui.page.evaluate(`[...document.querySelectorAll('td')].slice(0, 4).map((cell) => {
+        const shown = cell.firstElementChild ?? cell;
+        const range = new Range();
+        range.selectNodeContents(shown);
+        const { textAlign, fontStyle } = getComputedStyle(shown);
+        return [range.getClientRects().length, 'line', textAlign, fontStyle].join(' ');
+      })`);
+      expect(cells).toEqual(['1 line right normal', '1 line left normal', '1 line left italic', '1 line left normal']);
       await ui.page.getByLabel('Allow changes').uncheck();
       expect(await ui.run("SELECT repeat('x', 5000000)")).toContain('4,934,464 more characters');
       await ui.page.getByLabel('Allow changes').check();
@@ -290,11 +344,16 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await sql?.query({ name: 'nap', text: 'SELECT pg_sleep($1)', values: [0.6] });
     await sql?.query(`BEGIN; SELECT 'left open'`);
     const read = () => [redis.exists(MARKUP), cql.execute('SELECT id FROM shop.carts WHERE id = 7')];
-    await redis.eval('for i = 1, 5000000 do end', 1, 'slow');
+    await redis.config('SET', 'slowlog-log-slower-than', 1_000);
+    // The keys are in three tablets, of which node-1 does not lead all.
+    for (const key of ['a', 'a', 'b', 'c']) await redis.eval('for i = 1, 5000000 do end', 1, key);
+    await redis.config('SET', 'slowlog-log-slower-than', 10_000);
     // The page had this address in release 0.3.
     await ui.page.evaluate('location.hash = "#/causes"');
+    await ui.shows('Hot keys', 'Taking the first samples');
     if (sql !== null) await ui.shows('Slow requests', 'SELECT pg_sleep($1)');
-    await ui.shows('Slow requests', 'for i = 1, 5000000');
+    await ui.shows('Slow requests', /for i = 1, 5000000 do end 1 a[\d.]+ m?s2\d\d:/);
+    await ui.shows('Slow requests', /127\.0\.0\.1:\d+ via node-1/);
     const load = setInterval(() => void Promise.allSettled(Array.from({ length: 20 }, read).flat()), 100);
     try {
       await ui.shows('Hot keys', MARKUP);
@@ -302,16 +361,32 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.shows('Hot tablets', /node-\d.*\/s/);
       await ui.shows('Clients', /127\.0\.0\.1Redisioredis/);
       if (sql !== null) await ui.shows('Long SQL transactions', /idle in transaction.*left open/);
+      clearInterval(load);
+      await ui.expectAccessible();
+      if (sql !== null) await endsOnlyTheListedTransaction(sql);
     } finally {
       clearInterval(load);
       await inTime('closing the client', Promise.resolve(sql?.end()));
     }
-    await ui.expectAccessible();
   });
+
+  async function endsOnlyTheListedTransaction(sql: pg.Client): Promise<void> {
+    const opener = `End: pid ${(await sql.query('SELECT pg_backend_pid() AS pid')).rows[0].pid}`;
+    await ui.button(opener).click();
+    await sql.query("COMMIT; BEGIN; SELECT 'the next one'");
+    await ui.page.getByLabel('to confirm').fill('end');
+    await ui.button('End').click();
+    await ui.page.getByText('Nothing was done').waitFor();
+    await ui.button('Close').click();
+    await ui.shows('Long SQL transactions', 'the next one');
+    const ended = new Promise((resolve) => sql.on('error', resolve));
+    await ui.act(opener, { 'to confirm': 'end' });
+    expect(await inTime('ending the transaction', ended)).toMatchObject({ code: '57P01' });
+  }
 
   test('ranks commands and statements by their total time', async () => {
     await ui.goTo('Statements');
-    await ui.shows('Ranked by total time', /EVAL[\d.,]+ m?s1[\d.,]+ m?s/);
+    await ui.shows('Ranked by total time', /EVAL[\d.,]+ m?s4[\d.,]+ m?s/);
     await ui.button('Command').click();
     const names = await ui.card('Ranked by total time').locator('td.code').allTextContents();
     expect(names.indexOf('EVAL')).toBeLessThan(names.indexOf('EXISTS'));
@@ -324,6 +399,8 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
 
   test('has a page for each node, and addresses with which clients connect', async () => {
     await ui.goTo('Overview');
+    await ui.shows('Health', /Last backup\d.*Redis and CQL data\d/);
+    if (nodesFindPostgres) await ui.shows('Health', /SQL data[\d.]+ MB/);
     await ui.card('Nodes').getByRole('link', { name: 'node-2' }).click();
     await ui.shows('node-2', /Address127\.0\.0\.2.*Memory\d+ MB/);
     await ui.shows('Replicas', /of 6 tablets.*Follower/);
@@ -365,7 +442,6 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     const backup = async () => /in the backup (\S+)/.exec((await ui.card('Backup').textContent()) ?? '')?.[1];
     const before = await backup();
     expect(await ui.act('Back up')).toBe('folkmoot backup --now');
-    await expect.poll(backup, SLOW).not.toBe(before);
     expect(await ui.act('Change: maxmemory', { Value: '2gb', 'to confirm': 'maxmemory' })).toBe(
       'redis-cli CONFIG SET maxmemory 2gb',
     );
@@ -380,6 +456,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await ui.act('Change factor', { Replicas: '4' })).toBe('folkmoot replication-factor 4');
     await ui.shows('Replication', '4 replicas');
     await ui.act('Change factor', { Replicas: '3' });
+    await expect.poll(backup, SLOW).not.toBe(before);
     if (!nodesFindPostgres) return;
     expect(await ui.act('Change a setting', { Setting: 'work_mem', Value: '9MB' })).toBe(
       'folkmoot pg set work_mem 9MB',
@@ -511,6 +588,11 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Settings of Redis and CQL', 'users who may run CONFIG GET');
     await ui.goTo('Data');
     await ui.shows('Keys', 'NOPERM');
+    await ui.shows('Search indexes', 'users who may run FT._LIST');
+    await ui.page.getByLabel('Allow changes').check();
+    await ui.submit('Add a key', { Key: 'mine' });
+    await ui.page.getByRole('dialog').getByText('NOPERM').waitFor();
+    await ui.button('Cancel').click();
     await ui.button('CQL').click();
     await ui.page.getByLabel('CQL command').waitFor();
     expect(await ui.run('SELECT * FROM shop.carts')).toContain('has no SELECT permission');

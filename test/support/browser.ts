@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Browser, chromium, type Locator, type Page } from 'playwright-core';
+import { type Browser, type BrowserContext, chromium, type Locator, type Page } from 'playwright-core';
 import { expect } from 'vitest';
 import { CHROMIUM } from './probes.ts';
 import { needs } from './programs.ts';
@@ -14,8 +14,31 @@ export const SLOW = { timeout: 90_000 };
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
+/** Runs in the page, whenever that changes. A locator would compute the roles of all elements, and soon look only twice a second. */
+const UNTIL_SHOWN = String.raw`(title, wanted) => new Promise((resolve) => {
+  const titleOf = (card) => card.ariaLabel ?? document.getElementById(card.getAttribute('aria-labelledby'))?.textContent;
+  const fits = (text) => typeof wanted === 'string' ? text.replace(/\s+/g, ' ').includes(wanted) : wanted.test(text);
+  const look = () => {
+    const cards = [...document.querySelectorAll('section')].filter((card) => titleOf(card)?.includes(title));
+    if (!cards.some((card) => fits(card.textContent) && card.checkVisibility())) return;
+    observer.disconnect();
+    resolve();
+  };
+  const observer = new MutationObserver(look);
+  observer.observe(document, { subtree: true, childList: true, characterData: true });
+  look();
+})`;
+
 export function launchBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: CHROMIUM ?? '', args: ['--disable-gpu', '--disable-quic'] });
+}
+
+/** Without a graphics card, animations cost much of a core. A new window costs seconds, so an empty tab keeps this one open. */
+async function openWindow(browser: Browser): Promise<BrowserContext> {
+  const viewport = { width: 1_280, height: 900 };
+  const context = await browser.newContext({ viewport, ignoreHTTPSErrors: true, reducedMotion: 'reduce' });
+  await context.newPage();
+  return context;
 }
 
 /** For what has no deadline of its own: scripts in a page, and the end of the browser. */
@@ -25,6 +48,8 @@ export function inTime<Result>(what: string, work: Promise<Result>): Promise<Res
   );
   return Promise.race([work, late]);
 }
+
+type Fields = Readonly<Record<string, string | { readonly choice: string }>>;
 
 export class ConsolePage {
   readonly page: Page;
@@ -52,7 +77,7 @@ export class ConsolePage {
 
   /** `prepare` runs before anything is loaded. */
   static async open(browser: Browser, url: string, prepare?: (page: Page) => Promise<unknown>): Promise<ConsolePage> {
-    const page = await browser.newPage({ viewport: { width: 1_280, height: 900 }, ignoreHTTPSErrors: true });
+    const page = await (browser.contexts()[0] ?? (await openWindow(browser))).newPage();
     const opened = new ConsolePage(page, new URL(url).origin);
     await prepare?.(page);
     await page.goto(url);
@@ -89,8 +114,12 @@ export class ConsolePage {
   }
 
   /** Waits until the card of that title says so. */
-  shows(card: string, text: string | RegExp): Promise<void> {
-    return this.card(card).filter({ hasText: text }).first().waitFor();
+  async shows(card: string, text: string | RegExp): Promise<void> {
+    const wanted = typeof text === 'string' ? JSON.stringify(text) : text;
+    await inTime(
+      `waiting for ${wanted} in ${card}`,
+      this.page.evaluate(`(${UNTIL_SHOWN})(${JSON.stringify(card)}, ${wanted})`),
+    );
   }
 
   /** The number of that label in a list of figures. */
@@ -99,17 +128,27 @@ export class ConsolePage {
   }
 
   /** Opens an action, fills in its fields by their labels, and runs it; resolves with the command that it has shown. */
-  async act(opener: string, fields: Readonly<Record<string, string>> = {}): Promise<string> {
+  async submit(opener: string, fields: Fields = {}): Promise<string> {
     await this.button(opener).click();
     const dialog = this.page.getByRole('dialog');
-    for (const [label, value] of Object.entries(fields)) await dialog.getByLabel(label).fill(value);
+    for (const [label, value] of Object.entries(fields)) {
+      const field = dialog.getByLabel(label);
+      await (typeof value === 'string' ? field.fill(value) : field.selectOption(value.choice));
+    }
     const command = await dialog.locator('pre').textContent();
     await dialog.locator('button[type=submit]').click();
+    return command ?? '';
+  }
+
+  /** As `submit`, for an action that succeeds; its dialog is closed then. */
+  async act(opener: string, fields: Fields = {}): Promise<string> {
+    const command = await this.submit(opener, fields);
+    const dialog = this.page.getByRole('dialog');
     await dialog.locator('.notice').waitFor();
     expect(await dialog.getByRole('alert').allInnerTexts()).toEqual([]);
     await this.page.keyboard.press('Escape');
     await dialog.waitFor({ state: 'detached' });
-    return command ?? '';
+    return command;
   }
 
   /** Runs a command on the page of data, and resolves with all that its card says then. */
