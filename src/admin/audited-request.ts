@@ -18,6 +18,7 @@ const SHOWN = [
   'database',
   'group',
   'pid',
+  'backendPid',
   'giveUpPostgres',
   'write',
   'force',
