@@ -11,7 +11,8 @@ test('the writer is reminded of a wish until a new chain is sealed', async () =>
   const toldAtLook = () => wish.look().then(() => told.splice(0));
   expect(wish.make()).toBe(false);
   node.isWriter = true;
-  expect([await toldAtLook(), await toldAtLook()]).toEqual([[], [{ after: 'old' }]]);
+  for (let look = 0; look < 6; look += 1) expect(await toldAtLook()).toEqual([]);
+  expect(await toldAtLook()).toEqual([{ after: 'old' }]);
   node.chain = 'new';
   expect([await toldAtLook(), await toldAtLook()]).toEqual([[], []]);
   expect([wish.make(), told]).toEqual([true, [{}]]);

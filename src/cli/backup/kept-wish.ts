@@ -3,8 +3,8 @@
  * one that accepted it ends before it has stored any progress.
  */
 
-/** Until a writer accepts, the request itself is repeated. A reminder ahead of it would make two backups. */
-const QUIET_LOOKS = 2;
+/** Until a writer accepts, the request itself is repeated, after at most 5 s. A reminder ahead of it would make two backups. */
+const QUIET_LOOKS = 7;
 
 /** To the writer's process. With `after` it is a reminder, which may be repeated. */
 export interface WishMessage {
