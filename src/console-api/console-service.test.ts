@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { TestClock } from '../base/test-clock.test-support.ts';
 import { RequestMonitor } from '../doors/common/request-monitor.ts';
@@ -145,6 +145,9 @@ test.each([
   [[1_900, 2_100, 2_300], 2_200],
   [[60_000], 60_000],
 ])('the p99 of requests of %j ms is no more than the slowest', async (durations_ms, p99_ms) => {
+  // The only sample lasts a millisecond, so a tick of the clock would put it after the span that is asked for.
+  const still = vi.spyOn(TestClock.prototype, 'wall_ms').mockReturnValue(Date.now());
+  onTestFinished(() => still.mockRestore());
   const { points } = await serviceThatTimed(...durations_ms).history(60_000);
   expect(points.at(-1)?.doors.redis?.p99_ms).toBe(p99_ms);
 });

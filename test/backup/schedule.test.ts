@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { type ClusterNode, createCluster } from 'folkmoot/testing';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { openRepository } from '../../src/backup/repository/repository.ts';
 import { TargetFeed } from '../../src/backup/standby/target-feed.ts';
 import { folkmoot } from '../support/command.ts';
@@ -32,10 +32,21 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
   const seals = async (): Promise<number> => (await repository.seals()).length;
   await expect.poll(seals, POLL).toBeGreaterThan(1);
   expect(existsSync(leftover)).toBe(false);
-  const runner = cluster.nodes.find((node) => node.logTail(200).includes('full backup')) as ClusterNode;
+  const findRunner = async () => {
+    const { metadata } = await cluster.status();
+    const runner = cluster.nodes.find(({ id }) => id === metadata?.leader) as ClusterNode;
+    return { runner, child: Number(await readFile(`/proc/${runner.pid}/task/${runner.pid}/children`, 'utf8')) };
+  };
+  // An election may have moved the backup. A process that has lived through two seals is the writer.
+  const { runner, child } = await vi.waitFor(async () => {
+    const found = await findRunner();
+    expect(found.child).toBeGreaterThan(0);
+    await expect.poll(seals, POLL).toBeGreaterThan((await seals()) + 1);
+    expect((await findRunner()).child).toBe(found.child);
+    return found;
+  }, POLL);
   // The backup is held up when it accepts a request, and never gets to it.
   const admin = `--host=${runner.host}:${runner.ports.admin}`;
-  const child = Number.parseInt(await readFile(`/proc/${runner.pid}/task/${runner.pid}/children`, 'utf8'), 10);
   process.kill(child, 'SIGSTOP');
   const accepted = await folkmoot('backup', '--now', admin, `--ca=${cluster.ca}`);
   process.kill(child, 'SIGKILL');

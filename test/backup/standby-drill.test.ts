@@ -173,6 +173,8 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
     await expectFollowing(victim === WEST ? 12 : WEST);
     for (const machine of REGIONS.west) expect(nodes.get(machine)?.stderr).not.toMatch(/copying the backup .* anew/);
     await start(victim);
+    // A switch is refused while the standby lags.
+    await expectFollowing(victim);
   });
 
   test('changes places with its primary and back, and no write is lost', async () => {

@@ -74,8 +74,9 @@ describe('folkmoot verify', () => {
     // A stale read: what an earlier read was told, when other reads have seen something newer for long.
     const stale = changed(history, (operations) => {
       const reads = some(operations, 'counter', 'read').filter(({ output }) => Number(output) > 0);
-      const last = reads.at(-1) as Operation;
-      const earlier = reads.find(({ key, output }) => key === last.key && output !== last.output) as Operation;
+      const prior = (read: Operation) => reads.filter((other) => other.key === read.key && other.return < read.call);
+      const last = reads.findLast((read) => new Set(prior(read).map(({ output }) => output)).size > 1) as Operation;
+      const earlier = prior(last).reduce((a, b) => (Number(b.output) < Number(a.output) ? b : a));
       operations[operations.indexOf(last)] = { ...last, output: earlier.output };
     });
     expect(stale.findings.map(({ verdict }) => verdict)).toEqual(['violation']);
