@@ -58,9 +58,11 @@ async function firstFailure({ edits, focus, firstSeed = 1 }: Mutation, count: nu
 async function firstFailingTest(mutation: Mutation): Promise<string | undefined> {
   const { edits, lasting = '', testFile = 'sim/lasting-faults.slow.test.ts' } = mutation;
   const options = { config: false, root: ROOT, watch: false, testTimeout: 300_000 } as const;
+  // With the cases that CI tries, so that a mistake is not caught by luck.
+  const setupFiles = ['test/support/seeded-properties.ts'];
   const vitest = await createVitest(
     'test',
-    { ...options, reporters: [{}], include: [testFile], testNamePattern: lasting, bail: 1 },
+    { ...options, setupFiles, reporters: [{}], include: [testFile], testNamePattern: lasting, bail: 1 },
     { plugins: [pluginOf(edits)] },
   );
   const { exitCode } = process;

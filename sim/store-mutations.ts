@@ -21,7 +21,10 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake('merge-drops-deletions-early', 'jobs.ts', '(input.isFull || deleted.has(key))', 'true'),
   mistake('merge-drops-deleted-ranges', 'jobs.ts', 'if (!input.isFull) output.delete(deleted.toArray());', ''),
   mistake('merge-takes-the-older-version', 'merged-runs.ts', 'key >= firstKey', 'key > firstKey'),
-  mistake('merge-outlives-its-inputs', 'layout.ts', 'stripe.runs[first + at] !== run))', 'at < 0 && !run))'),
+  inTests(
+    'does not bring back',
+    mistake('merge-outlives-its-inputs', 'layout.ts', 'stripe.runs[first + at] !== run))', 'at < 0 && !run))'),
+  ),
   mistake('range-drops-a-run-that-it-only-touches', 'layout.ts', '.every(isCovered)', '.some(isCovered)'),
   mistake('range-reaches-beyond-its-run', 'sorted-file.ts', 'clipped(this.index.deleted, run)', 'this.index.deleted'),
   mistake('cut-forgets-newer-runs', 'layout.ts', 'runs: [...parts, output]', 'runs: [output]'),

@@ -711,3 +711,13 @@ test('a store can be read until the merge that delays its closing has ended', as
   goOn();
   await closed;
 });
+
+test('a merge does not bring back the keys of an input that a deleted range has taken away meanwhile', async () => {
+  const rig = await loaded(40);
+  await rig.write({ entries: puts([50]) });
+  const deletion = vi.fn(() => rig.write({ ranges: [between(0, 45)] }));
+  rig.onChange = (call, isDone) => call === 'writeFile' && isDone && deletion.mock.calls.length === 0 && deletion();
+  await rig.store.compact();
+  expect(deletion).toHaveResolved();
+  expect(scanned(rig.store).map(([name]) => name)).toEqual([key(50)]);
+});
