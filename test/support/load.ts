@@ -17,7 +17,7 @@ export interface LoadOptions {
   readonly timeout_ms?: number;
 }
 
-/** After a write that failed, for which the session may have tried six nodes. */
+/** After a write that failed, for which the session may have tried six nodes. Gaps are measured no finer than this. */
 const RETRY_MS = 30;
 const POLL_MS = 5;
 

@@ -50,7 +50,7 @@ export class ClusterClient {
       } catch (error) {
         if (error instanceof ConnectionLost && error.sent) {
           // A node that stands still sends no MOVED, so the next commands would go to it too.
-          if (!this.#closed) void this.#refresh();
+          void this.#refresh();
           throw new OutcomeUnknown('the connection was lost');
         }
         await this.#refresh();
@@ -98,6 +98,7 @@ export class ClusterClient {
   }
 
   async #readSlots(): Promise<void> {
+    if (this.#closed) return;
     try {
       const reply = await this.#connection(this.#anySeed()).send('CLUSTER', 'SLOTS');
       if (Array.isArray(reply)) this.#slots = slotMap(reply);

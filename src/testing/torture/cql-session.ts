@@ -45,6 +45,8 @@ const ATTEMPTS_MAX = 5;
 export class CqlSession {
   readonly #options: CqlSessionOptions;
   readonly #lines = new Map<string, CqlLine>();
+  /** Closing ends the requests that are under way. Later ones connect again. */
+  #closings = 0;
 
   constructor(options: CqlSessionOptions) {
     this.#options = options;
@@ -60,11 +62,13 @@ export class CqlSession {
   }
 
   close(): void {
+    this.#closings += 1;
     for (const line of this.#lines.values()) line.close();
   }
 
   /** To any node, since any node takes any statement. */
   async send(request: CqlRequest): Promise<readonly CqlRow[]> {
+    const closings = this.#closings;
     for (let attempts = 1; ; attempts++) {
       const { host, port } = this.#options.prng.pick(this.#options.endpoints());
       const target = `${host}:${port}`;
@@ -78,7 +82,7 @@ export class CqlSession {
         if (!(error instanceof ConnectionLost)) throw error;
         if (error.sent) throw new OutcomeOpen(error.message);
         // A node that does not run: any other one takes the request.
-        if (attempts < ATTEMPTS_MAX) continue;
+        if (attempts < ATTEMPTS_MAX && closings === this.#closings) continue;
         throw new NotDone(error.message);
       }
       if (!(reply instanceof CqlServerError)) return reply;

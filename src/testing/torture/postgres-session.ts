@@ -44,6 +44,8 @@ const ATTEMPTS_MAX = 5;
 export class PostgresSession {
   readonly #options: PostgresSessionOptions;
   #line: PostgresLine | undefined;
+  /** Closing ends the requests that are under way. Later ones connect again. */
+  #closings = 0;
 
   constructor(options: PostgresSessionOptions) {
     this.#options = options;
@@ -60,11 +62,13 @@ export class PostgresSession {
   }
 
   close(): void {
+    this.#closings += 1;
     this.#line?.close();
   }
 
   /** To the node that it is connected to, as programs with a pool do, until that is lost. */
   async #send(sql: string): Promise<readonly (readonly PostgresRow[])[]> {
+    const closings = this.#closings;
     for (let attempts = 1; ; attempts++) {
       const line = this.#open();
       let reply: PostgresReply;
@@ -75,7 +79,7 @@ export class PostgresSession {
         if (!(error instanceof ConnectionLost)) throw error;
         if (error.sent) throw new OutcomeOpen(error.message);
         // A node that does not run: any other one takes the statement.
-        if (attempts < ATTEMPTS_MAX) continue;
+        if (attempts < ATTEMPTS_MAX && closings === this.#closings) continue;
         throw new NotDone(error.message);
       }
       if (!(reply instanceof PostgresError)) return reply;

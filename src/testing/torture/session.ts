@@ -45,6 +45,8 @@ export class Session {
   readonly #lines = new Map<string, RespLine>();
   /** By key: where its leader was last. Bounded by the keys of the run's hot set, and cleared when it grows. */
   readonly #homes = new Map<string, string>();
+  /** Closing ends the requests that are under way. Later ones connect again. */
+  #closings = 0;
 
   constructor(options: SessionOptions) {
     this.#options = options;
@@ -100,12 +102,14 @@ export class Session {
   }
 
   close(): void {
+    this.#closings += 1;
     for (const line of this.#lines.values()) line.close();
   }
 
   /** Follows redirections, which say that nothing was done; every other error ends the attempt. */
   async #follow(key: string, work: (line: RespLine) => Promise<RespValue>): Promise<RespValue> {
     const redirections_max = this.#options.redirect === false ? 0 : REDIRECTIONS_MAX;
+    const closings = this.#closings;
     for (let redirections = 0; ; redirections++) {
       const target = this.#homes.get(key) ?? this.#anyNode();
       let reply: RespValue;
@@ -120,7 +124,7 @@ export class Session {
         if (!(error instanceof ConnectionLost)) throw error;
         if (error.sent) throw new OutcomeOpen(error.message);
         // A node that does not run: any other one takes the command.
-        if (redirections < redirections_max) continue;
+        if (redirections < redirections_max && closings === this.#closings) continue;
         throw new NotDone(error.message);
       }
       if (!(reply instanceof RespError)) {
