@@ -18,6 +18,7 @@ import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { CQL, type DemoDoor, POSTGRES, REDIS, type TableWriter } from './demo/doors.ts';
 import { describeShares, hasItsShare, joiningNode } from './demo/growth.ts';
 import { steadyLanes } from './demo/steady-lanes.ts';
+import { Watchdog } from './demo/watchdog.ts';
 import { LocalFolder } from './local-folder.ts';
 import { left, right, table } from './table.ts';
 
@@ -30,6 +31,8 @@ const RATE_MAX = 100;
 const WRITES_MAX = 6_000;
 const READ_ATTEMPTS = 5;
 const GROWTH_TIMEOUT_MS = 60_000;
+/** Beyond the time that a step is meant to take. */
+const STEP_TIMEOUT_MS = 120_000;
 const SILENCE_MS = 3_000;
 const STANDBY_PATIENCE_MS = 15_000;
 const ADMIN_TIMEOUT_MS = 5_000;
@@ -114,15 +117,21 @@ class Demo {
   readonly #context: CommandContext;
   readonly #begin_ms: number;
   readonly #hasPostgres: boolean;
+  readonly #watchdog: Watchdog;
 
   constructor(nodes: ChildNode[], context: CommandContext, begin_ms: number, hasPostgres: boolean) {
     this.#nodes = nodes;
     this.#context = context;
     this.#begin_ms = begin_ms;
     this.#hasPostgres = hasPostgres;
+    this.#watchdog = new Watchdog(context.options.seconds * 1_000 + STEP_TIMEOUT_MS);
   }
 
-  async run(): Promise<ExitCode> {
+  run(): Promise<ExitCode> {
+    return this.#watchdog.watch(this.#steps());
+  }
+
+  async #steps(): Promise<ExitCode> {
     const ready_ms = performance.now() - this.#begin_ms;
     const { seconds, writers: writerCount } = this.#context.options;
     const first = this.#nodes[0] as ChildNode;
@@ -303,6 +312,7 @@ class Demo {
   }
 
   say(text: string): void {
+    this.#watchdog.progressed();
     const seconds = (performance.now() - this.#begin_ms) / 1_000;
     this.#context.print(`${seconds.toFixed(1).padStart(5)} s  ${text}`);
   }
