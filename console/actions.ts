@@ -354,7 +354,7 @@ export function removeUser(name: string): Action {
 export function endTransaction({ node, backendPid, startedAt_us, user, database }: SqlTransaction): Action {
   return {
     title: 'End the transaction',
-    effect: `The transaction of ${user} in the database ${database} (${node}, pid ${backendPid}) is rolled back, and its client is disconnected.`,
+    effect: `The transaction of ${user} in the database ${database} (${node}, pid ${backendPid}) is rolled back unless it has begun to commit, and its client is disconnected.`,
     confirmation: 'end',
     command: () => '',
     button: {

@@ -43,16 +43,21 @@ export class FullBackups {
   async begin(): Promise<string> {
     const deadline_ms = performance.now() + HANDOVER_MS;
     do {
-      const { answers } = await askAll(this.#cluster, TAKE, {}, TIMEOUT_MS);
+      const { answers, missing } = await askAll(this.#cluster, TAKE, {}, TIMEOUT_MS);
       const runner = answers.find(({ result }) => result.begins);
       if (runner !== undefined) return runner.name;
       if (!answers.some(({ result }) => result.hasSchedule)) {
         const cure = 'Start all nodes with --backup-to=TARGET, or run folkmoot backup TARGET.';
-        throw new FolkmootError('NOT_FOUND', 'this cluster does not back itself up', cure);
+        const doubt = missing.length === 0 ? '' : `, as far as is known without an answer from ${missing.join(', ')}`;
+        throw new FolkmootError('NOT_FOUND', `this cluster does not back itself up${doubt}`, cure);
       }
       await pause(RETRY_MS, null, { ref: false });
     } while (performance.now() < deadline_ms);
     const cure = 'Look for "backup" in the logs of the nodes: another command may hold the target.';
-    throw new FolkmootError('UNAVAILABLE', 'no node runs the backup at present', cure);
+    throw new FolkmootError(
+      'UNAVAILABLE',
+      'no node runs the backup at present; the nodes keep the request until one does, or they restart',
+      cure,
+    );
   }
 }
