@@ -15,7 +15,8 @@ const INTERNAL_TYPES = /^(cluster\/(?!view\.)|console|doors|pg|raft|storage|tabl
 const root = fileURLToPath(new URL('..', import.meta.url));
 const dist = process.argv[2];
 const compiler = fileURLToPath(new URL('../node_modules/@typescript/native/bin/tsc', import.meta.url));
-const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--outDir', dist], {
+// `npm run types` checks the types, which would double the time of each build and of an install from git.
+const result = spawnSync(process.execPath, [compiler, '-p', 'tsconfig.build.json', '--noCheck', '--outDir', dist], {
   cwd: root,
   stdio: 'inherit',
 });
