@@ -5,6 +5,7 @@
 
 import type { LogFields } from '../src/base/log.ts';
 import { Prng } from '../src/base/prng.ts';
+import { sandbox } from '../src/doors/cql/planning/routines/sandbox.ts';
 import { SimWorld } from './cluster/sim-world.ts';
 import type { Fault } from './faults/fault.ts';
 import { Filling } from './faults/filling.ts';
@@ -66,6 +67,8 @@ export function runSeed(options: RunOptions): Promise<RunResult> {
       };
       process.on('unhandledRejection', onRejection);
       const result = withSeededCrypto(options.seed, () => new Run(options).run());
+      // Simulated processes end without stopping their doors, and each door would keep its whole cluster in memory.
+      sandbox.onWork.clear();
       // Rejections that nobody handled are told after this task.
       setImmediate(() => {
         process.off('unhandledRejection', onRejection);

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Prng } from '../src/base/prng.ts';
+import { sandbox } from '../src/doors/cql/planning/routines/sandbox.ts';
 import { drawSchedule } from './faults/schedule.ts';
 import { focusNameOf, focusOf } from './focus.ts';
 import { MUTATIONS } from './mutation-list.ts';
@@ -78,4 +79,9 @@ test('every mutation can be made: the text that it replaces is there once', () =
       expect(text.split(find).length - 1, `${name} in ${file}`).toBe(1);
     }
   }
+});
+
+test('the doors of a seed that has ended do not keep its cluster in memory', async () => {
+  expect((await runSeed({ seed: 15, schedule: [] })).acknowledged).toBeGreaterThan(0);
+  expect([focusNameOf(15), sandbox.onWork.size]).toEqual(['cql', 0]);
 });
