@@ -82,6 +82,7 @@ export class DiskRoom {
   /** The most that was owed lately. */
   #peak_bytes = 0;
   #isLooking = false;
+  #hasLooked = false;
   #hasAppended = true;
   #looks = 0;
   #oversized = { bytes: 0, untilLook: 0 };
@@ -125,6 +126,8 @@ export class DiskRoom {
   }
 
   start(): Timer {
+    // At once: a node that starts is sent all that it has missed.
+    this.#drawUp();
     return this.#options.clock.every(LOOK_INTERVAL_MS, () => this.#look());
   }
 
@@ -155,8 +158,10 @@ export class DiskRoom {
    * the log for good: the flush that frees a segment waits for it.
    */
   logTakes(bytes: number): boolean {
+    if (this.#logHas(bytes, Leaves.vote)) return true;
     const { wal } = this.#options;
-    return this.#logHas(bytes, Leaves.vote) || hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
+    const awaitsFirstLook = this.#isLooking && !this.#hasLooked;
+    return !awaitsFirstLook && hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
   }
 
   /** The log has no room for votes and terms any more. */
@@ -223,6 +228,7 @@ export class DiskRoom {
       this.#drawn = { ...known, free_bytes };
       this.#appendedAtLook = appendedBytes;
       this.#isLooking = false;
+      this.#hasLooked = true;
       wal.keepSpares(waits.error === null ? spareSegmentsOf(this.#ledger, wal.segmentBytes, this.isFull) : 0);
       this.#judge();
     });
