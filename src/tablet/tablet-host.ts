@@ -98,6 +98,7 @@ export class TabletHost {
   readonly #outbox: PeerOutbox;
   readonly #room: DiskRoom;
   readonly #rules: RoomRules;
+  #hasStarted = false;
   #timers: Timer[] = [];
   readonly #slabOf = (tablet: number): Slab | undefined => this.#tablets.get(tablet)?.overlay.slab;
 
@@ -232,15 +233,19 @@ export class TabletHost {
       isFull: () => this.#isFull,
       isBehindLeaders: () => flusher.isBehindLeaders,
       turns: () => counters.turns,
-      markDirty: (tablet) => turns.markDirty(tablet),
+      markDirty: (tablet) => {
+        // A look at the disk begins no turn before `start`, which marks them all.
+        if (this.#hasStarted) turns.markDirty(tablet);
+      },
     });
-    // From here on: the store may be written to before `start`.
-    this.#timers.push(this.#room.start());
     wal.onError = (error) => events.failed(error);
     this.#recover();
+    // From here on: the store may be written to before `start`.
+    this.#timers.push(this.#room.start());
   }
 
   start(): void {
+    this.#hasStarted = true;
     this.#timers.push(this.clock.every(this.#options.tick_ms, () => this.#tick()));
     this.#timers.push(this.#flusher.start(), this.#retention.start(), this.#scrubber.start());
     for (const tablet of this.#tablets.values()) this.markDirty(tablet);

@@ -98,7 +98,7 @@ export class DiskRoom {
 
   /** What other files than the store's may use. */
   get spareBytes(): number {
-    return this.isFull ? 0 : Math.min(this.#drawn.free_bytes, this.roomBytes);
+    return this.isFull || this.#awaitsFirstLook ? 0 : Math.min(this.#drawn.free_bytes, this.roomBytes);
   }
 
   /** What more data could take, on the disk and within the store. */
@@ -114,7 +114,13 @@ export class DiskRoom {
   }
 
   get #ledger(): Ledger {
-    return { ...this.#drawn, owed_bytes: this.#drawn.owed_bytes + this.#debit_bytes };
+    // The look at the start comes before the replay, which appends nothing and so is not debited.
+    const replayed_bytes = this.#looks === 0 ? this.#options.waitingBytes() : 0;
+    return { ...this.#drawn, owed_bytes: Math.max(replayed_bytes, this.#drawn.owed_bytes + this.#debit_bytes) };
+  }
+
+  get #awaitsFirstLook(): boolean {
+    return this.#isLooking && !this.#hasLooked;
   }
 
   get #debit_bytes(): number {
@@ -160,8 +166,7 @@ export class DiskRoom {
   logTakes(bytes: number): boolean {
     if (this.#logHas(bytes, Leaves.vote)) return true;
     const { wal } = this.#options;
-    const awaitsFirstLook = this.#isLooking && !this.#hasLooked;
-    return !awaitsFirstLook && hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
+    return !this.#awaitsFirstLook && hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
   }
 
   /** The log has no room for votes and terms any more. */
