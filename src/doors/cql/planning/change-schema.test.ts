@@ -105,6 +105,22 @@ test('an index that takes long is answered with a warning', async () => {
   expect(warnings).toEqual([expect.stringMatching(/still being built/)]);
 });
 
+test.each([
+  'CREATE INDEX IF NOT EXISTS ON t (v)',
+  'CREATE MATERIALIZED VIEW IF NOT EXISTS ks.w AS SELECT * FROM t WHERE v IS NOT NULL AND a IS NOT NULL PRIMARY KEY (v, a)',
+])('a repeated statement waits for the build too: %s', async (statement) => {
+  const { run, clock, warnings } = makeRig();
+  await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
+  await run('CREATE TABLE t (a int PRIMARY KEY, v int)');
+  void run(statement);
+  await expect.poll(() => clock.waiting.length).toBe(1);
+  const again = run(statement);
+  expect(await Promise.race([again, new Promise((resolve) => setImmediate(resolve, 'waits'))])).toBe('waits');
+  clock.waiting[1]?.();
+  expect(await again).toBe('done');
+  expect(warnings).toEqual([expect.stringMatching(/still being built/)]);
+});
+
 test('who makes something may do everything with it; what is gone leaves no permissions', async () => {
   const { run, access, addRole } = makeRig();
   await addRole(newRole('anna', { login: true }));

@@ -92,7 +92,11 @@ async function carryOut(
     keysByValue: true,
   };
   const change = (await options.catalog.change(CQL_SECTION, request)) as DdlReply;
-  if (change === null) return null;
+  if (change === null) {
+    // A retry, or another instance of the application, may find the index or view half built, and is about to use it.
+    await waitForBuild(options, syntax, keyspace, sink);
+    return null;
+  }
   // The schema is changed by now: what goes wrong here must not look as if it were not.
   await followChange(options.access, user, change, options.schema.schema, options.router.view()).catch(
     (error: unknown) =>
@@ -103,11 +107,20 @@ async function carryOut(
   const table = findTable(options.schema.schema, change.keyspace, change.name);
   const unused = table && unusedOptionsWarning(syntax, table);
   if (unused !== undefined) sink.warn(unused);
-  if (syntax.kind === 'createIndex' || syntax.kind === 'createView') {
-    if (await isBuiltInTime(options, change.keyspace, change.name)) await options.catalog.change(CQL_SECTION, NOTHING);
-    else sink.warn(STILL_BUILDING[syntax.kind]);
-  }
+  await waitForBuild(options, syntax, keyspace, sink);
   return change;
+}
+
+async function waitForBuild(
+  options: SchemaChangeOptions,
+  syntax: Syntax,
+  inUse: string | null,
+  sink: ResultSink,
+): Promise<void> {
+  if (syntax.kind !== 'createIndex' && syntax.kind !== 'createView') return;
+  const { keyspace, name } = syntax.kind === 'createIndex' ? syntax.table : syntax.view;
+  if (await isBuiltInTime(options, keyspace ?? inUse ?? '', name)) await options.catalog.change(CQL_SECTION, NOTHING);
+  else sink.warn(STILL_BUILDING[syntax.kind]);
 }
 
 function warnOfReplication({ router, schema }: SchemaChangeOptions, name: string, sink: ResultSink): void {
