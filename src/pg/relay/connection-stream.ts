@@ -6,13 +6,16 @@ export class ConnectionStream extends Duplex {
   readonly #connection: Connection;
   #written: ((error?: Error | null) => void) | null = null;
   #owesDrain = false;
+  /** During `_read`, Node.js 26 may hold a chunk that `readableLength` no longer counts. */
+  #isInRead = false;
 
   constructor(connection: Connection) {
     super({ allowHalfOpen: false });
     this.#connection = connection;
     connection.onConnect = () => this.emit('connect');
     connection.onData = (chunk) => {
-      if (this.readableFlowing === true && this.readableLength === 0 && !this.destroyed) this.emit('data', chunk);
+      const isNext = this.readableLength === 0 && !this.#isInRead;
+      if (isNext && this.readableFlowing === true && !this.destroyed) this.emit('data', chunk);
       else if (!this.push(detached(chunk))) connection.pause();
     };
     connection.onDrain = () => {
@@ -40,7 +43,9 @@ export class ConnectionStream extends Duplex {
   }
 
   override _read(): void {
+    this.#isInRead = true;
     this.#connection.resume();
+    this.#isInRead = false;
   }
 
   override _write(chunk: Buffer, _encoding: BufferEncoding, written: (error?: Error | null) => void): void {
