@@ -378,14 +378,16 @@ lane('data that is deleted', () => {
         (await running.status(first)).nodes.filter(({ diskFull }) => diskFull).map(({ id }) => id);
       const value = randomText(50_000);
       let count = 0;
-      const writeUntilFull = async (nodes: number): Promise<void> => {
-        while ((await fullNodes()).length < nodes) {
+      /** Returns the nodes as they were seen, since a flush can give one of them room again at once. */
+      const writeUntilFull = async (nodes: number): Promise<number[]> => {
+        for (;;) {
+          const full = await fullNodes();
+          if (full.length >= nodes) return full;
           await Promise.all(Array.from({ length: 20 }, () => send('SET', `k${count++}`, value)));
         }
       };
 
-      await writeUntilFull(1);
-      expect(await fullNodes()).toEqual([small.id]);
+      expect(await writeUntilFull(1)).toEqual([small.id]);
       await writeUntilFull(2);
       // The last one would have room for good, now that nothing is written.
       await Promise.all([first, second].map(fill));
