@@ -114,9 +114,9 @@ export class DiskRoom {
   }
 
   get #ledger(): Ledger {
-    // The look at the start comes before the replay, which appends nothing and so is not debited.
-    const replayed_bytes = this.#looks === 0 ? this.#options.waitingBytes() : 0;
-    return { ...this.#drawn, owed_bytes: Math.max(replayed_bytes, this.#drawn.owed_bytes + this.#debit_bytes) };
+    // A replay appends nothing, and so is not debited.
+    const owed_bytes = Math.max(this.#options.waitingBytes(), this.#drawn.owed_bytes + this.#debit_bytes);
+    return { ...this.#drawn, owed_bytes };
   }
 
   get #awaitsFirstLook(): boolean {

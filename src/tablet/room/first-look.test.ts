@@ -1,18 +1,17 @@
 /** A node that starts is sent all that it has missed at once. */
 import { expect, test } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { TestClock } from '../../base/test-clock.test-support.ts';
 import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
 import { openWal, SMALL_SEGMENT, turns } from '../../storage/wal/wal.test-support.ts';
 import { Rig } from '../host-rig.test-support.ts';
 import { DiskRoom } from './disk-room.ts';
 import { RoomWaits } from './room-waits.ts';
 
-async function roomWith(free_bytes: number, waitingBytes = () => 0): Promise<DiskRoom> {
-  const { store } = new Rig(1).station(1);
+async function roomWith(free_bytes: number, waitingBytes = () => 0, rig = new Rig(1)): Promise<DiskRoom> {
+  const { store } = rig.station(1);
   store.capacity = free_bytes;
   return new DiskRoom({
-    clock: new TestClock(),
+    clock: rig.clock,
     wal: (await openWal(new MemoryDisk())).wal,
     store,
     waits: new RoomWaits(),
@@ -39,10 +38,12 @@ test('a node that starts on a full disk knows it before any time has passed', as
   expect([room.isFull, room.logTakes(2 * SMALL_SEGMENT)]).toEqual([true, false]);
 });
 
-test('what is replayed after the first look is owed to the store', async () => {
+test.each([0, 300])('what is replayed %i ms after the first look is owed to the store', async (delay_ms) => {
   let replayed = 0;
-  const room = await roomWith(100 * SMALL_SEGMENT, () => replayed);
+  const rig = new Rig(1);
+  const room = await roomWith(100 * SMALL_SEGMENT, () => replayed, rig);
   room.start();
+  rig.clock.advance(delay_ms);
   await turns(1);
   replayed = 99 * SMALL_SEGMENT;
   expect(room.logTakes(2 * SMALL_SEGMENT)).toBe(false);
