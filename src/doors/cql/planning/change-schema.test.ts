@@ -121,6 +121,20 @@ test.each([
   expect(warnings).toEqual([expect.stringMatching(/still being built/)]);
 });
 
+test('a repeated CREATE INDEX does not wait for the index of another column', async () => {
+  const { run, schema, clock, warnings } = makeRig();
+  await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
+  await run('CREATE TABLE t (a int PRIMARY KEY, v int, w int)');
+  void run('CREATE INDEX ON t (v)');
+  void run('CREATE INDEX ON t (w)');
+  await expect.poll(() => clock.waiting.length).toBe(2);
+  const spaces = schema.table('t').indexes.flatMap(({ column, space }) => (column === 'v' ? space : []));
+  await schema.change({ type: 'indexesBuilt', spaces, slots: [[0, 16_383]] });
+  const again = run('CREATE INDEX IF NOT EXISTS ON t (v)');
+  expect(await Promise.race([again, new Promise((resolve) => setImmediate(resolve, 'waits'))])).toBe('done');
+  expect(warnings).toEqual([]);
+});
+
 test('who makes something may do everything with it; what is gone leaves no permissions', async () => {
   const { run, access, addRole } = makeRig();
   await addRole(newRole('anna', { login: true }));

@@ -10,7 +10,7 @@ import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/c
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
-import type { Statement as Syntax } from '../language/ast.ts';
+import type { CreateIndex, CreateView, Statement as Syntax } from '../language/ast.ts';
 import { type DdlRequest, errorOfRefusal } from '../schema/ddl.ts';
 import { declaredMasks } from '../schema/ddl-masks.ts';
 import { findTable } from '../schema/model.ts';
@@ -118,8 +118,7 @@ async function waitForBuild(
   sink: ResultSink,
 ): Promise<void> {
   if (syntax.kind !== 'createIndex' && syntax.kind !== 'createView') return;
-  const { keyspace, name } = syntax.kind === 'createIndex' ? syntax.table : syntax.view;
-  if (await isBuiltInTime(options, keyspace ?? inUse ?? '', name)) await options.catalog.change(CQL_SECTION, NOTHING);
+  if (await isBuiltInTime(options, syntax, inUse)) await options.catalog.change(CQL_SECTION, NOTHING);
   else sink.warn(STILL_BUILDING[syntax.kind]);
 }
 
@@ -134,13 +133,15 @@ function warnOfReplication({ router, schema }: SchemaChangeOptions, name: string
 /** False when it takes longer than anybody would wait. */
 function isBuiltInTime(
   { catalog, schema, clock }: SchemaChangeOptions,
-  keyspace: string,
-  name: string,
+  syntax: CreateIndex | CreateView,
+  inUse: string | null,
 ): Promise<boolean> {
+  const { keyspace, name } = syntax.kind === 'createIndex' ? syntax.table : syntax.view;
   const isBuilt = (): boolean => {
-    const table = findTable(schema.schema, keyspace, name);
+    const table = findTable(schema.schema, keyspace ?? inUse ?? '', name);
     if (table === undefined) return true;
-    return table.view === null ? table.indexes.every(({ isReady }) => isReady) : table.view.unbuilt.length === 0;
+    if (syntax.kind === 'createView') return table.view === null || table.view.unbuilt.length === 0;
+    return table.indexes.every(({ column, isReady }) => isReady || column !== syntax.targets[0]?.column);
   };
   if (isBuilt()) return Promise.resolve(true);
   return new Promise((resolve) => {
