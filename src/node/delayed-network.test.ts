@@ -1,6 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LinkDelays } from '../base/link-delays.ts';
-import { delayedNetwork } from './delayed-network.ts';
+import type { Connection } from '../base/network.ts';
+import { delayedDialler, delayedNetwork } from './delayed-network.ts';
 import { RealNetwork } from './real-network.ts';
 
 test('bytes keep their order while the delay changes, and the end comes after them', async () => {
@@ -26,4 +27,22 @@ test('bytes keep their order while the delay changes, and the end comes after th
   connection.end();
   expect(await closed).toBeNull();
   expect(Buffer.concat(echoed).toString()).toBe(sent.join(''));
+});
+
+test('a reader that pauses after each chunk gets them all before the end', async () => {
+  const delays = new LinkDelays();
+  delays.set(LinkDelays.keyOf('127.0.0.1', 1), 5);
+  const inner = { pause: () => undefined, resume: () => undefined } as unknown as Connection;
+  const connection = delayedDialler({ connect: () => inner }, delays).connect('127.0.0.1', 1);
+  let heard = '';
+  connection.onData = (chunk) => {
+    heard += chunk;
+    connection.pause();
+  };
+  const heardAtEnd = new Promise((resolve) => {
+    connection.onClose = () => resolve(heard);
+  });
+  for (const letter of 'abc') inner.onData(Buffer.from(letter));
+  inner.onClose(null);
+  expect(await heardAtEnd).toBe('abc');
 });

@@ -42,7 +42,9 @@ class DelayedConnection extends WrappedConnection {
     inner.onClose = (error) => {
       if (this.#isDestroyed) return this.onClose(error);
       this.#incoming.add(delay_ms(), () => {
-        this.resume();
+        // Nothing is delivered after the end, so a reader that pauses again gets the rest too.
+        do this.resume();
+        while (this.#unread?.length);
         this.onClose(error);
       });
     };
