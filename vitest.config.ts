@@ -78,6 +78,8 @@ export default defineConfig({
           hookTimeout: 120_000,
           // Loading the same modules for every file took a third of the processor time of all unit tests.
           isolate: false,
+          // With its usual sizes, V8 keeps marking a heap that holds all our modules.
+          execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32', '--initial-old-space-size=1024'],
         },
       },
       { test: { name: 'unit-alone', include: ALONE, environment: 'node', expect, testTimeout: 120_000 } },
