@@ -51,6 +51,8 @@ import { RESULT_BYTES_MAX } from '../../src/doors/redis/search/ranking.ts';
 import { DEFINITION_BYTES_MAX, DIMENSIONS_MAX, FIELDS_MAX } from '../../src/doors/redis/search/schema.ts';
 import { RESULTS_MAX } from '../../src/doors/redis/search/search-request.ts';
 import { ALIASES_MAX, INDEXES_MAX } from '../../src/doors/redis/server/search-indexes.ts';
+import { GROUPS_MAX } from '../../src/pg/databases/directory.ts';
+import { READERS_MAX } from '../../src/pg/group/group-record.ts';
 import { ENTRY_BYTES_MAX } from '../../src/tablet/tablet-transaction.ts';
 import { page, table } from './markdown.ts';
 
@@ -214,7 +216,11 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     ['the time to log in', '30 s', CLOSED],
   ],
-  PostgreSQL: [['named prepared statements in one session', count(DEFAULT_LIMITS.statements_max)]],
+  PostgreSQL: [
+    ['groups', count(GROUPS_MAX)],
+    ['readers of a group', count(READERS_MAX)],
+    ['named prepared statements in one session', count(DEFAULT_LIMITS.statements_max)],
+  ],
 };
 
 export function limitsPage(): string {
