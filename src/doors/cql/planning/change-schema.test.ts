@@ -121,17 +121,27 @@ test.each([
   expect(warnings).toEqual([expect.stringMatching(/still being built/)]);
 });
 
-test('a repeated CREATE INDEX does not wait for the index of another column', async () => {
+test.each([
+  ['v', 'simple', 'w'],
+  ['keys(m)', 'keys', 'values(m)'],
+  ['m', 'values', 'entries(m)'],
+])('a repeated CREATE INDEX on %s (%s) waits for that index, and not for the one on %s', async (own, kind, other) => {
   const { run, schema, clock, warnings } = makeRig();
   await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
-  await run('CREATE TABLE t (a int PRIMARY KEY, v int, w int)');
-  void run('CREATE INDEX ON t (v)');
-  void run('CREATE INDEX ON t (w)');
+  await run('CREATE TABLE t (a int PRIMARY KEY, v int, w int, m map<int, int>)');
+  void run(`CREATE INDEX mine ON t (${own})`);
+  void run(`CREATE INDEX ON t (${other})`);
   await expect.poll(() => clock.waiting.length).toBe(2);
-  const spaces = schema.table('t').indexes.flatMap(({ column, space }) => (column === 'v' ? space : []));
-  await schema.change({ type: 'indexesBuilt', spaces, slots: [[0, 16_383]] });
-  const again = run('CREATE INDEX IF NOT EXISTS ON t (v)');
-  expect(await Promise.race([again, new Promise((resolve) => setImmediate(resolve, 'waits'))])).toBe('done');
+  const again = () =>
+    Promise.race([
+      run(`CREATE INDEX IF NOT EXISTS ON t (${own})`),
+      new Promise((resolve) => setImmediate(resolve, 'waits')),
+    ]);
+  expect(await again()).toBe('waits');
+  const mine = schema.table('t').indexes.find(({ name }) => name === 'mine');
+  expect(mine.kind).toBe(kind);
+  await schema.change({ type: 'indexesBuilt', spaces: [mine.space], slots: [[0, 16_383]] });
+  expect(await again()).toBe('done');
   expect(warnings).toEqual([]);
 });
 

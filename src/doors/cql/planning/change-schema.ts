@@ -10,10 +10,10 @@ import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/c
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
-import type { CreateIndex, CreateView, Statement as Syntax } from '../language/ast.ts';
+import type { CreateIndex, CreateView, IndexTarget, Statement as Syntax } from '../language/ast.ts';
 import { type DdlRequest, errorOfRefusal } from '../schema/ddl.ts';
 import { declaredMasks } from '../schema/ddl-masks.ts';
-import { findTable } from '../schema/model.ts';
+import { findTable, type Index } from '../schema/model.ts';
 import { CQL_SECTION } from '../schema/records.ts';
 import { replicationWarning } from '../schema/replication.ts';
 import type { DdlReply } from '../schema/schema-change.ts';
@@ -141,7 +141,7 @@ function isBuiltInTime(
     const table = findTable(schema.schema, keyspace ?? inUse ?? '', name);
     if (table === undefined) return true;
     if (syntax.kind === 'createView') return table.view === null || table.view.unbuilt.length === 0;
-    return table.indexes.every(({ column, isReady }) => isReady || column !== syntax.targets[0]?.column);
+    return table.indexes.every((index) => index.isReady || !syntax.targets.some((target) => covers(index, target)));
   };
   if (isBuilt()) return Promise.resolve(true);
   return new Promise((resolve) => {
@@ -155,6 +155,11 @@ function isBuiltInTime(
     });
     const timer = clock.after(BUILD_PATIENCE_MS, () => finish(false));
   });
+}
+
+/** A collection's bare name stands for its values. */
+function covers({ column, kind }: Index, target: IndexTarget): boolean {
+  return column === target.column && (kind === target.kind || (kind === 'values' && target.kind === 'simple'));
 }
 
 export function schemaError(error: unknown): CqlError {
