@@ -20,6 +20,7 @@ import type { RunResult } from './run.ts';
 /** From sim/dist/. */
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const MUTANT = join(ROOT, `sim/dist/mutant-${process.pid}.js`);
+const TABLE = readFileSync(join(ROOT, 'sim/mutations.md'), 'utf8');
 
 function pluginOf(edits: readonly Edit[]): { name: string; load: (path: string) => string | undefined } {
   const edited = new Map<string, string>();
@@ -42,15 +43,21 @@ async function buildMutant(edits: readonly Edit[]): Promise<void> {
   });
 }
 
-async function firstFailure({ edits, focus, firstSeed = 1 }: Mutation, count: number): Promise<RunResult | undefined> {
+/** The seed of the table goes first. Most changes leave it its catch, and the search for one can take a thousand seeds. */
+function seedsOf({ name, focus, firstSeed = 1 }: Mutation, count: number): number[] {
   const all = Array.from({ length: count }, (_, i) => firstSeed + i);
   const seeds = all.filter((seed) => focus === undefined || focusNameOf(seed) === focus);
+  const isRecorded = (seed: number): boolean => TABLE.includes(`| \`${name}\` | ${seed} |`);
+  return [...seeds.filter(isRecorded), ...seeds.filter((seed) => !isRecorded(seed))];
+}
+
+async function firstFailure(mutation: Mutation, count: number): Promise<RunResult | undefined> {
   let failed: RunResult | undefined;
   const ended = (result: RunResult): void => {
     if (result.failure !== null) failed = result;
   };
-  await buildMutant(edits);
-  await runSeeds(seeds, 1, () => failed !== undefined, ended, MUTANT).finally(() => rmSync(MUTANT));
+  await buildMutant(mutation.edits);
+  await runSeeds(seedsOf(mutation, count), 1, () => failed !== undefined, ended, MUTANT).finally(() => rmSync(MUTANT));
   return failed;
 }
 
