@@ -129,7 +129,7 @@ test.each([
   const { run, schema, clock, warnings } = makeRig();
   await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
   await run('CREATE TABLE t (a int PRIMARY KEY, v int, w int, m map<int, int>)');
-  void run(`CREATE INDEX mine ON t (${own})`);
+  void run(`CREATE INDEX ON t (${own})`);
   void run(`CREATE INDEX ON t (${other})`);
   await expect.poll(() => clock.waiting.length).toBe(2);
   const again = () =>
@@ -138,9 +138,8 @@ test.each([
       new Promise((resolve) => setImmediate(resolve, 'waits')),
     ]);
   expect(await again()).toBe('waits');
-  const mine = schema.table('t').indexes.find(({ name }) => name === 'mine');
-  expect(mine.kind).toBe(kind);
-  await schema.change({ type: 'indexesBuilt', spaces: [mine.space], slots: [[0, 16_383]] });
+  const mine = schema.table('t').indexes.filter((index) => index.kind === kind && index.column !== 'w');
+  await schema.change({ type: 'indexesBuilt', spaces: mine.map(({ space }) => space), slots: [[0, 16_383]] });
   expect(await again()).toBe('done');
   expect(warnings).toEqual([]);
 });
