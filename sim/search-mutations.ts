@@ -30,4 +30,13 @@ export const SEARCH_MUTATIONS: readonly Mutation[] = [
     'this.start(section, { ...kept, matches: 0 })',
     'this.start(section)',
   ),
+  {
+    ...mistake(
+      'ready-index-is-not-fenced',
+      'cqlSearch',
+      'doors/cql/schema/ddl-indexes.ts',
+      'if (isReady) records.fence();',
+    ),
+    firstSeed: 3_013_317_518,
+  },
 ];

@@ -24,6 +24,8 @@ export interface CatalogRecords {
   entries(prefix?: string): [key: string, record: unknown][];
   /** 1, then 2, ...: each id once, whatever becomes of the record that it was given to. */
   nextId(counter: string): number;
+  /** No node may miss this change, although it was asked for as unfenced. The next fenced change is answered only when it is in force. */
+  fence(): void;
 }
 
 const CATALOG_VERSION_KEY = `${METADATA_SPACE}f`;
@@ -40,6 +42,7 @@ export class TransactionRecords implements CatalogRecords {
   /** By key; undefined deletes. */
   readonly #changes = new Map<string, unknown>();
   readonly #counters = new Map<string, number>();
+  #isFenced = false;
 
   constructor(transaction: Transaction, section: string) {
     this.#transaction = transaction;
@@ -57,6 +60,14 @@ export class TransactionRecords implements CatalogRecords {
 
   get isChanged(): boolean {
     return this.#changes.size + this.#counters.size > 0;
+  }
+
+  get isFenced(): boolean {
+    return this.#isFenced;
+  }
+
+  fence(): void {
+    this.#isFenced = true;
   }
 
   get(key: string): unknown {

@@ -275,12 +275,13 @@ export class ClusterCatalog implements Catalog {
     }
     return this.#transact((transaction) => {
       const records = new TransactionRecords(transaction, section);
+      if (request.isFenced === true) records.fence();
       const reply = handler(request.request, records) ?? null;
       if (records.isChanged && isFollowedSection(section) && isReadOnlyIn(transaction))
         throw new CatalogRefusal(READ_ONLY_TEXT);
       const version = records.commit();
       if ((this.#options.metadata.state.cluster?.version ?? 0) >= ClusterVersion.v0_5) records.noteChangedKeys();
-      if (request.isFenced === true && version === records.nextVersion) raiseCatalogVersion(transaction);
+      if (records.isFenced && version === records.nextVersion) raiseCatalogVersion(transaction);
       return { type: 'done', version, reply };
     });
   }

@@ -187,6 +187,8 @@ export function markIndexBuilt(records: CatalogRecords, space: number, slots: re
     const isReady = indexes.every((index) => index.space !== space || index.unbuilt.length === 0);
     // Plans use an index from the moment on when it is ready, and not before.
     records.put(key, { ...table, indexes, version: isReady ? records.nextVersion : table.version });
+    // A node that missed it would refuse queries after CREATE INDEX has returned.
+    if (isReady) records.fence();
   }
 }
 

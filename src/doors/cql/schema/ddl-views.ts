@@ -204,6 +204,8 @@ export function markViewBuilt(records: CatalogRecords, space: number, slots: rea
   for (const [, record] of records.entries('table/')) {
     const table = record as TableRecord;
     if (table.space !== space || table.view === undefined) continue;
-    putTable(records, { ...table, view: { ...table.view, unbuilt: withoutSlots(table.view.unbuilt, slots) } });
+    const unbuilt = withoutSlots(table.view.unbuilt, slots);
+    putTable(records, { ...table, view: { ...table.view, unbuilt } });
+    if (unbuilt.length === 0) records.fence();
   }
 }
