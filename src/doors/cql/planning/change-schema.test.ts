@@ -144,6 +144,23 @@ test.each([
   expect(warnings).toEqual([]);
 });
 
+test.each([
+  ['waits for the index of its name', 'i ON t (w)', 'waits'],
+  ['does not wait for another one on its column', "j ON t (v) USING 'sai'", 'done'],
+  ['does not wait for one of another class', "ON t (v) USING 'sai'", 'done'],
+])('CREATE INDEX IF NOT EXISTS %s', async (_, rest, expected) => {
+  const { run, schema, clock } = makeRig();
+  await run(`CREATE KEYSPACE ks WITH ${REPLICATION}`);
+  await run('CREATE TABLE t (a int PRIMARY KEY, v int, w int)');
+  void run('CREATE INDEX i ON t (v)');
+  void run("CREATE INDEX j ON t (v) USING 'sai'");
+  await expect.poll(() => clock.waiting.length).toBe(2);
+  const spaces = schema.table('t').indexes.flatMap(({ name, space }) => (name === 'j' ? space : []));
+  await schema.change({ type: 'indexesBuilt', spaces, slots: [[0, 16_383]] });
+  const waits = new Promise((resolve) => setImmediate(resolve, 'waits'));
+  expect(await Promise.race([run(`CREATE INDEX IF NOT EXISTS ${rest}`), waits])).toBe(expected);
+});
+
 test('who makes something may do everything with it; what is gone leaves no permissions', async () => {
   const { run, access, addRole } = makeRig();
   await addRole(newRole('anna', { login: true }));

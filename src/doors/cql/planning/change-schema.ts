@@ -10,7 +10,7 @@ import { type Catalog, CatalogRefusal, CatalogUnknown } from '../../../cluster/c
 import { ClusterVersion, versionObstacle } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { CqlError, ErrorCode, invalidRequest, isReadOnlyError, readOnlyError } from '../errors.ts';
-import type { CreateIndex, CreateView, IndexTarget, Statement as Syntax } from '../language/ast.ts';
+import type { CreateIndex, CreateView, Statement as Syntax } from '../language/ast.ts';
 import { type DdlRequest, errorOfRefusal } from '../schema/ddl.ts';
 import { declaredMasks } from '../schema/ddl-masks.ts';
 import { findTable, type Index } from '../schema/model.ts';
@@ -38,7 +38,7 @@ const STILL_BUILDING = {
   createIndex: 'The index is still being built; statements use it from the moment on when it is ready',
   createView: 'The view is still being built; system.view_builds_in_progress shows what is left',
 };
-/** Changes nothing, and like every change is answered when all live nodes have applied those before it. */
+/** Changes nothing, and is answered when the fenced changes before it are in force on every node. */
 const NOTHING: DdlRequest = { type: 'swept', spaces: [], slots: [] };
 
 /** A statement on the schema is known to every node for as long as what it has made. */
@@ -141,7 +141,8 @@ function isBuiltInTime(
     const table = findTable(schema.schema, keyspace ?? inUse ?? '', name);
     if (table === undefined) return true;
     if (syntax.kind === 'createView') return table.view === null || table.view.unbuilt.length === 0;
-    return table.indexes.every((index) => index.isReady || !syntax.targets.some((target) => covers(index, target)));
+    const index = table.indexes.find(({ name }) => name === syntax.name) ?? table.indexes.find(isDefinedBy(syntax));
+    return index?.isReady ?? true;
   };
   if (isBuilt()) return Promise.resolve(true);
   return new Promise((resolve) => {
@@ -158,8 +159,11 @@ function isBuiltInTime(
 }
 
 /** A collection's bare name stands for its values. */
-function covers({ column, kind }: Index, target: IndexTarget): boolean {
-  return column === target.column && (kind === target.kind || (kind === 'values' && target.kind === 'simple'));
+function isDefinedBy({ targets: [target], class: implementation }: CreateIndex): (index: Index) => boolean {
+  return ({ column, kind, options }) =>
+    column === target?.column &&
+    (kind === target.kind || (kind === 'values' && target.kind === 'simple')) &&
+    options['class_name'] === implementation;
 }
 
 export function schemaError(error: unknown): CqlError {
