@@ -10,4 +10,10 @@ export const STANDBY_MUTATIONS: readonly Mutation[] = [
   mistake('standby-is-read-in-a-gap', 'section-requests.ts', 'queue.openGap(request.step)', 'false'),
   mistake('standby-stages-a-round-twice', 'chunk-queue.ts', 'round <= this.#cursor.round', 'false'),
   mistake('promotion-keeps-a-low-term', 'section-requests.ts', 'request.above', '0'),
+  mistake(
+    'tablets-are-replaced-before-all-know',
+    'standby-service.ts',
+    'this.#catalog\n      .enforce(STANDBY_SECTION, version)',
+    'Promise.resolve(version).then(() => undefined)',
+  ),
 ];

@@ -5,12 +5,18 @@
  *   2. that state is not beyond the staged restore point, and on a leader not before the one that was applied when the read began;
  *   3. the staged restore point never goes back, so a promotion includes it;
  *   4. between steps, all sections and the followed catalog are those of the applied restore point;
- *   5. when it takes writes, every tablet is in a term above those of that restore point.
+ *   5. when it takes writes, every tablet is in a term above those of that restore point;
+ *   6. once a copy has replaced the tablets, a node that does not know of the copy has no lease.
  */
 import type { Seal } from '../../src/backup/repository/types.ts';
 import { tabletsPartOf } from '../../src/backup/tablets-part.ts';
 import { placeOfKey } from '../../src/cluster/catalog/catalog-store.ts';
-import { isFollowedSection, readStandbyRecord, type StandbyRecord } from '../../src/cluster/catalog/standby-record.ts';
+import {
+  isFollowedSection,
+  phaseOf,
+  readStandbyRecord,
+  type StandbyRecord,
+} from '../../src/cluster/catalog/standby-record.ts';
 import { METADATA_SPACE, METADATA_TABLET, readMetadata } from '../../src/cluster/metadata/metadata.ts';
 import { isOwnKeyOfTablet } from '../../src/cluster/routing/key-spaces.ts';
 import { FIRST_PRIMARY } from '../../src/cluster/standby/transitions.ts';
@@ -75,6 +81,7 @@ export class StandbyOracle {
   check(): void {
     const world = this.#world;
     const { phase, point, step } = this.record;
+    if (phase === 'copying' && step !== null) this.#checkClosed();
     const staged = Number((step?.isStaged ? step.to : point)?.seal ?? -1);
     if (staged < this.#staged) world.fail('standby-goes-back', `from seal ${this.#staged} to ${staged}`);
     this.#staged = staged;
@@ -92,6 +99,15 @@ export class StandbyOracle {
       ({ id, origin }) => Math.max(origin?.term ?? 0, ...world.raft.record(id).leaders.keys()) <= term,
     );
     if (old !== undefined) world.fail('standby-term', `tablet ${old.id} takes writes in a term of the primary`);
+  }
+
+  #checkClosed(): void {
+    for (const { process } of this.#world.machines) {
+      if (!process?.alive || process.cluster.host === null) continue;
+      const { catalog } = process.cluster;
+      if (phaseOf(catalog) !== 'copying' && catalog.lease.state === 'held')
+        this.#world.fail('standby-serves-discarded', `node ${process.nodeId} may serve tablets that are replaced`);
+    }
   }
 
   #checkState(tablets: readonly number[], seal: number): void {

@@ -9,7 +9,8 @@ import type { Seal } from '../repository/types.ts';
 import { tabletsPartOf } from '../tablets-part.ts';
 import type { Feed, Stretch } from './parts.ts';
 
-type Begin = Extract<ChangeRequest, { type: 'begin' }>;
+/** `discard`: a copy needs other tablets, and can begin once the doors are closed. */
+type Next = Extract<ChangeRequest, { type: 'begin' | 'discard' }>;
 
 /** Null when the target has nothing for it now. */
 export async function findStep(
@@ -17,7 +18,7 @@ export async function findStep(
   state: StandbyState,
   ownId: string,
   delay_ms: number,
-): Promise<{ begin: Begin; stretch: Stretch } | null> {
+): Promise<{ next: Next; stretch: Stretch } | null> {
   const { point, promotion, generation, primaryId, isMixed } = state.record;
   // A standby that was given another target has no place in it, and the marks there say which of its backups are outdated.
   const isNew = primaryId === undefined;
@@ -29,21 +30,22 @@ export async function findStep(
     const stretch = await feed.next(after, limits);
     if (stretch === null) break;
     if (promotion && stretch.isCopy) throw needsCopy();
-    const begin = planStep(state, ownId, stretch);
-    if (begin !== null) return { begin, stretch };
+    const next = planStep(state, ownId, stretch);
+    if (next !== null) return { next, stretch };
   }
   return null;
 }
 
 /** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
-function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
+function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Next | null {
   const last = seals.at(-1) as Seal;
   checkSource(last, ownId, record.primaryId);
   const spans = tabletsPartOf(last).detail.tablets;
   const starts = new Set(spans.map(({ slotFirst }) => slotFirst));
-  const discards = record.phase === 'copying' || own.some((slot) => !starts.has(slot));
-  const begin = { type: 'begin', steps: record.steps, step: { to: pointOf(last), isCopy }, discards } as const;
-  if (discards) return isCopy ? { ...begin, tablets: joinSections(spans) } : null;
+  const { phase, steps } = record;
+  const begin = { type: 'begin', steps, step: { to: pointOf(last), isCopy } } as const;
+  if (phase === 'copying') return isCopy ? { ...begin, tablets: joinSections(spans) } : null;
+  if (own.some((slot) => !starts.has(slot))) return isCopy ? { type: 'discard', steps } : null;
   return starts.size === own.length ? begin : { ...begin, step: { ...begin.step, sections: [...starts] } };
 }
 

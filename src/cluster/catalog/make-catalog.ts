@@ -1,7 +1,7 @@
 /** Puts together the catalog of one node: its sections, its lease, and both ends of the fencing of changes. */
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
-import { METADATA_TABLET } from '../metadata/metadata.ts';
+import { isRetired, METADATA_TABLET } from '../metadata/metadata.ts';
 import type { LeaderTable } from '../routing/leader-table.ts';
 import type { NodeId } from '../view.ts';
 import { type CatalogOptions, ClusterCatalog } from './catalog.ts';
@@ -35,7 +35,9 @@ export function makeCatalog(options: MakeCatalogOptions): CatalogParts {
     ...options,
     fences,
     metadataLeader,
-    leaders: () => leaders.nodes().filter((node) => node !== self() && isReachable(node)),
+    // No fence is raised in a retired tablet, so its leader would grant leases for ever.
+    leaders: () =>
+      leaders.nodes((id) => isRetired(metadata.state, id)).filter((node) => node !== self() && isReachable(node)),
   });
   const catalog = new ClusterCatalog({
     ...options,

@@ -85,7 +85,10 @@ export interface StandbyRecord {
   readonly roleSince?: number | undefined;
   /** `folkmoot recover` has left its tablets at different restore points, so it copies anew. */
   readonly isMixed?: boolean | undefined;
-  /** A finished copy whose gap lasts until every node has its schema: in another history, a table's number may mean another table. */
+  /**
+   * The number of a change that every node must know before the next step begins: that the data is discarded, or that a copy is finished.
+   * The gap of that copy lasts until then, since in another history a table's number may mean another table.
+   */
   readonly unenforced?: number | undefined;
   /** Of its last promotion. After a rehearsal `generation` falls again, and its own target still has backups of this one. */
   readonly ownGeneration?: number | undefined;

@@ -171,6 +171,11 @@ export function readMetadata(transaction: Transaction): Metadata {
   return { cluster, nodes, tablets, removed };
 }
 
+/** It has been split, merged or discarded. Ids ascend, so this is false for one that the node has yet to hear of. */
+export function isRetired({ cluster, tablets }: Metadata, id: TabletId): boolean {
+  return id !== METADATA_TABLET && id < (cluster?.nextTablet ?? 0) && !tablets.has(id);
+}
+
 export function withTablets(state: Metadata, records: Iterable<TabletRecord>): Metadata {
   const tablets = new Map(state.tablets);
   for (const record of records) tablets.set(record.id, record);

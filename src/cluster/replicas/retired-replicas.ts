@@ -10,7 +10,7 @@ import type { KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import { FITTING_SHARE } from '../../tablet/snapshots/fit.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { METADATA_TABLET, type Metadata, type Origin, type TabletRecord } from '../metadata/metadata.ts';
+import { isRetired, METADATA_TABLET, type Metadata, type Origin, type TabletRecord } from '../metadata/metadata.ts';
 import { slotRanges } from '../routing/key-spaces.ts';
 import { type NodeId, SLOT_COUNT, type TabletId } from '../view.ts';
 import type { SizeSurvey } from './size-survey.ts';
@@ -79,8 +79,7 @@ export class RetiredReplicas {
   }
 
   #retiredHere(): Set<TabletId> {
-    const { cluster, tablets } = this.#metadata;
-    return new Set(this.#here().filter((id) => id < (cluster?.nextTablet ?? 0) && !tablets.has(id)));
+    return new Set(this.#here().filter((id) => isRetired(this.#metadata, id)));
   }
 
   /** Grouped by the split or merge that they come from; only those that count on the replica which this node founded them with. */

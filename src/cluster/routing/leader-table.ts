@@ -39,9 +39,11 @@ export class LeaderTable {
     return this.#leaders.get(tablet);
   }
 
-  /** The nodes that lead something. */
-  nodes(): NodeId[] {
-    return [...new Set([...this.#leaders.values()].map(({ node }) => node))].filter((node) => node !== 0);
+  /** The nodes that lead something. One that lags may still announce tablets that are gone. */
+  nodes(isGone: (tablet: TabletId) => boolean): NodeId[] {
+    const nodes = new Set<NodeId>();
+    for (const [tablet, { node }] of this.#leaders) if (node !== 0 && !isGone(tablet)) nodes.add(node);
+    return [...nodes];
   }
 
   /** `node` leads `tablet` in `term`; node 0 when the leader of that term is known to be gone. */

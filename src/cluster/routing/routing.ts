@@ -4,7 +4,7 @@ import type { Logger } from '../../base/log.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
-import { METADATA_TABLET } from '../metadata/metadata.ts';
+import { isRetired } from '../metadata/metadata.ts';
 import type { Transport } from '../transport/transport.ts';
 import { Channel } from '../transport/types.ts';
 import type { NodeId } from '../view.ts';
@@ -71,9 +71,7 @@ export class Routing {
   }
 
   forgetRetiredTablets(): void {
-    const { cluster, tablets } = this.#options.metadata.state;
-    const nextTablet = cluster?.nextTablet ?? 0;
-    this.leaders.forget((id) => id !== METADATA_TABLET && id < nextTablet && !tablets.has(id));
+    this.leaders.forget((id) => isRetired(this.#options.metadata.state, id));
   }
 
   /** What waits in the router runs at once. */

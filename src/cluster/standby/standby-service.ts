@@ -39,7 +39,7 @@ export interface StandbyState {
   readonly now_ms: number;
 }
 
-/** `tablets`: those that take the place of the cluster's when a step begins that `discards`. */
+/** `tablets`: those that take the place of the cluster's when a step begins in the phase `copying`. */
 export type ChangeRequest = Change & { readonly tablets?: readonly TabletSpan[] };
 
 export interface StageRequest {
@@ -208,11 +208,11 @@ export class StandbyService {
 /** True when no node may miss what it has changed. */
 function applyToMetadata(
   transaction: Transaction,
-  { step, primaryId }: StandbyRecord,
+  { phase, step, primaryId }: StandbyRecord,
   change: ChangeRequest,
   view: ClusterView,
 ): boolean {
-  if (change.type === 'begin' && change.discards) {
+  if (change.type === 'begin' && phase === 'copying') {
     if (change.tablets === undefined) throw malformed('a copy has no tablets');
     replaceTablets(transaction, change.tablets, Math.max(...view.tablets.map(({ term }) => term)));
     return true;

@@ -13,11 +13,7 @@ const point = (time_ms: number): Point => ({
   term: 1,
   sql: null,
 });
-const begin = (time_ms: number, isCopy = false) => ({
-  type: 'begin',
-  step: { to: point(time_ms), isCopy },
-  discards: false,
-});
+const begin = (time_ms: number, isCopy = false) => ({ type: 'begin', step: { to: point(time_ms), isCopy } });
 const ask = (catchesUp: boolean) => ({ type: 'request-promotion', request: { catchesUp, marks: true, time_ms: 0 } });
 const FOLLOW = { type: 'follow', target: '/west', primaryId: 'west', generation: 1 };
 
@@ -48,6 +44,14 @@ test('a switch can be taken back until the primary has handed over', () => {
   expect(after(demoted, 'take-back', 'promoted')).toMatchObject({ phase: 'primary', generation: 0 });
   expect(after(demoted, 'take-back', { ...FOLLOW, steps: demoted.steps }).phase).toBe('promoting');
   expect(successorOf(after(demoted, FOLLOW, 'take-back'))).toBe('west');
+});
+
+test('data is discarded by a change of its own, which shuts out a step that was planned before', () => {
+  const discarded = after(FOLLOWING, 'discard');
+  expect(discarded).toMatchObject({ phase: 'copying', point: null, step: null, unenforced: discarded.steps });
+  expect(after(discarded, { ...begin(2), steps: FOLLOWING.steps })).toBe(discarded);
+  expect(after(FOLLOWING, begin(2), 'discard').phase).toBe('following');
+  expect(() => after(FOLLOWING, ask(true), 'discard')).toThrow('keeps its data');
 });
 
 test('no change takes effect again when it arrives late', () => {

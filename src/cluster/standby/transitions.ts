@@ -8,7 +8,8 @@ import { malformed, unavailable } from '../backup/messages.ts';
 import type { PromotionRequest, StandbyRecord, Step } from '../catalog/standby-record.ts';
 
 export type Change = { readonly steps: number } & (
-  | { readonly type: 'begin'; readonly step: Pick<Step, 'to' | 'isCopy' | 'sections'>; readonly discards: boolean }
+  | { readonly type: 'begin'; readonly step: Pick<Step, 'to' | 'isCopy' | 'sections'> }
+  | { readonly type: 'discard' }
   | { readonly type: 'progress'; readonly rounds: number }
   | { readonly type: 'staged'; readonly sql: unknown }
   | { readonly type: 'give-up' }
@@ -90,7 +91,9 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
   const open = isCurrent && step?.isStaged === false && step;
   switch (change.type) {
     case 'begin':
-      return isCurrent && step === null && isFollowing(record) && begun(record, change.step, change.discards);
+      return isCurrent && step === null && isFollowing(record) && begun(record, change.step);
+    case 'discard':
+      return isCurrent && step === null && phase === 'following' && discarded(record);
     case 'progress':
       return open && change.rounds > open.rounds && { ...record, step: { ...open, rounds: change.rounds } };
     case 'staged':
@@ -145,16 +148,16 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
   }
 }
 
-function begun(
-  record: StandbyRecord,
-  step: Pick<Step, 'to' | 'isCopy' | 'sections'>,
-  discards: boolean,
-): StandbyRecord {
+function begun(record: StandbyRecord, step: Pick<Step, 'to' | 'isCopy' | 'sections'>): StandbyRecord {
   const number = record.steps + 1;
-  const next = { ...record, steps: number, step: { ...step, number, isStaged: false, rounds: 0 } };
-  if (!discards) return next;
+  return { ...record, steps: number, step: { ...step, number, isStaged: false, rounds: 0 } };
+}
+
+/** The tablets stay until the next step, since only their fences reach a leader that is cut off from the metadata. */
+function discarded(record: StandbyRecord): StandbyRecord {
   if (record.promotion !== undefined) throw unavailable('a standby that is to be promoted keeps its data');
-  return { ...next, phase: 'copying', point: null };
+  const steps = record.steps + 1;
+  return { ...record, phase: 'copying', point: null, steps, unenforced: steps };
 }
 
 function finished(record: StandbyRecord, { to, isCopy, number }: Step): StandbyRecord {
