@@ -102,11 +102,11 @@ export class StandbyOracle {
   }
 
   #checkClosed(): void {
-    for (const { process } of this.#world.machines) {
+    for (const { process, nodeId } of this.#world.machines) {
       if (!process?.alive || process.cluster.host === null) continue;
       const { catalog } = process.cluster;
       if (phaseOf(catalog) !== 'copying' && catalog.lease.state === 'held')
-        this.#world.fail('standby-serves-discarded', `node ${process.nodeId} may serve tablets that are replaced`);
+        this.#world.fail('standby-serves-discarded', `node ${nodeId} may serve tablets that are replaced`);
     }
   }
 

@@ -45,6 +45,7 @@ export class TestCatalog {
       delete: (key) => next.delete(key),
       entries: () => [...next],
       nextId: () => ++this.#lastId,
+      fence: () => undefined,
     });
     const isSame = next.size === this.now.size && [...next].every(([key, record]) => this.now.get(key) === record);
     if (!isSame) this.history.push(next);
