@@ -13,7 +13,7 @@ export const STANDBY_MUTATIONS: readonly Mutation[] = [
   mistake(
     'tablets-are-replaced-before-all-know',
     'standby-service.ts',
-    'this.#catalog\n      .enforce(STANDBY_SECTION, version)',
+    'this.#catalog.enforce(STANDBY_SECTION, version)',
     'Promise.resolve(version).then(() => undefined)',
   ),
 ];

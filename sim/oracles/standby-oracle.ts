@@ -81,7 +81,7 @@ export class StandbyOracle {
   check(): void {
     const world = this.#world;
     const { phase, point, step } = this.record;
-    if (phase === 'copying' && step !== null) this.#checkClosed();
+    if (phase === 'copying' && step !== null && step.tablets === undefined) this.#checkClosed();
     const staged = Number((step?.isStaged ? step.to : point)?.seal ?? -1);
     if (staged < this.#staged) world.fail('standby-goes-back', `from seal ${this.#staged} to ${staged}`);
     this.#staged = staged;

@@ -171,7 +171,7 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
     await on(EAST, `export FOLKMOOT_HOST=${addressOf(EAST)}; folkmoot tablets split 2; folkmoot backup --now`);
     await expect.poll(() => nodes.get(EAST)?.stderr.match(/: full backup /g), WAIT).toHaveLength(2);
     await expectFollowing(victim === WEST ? 12 : WEST);
-    for (const machine of REGIONS.west) expect(nodes.get(machine)?.stderr).not.toMatch(/copy(ing)? the backup .*anew/);
+    for (const machine of REGIONS.west) expect(nodes.get(machine)?.stderr).not.toMatch(/copying the backup .* anew/);
     await start(victim);
     // A switch is refused while the standby lags.
     await expectFollowing(victim);

@@ -186,28 +186,23 @@ export class Follower {
     if (promotion?.marks) await this.#mark(nextGeneration(record)).catch(() => undefined);
     const found = await findStep(feed, state, standby.clusterId, delay_ms);
     // Only now: a standby that cannot go on must not keep the primary's backups from being deleted.
-    const needed = found?.stretch.isCopy ? found.stretch.seals.at(-1)?.name : point?.seal;
-    if (needed !== undefined) await feed.claim(needed);
+    const needed = found?.stretch.isCopy ? found.begin.step.to : point;
+    if (needed !== null) await feed.claim(needed.seal);
     if (found === null) {
       const isDue = this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1;
       if (promotion) await this.#stopCatchingUp(record, '');
       else if (isDue && record.primaryId !== undefined) await checkNotReplaced(feed, generation);
       return false;
     }
-    const { next, stretch } = found;
-    if (next.type === 'discard') {
-      if (point) report('discarding the data here, to copy the backup anew', 'warning');
-      await standby.change(next);
-      return true;
-    }
-    const { to, isCopy } = next.step;
-    const begun = await standby.change(next);
+    const { begin, stretch } = found;
+    const { to, isCopy } = begin.step;
+    const begun = await standby.change(begin);
     // Another follower may have begun another step with that number.
     if (begun.steps !== record.steps + 1 || begun.step?.to.seal !== to.seal || begun.step.isCopy !== isCopy)
       return true;
     const copying = `copying the backup as of ${new Date(to.time_ms).toISOString()}`;
     if (isCopy) report(point ? `${copying} anew` : copying, point ? 'warning' : undefined);
-    await this.#takeStep(begun, stretch, (begun.phase === 'copying' ? await standby.state() : state).sections);
+    await this.#takeStep(begun, stretch, (begin.step.tablets ? await standby.state() : state).sections);
     // A primary that goes on would never be caught up with.
     if (promotion && this.#marked < nextGeneration(record) && to.time_ms >= promotion.time_ms)
       await this.#stopCatchingUp(record, '');

@@ -3,12 +3,13 @@ import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import type { FollowerNote } from '../../cluster/standby/standby-health.ts';
-import type { ChangeRequest, StageRequest, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { StageRequest, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { Change } from '../../cluster/standby/transitions.ts';
 import type { SqlRole } from './parts.ts';
 
 export type Sleep = (delay_ms: number) => Promise<void>;
 
-const COMMANDS: readonly ChangeRequest['type'][] = ['request-promotion', 'demoting', 'follow'];
+const COMMANDS: readonly Change['type'][] = ['request-promotion', 'demoting', 'follow'];
 
 export class StandbyLink {
   readonly clusterId: string;
@@ -27,7 +28,7 @@ export class StandbyLink {
   }
 
   /** Resolves with the record afterwards, also if the change did not apply to it. */
-  change(change: ChangeRequest): Promise<StandbyRecord> {
+  change(change: Change): Promise<StandbyRecord> {
     return this.#ask(COMMANDS.includes(change.type) ? 'standby-command' : 'standby-change', change);
   }
 

@@ -3,14 +3,14 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Point } from '../../cluster/catalog/standby-record.ts';
 import { ClusterVersion, NEWEST_VERSION } from '../../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
-import type { ChangeRequest, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { Change } from '../../cluster/standby/transitions.ts';
 import { joinSections } from '../followed-tablets.ts';
 import type { Seal } from '../repository/types.ts';
 import { tabletsPartOf } from '../tablets-part.ts';
 import type { Feed, Stretch } from './parts.ts';
 
-/** `discard`: a copy needs other tablets, and can begin once the doors are closed. */
-type Next = Extract<ChangeRequest, { type: 'begin' | 'discard' }>;
+type Begin = Extract<Change, { type: 'begin' }>;
 
 /** Null when the target has nothing for it now. */
 export async function findStep(
@@ -18,7 +18,7 @@ export async function findStep(
   state: StandbyState,
   ownId: string,
   delay_ms: number,
-): Promise<{ next: Next; stretch: Stretch } | null> {
+): Promise<{ begin: Begin; stretch: Stretch } | null> {
   const { point, promotion, generation, primaryId, isMixed } = state.record;
   // A standby that was given another target has no place in it, and the marks there say which of its backups are outdated.
   const isNew = primaryId === undefined;
@@ -30,22 +30,21 @@ export async function findStep(
     const stretch = await feed.next(after, limits);
     if (stretch === null) break;
     if (promotion && stretch.isCopy) throw needsCopy();
-    const next = planStep(state, ownId, stretch);
-    if (next !== null) return { next, stretch };
+    const begin = planStep(state, ownId, stretch);
+    if (begin !== null) return { begin, stretch };
   }
   return null;
 }
 
 /** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
-function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Next | null {
+function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
   const last = seals.at(-1) as Seal;
   checkSource(last, ownId, record.primaryId);
   const spans = tabletsPartOf(last).detail.tablets;
   const starts = new Set(spans.map(({ slotFirst }) => slotFirst));
-  const { phase, steps } = record;
-  const begin = { type: 'begin', steps, step: { to: pointOf(last), isCopy } } as const;
-  if (phase === 'copying') return isCopy ? { ...begin, tablets: joinSections(spans) } : null;
-  if (own.some((slot) => !starts.has(slot))) return isCopy ? { type: 'discard', steps } : null;
+  const discards = record.phase === 'copying' || own.some((slot) => !starts.has(slot));
+  const begin = { type: 'begin', steps: record.steps, step: { to: pointOf(last), isCopy } } as const;
+  if (discards) return isCopy ? { ...begin, step: { ...begin.step, tablets: joinSections(spans) } } : null;
   return starts.size === own.length ? begin : { ...begin, step: { ...begin.step, sections: [...starts] } };
 }
 

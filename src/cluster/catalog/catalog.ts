@@ -163,10 +163,9 @@ export class ClusterCatalog implements Catalog {
   }
 
   async change(name: string, request: unknown, options?: ChangeOptions): Promise<unknown> {
-    const { clock, patience_ms, fencing, isBelowFloor } = this.#options;
+    const { clock, patience_ms, isBelowFloor } = this.#options;
     const isFenced = options?.isFenced !== false;
-    const obstacle = isFenced ? await fencing.obstacle() : null;
-    if (obstacle !== null) throw new CatalogUnavailable(`nothing was changed: ${obstacle}`);
+    if (isFenced) await this.checkEnforceable();
     const deadline_ms = clock.monotonic_ms() + patience_ms;
     for (;;) {
       const answer = isBelowFloor() ? null : await this.#ask({ type: 'change', section: name, request, isFenced });
@@ -181,6 +180,12 @@ export class ClusterCatalog implements Catalog {
       }
       await delay(clock, RETRY_MS);
     }
+  }
+
+  /** Before a fenced change: rejects with `CatalogUnavailable` if it could not be enforced now. */
+  async checkEnforceable(): Promise<void> {
+    const obstacle = await this.#options.fencing.obstacle();
+    if (obstacle !== null) throw new CatalogUnavailable(`nothing was changed: ${obstacle}`);
   }
 
   /** For a change that has raised the catalog version: resolves as `change` does, or rejects with `CatalogUnknown`. */

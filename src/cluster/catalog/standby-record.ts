@@ -3,6 +3,7 @@
  * primary of generation 0. From cluster version 5.
  */
 import type { Transaction } from '../../tablet/operation.ts';
+import type { Slot, SlotSpan } from '../view.ts';
 import { TransactionRecords } from './catalog-store.ts';
 
 export const STANDBY_SECTION = 'standby';
@@ -36,6 +37,11 @@ export interface Point {
   readonly sql: unknown;
 }
 
+export interface NewTablet extends SlotSpan {
+  /** The first slots of its later sections. */
+  readonly sections?: readonly Slot[] | undefined;
+}
+
 /** The way from one restore point to a later one. All of it is staged in this cluster before any of it is applied. */
 export interface Step {
   /** Ascends; one that is given up leaves its number unused. */
@@ -49,6 +55,8 @@ export interface Step {
   readonly rounds: number;
   /** The first slots of all sections at `to`, if the primary has divided one. */
   readonly sections?: readonly number[] | undefined;
+  /** Of a copy that discards the cluster's tablets: the new ones, until they have taken their place. */
+  readonly tablets?: readonly NewTablet[] | undefined;
 }
 
 export interface PromotionRequest {
@@ -85,10 +93,7 @@ export interface StandbyRecord {
   readonly roleSince?: number | undefined;
   /** `folkmoot recover` has left its tablets at different restore points, so it copies anew. */
   readonly isMixed?: boolean | undefined;
-  /**
-   * The number of a change that every node must know before the next step begins: that the data is discarded, or that a copy is finished.
-   * The gap of that copy lasts until then, since in another history a table's number may mean another table.
-   */
+  /** A finished copy whose gap lasts until every node has its schema: in another history, a table's number may mean another table. */
   readonly unenforced?: number | undefined;
   /** Of its last promotion. After a rehearsal `generation` falls again, and its own target still has backups of this one. */
   readonly ownGeneration?: number | undefined;

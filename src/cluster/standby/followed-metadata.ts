@@ -6,7 +6,7 @@ import { decodeWriteBatch } from '../../storage/write-batch.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { ACCESS_SECTION, readRoles, readSettings } from '../access/access-records.ts';
 import { keepsPeopleOut } from '../access/first-users.ts';
-import { type TabletSpan, writeBatchesOf } from '../backup/stream.ts';
+import { writeBatchesOf } from '../backup/stream.ts';
 import {
   clearSection,
   placeOfKey,
@@ -16,7 +16,7 @@ import {
   sectionNames,
   TransactionRecords,
 } from '../catalog/catalog-store.ts';
-import { isFollowedSection } from '../catalog/standby-record.ts';
+import { isFollowedSection, type NewTablet } from '../catalog/standby-record.ts';
 import {
   CLUSTER_KEY,
   type ClusterRecord,
@@ -122,7 +122,7 @@ export function divideSections(transaction: Transaction, starts: readonly Slot[]
 }
 
 /** The nodes delete the keys of the old ones, as after a split that has left them no successor. */
-export function replaceTablets(transaction: Transaction, spans: readonly TabletSpan[], term: number): void {
+export function replaceTablets(transaction: Transaction, spans: readonly NewTablet[], term: number): void {
   const state = readMetadata(transaction);
   const cluster = state.cluster as ClusterRecord;
   const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };

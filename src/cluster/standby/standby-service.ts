@@ -39,9 +39,6 @@ export interface StandbyState {
   readonly now_ms: number;
 }
 
-/** `tablets`: those that take the place of the cluster's when a step begins in the phase `copying`. */
-export type ChangeRequest = Change & { readonly tablets?: readonly TabletSpan[] };
-
 export interface StageRequest {
   readonly step: number;
   readonly round: number;
@@ -73,9 +70,9 @@ export class StandbyService {
     serve('standby-record', async () => standbyRecordOf(catalog));
     serve('standby-state', () => this.#state());
     serve('standby-note', (note: FollowerNote) => this.#transact((transaction) => putNote(transaction, note)));
-    serve('standby-change', (change: ChangeRequest) => this.#change(change));
+    serve('standby-change', (change: Change) => this.#change(change));
     // The same under a name of its own, for the audit log.
-    serve('standby-command', (change: ChangeRequest) => this.#change(change));
+    serve('standby-command', (change: Change) => this.#change(change));
     serve('standby-stage', (request: StageRequest, data) => this.#stage(request, data));
     serve('standby-apply', (step: number) => this.#apply(step));
     serve('standby-close', (steps: number) => this.#close(steps));
@@ -111,10 +108,19 @@ export class StandbyService {
       await this.#enforce(0);
       await this.#change({ type: 'enforced', steps: state.record.unenforced });
     }
+    // Only the fences of the old tablets reach a leader that is cut off from the metadata, so they stay until all doors are closed.
+    if (state.record.step?.tablets !== undefined) {
+      await this.#enforce(0);
+      await this.#change({ type: 'replace-tablets', steps: state.record.steps });
+      return this.#state();
+    }
     return { ...state, metadataIndex: ledTablet(this.#requests.node, METADATA_TABLET).raft.appliedIndex };
   }
 
-  async #change(change: ChangeRequest): Promise<StandbyRecord> {
+  async #change(change: Change): Promise<StandbyRecord> {
+    // A standby keeps its restore point while the copy could not go on.
+    if (change.type === 'begin' && change.step.tablets !== undefined)
+      await this.#catalog.checkEnforceable().catch(asUnavailable);
     const { record, version, isFenced } = await this.#transact((transaction, before) => {
       const record = changed(before, change);
       const records = new TransactionRecords(transaction, STANDBY_SECTION);
@@ -138,9 +144,7 @@ export class StandbyService {
   }
 
   #enforce(version: number): Promise<void> {
-    return this.#catalog
-      .enforce(STANDBY_SECTION, version)
-      .catch((error: Error) => Promise.reject(unavailable(error.message)));
+    return this.#catalog.enforce(STANDBY_SECTION, version).catch(asUnavailable);
   }
 
   /** False when the step is no longer being staged. */
@@ -205,16 +209,19 @@ export class StandbyService {
   }
 }
 
+function asUnavailable(error: Error): never {
+  throw unavailable(error.message);
+}
+
 /** True when no node may miss what it has changed. */
 function applyToMetadata(
   transaction: Transaction,
-  { phase, step, primaryId }: StandbyRecord,
-  change: ChangeRequest,
+  { step, primaryId }: StandbyRecord,
+  change: Change,
   view: ClusterView,
 ): boolean {
-  if (change.type === 'begin' && phase === 'copying') {
-    if (change.tablets === undefined) throw malformed('a copy has no tablets');
-    replaceTablets(transaction, change.tablets, Math.max(...view.tablets.map(({ term }) => term)));
+  if (change.type === 'replace-tablets' && step?.tablets !== undefined) {
+    replaceTablets(transaction, step.tablets, Math.max(...view.tablets.map(({ term }) => term)));
     return true;
   }
   if (change.type === 'staged' && primaryId === undefined) checkStagedUsers(transaction, change.steps);

@@ -46,12 +46,16 @@ test('a switch can be taken back until the primary has handed over', () => {
   expect(successorOf(after(demoted, FOLLOW, 'take-back'))).toBe('west');
 });
 
-test('data is discarded by a change of its own, which shuts out a step that was planned before', () => {
-  const discarded = after(FOLLOWING, 'discard');
-  expect(discarded).toMatchObject({ phase: 'copying', point: null, step: null, unenforced: discarded.steps });
-  expect(after(discarded, { ...begin(2), steps: FOLLOWING.steps })).toBe(discarded);
-  expect(after(FOLLOWING, begin(2), 'discard').phase).toBe('following');
-  expect(() => after(FOLLOWING, ask(true), 'discard')).toThrow('keeps its data');
+test('a copy that discards the tablets records the new ones, and replaces them once', () => {
+  const tablets = [{ slotFirst: 0, slotLast: 16_383 }];
+  const discard = { type: 'begin', step: { to: point(2), isCopy: true, tablets } };
+  const begun = after(FOLLOWING, discard);
+  expect(begun).toMatchObject({ phase: 'copying', point: null, step: { tablets } });
+  expect(after(begun, { type: 'replace-tablets', steps: FOLLOWING.steps })).toBe(begun);
+  const replaced = after(begun, 'replace-tablets');
+  expect([replaced.step?.to, replaced.step?.tablets]).toEqual([point(2), undefined]);
+  expect(after(replaced, 'replace-tablets')).toBe(replaced);
+  expect(() => after(FOLLOWING, ask(true), discard)).toThrow('keeps its data');
 });
 
 test('no change takes effect again when it arrives late', () => {

@@ -7,9 +7,11 @@ import { FolkmootError } from '../../base/errors.ts';
 import { malformed, unavailable } from '../backup/messages.ts';
 import type { PromotionRequest, StandbyRecord, Step } from '../catalog/standby-record.ts';
 
+type StepPlan = Pick<Step, 'to' | 'isCopy' | 'sections' | 'tablets'>;
+
 export type Change = { readonly steps: number } & (
-  | { readonly type: 'begin'; readonly step: Pick<Step, 'to' | 'isCopy' | 'sections'> }
-  | { readonly type: 'discard' }
+  | { readonly type: 'begin'; readonly step: StepPlan }
+  | { readonly type: 'replace-tablets' }
   | { readonly type: 'progress'; readonly rounds: number }
   | { readonly type: 'staged'; readonly sql: unknown }
   | { readonly type: 'give-up' }
@@ -92,8 +94,8 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
   switch (change.type) {
     case 'begin':
       return isCurrent && step === null && isFollowing(record) && begun(record, change.step);
-    case 'discard':
-      return isCurrent && step === null && phase === 'following' && discarded(record);
+    case 'replace-tablets':
+      return open && open.tablets !== undefined && { ...record, step: { ...open, tablets: undefined } };
     case 'progress':
       return open && change.rounds > open.rounds && { ...record, step: { ...open, rounds: change.rounds } };
     case 'staged':
@@ -148,16 +150,12 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
   }
 }
 
-function begun(record: StandbyRecord, step: Pick<Step, 'to' | 'isCopy' | 'sections'>): StandbyRecord {
+function begun(record: StandbyRecord, step: StepPlan): StandbyRecord {
   const number = record.steps + 1;
-  return { ...record, steps: number, step: { ...step, number, isStaged: false, rounds: 0 } };
-}
-
-/** The tablets stay until the next step, since only their fences reach a leader that is cut off from the metadata. */
-function discarded(record: StandbyRecord): StandbyRecord {
+  const next = { ...record, steps: number, step: { ...step, number, isStaged: false, rounds: 0 } };
+  if (step.tablets === undefined) return next;
   if (record.promotion !== undefined) throw unavailable('a standby that is to be promoted keeps its data');
-  const steps = record.steps + 1;
-  return { ...record, phase: 'copying', point: null, steps, unenforced: steps };
+  return { ...next, phase: 'copying', point: null };
 }
 
 function finished(record: StandbyRecord, { to, isCopy, number }: Step): StandbyRecord {
