@@ -171,6 +171,11 @@ export class Raft {
     this.#core.needsAllVotes = value;
   }
 
+  /** False once this replica has applied its own removal. */
+  get isMember(): boolean {
+    return this.#core.tracker.get(this.#core.id) !== undefined;
+  }
+
   get logEnd(): LogEnd {
     const { id, log } = this.#core;
     return { replica: id, index: log.lastIndex, term: log.lastTerm };
