@@ -171,14 +171,11 @@ export class Raft {
     this.#core.needsAllVotes = value;
   }
 
-  /** False once this replica has applied its own removal. */
-  get isMember(): boolean {
-    return this.#core.tracker.get(this.#core.id) !== undefined;
-  }
-
+  /** For a replica that starts (witnesses.ts). One that is no voter never campaigns, so it holds candidates only to what is committed. */
   get logEnd(): LogEnd {
-    const { id, log } = this.#core;
-    return { replica: id, index: log.lastIndex, term: log.lastTerm };
+    const { id, log, tracker } = this.#core;
+    const index = tracker.isVoter(id) ? log.lastIndex : log.committed;
+    return { replica: id, index, term: log.termAt(index) };
   }
 
   /** Before the first message after a start: where the log of another replica ended (witnesses.ts). */

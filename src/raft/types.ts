@@ -47,7 +47,7 @@ export interface SnapshotMeta {
   readonly confState: ConfState;
 }
 
-/** The last entry in the log of a replica. */
+/** The last entry that a replica vouches for. */
 export interface LogEnd {
   readonly replica: ReplicaId;
   readonly index: LogIndex;

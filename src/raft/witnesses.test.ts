@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { drain, FakeSupport, makeReplica, message, stepped } from './replica.test-support.ts';
-import { MessageType } from './types.ts';
+import { encodeConfChange } from './conf-change.ts';
+import { drain, FakeSupport, makeEntry, makeReplica, message, stepped } from './replica.test-support.ts';
+import { ConfChangeType, EntryType, MessageType } from './types.ts';
 
 const ELECTION_TICKS = 10;
 
@@ -40,6 +41,25 @@ test('a witness that has lost the end of its log is not held to it', () => {
 test('a learner is no witness, as it cannot be elected', () => {
   expect(restarted({ voters: [1, 3], learners: [2] }).grants(3, 2)).toBe(true);
 });
+
+test.each([
+  ['removed', ConfChangeType.remove, 'auto', 2],
+  ['demoted', ConfChangeType.addLearner, 'auto', 2],
+  ['outgoing', ConfChangeType.remove, 'jointExplicit', 3],
+] as const)(
+  'only a voter vouches for entries that it does not know to be committed (%s)',
+  (_, type, transition, index) => {
+    const change = { transition, changes: [{ type, replica: 1 }] };
+    const raft = makeReplica({
+      entries: [{ ...makeEntry(2, 1), type: EntryType.confChange, data: encodeConfChange(change) }, makeEntry(3, 1)],
+      hardState: { term: 1, vote: 0, commit: 2 },
+    });
+    expect(raft.logEnd.index).toBe(3);
+    raft.ready();
+    raft.applyConfChange(change);
+    expect(raft.logEnd).toEqual({ replica: 1, index, term: 1 });
+  },
+);
 
 test('a witness that is not heard is given up soon, but not at once', () => {
   const { support, grants, pass } = restarted();

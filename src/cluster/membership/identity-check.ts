@@ -100,9 +100,7 @@ export class IdentityCheck {
     const last = lineage.lastIncarnationOf(request.node);
     const remembered = last !== undefined && isOther(last.epoch, last.id) ? last.epoch : 0;
     const isAlive = linked > 0 && (await this.#answers(request.node));
-    // A removed replica never campaigns, and one that has missed the removal would wait for it.
-    const witnesses = [...(host()?.all() ?? [])].filter(({ raft }) => raft.isMember);
-    const logEnds = witnesses.map(({ id, raft }) => ({ tablet: id, ...raft.logEnd }));
+    const logEnds = [...(host()?.all() ?? [])].map(({ id, raft }) => ({ tablet: id, ...raft.logEnd }));
     if (isAlive === null) return reply({ clusterId, node, logEnds });
     const seen = { epoch: Math.max(linked, remembered), isAlive, lineage: transport.identity && lineage.own };
     return reply({ clusterId, node, seen, remembered: lineage.remembered, logEnds });
