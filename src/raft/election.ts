@@ -81,7 +81,7 @@ function isFit(core: RaftCore): boolean {
   return !hasUnappliedConfChange(core);
 }
 
-function hasUnappliedConfChange(core: RaftCore): boolean {
+export function hasUnappliedConfChange(core: RaftCore): boolean {
   const { log } = core;
   for (let index = log.applied + 1; index <= log.committed; index++) {
     if (log.entryAt(index).type === EntryType.confChange) return true;

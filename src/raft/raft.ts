@@ -33,7 +33,14 @@
 import { assert } from '../base/assert.ts';
 import { type RaftConfig, validateConfig } from './config.ts';
 import { RaftCore } from './core.ts';
-import { campaign, learnCommit, noteOwnVote, renewLeadership, tickElection } from './election.ts';
+import {
+  campaign,
+  hasUnappliedConfChange,
+  learnCommit,
+  noteOwnVote,
+  renewLeadership,
+  tickElection,
+} from './election.ts';
 import { replaceState, wantsSnapshot } from './following.ts';
 import { applyConfChange, maybeAutoLeave, proposeConfChange } from './membership.ts';
 import type { Progress } from './progress.ts';
@@ -171,10 +178,11 @@ export class Raft {
     this.#core.needsAllVotes = value;
   }
 
-  /** For a replica that starts (witnesses.ts). One that is no voter never campaigns, so it holds candidates only to what is committed. */
+  /** For a replica that starts (witnesses.ts). Nobody must wait for one that will not campaign, so that names only what is committed. */
   get logEnd(): LogEnd {
     const { id, log, tracker } = this.#core;
-    const index = tracker.isVoter(id) ? log.lastIndex : log.committed;
+    const mayBeVoter = tracker.isVoter(id) || hasUnappliedConfChange(this.#core);
+    const index = mayBeVoter ? log.lastIndex : log.committed;
     return { replica: id, index, term: log.termAt(index) };
   }
 

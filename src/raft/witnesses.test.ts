@@ -42,24 +42,36 @@ test('a learner is no witness, as it cannot be elected', () => {
   expect(restarted({ voters: [1, 3], learners: [2] }).grants(3, 2)).toBe(true);
 });
 
-test.each([
-  ['removed', ConfChangeType.remove, 'auto', 2],
-  ['demoted', ConfChangeType.addLearner, 'auto', 2],
-  ['outgoing', ConfChangeType.remove, 'jointExplicit', 3],
-] as const)(
-  'only a voter vouches for entries that it does not know to be committed (%s)',
-  (_, type, transition, index) => {
-    const change = { transition, changes: [{ type, replica: 1 }] };
-    const raft = makeReplica({
-      entries: [{ ...makeEntry(2, 1), type: EntryType.confChange, data: encodeConfChange(change) }, makeEntry(3, 1)],
-      hardState: { term: 1, vote: 0, commit: 2 },
-    });
-    expect(raft.logEnd.index).toBe(3);
+/** Entry 2 changes the role of this replica, and is committed but not applied. Entry 3 is of the next term. */
+function changing(type, transition, members = {}) {
+  const change = { transition, changes: [{ type, replica: 1 }] };
+  const raft = makeReplica({
+    entries: [{ ...makeEntry(2, 1), type: EntryType.confChange, data: encodeConfChange(change) }, makeEntry(3, 2)],
+    hardState: { term: 2, vote: 0, commit: 2 },
+    ...members,
+  });
+  const apply = () => {
     raft.ready();
     raft.applyConfChange(change);
-    expect(raft.logEnd).toEqual({ replica: 1, index, term: 1 });
-  },
-);
+    raft.appliedTo(2);
+  };
+  return { raft, apply };
+}
+
+test.each([
+  ['a removed replica', ConfChangeType.remove, 'auto', { index: 2, term: 1 }],
+  ['a demoted replica', ConfChangeType.addLearner, 'auto', { index: 2, term: 1 }],
+  ['an outgoing voter', ConfChangeType.remove, 'jointExplicit', { index: 3, term: 2 }],
+])('%s vouches for uncommitted entries only if it can campaign', (_, type, transition, end) => {
+  const { raft, apply } = changing(type, transition);
+  apply();
+  expect(raft.logEnd).toMatchObject(end);
+});
+
+test('a learner that has yet to apply its promotion vouches for all its entries', () => {
+  const { raft } = changing(ConfChangeType.addVoter, 'auto', { voters: [2, 3], learners: [1] });
+  expect(raft.logEnd).toMatchObject({ index: 3, term: 2 });
+});
 
 test('a witness that is not heard is given up soon, but not at once', () => {
   const { support, grants, pass } = restarted();
