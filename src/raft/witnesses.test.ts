@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { encodeConfChange } from './conf-change.ts';
 import { drain, FakeSupport, makeEntry, makeReplica, message, stepped } from './replica.test-support.ts';
-import { ConfChangeType, EntryType, MessageType } from './types.ts';
+import { type ConfChange, ConfChangeType, EntryType, MessageType } from './types.ts';
 
 const ELECTION_TICKS = 10;
 
@@ -43,7 +43,7 @@ test('a learner is no witness, as it cannot be elected', () => {
 });
 
 /** Entry 2 changes the role of this replica, and is committed but not applied. Entry 3 is of the next term. */
-function changing(type, transition, members = {}) {
+function changing(type: ConfChangeType, transition: ConfChange['transition'], members = {}) {
   const change = { transition, changes: [{ type, replica: 1 }] };
   const raft = makeReplica({
     entries: [{ ...makeEntry(2, 1), type: EntryType.confChange, data: encodeConfChange(change) }, makeEntry(3, 2)],
@@ -62,7 +62,7 @@ test.each([
   ['a removed replica', ConfChangeType.remove, 'auto', { index: 2, term: 1 }],
   ['a demoted replica', ConfChangeType.addLearner, 'auto', { index: 2, term: 1 }],
   ['an outgoing voter', ConfChangeType.remove, 'jointExplicit', { index: 3, term: 2 }],
-])('%s vouches for uncommitted entries only if it can campaign', (_, type, transition, end) => {
+] as const)('%s vouches for uncommitted entries only if it can campaign', (_, type, transition, end) => {
   const { raft, apply } = changing(type, transition);
   apply();
   expect(raft.logEnd).toMatchObject(end);
