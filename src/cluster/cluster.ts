@@ -370,6 +370,10 @@ export class Cluster implements Router, Tunnels {
     return this.#routing.isBehind(node);
   }
 
+  get isStopped(): boolean {
+    return this.#node.isStopped;
+  }
+
   async stop(): Promise<void> {
     this.#node.isStopped = true;
     this.#membership.stop();

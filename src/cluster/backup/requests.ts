@@ -20,6 +20,7 @@ import {
 /** The node, as backup and restore need it. */
 export interface BackupNode extends Pick<Router, 'view' | 'call' | 'serve'> {
   readonly clock: Clock;
+  readonly isStopped: boolean;
   readonly host: TabletHost | null;
   readonly metadata: Metadata;
   readonly leaders: { get(tablet: TabletId): { readonly node: NodeId } | undefined };

@@ -187,7 +187,9 @@ async function giveWay({ clock }: BackupNode): Promise<void> {
   for (let turn = 0; turn < 2; turn += 1) await new Promise<void>((resolve) => clock.endOfTurn(resolve));
 }
 
-function replicaAt({ host }: BackupNode, id: TabletId, index: number): Tablet {
+function replicaAt({ host, isStopped }: BackupNode, id: TabletId, index: number): Tablet {
+  // The store is closed without waiting for a read that has paused between two slices, or for the disk.
+  if (isStopped) throw unavailable('the node is stopping');
   const tablet = host?.get(id);
   if (!hasApplied(tablet?.raft, index) || tablet === undefined || tablet.installing) throw behind(id);
   return tablet;
