@@ -23,9 +23,17 @@ interface Seen {
 export class PlacementOracle {
   readonly #machines: readonly Machine[];
   readonly #seen = new WeakMap<NodeProcess, Seen>();
+  /** By tablet: the replicas that an operator has asked to remove. */
+  readonly #unwanted = new Map<number, readonly number[]>();
 
   constructor(machines: readonly Machine[]) {
     this.#machines = machines;
+  }
+
+  /** The pin does not always show: a change of the factor that is applied together with it lifts it. */
+  noteRemoval({ id, replicas }: TabletRecord, node: number): void {
+    const asked = replicas.filter((replica) => nodeOf(replica) === node);
+    this.#unwanted.set(id, [...(this.#unwanted.get(id) ?? []), ...asked]);
   }
 
   observe(process: NodeProcess, now_ms: number): void {
@@ -77,6 +85,7 @@ export class PlacementOracle {
     if (after.pinnedAt !== undefined || size(after) >= Math.min(size(before), cluster?.replicationFactor ?? 0, staying))
       return;
     const sound = outgoing(after).find((replica) => {
+      if (this.#unwanted.get(after.id)?.includes(replica)) return false;
       const machine = this.#machines.find(({ nodeId }) => nodeId === nodeOf(replica));
       const tablet = machine?.process?.cluster.host?.get(after.id);
       const votes = tablet?.replica === replica && tablet.confState.voters.includes(replica);
