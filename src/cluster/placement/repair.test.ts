@@ -225,6 +225,17 @@ describe('a move', () => {
     expect(model.settle()).toMatchObject({ copies: 0, replicas: [2, 2, 2, 0] });
   });
 
+  it.each([
+    ['alive', {}],
+    ['dead', gone(1)],
+  ])('into a shared zone goes on when the other node there is leaving and %s', (_, conditions) => {
+    begin('abca');
+    model.put(onNodes(model.tablet(), [1, 2, 4]));
+    given(conditions);
+    model.remove(1);
+    expect(model.tablet().replicas).toEqual([3, 2, 4].map((node) => replicaId(node, 1)));
+  });
+
   it('to a node that is down is called off before one to a node that is well, which may vote already', () => {
     begin('abcaa');
     model.put(onNodes(model.tablet(), [1, 4, 5]));

@@ -75,17 +75,18 @@ function isHopeless({ state, conditions }: Draft, tablet: TabletRecord, { id, is
   return isLeaving || isLost || (!isPinned(state, tablet) && (conditions.isGone(id) || conditions.isFull(id)));
 }
 
-/** A source that is well again, in a zone with fewer of the other replicas than that of the copy. */
+/** A source that is well again, in a zone with fewer of the other replicas than will stay in that of the copy. */
 function betterSource(
   draft: Draft,
   tablet: TabletRecord,
   copy: ReplicaId,
   sources: readonly ReplicaId[],
 ): ReplicaId | undefined {
-  const zoneOf = (replica: ReplicaId): string => draft.siteOf(nodeOf(replica)).zone;
-  const neighbours = (replica: ReplicaId): number =>
-    tablet.replicas.filter((other) => other !== copy && zoneOf(other) === zoneOf(replica)).length;
-  return sources.find((source) => isWell(draft, source) && neighbours(source) < neighbours(copy));
+  const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
+  const neighbours = (replica: ReplicaId): Site[] =>
+    others.filter(({ zone }) => zone === draft.siteOf(nodeOf(replica)).zone);
+  const staying = neighbours(copy).filter(({ isLeaving }) => !isLeaving);
+  return sources.find((source) => isWell(draft, source) && neighbours(source).length < staying.length);
 }
 
 function isWell(draft: Draft, replica: ReplicaId): boolean {
