@@ -13,6 +13,7 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { connectDoors, perSecond, VALUE_BYTES, type Writes } from './load/three-doors.ts';
 import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
 import { spreadOf, sum } from './statistics.ts';
 
 const flags = Flags.parse('Measures backup and restore of all three doors.', {
@@ -27,6 +28,7 @@ const folder = makeWorkFolder(root, undefined);
 const target = join(folder, 'quiet');
 const busyTarget = join(folder, 'busy');
 const ending = new AbortController();
+endServersWithThisProcess(cleanUp);
 
 type Command = ReturnType<typeof command>;
 
@@ -152,6 +154,10 @@ try {
   });
   await withCluster(async (cluster) => void row('Restore', speed(await command(cluster, 'restore', target).ended)));
 } finally {
+  cleanUp();
+}
+
+function cleanUp(): void {
   ending.abort();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }

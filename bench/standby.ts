@@ -14,6 +14,7 @@ import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing'
 import { connectDoors, type Doors, perSecond, VALUE_BYTES, type Write } from './load/three-doors.ts';
 import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
 import { KEYS, serveBucket, Way } from './standby/distant-bucket.ts';
 import { ratiosOf, spreadOf, spreadText } from './statistics.ts';
 
@@ -45,6 +46,7 @@ interface Region {
 const root = fileURLToPath(new URL('../..', import.meta.url));
 const folder = makeWorkFolder(root, undefined);
 const ending = new AbortController();
+endServersWithThisProcess(cleanUp);
 const half = Math.floor(availableParallelism() / 2);
 const regions: Region[] = [];
 const lines: string[] = [];
@@ -282,6 +284,10 @@ try {
   throw error;
 } finally {
   await Promise.allSettled(regions.flatMap(({ doors, cluster }) => [doors.close(), cluster.close()]));
+  cleanUp();
+}
+
+function cleanUp(): void {
   ending.abort();
-  rmSync(folder, { recursive: true, force: true });
+  rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 }
