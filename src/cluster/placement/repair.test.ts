@@ -226,14 +226,15 @@ describe('a move', () => {
   });
 
   it.each([
-    ['alive', {}],
-    ['dead', gone(1)],
-  ])('into a shared zone goes on when the other node there is leaving and %s', (_, conditions) => {
+    ['goes on when the leaving node there is dead', gone(1), [3, 2, 4]],
+    ['is called off while the leaving node there lives, and may have to stay', {}, [1, 2, 3]],
+    ['is called off when its target is down, although the node there is leaving', down(4), [1, 2, 3]],
+  ])('into a shared zone %s', (_, conditions, nodes) => {
     begin('abca');
     model.put(onNodes(model.tablet(), [1, 2, 4]));
     given(conditions);
     model.remove(1);
-    expect(model.tablet().replicas).toEqual([3, 2, 4].map((node) => replicaId(node, 1)));
+    expect(model.tablet().replicas).toEqual(nodes.map((node) => replicaId(node, 1)));
   });
 
   it('to a node that is down is called off before one to a node that is well, which may vote already', () => {

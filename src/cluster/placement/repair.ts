@@ -85,7 +85,8 @@ function betterSource(
   const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
   const neighbours = (replica: ReplicaId): Site[] =>
     others.filter(({ zone }) => zone === draft.siteOf(nodeOf(replica)).zone);
-  const staying = neighbours(copy).filter(({ isLeaving }) => !isLeaving);
+  // Only a member that is both leaving and lost is sure to go. Another keeps its place until some node can take it.
+  const staying = neighbours(copy).filter(({ isLeaving, isLost }) => !(isLeaving && isLost && isWell(draft, copy)));
   return sources.find((source) => isWell(draft, source) && neighbours(source).length < staying.length);
 }
 
