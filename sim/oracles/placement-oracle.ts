@@ -1,6 +1,6 @@
 /** The rules of the planner, on each record that the leader of the metadata applies, against the groups' real members. */
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../../src/cluster/metadata/metadata.ts';
-import { awaitingNodes, isMember, nodesOf, outgoing } from '../../src/cluster/metadata/tablet-record.ts';
+import { awaitingNodes, incoming, isMember, nodesOf, outgoing } from '../../src/cluster/metadata/tablet-record.ts';
 import { RESERVE_BYTES } from '../../src/cluster/placement/loads.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
 import type { Machine, NodeProcess } from '../cluster/machine.ts';
@@ -73,7 +73,10 @@ export class PlacementOracle {
     }
   }
 
-  /** No tablet falls below its factor by giving up a sound voter, unless an operator has placed it. */
+  /**
+   * No tablet falls below its factor by giving up a sound voter, unless an operator has placed it. Each copy under way
+   * replaces one: the free place is then that of a voter which is not sound.
+   */
   #checkNoVoterGivenUp(
     { cluster, nodes }: Metadata,
     before: TabletRecord,
@@ -84,15 +87,16 @@ export class PlacementOracle {
     const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true).length;
     if (after.pinnedAt !== undefined || size(after) >= Math.min(size(before), cluster?.replicationFactor ?? 0, staying))
       return;
-    const sound = outgoing(after).find((replica) => {
+    const sound = outgoing(after).filter((replica) => {
       if (this.#unwanted.get(after.id)?.includes(replica)) return false;
       const machine = this.#machines.find(({ nodeId }) => nodeId === nodeOf(replica));
       const tablet = machine?.process?.cluster.host?.get(after.id);
       const votes = tablet?.replica === replica && tablet.confState.voters.includes(replica);
       return votes && machine?.wasDamaged === false && isTrusted(nodeOf(replica));
     });
-    if (sound === undefined) return;
-    throw new Violation('sound-voter-given-up', `tablet ${after.id} gives up node ${nodeOf(sound)} for nobody`);
+    const unreplaced = sound[incoming(after).length];
+    if (unreplaced === undefined) return;
+    throw new Violation('sound-voter-given-up', `tablet ${after.id} gives up node ${nodeOf(unreplaced)} for nobody`);
   }
 }
 
