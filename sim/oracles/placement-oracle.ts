@@ -74,8 +74,8 @@ export class PlacementOracle {
   }
 
   /**
-   * No tablet falls below its factor by giving up a sound voter, unless an operator has placed it. Each copy under way
-   * replaces one: the free place is then that of a voter which is not sound.
+   * No tablet falls below its factor by giving up a sound voter, unless an operator has placed it. A voter that was
+   * already moving off a leaving node is not taken back for a free place, but it must keep a copy that replaces it.
    */
   #checkNoVoterGivenUp(
     { cluster, nodes }: Metadata,
@@ -94,7 +94,8 @@ export class PlacementOracle {
       const votes = tablet?.replica === replica && tablet.confState.voters.includes(replica);
       return votes && machine?.wasDamaged === false && isTrusted(nodeOf(replica));
     });
-    const unreplaced = sound[incoming(after).length];
+    const moving = sound.filter((replica) => outgoing(before).includes(replica) && nodes.get(nodeOf(replica))?.leaving);
+    const unreplaced = sound.find((replica) => !moving.includes(replica)) ?? moving[incoming(after).length];
     if (unreplaced === undefined) return;
     throw new Violation('sound-voter-given-up', `tablet ${after.id} gives up node ${nodeOf(unreplaced)} for nobody`);
   }
