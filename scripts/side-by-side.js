@@ -8,6 +8,7 @@ import { spawn } from 'node:child_process';
 import { appendFileSync } from 'node:fs';
 import { constants } from 'node:os';
 import { setIdle } from './spare-time.js';
+import { recordFailedScript } from './test-failures.js';
 
 const words = process.argv.slice(2);
 /** The process groups that have sessions of their own, which the signals of a terminal do not reach. */
@@ -34,13 +35,15 @@ function run(script, at) {
     const output = [];
     child.stdout?.on('data', (chunk) => output.push(chunk));
     child.stderr?.on('data', (chunk) => output.push(chunk));
-    child.once('close', (code) => {
+    child.once('close', (code, signal) => {
       detachedGroups.delete(child.pid);
       const seconds = Math.round((performance.now() - began_ms) / 1_000);
-      process.stdout.write(Buffer.concat(output));
+      const printed = Buffer.concat(output).toString();
+      const failure = signal ?? `exit code ${code}`;
       process.stdout.write(
-        `${script}: ${code === 0 ? 'passed' : `failed with exit code ${code}`} after ${seconds} s\n`,
+        `${printed}${script}: ${code === 0 ? 'passed' : `failed with ${failure}`} after ${seconds} s\n`,
       );
+      if (code !== 0) recordFailedScript(`${script}: ${failure}`, printed);
       if (process.env.STAGES_FILE !== undefined)
         appendFileSync(process.env.STAGES_FILE, `; ${script} ${code === 0 ? 'took' : 'FAILED in'} ${seconds} s`);
       resolve(code);

@@ -9,6 +9,11 @@ export function recordFailure(title, details = '') {
     appendFileSync(process.env.FAILURES_FILE, `FAILED ${title}\n${details}\n`);
 }
 
+/** A script says last why it failed. */
+export function recordFailedScript(title, output) {
+  recordFailure(title, output.trim().slice(-MESSAGE_CHARACTERS_MAX));
+}
+
 export class RecordedFailures {
   /** The first failure of a file, as the later ones often follow from it. */
   onTestModuleEnd(module) {

@@ -9,6 +9,7 @@ import { parseArgs } from 'node:util';
 import { runAndShow } from '../dist/cli/verify/run.js';
 import { makeNamespaces, runInRouter } from '../dist/testing/torture/namespaces.js';
 import { FAULT_KINDS } from '../dist/testing/torture/plan.js';
+import { recordFailedScript } from './test-failures.js';
 
 const { values } = parseArgs({
   options: {
@@ -66,4 +67,6 @@ writeFileSync(
   new URL('coverage/torture.json', root),
   JSON.stringify({ verdict, seed, ...total, lost, gaps, problems }),
 );
+if (verdict !== 'valid')
+  recordFailedScript(`torture with seed ${seed}: ${verdict}`, JSON.stringify({ problems, lost }));
 process.exit(verdict === 'valid' ? 0 : verdict === 'violation' ? 1 : 3);

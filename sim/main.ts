@@ -58,6 +58,7 @@ async function many(options: Arguments, seeds: readonly number[]): Promise<numbe
   let ended = 0;
   let isInterrupted = false;
   const results: RunResult[] = [];
+  const failures: string[] = [];
   const covered = new Set<string>();
   const isOver = (): boolean => isInterrupted || (options.first && failed > 0);
   // A long run may be ended at any time: it says where it was, and another one goes on from there.
@@ -72,6 +73,7 @@ async function many(options: Arguments, seeds: readonly number[]): Promise<numbe
     if (options.twice) results.push(result);
     if (result.failure === null) return;
     failed += 1;
+    failures.push(`seed ${result.seed} failed: ${result.failure.rule}`);
     console.log(failureReport(result));
   });
   const took_s = (performance.now() - started_ms) / 1_000;
@@ -79,6 +81,8 @@ async function many(options: Arguments, seeds: readonly number[]): Promise<numbe
     for (const result of results) if (!(await isRepeated(result))) failed += 1;
   }
   console.log(coverageReport(covered));
+  // Again, because only the end of a long log may be kept.
+  for (const line of failures) console.log(line);
   // They are given out in order, and those that had begun have ended.
   if (ended < seeds.length) console.log(`interrupted; the next seed is ${seeds[ended]}`);
   console.log(`${ended} seeds, ${failed} failed; ${acknowledged} operations acknowledged; ${took_s.toFixed(1)} s`);

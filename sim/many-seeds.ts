@@ -18,8 +18,9 @@ export async function runSeeds(
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const child: ChildProcess = fork(file, { execArgv: [...process.execArgv, ...NODE_FLAGS] });
+      let seed: number | undefined;
       const give = (): void => {
-        const seed = isOver() ? undefined : seeds[next];
+        seed = isOver() ? undefined : seeds[next];
         next += 1;
         if (seed === undefined) {
           child.disconnect();
@@ -31,8 +32,8 @@ export async function runSeeds(
         give();
       });
       child.on('error', reject);
-      child.on('exit', (code) => {
-        if (code !== 0) reject(new Error(`a process that runs seeds ended with code ${code}`));
+      child.on('exit', (code, signal) => {
+        if (seed !== undefined) reject(new Error(`the process of seed ${seed} ended with ${signal ?? `code ${code}`}`));
       });
       give();
     });
