@@ -3,8 +3,11 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { RunResult } from './run.ts';
 
-/** Most of what a seed allocates dies with it, and the other cores have seeds of their own. */
-const NODE_FLAGS = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded-gc'];
+/**
+ * Most of what a seed allocates dies with it, and the other cores have seeds of their own. On starved cores, V8's threads that compile
+ * can also crash the process (nodejs/node#64841).
+ */
+const NODE_FLAGS = ['--min-semi-space-size=32', '--max-semi-space-size=32', '--single-threaded'];
 
 /** Calls `ended` for each seed as it ends; begins no more once `isOver`. */
 export async function runSeeds(
