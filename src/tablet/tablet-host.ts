@@ -178,7 +178,13 @@ export class TabletHost {
       events.roomChanged?.();
     };
     const roomBytes = (): number => this.#room.roomBytes;
-    this.#fit = new SnapshotFit({ ...options, isFull, roomBytes, changed });
+    this.#fit = new SnapshotFit({
+      ...options,
+      isFull,
+      changed,
+      // A log without a next segment gets one when a snapshot replaces the entries that hold its oldest.
+      roomBytes: ({ id }) => (wal.holdersOfOldest.includes(id) ? this.#room.storeRoomBytes : roomBytes()),
+    });
     this.#snapshots = new SnapshotTraffic({
       sweeper,
       roomBytes,

@@ -101,3 +101,28 @@ it('a replica that is lost with entries which the store lacks does not hold the 
   await writeBeside(rig, station, 30);
   await rig.until(() => (station.wal?.segmentCount ?? 0) <= 2, 5_000);
 });
+
+it('a tail that is too large to be moved gives way to a snapshot, which needs room only in the store', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 1_024, flushInterval_ms: 1_000 });
+  const station = await withoutMajority(rig);
+  station.disk.capacity = 2 * 64 * 1024;
+  station.store.capacity = 1024 * 1024;
+  station.tablet.submit(put('a', VALUE.repeat(3)));
+  await rig.pass(5);
+  rig.partition([1], [2, 3]);
+  while (station.wal?.segmentCount === 1) await writeBeside(rig, station, 1);
+  await rig.until(() => station.host.fullReason.includes('WAL'));
+
+  await rig.start(rig.station(2));
+  await rig.start(rig.station(3));
+  await rig.until(() => !station.tablet.serving);
+  const leader = await rig.elect();
+  for (const key of ['b', 'c', 'd']) await rig.run(leader, put(key, VALUE));
+  await rig.until(() => leader.tablet.raft.firstIndex > station.tablet.raft.lastIndex + 1);
+  expect(station.host.fullReason).toContain('WAL');
+  rig.heal();
+
+  await rig.until(() => station.host.fullReason === '', 10_000);
+  await rig.until(() => rig.appliedAt(1, 'd') === VALUE);
+  expect([rig.appliedAt(1, 'a'), station.failures]).toEqual([undefined, []]);
+});

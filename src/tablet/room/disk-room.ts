@@ -103,8 +103,13 @@ export class DiskRoom {
 
   /** What more data could take, on the disk and within the store. */
   get roomBytes(): number {
+    return this.#options.wal.spaceError === null ? this.storeRoomBytes : 0;
+  }
+
+  /** The same for data that does not pass through the log. */
+  get storeRoomBytes(): number {
     const ledger = this.#ledger;
-    return this.#error === null ? Math.max(0, balanceOf(ledger) - reserveOf(ledger)) : 0;
+    return this.#options.waits.error === null ? Math.max(0, balanceOf(ledger) - reserveOf(ledger)) : 0;
   }
 
   /** The largest entry that a leader here may make. */

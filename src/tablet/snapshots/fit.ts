@@ -22,7 +22,8 @@ export interface SnapshotFitOptions {
   /** Whether all nodes understand the question. */
   readonly mayLimitSnapshots: () => boolean;
   readonly isFull: () => boolean;
-  readonly roomBytes: () => number;
+  /** What the replica may grow by. */
+  readonly roomBytes: (tablet: Tablet) => number;
   /** `reason` may be another. */
   readonly changed: () => void;
 }
@@ -60,7 +61,7 @@ export class SnapshotFit {
     this.#askedAt_ms.set(tablet, now_ms);
     void this.bytesOf(tablet).then((own) => {
       const share = FITTING_SHARE ** (this.#failures.get(tablet) ?? 1);
-      const bytes_max = Math.floor(share * ((own ?? 0) + roomBytes()));
+      const bytes_max = Math.floor(share * ((own ?? 0) + roomBytes(tablet)));
       if (bytes_max > 0) ask(Math.min(bytes_max, Number.MAX_SAFE_INTEGER));
     });
   }
