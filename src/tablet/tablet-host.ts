@@ -177,17 +177,15 @@ export class TabletHost {
       this.#rules.judge();
       events.roomChanged?.();
     };
-    const roomBytes = (): number => this.#room.roomBytes;
     this.#fit = new SnapshotFit({
       ...options,
       isFull,
       changed,
-      // A log without a next segment gets one when a snapshot replaces the entries that hold its oldest.
-      roomBytes: ({ id }) => (wal.holdersOfOldest.includes(id) ? this.#room.storeRoomBytes : roomBytes()),
+      roomBytes: ({ id }) => this.#room.snapshotRoomBytes(id),
     });
     this.#snapshots = new SnapshotTraffic({
       sweeper,
-      roomBytes,
+      roomBytes: () => this.#room.roomBytes,
       fit: this.#fit,
       // Only the metadata tells a full node which replicas it may remove.
       hasRoom: ({ id }) => !isFull() || (options.isWaitedFor(id) && this.#room.takes(1, Leaves.metadata)),

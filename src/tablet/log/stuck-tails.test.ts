@@ -102,11 +102,15 @@ it('a replica that is lost with entries which the store lacks does not hold the 
   await rig.until(() => (station.wal?.segmentCount ?? 0) <= 2, 5_000);
 });
 
-it('a tail that is too large to be moved gives way to a snapshot, which needs room only in the store', async () => {
+/** Station 1 is cut off with a tail that fills its WAL and is too large to be moved, while the others write 640 kB. Its store has 1 MB. */
+async function withUnmovableTail(
+  beforeTail = (_: Station): void => undefined,
+): Promise<{ rig: Rig; station: Station }> {
   const rig = new Rig(3, { retainedLogBytes: 1_024, flushInterval_ms: 1_000 });
   const station = await withoutMajority(rig);
   station.disk.capacity = 2 * 64 * 1024;
   station.store.capacity = 1024 * 1024;
+  beforeTail(station);
   station.tablet.submit(put('a', VALUE.repeat(3)));
   await rig.pass(5);
   rig.partition([1], [2, 3]);
@@ -117,12 +121,35 @@ it('a tail that is too large to be moved gives way to a snapshot, which needs ro
   await rig.start(rig.station(3));
   await rig.until(() => !station.tablet.serving);
   const leader = await rig.elect();
-  for (const key of ['b', 'c', 'd']) await rig.run(leader, put(key, VALUE));
-  await rig.until(() => leader.tablet.raft.firstIndex > station.tablet.raft.lastIndex + 1);
+  for (let n = 0; n < 40; n++) await rig.run(leader, put(`b${n}`, VALUE));
+  await rig.pass(2_500);
   expect(station.host.fullReason).toContain('WAL');
-  rig.heal();
+  return { rig, station };
+}
 
+it('a tail that is too large to be moved gives way to a snapshot, which needs room only in the store', async () => {
+  const { rig, station } = await withUnmovableTail();
+  rig.heal();
   await rig.until(() => station.host.fullReason === '', 10_000);
-  await rig.until(() => rig.appliedAt(1, 'd') === VALUE);
+  await rig.until(() => rig.appliedAt(1, 'b39') === VALUE);
   expect([rig.appliedAt(1, 'a'), station.failures]).toEqual([undefined, []]);
+});
+
+it('that snapshot leaves its share of the store to another holder of the segment', async () => {
+  const { rig, station } = await withUnmovableTail(({ wal, tablet }) =>
+    wal?.appendEntry(TABLET + 2, tablet.raft.entryAt(tablet.raft.lastIndex)),
+  );
+  rig.heal();
+  await rig.pass(5_000);
+  expect([station.tablet.installing, station.host.counters.snapshotsInstalled]).toEqual([false, 0]);
+});
+
+it('that snapshot does not take the room that a stalled WAL waits for', async () => {
+  const { rig, station } = await withUnmovableTail();
+  station.wal?.appendSnapshotBase(TABLET + 2, 1, 1, Buffer.alloc(60_000));
+  station.wal?.flush();
+  await rig.until(() => station.wal?.isStalled === true);
+  rig.heal();
+  await rig.pass(5_000);
+  expect([station.tablet.installing, station.host.counters.snapshotsInstalled]).toEqual([false, 0]);
 });

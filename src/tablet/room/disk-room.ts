@@ -103,11 +103,20 @@ export class DiskRoom {
 
   /** What more data could take, on the disk and within the store. */
   get roomBytes(): number {
-    return this.#options.wal.spaceError === null ? this.storeRoomBytes : 0;
+    return this.#options.wal.spaceError === null ? this.#storeRoomBytes : 0;
   }
 
-  /** The same for data that does not pass through the log. */
-  get storeRoomBytes(): number {
+  /**
+   * What a snapshot may add to a replica. A log without a next segment gets one when snapshots replace the entries that hold its oldest,
+   * so their tablets share the store's room. A stalled log could not record that.
+   */
+  snapshotRoomBytes(tablet: number): number {
+    const { spaceError, holdersOfOldest, isStalled } = this.#options.wal;
+    const freesLog = spaceError !== null && !isStalled && holdersOfOldest.includes(tablet);
+    return freesLog && !this.#awaitsFirstLook ? this.#storeRoomBytes / holdersOfOldest.length : this.roomBytes;
+  }
+
+  get #storeRoomBytes(): number {
     const ledger = this.#ledger;
     return this.#options.waits.error === null ? Math.max(0, balanceOf(ledger) - reserveOf(ledger)) : 0;
   }
