@@ -181,7 +181,9 @@ export class TabletHost {
       ...options,
       isFull,
       changed,
-      roomBytes: ({ id }) => this.#room.snapshotRoomBytes(id),
+      // What a flush can free of the log needs no snapshot.
+      roomBytes: ({ id, overlay }) =>
+        overlay.appliedIndex > overlay.flushedIndex ? this.#room.roomBytes : this.#room.snapshotRoomBytes(id),
     });
     this.#snapshots = new SnapshotTraffic({
       sweeper,
