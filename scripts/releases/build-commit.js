@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
-export const RELEASES = { 0.1: '6207b17', 0.2: '4986816', 0.3: '3a7c31e0', 0.4: 'f191d625' };
+export const RELEASES = { 0.1: '6207b17', 0.2: '4986816', 0.3: '3a7c31e0', 0.4: 'f191d625', 0.5: '90d49574' };
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const BUILDS = join(ROOT, '.dist-commits');

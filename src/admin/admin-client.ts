@@ -168,7 +168,7 @@ export class AdminClient {
       if (error instanceof FolkmootError && error.code === 'NOT_FOUND') return null;
       throw error;
     })) as FinishedUpgrade | null;
-    // A node of 0.3 does not know the request, and one of 0.4 knows of no upgrade beyond its own.
+    // A node of 0.3 does not know the request, and a later one knows of no upgrade beyond its own.
     if (finished !== null && (finished.wasRaised || finished.clusterVersion >= NEWEST_VERSION)) return finished;
     const text = `the upgrade cannot be finished: the node at ${this.#address.host} runs an older release`;
     throw new FolkmootError('WRONG_VERSION', text, 'Nothing was changed. Upgrade it first.');

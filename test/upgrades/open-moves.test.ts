@@ -137,7 +137,7 @@ lane('slow copies', () => {
         const shares = now.nodes.map(({ id }) => now.tablets.filter(({ replicas }) => replicas.includes(id)).length);
         return { version: now.clusterVersion, shares, moving: moving(now), underReplicated: now.underReplicated };
       };
-      await poll(outcome, POLL).toEqual({ version: 5, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
+      await poll(outcome, POLL).toEqual({ version: 6, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
       expect(await missing(first, SLOW_BYTES)).toEqual([]);
     },
   );

@@ -20,6 +20,7 @@ test.skipIf(!hasRelease).each([
   // Release 0.4 added a port and a method, and no type serves the programs of both releases.
   ['0.3', ['lists NodePorts', 'makes Cluster']],
   ['0.4', []],
+  ['0.5', []],
 ] as const)(`programs that read, make and list the types of %s compile${needsRelease}`, async (release, known) => {
   const { programs, broken } = compilePrograms(await buildCommit(RELEASES[release]), process.cwd());
   expect(programs.length).toBeGreaterThan(100);

@@ -1,7 +1,7 @@
 /** Which step a standby takes next. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { Point } from '../../cluster/catalog/standby-record.ts';
-import { ClusterVersion, NEWEST_VERSION } from '../../cluster/cluster-version.ts';
+import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import type { Change } from '../../cluster/standby/transitions.ts';
@@ -37,9 +37,11 @@ export async function findStep(
 }
 
 /** Null: the standby's tablets cannot hold these restore points, so it needs a copy. Throws for those of a wrong cluster. */
-function planStep({ record, sections: own }: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
+function planStep(state: StandbyState, ownId: string, { seals, isCopy }: Stretch): Begin | null {
+  const { record, sections: own, clusterVersion = ClusterVersion.v0_5 } = state;
   const last = seals.at(-1) as Seal;
   checkSource(last, ownId, record.primaryId);
+  checkVersion(last, clusterVersion);
   const spans = tabletsPartOf(last).detail.tablets;
   const starts = new Set(spans.map(({ slotFirst }) => slotFirst));
   const discards = record.phase === 'copying' || own.some((slot) => !starts.has(slot));
@@ -63,7 +65,7 @@ function pointOf(seal: Seal): Point {
   };
 }
 
-function checkSource({ clusterId, clusterVersion = 0 }: Seal, ownId: string, primaryId = clusterId): void {
+function checkSource({ clusterId }: Seal, ownId: string, primaryId = clusterId): void {
   if (clusterId === ownId)
     throw new FolkmootError(
       'WRONG_CLUSTER',
@@ -77,11 +79,15 @@ function checkSource({ clusterId, clusterVersion = 0 }: Seal, ownId: string, pri
       'Correct --standby-of. To replace all data here by that of the other cluster, run "folkmoot standby follow TARGET".',
     );
   }
-  if (clusterVersion >= ClusterVersion.v0_5 && clusterVersion <= NEWEST_VERSION) return;
+}
+
+/** The standby's cluster version counts, and not its software's: while that is held, the release before must be able to read all that it stores. */
+function checkVersion({ clusterVersion = 0 }: Seal, ownVersion: number): void {
+  if (clusterVersion >= ClusterVersion.v0_5 && clusterVersion <= ownVersion) return;
   throw new FolkmootError(
     'WRONG_VERSION',
-    `the backup is of cluster version ${clusterVersion || '3 or older'}, and this standby has version ${NEWEST_VERSION}`,
-    clusterVersion > NEWEST_VERSION ? 'Upgrade the standby.' : 'Upgrade the primary, and finish its upgrade.',
+    `the backup is of cluster version ${clusterVersion || '3 or older'}, and this standby has version ${ownVersion}`,
+    `Upgrade the ${clusterVersion > ownVersion ? 'standby' : 'primary'}, and finish its upgrade.`,
   );
 }
 

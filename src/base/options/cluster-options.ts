@@ -121,12 +121,12 @@ export const CLUSTER_OPTIONS = {
   'hold-cluster-version': {
     group: 'Cluster',
     type: 'integer',
-    default: 5,
+    default: 6,
     min: 3,
-    max: 5,
+    max: 6,
     placeholder: 'N',
     description:
-      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; a value below the version of the cluster is ignored. While the version is 4, the nodes can return to release 0.4, and while it is 3, to 0.3. Use the same value on all nodes.',
+      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; a value below the version of the cluster is ignored. While the version is 5, the nodes can return to release 0.5, and likewise for 4 and 3. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -1,7 +1,7 @@
 /**
  * `folkmoot upgrade finish`: raises the cluster version past every hold, in three steps.
  *
- *  1. Every member answers now, as a node of this release with the room to migrate its store. Otherwise nothing is changed.
+ *  1. Every member answers now, as a node of this release, and below version 5 with the room to migrate its store. Otherwise nothing is changed.
  *  2. The metadata leader checks the same within the transaction that raises the version.
  *  3. Every member confirms that it has applied the version and stored it in `node.json`.
  *
@@ -98,11 +98,12 @@ export class UpgradeFinish {
     const { rpc, version } = this.#options;
     const rooms: (MigrationRoom & { name: string })[] = [];
     const silent = await this.#silentMembers(async ({ id, name }) => {
+      if (version.spokenBy(id) < NEWEST_VERSION) return null;
       const room = await rpc.call(id, MIGRATION_ROOM, true, ASK_TIMEOUT_MS);
       if (room !== null) rooms.push({ ...room, name });
       return room;
     });
-    const lacking = lackingRoom(rooms);
+    const lacking = version.isBeforeMigration ? lackingRoom(rooms) : [];
     if (silent.length === 0 && lacking.length === 0) return;
     if (silent.length === 0) throw notFinished(lackOfRoom(lacking), MAKE_ROOM_TO_MIGRATE);
     const causes = silent.map(({ id, name }) => {

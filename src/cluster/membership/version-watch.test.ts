@@ -79,6 +79,16 @@ test('the version rises no further than 4 while a member lacks the room to migra
   expect(watch.isAboutToRise()).toBe(false);
 });
 
+test('from version 5 on, the version rises whatever room a member has', async () => {
+  const watch = await settle(5, NEW, { ...NEW, room: { volume: 'a', needed_bytes: 10, free_bytes: 3 } });
+  expect(watch.current).toBe(6);
+});
+
+test('a node of 0.5 lets the version rise to 5, and so does a hold at 5', async () => {
+  expect((await settle(4, NEW, { speaks: 5 })).pending).toEqual({ from: 5, waitsFor: ['n2'], older: ['n2'], heldBy: [] });
+  expect((await settle(4, NEW, { ...NEW, holds: 5 })).pending).toMatchObject({ from: 5, heldBy: ['n2'] });
+});
+
 test('members that share a volume need room for all their stores', async () => {
   const on = (volume: string) => ({ ...NEW, room: { volume, needed_bytes: 10, free_bytes: 15 } });
   expect((await settle(4, on('a'), on('b'), on('c'))).current).toBe(NEWEST_VERSION);

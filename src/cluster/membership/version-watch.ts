@@ -76,6 +76,11 @@ export class VersionWatch {
     return this.#options.metadata.state.cluster !== null && this.current < FLOOR_VERSION;
   }
 
+  /** Only the step to version 5 needs disk space. */
+  get isBeforeMigration(): boolean {
+    return this.current < ClusterVersion.v0_5;
+  }
+
   get pending(): PendingUpgrade | undefined {
     const from = this.current;
     if (from >= NEWEST_VERSION) return undefined;
@@ -116,7 +121,7 @@ export class VersionWatch {
     if (this.isBelowFloor) this.#tellOfFloor();
     for (const member of metadata.state.nodes.values()) {
       void this.#askForHold(member);
-      void this.#askForRoom(member);
+      if (this.isBeforeMigration) void this.#askForRoom(member);
     }
     const allowedBy = (node: NodeId): number => this.#allowedBy(node, 0);
     if (!this.#isDue(allowedBy) || !metadata.leading || this.#isWriting) return;
@@ -167,10 +172,15 @@ export class VersionWatch {
   #allowedBy(node: NodeId, untold: number): number {
     const spoken = this.spokenBy(node);
     if (spoken < HELD_VERSION.since) return spoken;
-    const room = this.#rooms.get(node);
-    const isKnown = room !== undefined && this.#options.clock.monotonic_ms() - room.at_ms < ROOM_AGE_MS_MAX;
-    const hasRoom = isKnown ? !this.#lacking().some(({ name }) => name === room.name) : untold > 0;
+    const hasRoom = !this.isBeforeMigration || (this.#hasRoom(node) ?? untold > 0);
     return Math.min(spoken, this.#heldBy(node) ?? untold, hasRoom ? NEWEST_VERSION : ClusterVersion.v0_4);
+  }
+
+  /** Undefined unless the member has told lately. */
+  #hasRoom(node: NodeId): boolean | undefined {
+    const room = this.#rooms.get(node);
+    if (room === undefined || this.#options.clock.monotonic_ms() - room.at_ms >= ROOM_AGE_MS_MAX) return undefined;
+    return !this.#lacking().some(({ name }) => name === room.name);
   }
 
   /** Undefined until the member has told; `NEWEST_VERSION` when it holds nothing. */
@@ -200,6 +210,7 @@ export class VersionWatch {
   }
 
   #lacking(): LackOfRoom[] {
+    if (!this.isBeforeMigration) return [];
     return lackingRoom([...this.#options.metadata.state.nodes.keys()].flatMap((node) => this.#rooms.get(node) ?? []));
   }
 

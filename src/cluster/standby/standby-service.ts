@@ -37,6 +37,8 @@ export interface StandbyState {
   /** No entry of the metadata that has led to this state is later. */
   readonly metadataIndex: number;
   readonly now_ms: number;
+  /** Left out by release 0.5, which leads only at version 5. */
+  readonly clusterVersion?: number;
 }
 
 export interface StageRequest {
@@ -114,7 +116,9 @@ export class StandbyService {
       await this.#change({ type: 'replace-tablets', steps: state.record.steps });
       return this.#state();
     }
-    return { ...state, metadataIndex: ledTablet(this.#requests.node, METADATA_TABLET).raft.appliedIndex };
+    const { node } = this.#requests;
+    const metadataIndex = ledTablet(node, METADATA_TABLET).raft.appliedIndex;
+    return { ...state, metadataIndex, clusterVersion: clusterVersionOf(node.view()) };
   }
 
   async #change(change: Change): Promise<StandbyRecord> {
