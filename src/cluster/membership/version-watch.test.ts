@@ -85,7 +85,12 @@ test('from version 5 on, the version rises whatever room a member has', async ()
 });
 
 test('a node of 0.5 lets the version rise to 5, and so does a hold at 5', async () => {
-  expect((await settle(4, NEW, { speaks: 5 })).pending).toEqual({ from: 5, waitsFor: ['n2'], older: ['n2'], heldBy: [] });
+  expect((await settle(4, NEW, { speaks: 5 })).pending).toEqual({
+    from: 5,
+    waitsFor: ['n2'],
+    older: ['n2'],
+    heldBy: [],
+  });
   expect((await settle(4, NEW, { ...NEW, holds: 5 })).pending).toMatchObject({ from: 5, heldBy: ['n2'] });
 });
 
