@@ -461,8 +461,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
       const line = monitorLine(this, command, request);
       for (const monitor of monitors) monitor.push(line);
     }
-    // As in Redis, the messages of a script or transaction reach their own sender behind its reply.
-    if (this.isListening && (command.isScript || command.isPublish)) this.#replies.pushesBehind = this.#replies.tail;
+    // As in Redis, the messages of a script or transaction reach their own sender behind its reply. Nor does a message
+    // pass a reply that only waits for a subscription before it.
+    if (this.isListening && (command.isScript || command.isPublish || this.order.isSubscribing))
+      this.#replies.pushesBehind = this.#replies.tail;
     if (this.tracked === undefined) return;
     // So do the invalidations of a write. One that overtook a value would leave it in the client's cache for good.
     if ((command.isReadOnly || command.isWrite) && this.blocked === undefined)

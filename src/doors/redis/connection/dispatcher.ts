@@ -30,6 +30,10 @@ const LANE_KEYS_MAX = threshold('redis.splitKeysInLane', 128, 2);
 /** A lane may publish while the connections' own writer is in use. */
 const publishing = new ReplyWriter();
 
+/** SUBSCRIBE, UNSUBSCRIBE and their kin. */
+const changesSubscriptions = ({ spec }: ConnectionCommand): boolean =>
+  spec.group === 'pubsub' && spec.start !== undefined;
+
 export type DispatchContext = TransactionContext & ReplyOwner & Replies;
 
 interface Replies {
@@ -62,7 +66,8 @@ export class Dispatcher implements Publisher {
     const connection = this.#connection;
     if (command.kind === CommandKind.control) return this.#transaction.effectOf(command);
     if (command.kind !== CommandKind.keyed) {
-      if (command.spec.start !== undefined) return Effect.exclusive;
+      if (command.spec.start !== undefined)
+        return changesSubscriptions(command) ? Effect.subscription : Effect.exclusive;
       if (!command.isPublish) return Effect.none;
       return connection.order.isInOneLane && !connection.isListening ? Effect.tablet : Effect.message;
     }
@@ -204,7 +209,7 @@ export class Dispatcher implements Publisher {
     const connection = this.#connection;
     const reply = connection.newReply(request.weight());
     // Confirmations of subscriptions are messages, which CLIENT REPLY does not silence.
-    if (command.spec.group === 'pubsub') reply.silent = false;
+    if (changesSubscriptions(command)) reply.silent = false;
     this.startInto(command, request, reply);
   }
 

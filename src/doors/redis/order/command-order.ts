@@ -12,8 +12,10 @@ export const Effect = {
   tablet: 1,
   /** A message, straight to the outbox. */
   message: 2,
+  /** On what the connection listens to: at once on this node, and only the reply waits for the other nodes. */
+  subscription: 3,
   /** Anywhere, by a way of its own: nothing else is under way meanwhile. */
-  exclusive: 3,
+  exclusive: 4,
 } as const;
 export type Effect = (typeof Effect)[keyof typeof Effect];
 
@@ -48,6 +50,11 @@ export class CommandOrder {
   /** No request may even be looked at: the command under way can change what the next one means. */
   get isClosed(): boolean {
     return this.#underWay === Effect.exclusive;
+  }
+
+  /** The other nodes have yet to confirm a subscription. */
+  get isSubscribing(): boolean {
+    return this.#underWay === Effect.subscription;
   }
 
   /** Commands are under way, all in one lane. */

@@ -60,6 +60,57 @@ describe('pub/sub', () => {
     }
   });
 
+  /** Node 1's calls to other nodes wait until the returned function is called. */
+  function holdCalls(): () => void {
+    const router = doors.cluster.router(1);
+    const call = router.call.bind(router);
+    const held: Parameters<typeof call>[] = [];
+    router.call = (...args) => void held.push(args);
+    return () => {
+      router.call = call;
+      for (const args of held) call(...args);
+    };
+  }
+
+  const pipeline = (lines: readonly string[]): Buffer => Buffer.concat(lines.map((line) => encode(line.split(' '))));
+
+  test('registers a subscription when it arrives, and confirms it when all nodes know', async () => {
+    doors = await startDoors(2);
+    const [listener, publisher] = [await doors.single(1), await doors.clustered(1)];
+    const release = holdCalls();
+    listener.write(pipeline(['SUBSCRIBE a', 'PSUBSCRIBE b*', 'UNSUBSCRIBE a', 'SSUBSCRIBE s', 'PING']));
+    await expect.poll(() => publisher.line('PUBSUB SHARDNUMSUB s')).toEqual(['s', 1]);
+    publisher.write(pipeline(['PUBLISH a gone', 'PUBLISH b1 early']));
+    await expect.poll(() => doors.doors[0]?.statistics.commandsProcessed).toBeGreaterThanOrEqual(8);
+    expect(listener.rest).toHaveLength(0);
+    release();
+    expect([await next(publisher), await next(publisher)]).toEqual([0, 1]);
+    for (const expected of [
+      ['subscribe', 'a', 1],
+      ['psubscribe', 'b*', 2],
+      ['unsubscribe', 'a', 1],
+      ['ssubscribe', 's', 1],
+      ['pong', ''],
+      ['pmessage', 'b*', 'b1', 'early'],
+    ])
+      expect(await next(listener)).toEqual(expected);
+  });
+
+  test('tells other nodes of pipelined subscriptions in batches, and keeps RESET and reads behind them', async () => {
+    doors = await startDoors(3);
+    const [listener, publisher] = [await doors.single(1), await doors.single(2)];
+    const names = Array.from({ length: 500 }, (_, index) => `c${index}`);
+    const before = doors.cluster.calls;
+    listener.write(pipeline(['SUBSCRIBE old', 'RESET', ...names.map((name) => `SUBSCRIBE ${name}`)]));
+    expect([await next(listener), await next(listener)]).toEqual([['subscribe', 'old', 1], 'RESET']);
+    for (const [index, name] of names.entries()) expect(await next(listener)).toEqual(['subscribe', name, index + 1]);
+    expect(doors.cluster.calls - before).toBeLessThan(names.length / 2);
+    expect(await publisher.line('PUBSUB NUMSUB old c499')).toEqual(['old', 0, 'c499', 1]);
+    listener.write(pipeline(['RESET', 'SUBSCRIBE a', 'UNSUBSCRIBE', 'GET k']));
+    for (const expected of ['RESET', ['subscribe', 'a', 1], ['unsubscribe', 'a', 0], null])
+      expect(await next(listener)).toEqual(expected);
+  });
+
   test('sends a message only where somebody listens', async () => {
     doors = await startDoors(3);
     doors.clock.standStill = true;

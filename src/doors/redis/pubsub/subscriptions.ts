@@ -37,7 +37,7 @@ export class Subscriptions {
     return kind === 'shard' ? this.size('shard') : this.size('channel') + this.size('pattern');
   }
 
-  /** `pending` is finished when every node sends messages for these names here. */
+  /** The subscription holds on this node at once. `pending` is finished when every node sends messages for these names here. */
   join(kind: Kind, names: readonly string[], pending: PendingReply): void {
     const { join } = KIND_WORDS[kind];
     this.#listener.pushBehind(pending);
