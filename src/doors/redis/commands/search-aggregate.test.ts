@@ -5,6 +5,7 @@ import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { CURSORS_MAX } from '../execution/aggregate-cursors.ts';
 import type { Decoded, RawClient } from '../raw-client.test-support.ts';
 import { heldByAggregations } from '../search/aggregate/budget.ts';
+import { Loading } from '../search/aggregate/loading.ts';
 import { blobOf } from '../search/model.test-support.ts';
 
 const WAIT = { timeout: 20_000 };
@@ -50,6 +51,34 @@ test('steps run in their order', async () => {
     ['FILTER exists(@tags) LIMIT 0 0', '3'],
   ])
     expect(await aggregate(steps), steps).toBe(rows);
+});
+
+test.for([0, 1])('a LOAD is a step in its place, in database %i', async (database) => {
+  await client.call('SELECT', database);
+  await client.last('FT.CREATE f PREFIX 1 f: SCHEMA name TEXT SORTABLE cost AS n NUMERIC|HSET f:1 name apple cost 4');
+  await client.last('HSET f:2 name Banana cost 3 note x|HSET f:3 name cherry cost 20|HSET f:4 name Date cost 1');
+  for (const [steps = '', rows] of [
+    ['SORTBY 2 @name ASC LIMIT 0 2 LOAD 1 @name', '4|name apple|name Banana'],
+    ['SORTBY 1 @name LOAD * LIMIT 1 1', '4|name Banana cost 3 note x'],
+    ['FILTER @name=="banana" LOAD 1 @name', '1|name Banana'],
+    ['FILTER @name=="banana" LOAD * FILTER @name=="Banana"&&@n==3', '1|name Banana cost 3 note x n 3'],
+    ['APPLY @name AS low LOAD 1 name SORTBY 1 @name MAX 1', '4|name Banana low banana'],
+    ['SORTBY 1 @n MAX 1 APPLY 7 AS name LOAD 2 name __key', '4|n 1 name 7 __key f:4'],
+    ['SORTBY 1 @name MAX 3 LOAD 3 n AS m GROUPBY 0 REDUCE MAX 1 @m AS most', '1|most 20'],
+    ['FILTER exists(@note) LOAD 2 note name', '1|note x name Banana'],
+  ]) {
+    expect(await aggregate(steps, 'f'), steps).toBe(rows);
+    if (database === 0) continue;
+    const [reply] = (await client.last(`MULTI|FT.AGGREGATE f * ${steps}|EXEC`)) as [Decoded];
+    expect(shown(reply), steps).toBe(rows);
+  }
+});
+
+test('a LOAD behind SORTBY reads only the rows that are left', async () => {
+  const rowsRead = vi.spyOn(Loading.prototype, 'rowOf');
+  onTestFinished(() => rowsRead.mockRestore());
+  expect(await aggregate('SORTBY 2 @price DESC MAX 1 LOAD 1 about')).toBe('4|price 10 about wool,wool');
+  expect(rowsRead.mock.calls.filter(([hit]) => hit.content.includes('about'))).toHaveLength(1);
 });
 
 test('reducers pass over missing values', async () => {

@@ -31,14 +31,14 @@ function parse(request: Request): AggregateRequest {
 
 async function replyTo(connection: ClientConnection, plan: Plan, cursor?: CursorOptions): Promise<Buffer> {
   const { door, resp3 } = connection;
-  const run = new AggregateRun(door, plan, allMatches(connection, plan.search));
+  const run = new AggregateRun(door, plan, (search) => allMatches({ door }, search));
   if (cursor !== undefined) return door.cursors.open(run, cursor, connection, isConnected(connection));
   return (await run.page({ resp3 }, isConnected(connection))).reply;
 }
 
 function replyInDatabase(context: CommandContext, plan: Plan): void {
   const { reply, prng } = context;
-  reply.append(aggregateAtOnce(plan, allMatchesInDatabase(context, plan.search), prng, reply.resp3));
+  reply.append(aggregateAtOnce(plan, (search) => allMatchesInDatabase(context, search), prng, reply.resp3));
 }
 
 export const aggregate = {

@@ -4,10 +4,13 @@ import type { Prng } from '../../../base/prng.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Budget } from '../search/aggregate/budget.ts';
-import { type Page, type PageOptions, Pipeline } from '../search/aggregate/pipeline.ts';
+import { OpenSearches, type Page, type PageOptions, Pipeline } from '../search/aggregate/pipeline.ts';
 import type { Plan } from '../search/aggregate/plan.ts';
 import type { Hit } from '../search/ranking.ts';
 import type { Schema } from '../search/schema.ts';
+import type { SearchRequest } from '../search/search-request.ts';
+
+type Matches = AsyncGenerator<readonly Hit[]>;
 
 interface Services {
   readonly router: Pick<Router, 'scheduler'>;
@@ -18,15 +21,15 @@ interface Services {
 export class AggregateRun {
   readonly schema: Schema;
   readonly #services: Services;
-  readonly #matches: AsyncGenerator<readonly Hit[]>;
+  readonly #searches: OpenSearches<Matches>;
   readonly #budget = new Budget();
   readonly #pipeline: Pipeline;
   readonly #timeout_ms: number;
 
-  constructor(services: Services, plan: Plan, matches: AsyncGenerator<readonly Hit[]>) {
+  constructor(services: Services, plan: Plan, find: (search: SearchRequest) => Matches) {
     this.schema = plan.search.schema;
     this.#services = services;
-    this.#matches = matches;
+    this.#searches = new OpenSearches(find);
     this.#pipeline = new Pipeline(plan, this.#budget, services.prng);
     this.#timeout_ms = plan.search.timeout_ms || Number.POSITIVE_INFINITY;
   }
@@ -40,8 +43,12 @@ export class AggregateRun {
         const { done, value } = page.next();
         if (done && value.isLast) this.close();
         if (done) return value;
-        if (value === 'matches') this.#pipeline.feed(await this.#matches.next());
-        else await new Promise((run) => router.scheduler.plan({ name: 'redis_search', run }));
+        if (value === 'pause') await new Promise((run) => router.scheduler.plan({ name: 'redis_search', run }));
+        else {
+          const next = await this.#searches.of(value).next();
+          if (next.done) this.#searches.ended(value);
+          this.#pipeline.feed(next);
+        }
         if (this.#budget.isClosed || !isAwaited()) throw replyError('ERR the aggregation was given up');
         if (clock.monotonic_ms() > end_ms) throw replyError('ERR Timeout limit was reached');
       }
@@ -54,6 +61,6 @@ export class AggregateRun {
   /** It may be repeated. A page that is being made fails. */
   close(): void {
     this.#budget.close();
-    void this.#matches.return(undefined);
+    this.#searches.close();
   }
 }

@@ -23,7 +23,15 @@ export interface Reduction {
   readonly name: string;
 }
 
+export interface Load {
+  readonly kind: 'LOAD';
+  readonly columns: { readonly source: string; readonly name: string }[];
+  /** `LOAD *`. */
+  isWhole: boolean;
+}
+
 export type Clause =
+  | Load
   | { readonly kind: 'APPLY'; readonly expression: string; readonly name: string }
   | { readonly kind: 'FILTER'; readonly expression: string }
   | { readonly kind: 'GROUPBY'; readonly names: readonly string[]; readonly reductions: readonly Reduction[] }
@@ -38,10 +46,8 @@ export interface CursorOptions {
 export class AggregateRequest {
   /** The query and the options that FT.SEARCH has too. */
   readonly searchArgs: string[];
-  readonly loads: { readonly source: string; readonly name: string }[] = [];
   readonly clauses: Clause[] = [];
   readonly pipelineBytes: number;
-  loadsAll = false;
   hasScores = false;
   cursor: CursorOptions | undefined;
 
@@ -80,13 +86,16 @@ export class AggregateRequest {
   #load(args: Arguments): void {
     if (this.clauses.some(({ kind }) => kind === 'GROUPBY'))
       throw replyError('ERR LOAD cannot be applied after projectors or reducers');
+    const last = this.clauses.at(-1);
+    const load: Load = last?.kind === 'LOAD' ? last : { kind: 'LOAD', columns: [], isWhole: false };
+    if (load !== last) this.clauses.push(load);
     if (args.accept('*')) {
-      this.loadsAll = true;
+      load.isWhole = true;
       return;
     }
     for (const list = new Arguments(args.list('LOAD')); !list.isDone; ) {
       const source = propertyName(list.text('LOAD'));
-      this.loads.push({ source, name: list.accept('AS') ? list.text('AS') : source });
+      load.columns.push({ source, name: list.accept('AS') ? list.text('AS') : source });
     }
   }
 
@@ -112,7 +121,7 @@ export class AggregateRequest {
 
   /** As in Redis, SORTBY and LIMIT form one step in the place of the first of them, unless a GROUPBY stands between them. */
   #arrangement(): Extract<Clause, { limit: Limit }> | undefined {
-    const last = this.clauses.findLast(({ kind }) => kind !== 'APPLY' && kind !== 'FILTER');
+    const last = this.clauses.findLast(({ kind }) => kind === 'GROUPBY' || kind === 'SORTBY' || kind === 'LIMIT');
     return last !== undefined && 'limit' in last ? last : undefined;
   }
 }

@@ -9,6 +9,7 @@ import type { Hit } from '../ranking.ts';
 import type { Field } from '../schema.ts';
 import type { SearchRequest } from '../search-request.ts';
 import { fold, fromUtf8, toUtf8 } from '../words.ts';
+import type { Load } from './aggregate-request.ts';
 import type { Budget } from './budget.ts';
 import { type Expression, property } from './expression.ts';
 import { numberOf, type Row, type Value } from './values.ts';
@@ -45,9 +46,26 @@ export class Loading {
     if (this.#columns.size > LOADED_MAX) throw replyError(`ERR an aggregation loads at most ${LOADED_MAX} properties`);
   }
 
-  loadAll(): void {
-    if (this.#search.schema.isJson) this.load('$', '$');
-    else this.#isWholeHash = true;
+  add({ columns, isWhole }: Load): void {
+    if (isWhole && this.#search.schema.isJson) this.load('$', '$');
+    else this.#isWholeHash ||= isWhole;
+    for (const { source, name } of columns) this.load(source, name);
+  }
+
+  /** Whether a step has named a field that a LOAD would give in other letters. */
+  get hasFolded(): boolean {
+    return [...this.#columns.values()].some(({ isFolded }) => isFolded);
+  }
+
+  /** The properties that it gives as they are stored, as far as their names are known. */
+  get unfoldedNames(): string[] {
+    const names = [...this.#columns].filter(([, { isFolded }]) => !isFolded).map(([name]) => name);
+    return this.#hasScores ? [...names, SCORE] : names;
+  }
+
+  /** Whether rows may have this property already. */
+  has(name: string): boolean {
+    return this.#isWholeHash || this.#columns.has(name) || (name === SCORE && this.#hasScores);
   }
 
   /** The scope of the steps before GROUPBY. To name a field of the index loads it. */
@@ -70,12 +88,13 @@ export class Loading {
     return schema.isJson && type === undefined ? (row, budget) => guessType(read(row, budget)) : read;
   }
 
-  /** The search that returns all that has been loaded or named so far. */
-  search(): SearchRequest {
+  /** The search that returns all that has been loaded or named so far. With `keys`, it is only among those. */
+  search(keys?: readonly string[]): SearchRequest {
     const sources = [...this.#columns.values()].map(({ source }) => source).filter((source) => source !== KEY);
     const returned = sources.flatMap((source) => [source, 'AS', source]);
     const content = this.#isWholeHash ? [] : ['RETURN', String(returned.length), ...returned];
-    return this.#search.with([...content, ...(this.#hasScores ? ['WITHSCORES'] : [])]);
+    const listed = keys === undefined ? [] : ['INKEYS', String(keys.length), ...keys];
+    return this.#search.with([...content, ...listed, ...(this.#hasScores ? ['WITHSCORES'] : [])]);
   }
 
   rowOf({ key, score, content }: Hit): Row {

@@ -3,6 +3,7 @@ import { Prng } from '../../../../base/prng.ts';
 import { ReplyError } from '../../protocol/errors.ts';
 import type { Hit } from '../ranking.ts';
 import { Schema } from '../schema.ts';
+import type { SearchRequest } from '../search-request.ts';
 import { AggregateRequest, PIPELINE_BYTES_MAX, STEPS_MAX } from './aggregate-request.ts';
 import { Budget, heldByAggregations, USABLE_BYTES } from './budget.ts';
 import { aggregateAtOnce, Pipeline } from './pipeline.ts';
@@ -21,7 +22,8 @@ function* matches(count: number, t?: string): Generator<Hit[]> {
   for (let n = 0; n < count; n += 1) yield [hitOf(n, t)];
 }
 
-const run = (line: string, hits: Iterator<Hit[]>) => String(aggregateAtOnce(planOf(line), hits, new Prng(1), false));
+const run = (line: string, hits: Iterator<Hit[]>) =>
+  String(aggregateAtOnce(planOf(line), () => hits, new Prng(1), false));
 
 afterEach(() => expect(heldByAggregations()).toBe(0));
 
@@ -45,6 +47,12 @@ test.for<[string, number]>([
   ['LIMIT 0 5 FILTER @n>2 SORTBY 1 @n', 2],
 ])('%s gives %i of 30 rows', ([line, count]) => {
   expect(run(line, matches(30)).split('\r')[0]).toBe(`*${1 + count}`);
+});
+
+test('a late LOAD keeps the order of the rows, and drops those whose documents match no more', () => {
+  const find = ({ keys }: SearchRequest) => (keys === undefined ? matches(5) : [[hitOf(2)], [hitOf(4)]].values());
+  const reply = String(aggregateAtOnce(planOf('SORTBY 2 @n DESC MAX 3 LOAD 1 t'), find, new Prng(1), false));
+  expect(reply.match(/^\d+/gm)).toEqual(['4', '2']);
 });
 
 test('a second SORTBY is refused, since the first would leave it only ten rows', () => {
@@ -74,7 +82,7 @@ test.for(['GROUPBY 1 @n REDUCE TOLIST 1 @t SORTBY 1 @n', 'SORTBY 1 @n LIMIT 4990
     const pipeline = new Pipeline(planOf(line), budget, new Prng(1));
     const batches = matches(5_000);
     for (const signal of pipeline.page({ resp3: false, rows_max: 1 }))
-      if (signal === 'matches') pipeline.feed(batches.next());
+      if (signal !== 'pause') pipeline.feed(batches.next());
     const held = heldByAggregations();
     budget.close();
     expect(held).toBeLessThan(50_000);
@@ -92,7 +100,7 @@ test.for(['FILTER 0', 'GROUPBY 1 @n', 'SORTBY 1 @n MAX 9999'])('%s pauses within
   const batches = [[...matches(5_000)].flat()].values();
   let [before, longest] = [0, 0];
   for (const signal of pipeline.page({ resp3: false })) {
-    if (signal === 'matches') pipeline.feed(batches.next());
+    if (signal !== 'pause') pipeline.feed(batches.next());
     [before, longest] = [budget.work, Math.max(longest, budget.work - before)];
   }
   budget.close();

@@ -7,9 +7,10 @@ import type { Prng } from '../../../../base/prng.ts';
 import { replyError } from '../../protocol/errors.ts';
 import { ReplyWriter } from '../../protocol/reply-writer.ts';
 import type { Hit } from '../ranking.ts';
+import type { SearchRequest } from '../search-request.ts';
 import { Budget } from './budget.ts';
 import type { Plan } from './plan.ts';
-import { isSignal, type Rows, type Run, type Signal } from './steps.ts';
+import { isSignal, nextMatches, type Rows, type Run, type Signal } from './steps.ts';
 import { entryBytes, rowBytes } from './values.ts';
 
 /** The work of an aggregation in a transaction or script, where it cannot pause. */
@@ -31,18 +32,17 @@ export class Pipeline {
   readonly #plan: Plan;
   readonly #run: Run;
   readonly #rows: Rows;
-  #matches: readonly Hit[] | undefined;
 
   constructor(plan: Plan, budget: Budget, prng: Prng) {
     this.#plan = plan;
-    this.#run = { budget, prng, total: 0 };
+    this.#run = { budget, prng, total: 0, matches: undefined };
     this.#rows = plan.steps.reduce((rows, step) => step(rows, this.#run), this.#source());
   }
 
-  /** Answers the signal `matches`. */
+  /** Answers a signal that is a search. */
   feed(next: IteratorResult<readonly Hit[]>): void {
-    assert(this.#matches === undefined, 'matches come only when the pipeline has asked for them');
-    this.#matches = next.done ? undefined : next.value;
+    assert(this.#run.matches === undefined, 'matches come only when the pipeline has asked for them');
+    this.#run.matches = next.done ? undefined : next.value;
   }
 
   /** Throws `ReplyError`. */
@@ -79,35 +79,68 @@ export class Pipeline {
     const { budget } = this.#run;
     budget.hold(this.#plan.bytes);
     for (;;) {
-      yield 'matches';
-      if (this.#matches === undefined) return;
-      const bytes = this.#matches.reduce((sum, { key, content }) => sum + entryBytes(key, content), 0);
+      const matches = yield* nextMatches(this.#plan.search, this.#run);
+      if (matches === undefined) return;
+      const bytes = matches.reduce((sum, { key, content }) => sum + entryBytes(key, content), 0);
       budget.hold(bytes);
-      for (const hit of this.#matches) {
+      for (const hit of matches) {
         const row = this.#plan.loading.rowOf(hit);
         if (budget.endRow(rowBytes(row))) yield 'pause';
         this.#run.total += 1;
         yield row;
       }
-      this.#matches = undefined;
       budget.release(bytes);
     }
   }
 }
 
+/** The searches that a pipeline has asked for and not read to their end. */
+export class OpenSearches<Matches extends { return?(value: undefined): unknown }> {
+  readonly #start: (search: SearchRequest) => Matches;
+  readonly #open = new Map<SearchRequest, Matches>();
+
+  constructor(start: (search: SearchRequest) => Matches) {
+    this.#start = start;
+  }
+
+  of(search: SearchRequest): Matches {
+    const matches = this.#open.get(search) ?? this.#start(search);
+    this.#open.set(search, matches);
+    return matches;
+  }
+
+  ended(search: SearchRequest): void {
+    this.#open.delete(search);
+  }
+
+  close(): void {
+    for (const matches of this.#open.values()) void matches.return?.(undefined);
+    this.#open.clear();
+  }
+}
+
 /** The whole reply, without a pause. Throws `ReplyError`. */
-export function aggregateAtOnce(plan: Plan, matches: Iterator<readonly Hit[]>, prng: Prng, resp3: boolean): Buffer {
+export function aggregateAtOnce(
+  plan: Plan,
+  find: (search: SearchRequest) => Iterator<readonly Hit[]>,
+  prng: Prng,
+  resp3: boolean,
+): Buffer {
+  const searches = new OpenSearches(find);
   const budget = new Budget();
   try {
     const pipeline = new Pipeline(plan, budget, prng);
     for (const page = pipeline.page({ resp3 }); budget.work <= UNBROKEN_WORK_MAX; ) {
       const { done, value } = page.next();
       if (done) return value.reply;
-      if (value === 'matches') pipeline.feed(matches.next());
+      if (value === 'pause') continue;
+      const next = searches.of(value).next();
+      if (next.done) searches.ended(value);
+      pipeline.feed(next);
     }
     throw replyError('ERR the aggregation takes too long for a transaction or script: send it by itself');
   } finally {
     budget.close();
-    matches.return?.();
+    searches.close();
   }
 }

@@ -5,9 +5,10 @@ import { LIST_DIALECT } from '../content.ts';
 import type { Schema } from '../schema.ts';
 import { SearchRequest } from '../search-request.ts';
 import { tagsOf, toUtf8 } from '../words.ts';
-import type { AggregateRequest, Clause } from './aggregate-request.ts';
+import type { AggregateRequest, Clause, Load } from './aggregate-request.ts';
 import { compileExpression, type Expression, property, type Scope } from './expression.ts';
 import { grouping } from './grouping.ts';
+import { loadingLate } from './late-load.ts';
 import { jsonList, Loading } from './loading.ts';
 import { parseReducer } from './reducers.ts';
 import { type Layout, ROWS, VALUES } from './replies.ts';
@@ -30,21 +31,50 @@ export interface Plan {
 
 /** Throws `ReplyError`. */
 export function planAggregation(schema: Schema, request: AggregateRequest): Plan {
-  const loading = new Loading(new SearchRequest(schema, request.searchArgs), request.hasScores);
-  if (request.loadsAll) loading.loadAll();
-  for (const { source, name } of request.loads) loading.load(source, name);
+  const query = new SearchRequest(schema, request.searchArgs);
+  const loading = new Loading(query, request.hasScores);
   const steps: Step[] = [];
-  let scope: Scope = (name) => loading.reader(name);
+  let scope = firstScope(schema, loading, request.clauses);
+  /** What APPLY and the late LOADs have given. As in Redis, no LOAD replaces it. */
+  const given: string[] = [];
+  let isSorted = false;
   for (const clause of request.clauses) {
-    steps.push(stepOf(clause, scope));
-    scope = scopeAfter(clause, scope);
+    if (clause.kind !== 'LOAD') {
+      steps.push(stepOf(clause, scope));
+      scope = scopeAfter(clause, scope);
+      if (clause.kind === 'APPLY') given.push(clause.name);
+      isSorted ||= clause.kind === 'SORTBY';
+    } else if (isSorted || loading.hasFolded) {
+      const [late, kept, before] = [new Loading(query, false), new Set([...given, ...loading.unfoldedNames]), scope];
+      late.add(clause);
+      steps.push(loadingLate(late, kept));
+      scope = (name) => (late.has(name) && !kept.has(name) ? late.reader(name) : before(name));
+      given.push(...late.unfoldedNames);
+    } else {
+      // No step before it can tell that its values come with the matches. Behind a FILTER that passes most rows, a second search
+      // would cost 70 % more; behind one that passes few, it would save 20 %.
+      loading.add(clause);
+    }
   }
   const search = loading.search();
   const bytes = COMPILED_BYTES * request.pipelineBytes + CONDITION_BYTES * search.query.size + 4 * bytesOf(search.args);
   return { search, loading, steps, layout: ROWS, bytes };
 }
 
-function stepOf(clause: Clause, scope: Scope): Step {
+/** A step may name what is no field of the index and is only loaded behind it. That then comes with the matches. */
+function firstScope(schema: Schema, loading: Loading, clauses: readonly Clause[]): Scope {
+  const loads = clauses.filter((clause) => clause.kind === 'LOAD');
+  const sources = new Map(loads.flatMap(({ columns }) => columns.map(({ name, source }) => [name, source])));
+  const isWhole = loads.some((load) => load.isWhole);
+  return (name) => {
+    const isUnknown = !loading.has(name) && schema.field(name) === undefined;
+    if (isUnknown && (sources.has(name) || (isWhole && (!schema.isJson || name === '$'))))
+      loading.load(sources.get(name) ?? name, name);
+    return loading.reader(name);
+  };
+}
+
+function stepOf(clause: Exclude<Clause, Load>, scope: Scope): Step {
   switch (clause.kind) {
     case 'APPLY':
       return applying(compileExpression(clause.expression, scope), clause.name);

@@ -3,12 +3,14 @@
  * cursor is a pipeline that nobody pulls from. Steps never wait: they pass a signal on to whoever drives the pipeline.
  */
 import type { Prng } from '../../../../base/prng.ts';
+import type { Hit } from '../ranking.ts';
+import { SearchRequest } from '../search-request.ts';
 import type { Budget } from './budget.ts';
 import type { Expression } from './expression.ts';
 import { bytesOf, isTrue, type Row } from './values.ts';
 
-/** `pause`: other clients are to have their turn. `matches`: the pipeline needs the next matches of the search. */
-export type Signal = 'pause' | 'matches';
+/** `pause`: other clients are to have their turn. A search: the pipeline needs its next matches. */
+export type Signal = 'pause' | SearchRequest;
 
 export type Rows = Generator<Row | Signal, void>;
 
@@ -18,6 +20,8 @@ export interface Run {
   readonly prng: Prng;
   /** The count in the reply: the matches that were read, or the groups, less the rows that a filter has dropped. */
   total: number;
+  /** The answer to a signal, until the step that asked takes it. */
+  matches: readonly Hit[] | undefined;
 }
 
 export type Step = (rows: Rows, run: Run) => Rows;
@@ -28,7 +32,15 @@ export interface Limit {
   readonly count: number;
 }
 
-export const isSignal = (item: Row | Signal): item is Signal => typeof item === 'string';
+export const isSignal = (item: Row | Signal): item is Signal => item === 'pause' || item instanceof SearchRequest;
+
+/** Returns undefined at the end of the search. */
+export function* nextMatches(search: SearchRequest, run: Run): Generator<Signal, readonly Hit[] | undefined> {
+  yield search;
+  const { matches } = run;
+  run.matches = undefined;
+  return matches;
+}
 
 export function applying(expression: Expression, name: string): Step {
   return function* (rows, { budget }) {
