@@ -3,7 +3,6 @@
  * other, and all sections side by side. Scores take a round before that, which counts the words of the query.
  */
 import { threshold } from '../../../base/thresholds.ts';
-import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -104,7 +103,8 @@ class SearchRun {
   constructor(door: DoorServices, request: SearchRequest, step: string, client?: number) {
     if (request.args.reduce((sum, word) => sum + word.length + 1, 0) > ARGUMENT_BYTES_MAX)
       throw replyError(`ERR the arguments of a search have at most ${ARGUMENT_BYTES_MAX} bytes`);
-    if (request.newFeature !== undefined) requireUpgraded(door.router, request.newFeature, ClusterVersion.v0_5);
+    const { newFeature } = request;
+    if (newFeature !== undefined) requireUpgraded(door.router, newFeature.name, newFeature.since);
     this.#door = door;
     this.#request = request;
     this.#step = step;

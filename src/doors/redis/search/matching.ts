@@ -123,6 +123,8 @@ export class Candidate {
     if (total !== undefined) return total ?? undefined;
     for (const form of forms)
       for (const count of this.#countsOf(form)) total = (total ?? 0) + count * Number(form.field.weight);
+    // As in Redis, a pattern scores one of the tags that fit it.
+    if (total !== undefined && forms[0]?.field.type === 'TAG') total = 1;
     this.#counts[ordinal] = total ?? null;
     return total;
   }
@@ -134,6 +136,7 @@ export class Candidate {
 
   /** Of each different word that is of this form. */
   #countsOf({ field, text }: WordForm): readonly number[] {
+    if (field.type === 'TAG') return this.#tagsOf(field, text as string | Pattern).map(() => 1);
     const vocabulary = this.document.vocabulary(this.#schema, field);
     if (typeof text === 'string') {
       this.#spend(FORM_WORK);
@@ -143,6 +146,13 @@ export class Candidate {
     const isFuzzy = text instanceof FuzzyWord;
     if (!this.#spend(FORM_WORK + this.document.bytesOf(field) * (isFuzzy ? FUZZY_WORK_PER_BYTE : 1))) return [];
     return vocabulary.countsOf((word) => (isFuzzy ? text.fits(word) : fits(text, word)));
+  }
+
+  #tagsOf(field: Field, text: string | Pattern): string[] {
+    if (!this.#spend(FORM_WORK + this.document.bytesOf(field))) return [];
+    return [
+      ...new Set(this.#tokensOf(field).filter((tag) => (typeof text === 'string' ? tag === text : fits(text, tag)))),
+    ];
   }
 
   #hasPhrase(field: Field, words: readonly string[]): boolean {

@@ -15,8 +15,15 @@ export interface Clause {
   readonly text: string;
   finds(item: Item): boolean;
   /** Of an item that it finds: by BM25 among `all`, and without them by DISMAX. */
-  score?(item: Item, all?: readonly Item[]): number;
+  score?(item: Item, all?: readonly Item[], scoresTags?: boolean): number;
+  /** Like `score`, it leaves out what is negated. */
+  readonly hasTag?: boolean;
+  readonly boostsTag?: boolean;
+  /** What it is without its outermost weight. */
+  readonly unweighted?: Clause;
 }
+
+type Scored = Clause & Required<Pick<Clause, 'score'>>;
 
 type TextField = 'title' | 'body';
 /** Words of one field that an index counts together. */
@@ -105,19 +112,36 @@ function wordClause(
   text: string,
   forms: readonly Form[],
   entriesOf = (words: string[]) => new Set(words).size,
-): Required<Clause> {
+): Scored {
   const countIn = (item: Item) => sum(forms.map((form) => isForm(item, form).length * (form[0] === 'title' ? 2 : 1)));
   const score = (item: Item, all?: readonly Item[]): number => {
     const count = countIn(item);
     if (all === undefined) return count;
     const entries = forms.map((form) => sum(all.map((each) => entriesOf(isForm(each, form)))));
-    const frequency = Math.min(all.length, Math.max(1, ...entries));
-    const rarity = Math.log(1 + (all.length - frequency + 0.5) / (frequency + 0.5));
-    return (
-      (rarity * count * 2.2) / (count + 1.2 * (0.25 + (0.75 * lengthOf(item)) / (sum(all.map(lengthOf)) / all.length)))
-    );
+    return bm25(count, Math.max(...entries), item, all);
   };
   return { text, finds: (item) => countIn(item) > 0, score };
+}
+
+function bm25(count: number, entries: number, item: Item, all: readonly Item[]): number {
+  const frequency = Math.min(all.length, Math.max(1, entries));
+  const rarity = Math.log(1 + (all.length - frequency + 0.5) / (frequency + 0.5));
+  const average = (sum(all.map(lengthOf)) || 1) / all.length;
+  return (rarity * count * 2.2) / (count + 1.2 * (0.25 + (0.75 * lengthOf(item)) / average));
+}
+
+/** One tag or pattern. One that begins with a star counts as being in half of the items. */
+function tagClause(tagsOf: (item: Item) => readonly string[], fits: (tag: string) => boolean, isOpen = false): Clause {
+  const entriesOf = (item: Item): number => new Set(tagsOf(item).filter(fits)).size;
+  return {
+    text: '',
+    hasTag: true,
+    finds: (item) => entriesOf(item) > 0,
+    score(item, all, scoresTags) {
+      if (!scoresTags || all === undefined) return Number(scoresTags);
+      return bm25(1, isOpen ? all.length / 2 : sum(all.map(entriesOf)), item, all);
+    },
+  };
 }
 
 export function isWithinEdits(a: string, b: string, edits: number): boolean {
@@ -167,23 +191,45 @@ function textClause(prng: Prng): Clause {
   ]);
 }
 
-const scoreOf = (clause: Clause, item: Item, all?: readonly Item[]): number =>
-  (clause.finds(item) && clause.score?.(item, all)) || 0;
+const scoreOf = (clause: Clause, item: Item, all?: readonly Item[], scoresTags = false): number =>
+  (clause.finds(item) && clause.score?.(item, all, scoresTags)) || 0;
 
-const every = (text: string, parts: readonly Clause[]): Clause => ({
-  text,
-  finds: (item) => parts.every((part) => part.finds(item)),
-  score: (item, all) => sum(parts.map((part) => scoreOf(part, item, all))),
-});
+function joined(
+  text: string,
+  parts: readonly Clause[],
+  finds: Clause['finds'],
+  total: (scores: number[], isDismax: boolean) => number,
+): Clause {
+  if (parts.length === 1) return { ...(parts[0] as Clause), text };
+  if (parts.every(({ score }) => score === undefined)) return { text, finds };
+  return {
+    text,
+    finds,
+    hasTag: parts.some(({ hasTag }) => hasTag),
+    boostsTag: parts.some(({ boostsTag }) => boostsTag),
+    score: (item, all, scoresTags) =>
+      total(
+        parts.map((part) => scoreOf(part, item, all, scoresTags)),
+        all === undefined,
+      ),
+  };
+}
 
-const any = (text: string, parts: readonly Clause[]): Clause => ({
-  text,
-  finds: (item) => parts.some((part) => part.finds(item)),
-  score(item, all) {
-    const scores = parts.map((part) => scoreOf(part, item, all));
-    return all === undefined ? Math.max(...scores) : sum(scores);
-  },
-});
+const every = (text: string, parts: readonly Clause[]): Clause =>
+  joined(text, parts, (item) => parts.every((part) => part.finds(item)), sum);
+
+const any = (text: string, parts: readonly Clause[]): Clause =>
+  joined(
+    text,
+    parts,
+    (item) => parts.some((part) => part.finds(item)),
+    (scores, isDismax) => (isDismax ? Math.max(...scores) : sum(scores)),
+  );
+
+function boosted(text: string, part: Clause, finds: Clause['finds'], weight: number): Clause {
+  const hasTag = part.hasTag === true;
+  return { text, finds, hasTag, boostsTag: hasTag, score: (...args) => scoreOf(part, ...args) * weight };
+}
 
 const not = (text: string, part: Clause): Clause => ({ text, finds: (item) => !part.finds(item) });
 
@@ -202,15 +248,23 @@ function leaf(prng: Prng, target: readonly number[]): Clause {
   if (prng.chance(0.4)) return textClause(prng);
   const tags = some(prng, 3, () => prng.pick(TAGS));
   const [code, place, low, high] = [prng.pick(CODES), prng.pick(PLACES), number(prng), number(prng)];
-  const hasTag = (finds: (tag: string) => boolean) => (item: Item) => item.tags?.some(finds) === true;
+  const hasTag = (fits: (tag: string) => boolean, isOpen = false) => tagClause((item) => item.tags ?? [], fits, isOpen);
   const priced = (finds: (price: number) => boolean) => (item: Item) => item.price !== undefined && finds(item.price);
   const radius = Math.abs(low) * 4 + 0.1;
   return prng.pick<Clause>([
-    { text: `@tags:{${tags.map(escaped).join(' | ')}}`, finds: hasTag((tag) => tags.includes(tag)) },
-    { text: '@tags:{gr*}', finds: hasTag((tag) => tag.startsWith('gr')) },
-    { text: '@tags:{*RED}', finds: hasTag((tag) => tag.endsWith('red')) },
-    { text: '@tags:{*re*|a\\-b}', finds: hasTag((tag) => tag.includes('re') || tag === 'a-b') },
-    { text: `@code:{${code}}`, finds: (item) => item.code === code },
+    any(
+      `@tags:{${tags.map(escaped).join(' | ')}}`,
+      [...new Set(tags)].map((one) => hasTag((tag) => tag === one)),
+    ),
+    any('@tags:{gr*}', [hasTag((tag) => tag.startsWith('gr'))]),
+    any('@tags:{*RED}', [hasTag((tag) => tag.endsWith('red'), true)]),
+    any('@tags:{*re*|a\\-b}', [hasTag((tag) => tag === 'a-b'), hasTag((tag) => tag.includes('re'), true)]),
+    any(`@code:{${code}}`, [
+      tagClause(
+        (item) => [item.code ?? ''],
+        (tag) => tag === code,
+      ),
+    ]),
     { text: `@price:[${low} ${high}]`, finds: priced((price) => low <= price && price <= high) },
     { text: `@price:[(${low} +inf]`, finds: priced((price) => low < price) },
     { text: `@price:[-inf (${high}]`, finds: priced((price) => price < high) },
@@ -231,15 +285,16 @@ export function randomClause(prng: Prng, target: readonly number[], depth = 3): 
   const parts = some(prng, 3, () => randomClause(prng, target, depth - 1));
   const [first] = parts as [Clause];
   const texts = parts.map(({ text }) => `(${text})`);
+  const unweighted = first.unweighted ?? first;
   const scored: Clause[] = [
-    { text: `~(${first.text})`, finds: () => true, score: (item, all) => scoreOf(first, item, all) },
-    { ...first, text: `(${first.text}) => { $weight: 0.5 }`, score: (item, all) => scoreOf(first, item, all) / 2 },
+    boosted(`~(${first.text})`, first, () => true, 1),
+    { ...boosted(`(${first.text}) => { $weight: 0.5 }`, unweighted, first.finds, 0.5), unweighted },
   ];
   return prng.pick([
     every(texts.join(' '), parts),
     any(texts.join('|'), parts),
     not(`-(${first.text})`, first),
-    prng.pick(scored),
+    first.score === undefined ? first : prng.pick(scored),
   ]);
 }
 
@@ -257,7 +312,7 @@ export interface RandomSearch {
 export function randomSearch(prng: Prng): RandomSearch {
   const [target, dialect, usesStatistics] = [randomVector(prng), 1 + prng.below(2), prng.chance(0.5)];
   const drawn = prng.chance(0.2) ? ambiguousClause(prng, target, dialect) : randomClause(prng, target);
-  const clause = prng.chance(0.15) ? { text: '*', finds: () => true } : drawn;
+  const clause: Clause = prng.chance(0.15) ? { text: '*', finds: () => true } : drawn;
   const nearest = prng.chance(0.25) ? prng.below(8) : undefined;
   const direction = prng.pick([0, 0, 0, 1, -1]);
   const [offset, count] = prng.chance(0.5) ? [0, 1_000] : [prng.below(6), prng.below(6)];
@@ -266,7 +321,7 @@ export function randomSearch(prng: Prng): RandomSearch {
   const scorer = usesStatistics ? '' : ' SCORER DISMAX';
   const options = `NOCONTENT LIMIT ${offset} ${count}${sort}${scorer} DIALECT ${dialect} PARAMS 2 target`.split(' ');
   const score: RandomSearch['score'] = (item, items) =>
-    scoreOf(clause, item, usesStatistics ? [...items.values()] : undefined);
+    scoreOf(clause, item, usesStatistics ? [...items.values()] : undefined, clause.boostsTag);
   const sorted = (found: [string, Item][], rank: (item: Item) => number) =>
     found
       .map((entry) => ({ entry, rank: rank(entry[1]) }))

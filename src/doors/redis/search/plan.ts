@@ -64,7 +64,7 @@ export function cheapestPlan(transaction: Transaction, entries: string, plans: r
 
 /** Undefined for a pattern that begins with a star. */
 export function rangeOfForm({ field, text }: WordForm): TermRange | undefined {
-  if (typeof text === 'string') return beginningWith(textTerm(field, textOfForm(text)));
+  if (typeof text === 'string') return beginningWith(textTerm(field, field.type === 'TAG' ? text : textOfForm(text)));
   if (text instanceof FuzzyWord)
     return { lo: fieldStart(field) + FUZZY_FIRST, hi: afterPrefix(fieldStart(field)), fuzzy: text };
   return text.isOpenBefore ? undefined : beginningWith(textStart(field, text.text));

@@ -10,7 +10,7 @@ import type { Field } from './schema.ts';
 import { blobBytes, Target, type VectorShape } from './vectors.ts';
 import { fold, unescaped } from './words.ts';
 
-export const WILDCARD = /w'/y;
+export const WILDCARD = /w['"]/y;
 const INFINITY = Number.POSITIVE_INFINITY;
 /** They tune a graph, and there is none. */
 const TUNING = ['EF_RUNTIME', 'EPSILON', 'HYBRID_POLICY', 'BATCH_SIZE', 'SHARD_K_RATIO'];
@@ -35,12 +35,7 @@ function tagPattern(text: QueryText): Pattern {
 }
 
 function quotedTag(text: QueryText): string | undefined {
-  const quote = text.next;
-  if (quote !== '"' && quote !== "'") return undefined;
-  text.accept(quote);
-  const tag = unescaped(text.until(quote));
-  text.accept(quote);
-  return tag;
+  return text.next === '"' || text.next === "'" ? unescaped(text.inQuotes()) : undefined;
 }
 
 /** Its words, with one space between them. */
@@ -154,6 +149,13 @@ export function attributes(text: QueryText): Attributes {
     text.skipBlanks().accept(';');
   }
   return found;
+}
+
+/** From the attributes behind KNN or VECTOR_RANGE. */
+export function distanceName(text: QueryText): string | undefined {
+  const found = attributes(text);
+  if (found.weight !== undefined) throw unsupported('$weight on a vector');
+  return found.distanceName;
 }
 
 function weight(text: QueryText): number {

@@ -5,17 +5,29 @@
  *   any      every (| every)*
  *   every    unary+
  *   unary    operand [=>{attributes}]
- *   operand  -unary  |  ~unary  |  (any)  |  @field:unary  |  @field:{tags}  |  @field:[numbers]  |  word  |  %word%  |  "phrase"  |  *
+ *   operand  -unary  |  ~unary  |  (any)  |  @field:unary  |  @field:{tags}  |  @field:[numbers]  |  word  |  %word%  |  "phrase"  |  'phrase'  |  *
  *
  * In dialect 1, `|` binds more tightly than a space, except within a run of plain words. A minus takes what follows it up to the
- * next minus or phrase, and a field all alternatives.
+ * next minus or phrase, and a field all alternatives. A single quote is a space there.
  *
  * A stop word is parsed as undefined, and counts as not written.
  */
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { replyError } from '../protocol/errors.ts';
 import { quoted, unsupported } from './arguments.ts';
+import { boostsOf, withScoredTags } from './boosts.ts';
 import { EDITS_MAX, FUZZY_BYTES_MAX, FuzzyWord } from './fuzzy.ts';
-import { ALL, type Condition, type Measure, NOTHING, type Query, type QueryWord, type WordForm } from './query.ts';
+import {
+  ALL,
+  type Condition,
+  type Measure,
+  type NewFeature,
+  NOTHING,
+  newer,
+  type Query,
+  type QueryWord,
+  type WordForm,
+} from './query.ts';
 import * as clauses from './query-clauses.ts';
 import { QueryText } from './query-text.ts';
 import type { Field, FieldType, Schema } from './schema.ts';
@@ -27,6 +39,8 @@ export const CONDITIONS_MAX = 10_000;
 export const QUERY_DEPTH_MAX = 256;
 /** The first so many words of a phrase find and score its documents. */
 const PHRASE_WORDS_MAX = 16;
+/** Redis takes it for a prefix or suffix with spaces and punctuation. */
+const QUOTED_PATTERN = 'a star beside a quoted text';
 
 export interface QueryOptions {
   readonly dialect: number;
@@ -52,7 +66,7 @@ const KNN = /\s*KNN\s/iy;
 /** Throws `ReplyError`. */
 export function parseQuery(schema: Schema, text: string, options: QueryOptions): Query {
   if (text.length > QUERY_BYTES_MAX) throw replyError(`ERR a query has at most ${QUERY_BYTES_MAX} bytes`);
-  return new QueryParser(schema, new QueryText(text, options.parameters), options).query();
+  return new QueryParser(schema, new QueryText(text, options.parameters, options.dialect > 1), options).query();
 }
 
 function joined(kind: 'and' | 'or', parsed: readonly Parsed[]): Parsed {
@@ -69,7 +83,7 @@ class QueryParser {
   #size = 0;
   #depth = 0;
   #distance: Query['distance'];
-  #newFeature: string | undefined;
+  #newFeature: NewFeature | undefined;
   readonly #queryWords: QueryWord[] = [];
 
   constructor(schema: Schema, text: QueryText, options: QueryOptions) {
@@ -84,14 +98,20 @@ class QueryParser {
     const condition = (text.skipSpaces().next === '' ? undefined : this.#expression()) ?? NOTHING;
     const nearest = text.accept('=>') ? this.#nearest() : undefined;
     if (text.skipSpaces().next !== '') text.fail();
+    const boosts = boostsOf(condition);
     return {
-      condition,
+      condition: boosts.hasTag ? withScoredTags(condition, (form) => this.#scoredTag(form)) : condition,
+      boosts,
       nearest,
       size: this.#size,
       distance: this.#distance,
       words: this.#queryWords,
       newFeature: this.#newFeature,
     };
+  }
+
+  #uses(name: string, since: ClusterVersion): void {
+    this.#newFeature = newer(this.#newFeature, { name, since });
   }
 
   #expression(ends = ENDS): Parsed {
@@ -121,8 +141,9 @@ class QueryParser {
     if (distanceName !== undefined) throw unsupported('YIELD_DISTANCE_AS without VECTOR_RANGE');
     this.#depth -= 1;
     if (weight === undefined) return parsed;
-    this.#newFeature = '$weight';
-    return parsed && { kind: 'weighted', part: parsed, weight };
+    this.#uses('$weight', ClusterVersion.v0_5);
+    // As in Redis, a condition has one weight, the last that it is given.
+    return parsed && { kind: 'weighted', part: parsed.kind === 'weighted' ? parsed.part : parsed, weight };
   }
 
   #operand(text: QueryText): Parsed {
@@ -137,16 +158,18 @@ class QueryParser {
     }
     if (text.accept('@')) return this.#ofField(text);
     if (text.match(MISSING) !== undefined) return this.#missing(text);
-    if (text.accept('"')) return this.#phrase(text);
+    if (text.seesQuote()) return this.#phrase(text);
     if (text.next === '%') return this.#fuzzy(text);
     if (text.accept('~')) return this.#optional();
     if (text.sees(WORD_START)) return this.#words(text);
     this.#count();
-    return text.accept('*') ? ALL : text.fail();
+    if (!text.accept('*')) text.fail();
+    if (text.seesQuote()) throw unsupported(QUOTED_PATTERN);
+    return ALL;
   }
 
   #optional(): Parsed {
-    this.#newFeature = 'the optional term ~';
+    this.#uses('the optional term ~', ClusterVersion.v0_5);
     const part = this.#unary();
     return part && { kind: 'optional', part };
   }
@@ -157,7 +180,7 @@ class QueryParser {
     if (signs.length > EDITS_MAX) text.fail();
     text.expect(signs);
     if (word.length > FUZZY_BYTES_MAX) throw replyError(`ERR a fuzzy word has at most ${FUZZY_BYTES_MAX} bytes`);
-    this.#newFeature = 'fuzzy matching with %';
+    this.#uses('fuzzy matching with %', ClusterVersion.v0_5);
     const fuzzy = new FuzzyWord(word, signs.length);
     return this.#wordOf(() => [fuzzy]);
   }
@@ -214,7 +237,15 @@ class QueryParser {
   }
 
   #scored(textsIn: (field: Field) => readonly WordForm['text'][]): QueryWord {
-    const forms = this.#scope.flatMap((field) => textsIn(field).map((text) => ({ field, text })));
+    return this.#added(this.#scope.flatMap((field) => textsIn(field).map((text) => ({ field, text }))));
+  }
+
+  #scoredTag(form: WordForm): QueryWord {
+    this.#count();
+    return this.#added([form]);
+  }
+
+  #added(forms: readonly WordForm[]): QueryWord {
     const word = { ordinal: this.#queryWords.length, forms };
     this.#queryWords.push(word);
     return word;
@@ -253,8 +284,9 @@ class QueryParser {
   }
 
   #phrase(text: QueryText): Condition {
-    const phrase = text.until('"');
-    text.accept('"');
+    if (text.next === "'") this.#uses('a phrase in single quotes', ClusterVersion.v0_6);
+    const phrase = text.inQuotes();
+    if (text.next === '*') throw unsupported(QUOTED_PATTERN);
     if (phrase === '') return this.#empty();
     const texts = wordsOf(phrase, this.#schema.stopWords);
     if (texts.length === 0) return NOTHING;
@@ -287,7 +319,7 @@ class QueryParser {
     if (radius < 0) throw replyError('ERR Error parsing vector similarity query: negative radius');
     const measure = clauses.measure(text, field);
     text.expect(']');
-    const name = clauses.attributes(text).distanceName;
+    const name = clauses.distanceName(text);
     if (name !== undefined) this.#yield(measure, name);
     return { kind: 'near', measure, radius };
   }
@@ -304,7 +336,7 @@ class QueryParser {
     const measure = clauses.measure(text, field);
     let name = `__${field.name}_score`;
     while (!text.skipBlanks().accept(']')) name = clauses.vectorAttribute(text, text.word() ?? text.fail()) ?? name;
-    this.#yield(measure, clauses.attributes(text).distanceName ?? name);
+    this.#yield(measure, clauses.distanceName(text) ?? name);
     return count;
   }
 

@@ -6,10 +6,11 @@ import { unescaped, WORD } from './words.ts';
 
 /** Punctuation without a meaning separates words, as it does in documents. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they count as spaces
-const SPACES = /(?:[\x00-\x20\x7f.,/&+#^`?!'<>]|=(?!>)|@(?=\s)|\$(?!\w))*/y;
+const SPACES = /(?:[\x00-\x20\x7f.,/&+#^`?!<>]|=(?!>)|@(?=\s)|\$(?!\w))*/y;
 // biome-ignore lint/suspicious/noControlCharactersInRegex: they count as spaces
 const BLANKS = /[\x00-\x20]*/y;
 const NEXT_WORD = new RegExp(WORD.source, 'y');
+const ESCAPES_AND_QUOTES = /\\.|'/gs;
 const PARAMETER = /\$\w+/y;
 const NUMBER = /[-+]?(?:inf(?:inity)?|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy;
 
@@ -19,11 +20,14 @@ export const PARAMETER_BYTES_MAX = 4 * 1_048_576;
 export class QueryText {
   readonly #text: string;
   readonly #parameters: ReadonlyMap<string, string>;
+  /** A single quote before this place opens a phrase. Any other is punctuation. */
+  readonly #lastQuote: number;
   #at = 0;
   #parameterBytes = 0;
 
-  constructor(text: string, parameters: ReadonlyMap<string, string>) {
+  constructor(text: string, parameters: ReadonlyMap<string, string>, hasSingleQuotes: boolean) {
     this.#text = text;
+    this.#lastQuote = hasSingleQuotes && text.includes("'") ? lastSingleQuote(text) : -1;
     this.#parameters = parameters;
   }
 
@@ -33,8 +37,23 @@ export class QueryText {
   }
 
   skipSpaces(): this {
-    this.match(SPACES);
+    do this.match(SPACES);
+    while (!this.seesQuote() && this.accept("'"));
     return this;
+  }
+
+  /** Whether a phrase begins here. */
+  seesQuote(): boolean {
+    return this.next === '"' || (this.next === "'" && this.#at < this.#lastQuote);
+  }
+
+  /** At a quote: what stands between it and its partner. Escapes stay. */
+  inQuotes(): string {
+    const quote = this.next;
+    this.accept(quote);
+    const text = this.until(quote);
+    this.accept(quote);
+    return text;
   }
 
   skipBlanks(): this {
@@ -116,4 +135,10 @@ export class QueryText {
     const near = at === this.#text.length ? 'the end' : quoted(this.#text.slice(at, at + 20));
     throw replyError(`ERR Syntax error at offset ${at} near ${near}`);
   }
+}
+
+function lastSingleQuote(text: string): number {
+  let last = -1;
+  for (const found of text.matchAll(ESCAPES_AND_QUOTES)) if (found[0] === "'") last = found.index;
+  return last;
 }

@@ -1,4 +1,5 @@
 /** A parsed query. Fields are resolved, parameters are put in, and texts are folded as their field's are. */
+import type { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Position } from '../geo/geohash.ts';
 import type { FuzzyWord } from './fuzzy.ts';
 import type { Field } from './schema.ts';
@@ -11,7 +12,7 @@ export interface Pattern {
   readonly isOpenAfter: boolean;
 }
 
-/** One way in which a word of a query can stand in a field. A plain `text` is a form of vocabulary.ts. */
+/** One way in which a word of a query can stand in a field. A plain `text` is a form of vocabulary.ts, or a tag. */
 export interface WordForm {
   readonly field: Field;
   readonly text: string | Pattern | FuzzyWord;
@@ -52,13 +53,31 @@ export type Condition =
   | { readonly kind: 'circle'; readonly field: Field; readonly centre: Position; readonly radius_m: number }
   | { readonly kind: 'near'; readonly measure: Measure; readonly radius: number };
 
+/** What `~` and `$weight` apply to. */
+export interface Boosts {
+  /** One of them has a tag. */
+  readonly hasTag: boolean;
+  /** One of them has nothing that could score. */
+  readonly isIdle: boolean;
+}
+
+/** Every leader parses a search itself, and those of older releases refuse this or read it in another way. */
+export interface NewFeature {
+  readonly name: string;
+  readonly since: ClusterVersion;
+}
+
+export const newer = (a: NewFeature | undefined, b: NewFeature | undefined): NewFeature | undefined =>
+  (a?.since ?? 0) > (b?.since ?? 0) ? a : b;
+
 export interface Query {
   readonly condition: Condition;
   /** The number of conditions in it. */
   readonly size: number;
   readonly words: readonly QueryWord[];
-  /** Something in it that release 0.4 refuses. */
-  readonly newFeature: string | undefined;
+  readonly boosts: Boosts;
+  /** The newest of its features. */
+  readonly newFeature: NewFeature | undefined;
   /** The distance that results carry, under this name. */
   readonly distance: (Measure & { readonly name: string }) | undefined;
   /** KNN: only so many of the matches count, those with the least distance. */

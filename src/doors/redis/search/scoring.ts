@@ -31,7 +31,7 @@ const BM25: Scorer = {
 
 const tfIdf = (norm: 'highestCount' | 'wordCount'): Scorer => ({
   ofWord: (count, frequency, { documents }, candidate) =>
-    (count * Math.log2(1 + documents / frequency)) / candidate[norm],
+    (count * Math.log2(1 + documents / frequency)) / Math.max(1, candidate[norm]),
 });
 
 export const DEFAULT_SCORER = BM25;
@@ -56,7 +56,9 @@ interface Scored {
 export function scoreOf({ schema, query, scorer }: Scored, candidate: Candidate, corpus: Corpus): number {
   const ofWord = (word: QueryWord): number => {
     const count = candidate.weightedCount(word) ?? 0;
-    return count > 0 ? scorer.ofWord(count, corpus.frequencies[word.ordinal] as number, corpus, candidate) : 0;
+    // A node of release 0.5 counts no tags.
+    const frequency = corpus.frequencies[word.ordinal];
+    return count > 0 && frequency !== undefined ? scorer.ofWord(count, frequency, corpus, candidate) : 0;
   };
   const ofPart = (part: Condition): number | undefined => of(part) ?? (candidate.isOverworked ? 0 : undefined);
   /** Undefined when it does not match. */

@@ -1,9 +1,10 @@
 /** The arguments of FT.SEARCH. */
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { compilePath, type JsonPath } from '../json/json-path.ts';
 import { replyError } from '../protocol/errors.ts';
 import { Arguments, quoted, unsupported } from './arguments.ts';
 import { type Plan, plansOf } from './plan.ts';
-import type { Query } from './query.ts';
+import { type NewFeature, newer, type Query } from './query.ts';
 import { parseQuery } from './query-parser.ts';
 import type { Field, Schema } from './schema.ts';
 import { DEFAULT_SCORER, SCORERS, type Scorer } from './scoring.ts';
@@ -40,8 +41,8 @@ export class SearchRequest {
   readonly isByScore: boolean;
   /** Scores are needed, for the order or the reply. */
   readonly isScored: boolean;
-  /** Something in it that release 0.4 refuses. */
-  newFeature: string | undefined;
+  /** The newest of its features. */
+  newFeature: NewFeature | undefined;
   scorer = DEFAULT_SCORER;
   hasScores = false;
   hasContent = true;
@@ -74,9 +75,12 @@ export class SearchRequest {
     this.isWhole = this.#returned === undefined;
     this.hasContent &&= this.#returned?.length !== 0 && this.count > 0;
     this.columns = this.#returned === undefined ? this.#usualColumns() : this.#columnsOf(this.#returned);
-    this.isByScore = this.sortBy === undefined && this.query.nearest === undefined && this.query.words.length > 0;
+    const { nearest, words, boosts } = this.query;
+    this.isByScore = this.sortBy === undefined && nearest === undefined && (words.length > 0 || boosts.isIdle);
     this.isScored = this.count > 0 && (this.isByScore || this.hasScores);
-    this.newFeature ??= this.query.newFeature;
+    if (this.isScored && boosts.isIdle) throw unsupported('~ or $weight on a condition without words or tags');
+    if (this.isScored && boosts.hasTag) this.newFeature = { name: '~ or $weight on a tag', since: ClusterVersion.v0_6 };
+    this.newFeature = newer(this.query.newFeature, this.newFeature);
   }
 
   /** Later options win. */
@@ -96,9 +100,10 @@ export class SearchRequest {
 
   #option(args: Arguments): void {
     const option = args.text('').toUpperCase();
+    if (option === 'WITHSCORES' || option === 'SCORER') this.newFeature = { name: option, since: ClusterVersion.v0_5 };
     if (option === 'NOCONTENT') this.hasContent = false;
-    else if (option === 'WITHSCORES') [this.hasScores, this.newFeature] = [true, option];
-    else if (option === 'SCORER') [this.scorer, this.newFeature] = [scorerOf(args), option];
+    else if (option === 'WITHSCORES') this.hasScores = true;
+    else if (option === 'SCORER') this.scorer = scorerOf(args);
     else if (option === 'VERBATIM') this.#isVerbatim = true;
     else if (option === 'RETURN') this.#returned = args.list(option);
     else if (option === 'INKEYS') this.keys = [...new Set(args.list(option))];

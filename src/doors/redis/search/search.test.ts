@@ -285,3 +285,50 @@ test('SORTABLE implies UNF in a JSON document, and where case cannot be ignored'
   await client.last('JSON.SET small $ {"a":"a"}|JSON.SET capital $ {"a":"B"}');
   expect(await search('*', 'SORTBY a NOCONTENT')).toEqual([2, 'capital', 'small']);
 });
+
+describe('boosts and quotes', () => {
+  beforeEach(async () => {
+    await client.line('FT.CREATE i SCHEMA t TEXT kind TAG offer TAG n NUMERIC');
+    await client.last('HSET a t red,wool kind fruit offer no n 1|HSET b t wool,red kind fruit offer yes n 2');
+    await client.line('HSET c t red,silk kind nut offer no n 3');
+  });
+
+  test('a tag scores where the query has ~ or a weight on one', async () => {
+    expect(await keysOf('@kind:{fruit} ~@offer:{yes}')).toEqual(['b', 'a']);
+    expect(await keysOf('@kind:{fruit} ~@offer:{y*}')).toEqual(['b', 'a']);
+    expect(await keysOf('(@offer:{yes})=>{$weight:10} | (@offer:{no})=>{$weight:0.1}')).toEqual(['b', 'a', 'c']);
+    expect(await keysOf('(@kind:{fruit})=>{$weight:0.1} | @kind:{nut}')).toEqual(['c', 'a', 'b']);
+    expect(await keysOf('red ~@kind:{nut}')).toEqual(['c', 'a', 'b']);
+  });
+
+  test('a second weight on one condition replaces the first', async () => {
+    const scores = (query: string) => search(query, 'NOCONTENT WITHSCORES DIALECT 2');
+    expect(await scores('@t:(silk=>{$weight:2}) => {$weight:3}')).toEqual(await scores('silk=>{$weight:3}'));
+  });
+
+  test('single quotes make a phrase from dialect 2 on, and a lone one is a space', async () => {
+    expect(await keysOf("'wool red'")).toEqual(['b']);
+    expect(await keysOf("@t:'red wool' | 'red silk'")).toEqual(['c', 'a']);
+    expect(await keysOf("wool' red")).toEqual(['a', 'b']);
+    expect(await search("'wool red'", 'NOCONTENT')).toEqual([2, 'a', 'b']);
+  });
+
+  test.for([
+    ['~@n:[2 2]', 'without words or tags'],
+    ['red (-@kind:{nut})=>{$weight:2}', 'without words or tags'],
+    ['"woo"*', 'a star beside a quoted text'],
+    ["*'ool'", 'a star beside a quoted text'],
+    ['w"w?ol"', 'the wildcard query'],
+  ] as const)('%s is refused', async ([query, reason]) => {
+    expect(await search(query, 'DIALECT 2')).toContain(reason);
+  });
+
+  test('what leaders of 0.5 would read in another way waits for the upgrade', async () => {
+    doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
+    doors.cluster.version += 1;
+    expect(await search('~@offer:{yes}', 'DIALECT 2')).toMatch(/^-ERR .* on a tag.* 0\.6/);
+    expect(await search("'wool red' ~red", 'DIALECT 2')).toMatch(/^-ERR .*single quotes.* 0\.6/);
+    expect(await keysOf('@kind:{fruit} ~wool')).toEqual(['a', 'b']);
+    expect(await search('~@offer:{yes} ~@n:[1 1]', 'SORTBY n NOCONTENT DIALECT 2')).toEqual([3, 'a', 'b', 'c']);
+  });
+});
