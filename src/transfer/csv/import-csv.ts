@@ -7,7 +7,8 @@ import type { CqlServer } from '../cassandra/server.ts';
 import { type InputFile, withInputFile } from '../input-file.ts';
 import { fileError } from '../whole-file.ts';
 import { type CsvTable, identifier, withTable } from './csv-table.ts';
-import { type Destination, type FileRow, isKey, type Kinds, type Row, rowsOf } from './file-rows.ts';
+import { type Destination, isKey, type Kinds } from './destination.ts';
+import { type FileRow, type Row, rowsOf } from './file-rows.ts';
 import { importOptions } from './import-options.ts';
 import { RepeatedKeys } from './repeated-keys.ts';
 
@@ -31,12 +32,13 @@ export function importCsv(path: string, server: CqlServer, print: (line: string)
 async function check(file: InputFile, to: Destination): Promise<{ rows: number; warnings: string[] }> {
   // Rows of counters with one key are added up.
   const keys = hasCounters(to) ? undefined : new RepeatedKeys();
+  const warnings: string[] = [];
   let rows = 0;
-  for await (const { line, row } of rowsOf(file, to)) {
+  for await (const { line, row } of rowsOf(file, to, { warn: (warning) => warnings.push(warning) })) {
     keys?.add(keyOf(row, to.kinds), line);
     rows += 1;
   }
-  return { rows, warnings: rows === 0 ? ['the file has no rows'] : (keys?.findings() ?? []) };
+  return { rows, warnings: rows === 0 ? ['the file has no rows'] : [...warnings, ...(keys?.findings() ?? [])] };
 }
 
 /** Resolves with the number of rows that the server has acknowledged. */
@@ -63,7 +65,7 @@ async function load(file: InputFile, checked: number, server: CqlServer, table: 
     }
   };
   const changed = (cause?: unknown) => stopped(`${file.name} has changed since it was checked`, cause);
-  for await (const each of rowsOf(file, to, changed)) {
+  for await (const each of rowsOf(file, to, { errorOf: changed })) {
     const key = keyOf(each.row, to.kinds);
     // Of two rows with one key the later one counts.
     if (group.has(key) || group.size === ROWS_IN_FLIGHT) await flush();

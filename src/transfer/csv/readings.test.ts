@@ -195,3 +195,36 @@ test.each([
   const { rows, printed } = await load(TEXTS, pack(lines.join('')), '', join(folder, name));
   expect([rows.length, printed]).toEqual([300, expect.stringContaining('300 rows imported')]);
 });
+
+const BOOKS = 'k text PRIMARY KEY, title text, author text';
+
+test.each<[string, string, RegExp]>([
+  ['Library stock,,\nk,title,author\nb1,Emma,Austen', '', /line 2: this looks like a header.*skip-lines=1/],
+  ['Stock,March,2026\n\nTitle, Author ,K\nEmma,Austen,b1', '', /line 3: this looks like a header.*skip-lines=2/],
+  ['Stock,,\nMarch,,\nk,Name,Writer\nb1,Emma,Austen', '', /line 3: this looks like a header.*skip-lines=2/],
+  ['Stock,,\nISBN,title,author\nb1,Emma,Austen', '', /line 2: this looks like a header.*skip-lines=1/],
+  ['ISBN,title,author\nb1,Emma,Austen', '', /line 1: this may be a header or a row/],
+  ['k,title,author\nb1,Emma,Austen\n\ufeffk,title,author\nb2,Kim,Kipling', '', /line 3: this looks like a header/],
+  ['k,title\nb1,Emma\ntitle,k\nKim,b2', 'header=true', /line 3: this looks like a header/],
+  ['Stock,,,\nk,note,title,author\nb1,x,Emma,Austen', 'skip-columns=2', /line 2: this looks like a header/],
+])('no header becomes a row: %j %s', async (text, options, error) => {
+  await expect(load(BOOKS, text, options)).rejects.toThrow(error);
+});
+
+test('nor in a table of one column', async () => {
+  await expect(load('k text PRIMARY KEY', 'Codes\nk\nb1')).rejects.toThrow(/line 2: .*skip-lines=1/);
+});
+
+test.each<[string, string, number, RegExp]>([
+  ['Library stock,,\nk,title,author\nb1,Emma,Austen', 'skip-lines=1', 1, /^csv/],
+  ['b1,Austen,Emma\nk,Kafka,Trial\nx,author,title', '', 3, /^csv/],
+  ['b1,Austen,Emma\nk,author,title', 'header=false', 2, /^warning: .*line 2 looks like a header/],
+  ['b1,\\N,C:\\temp\nb2,\\N,', 'escape=none', 2, /^warning: .*line 1, column author.* 2 .*null=%5CN/],
+  ['b1,\\N,Emma', 'escape=backslash', 1, /^warning: .*null=%5CN/],
+  ['b1,\\N,"\\\\N"', 'null=\\N', 1, /^csv/],
+  ['b1,Austen,Emma\nTotal:,,1253.5\n', '', 2, /^warning: .*line 2 looks like a total/],
+  ['Total,,\nTotal Recall,Dick,Stories', '', 2, /^csv/],
+])('a doubtful row is imported with a warning, and no other: %j %s', async (text, options, count, expected) => {
+  const { rows, printed } = await load(BOOKS, text, options);
+  expect([rows.length, printed]).toEqual([count, expect.stringMatching(expected)]);
+});

@@ -1,0 +1,93 @@
+/**
+ * Keeps headers from becoming rows. In a table of texts a title and the header below it would pass for rows, and the rest would be read in
+ * the wrong order of columns. Only `?header=false` lets a line pass that looks like a header, and then with a warning.
+ */
+import { type Destination, isKey } from './destination.ts';
+import { type FileRecord, Misread } from './file-records.ts';
+import { adding } from './import-options.ts';
+import { columnNamed, folded, isSkipped } from './layout.ts';
+
+/** A title is so many lines at most, with one field each. */
+const TITLE_LINES_MAX = 10;
+
+/**
+ * How much a line is like a header. Rows name a column now and then, so below the top of the file only `header` counts.
+ *
+ *   header     it names the whole key, and more columns than it misspells
+ *   likely     it names the whole key; or it has no digit, and most of its fields name columns
+ *   possible   it has no digit, and half of its fields name columns
+ */
+type Likeness = 'header' | 'likely' | 'possible' | 'row';
+
+export class Headers {
+  readonly #to: Destination;
+  readonly #names: ReadonlySet<string>;
+  #count = 0;
+  /** Every line so far could be a part of a title. */
+  #isAtTop = true;
+  /** The first line that may be a header and was taken as a row. */
+  #passed: number | undefined;
+
+  constructor(to: Destination) {
+    this.#to = to;
+    this.#names = new Set(to.columns.map(({ name }) => folded(name)));
+  }
+
+  /** Whether a mistake in the last line may be that of a title. */
+  get mayBeInTitle(): boolean {
+    return this.#isAtTop && this.#count > 0 && this.#to.columns.length > 1;
+  }
+
+  /** Takes each line that is not blank. True for the header, which only the first can be. Throws `Misread` at any other header. */
+  take(record: FileRecord): boolean {
+    const isHeader = this.#count === 0 ? this.#takeFirst(record) : this.#takeLater(record);
+    this.#count += 1;
+    this.#isAtTop &&= this.#count <= TITLE_LINES_MAX && record.fields.filter((field) => field !== null).length === 1;
+    return isHeader;
+  }
+
+  findings(): string[] {
+    return this.#passed === undefined ? [] : [`line ${this.#passed} looks like a header, and is imported as a row`];
+  }
+
+  #takeFirst(record: FileRecord): boolean {
+    const { hasHeader } = this.#to.options;
+    const likeness = this.#likenessOf(record);
+    if (hasHeader ?? likeness === 'header') return true;
+    if (hasHeader === undefined && likeness === 'likely')
+      throw new Misread(
+        record.line,
+        undefined,
+        `this may be a header or a row; ${adding('header=true')}, or ?header=false`,
+      );
+    if (likeness !== 'row') this.#passed = record.line;
+    return false;
+  }
+
+  #takeLater(record: FileRecord): false {
+    const { line, fields } = record;
+    const { hasHeader } = this.#to.options;
+    const likeness = this.#likenessOf(record);
+    if (hasHeader !== false && (likeness === 'header' || (likeness === 'likely' && this.#isAtTop))) {
+      const advice = `remove it, or ${adding(`skip-lines=${line - 1}`)} if the table begins here; with ?header=false it is taken as a row`;
+      throw new Misread(line, undefined, `this looks like a header; ${advice}`);
+    }
+    if (likeness === 'header' || (likeness !== 'row' && (this.#isAtTop || fields.length === 1))) this.#passed ??= line;
+    return false;
+  }
+
+  #likenessOf({ fields }: FileRecord): Likeness {
+    // Nearly every line ends here, which spares it the comparison of each field with each column.
+    if (!fields.some((field) => field !== null && this.#names.has(folded(field)))) return 'row';
+    const { columns, kinds, options } = this.#to;
+    const kept = fields.filter(
+      (field, at) => (field !== null || at < columns.length) && !isSkipped(field, at, options),
+    );
+    const names = kept.flatMap((field) => columnNamed(columns, field)?.name ?? []);
+    const isMost = 2 * names.length > kept.length && kept.length > 1;
+    if (columns.every(({ name }) => !isKey(kinds, name) || names.includes(name))) return isMost ? 'header' : 'likely';
+    if (kept.some((field) => field !== null && /\d/.test(field) && !this.#names.has(folded(field)))) return 'row';
+    if (isMost) return 'likely';
+    return 2 * names.length === kept.length ? 'possible' : 'row';
+  }
+}
