@@ -2,7 +2,7 @@
 // test/backup-samples/RELEASE, and the node's folder in test/data-samples/RELEASE.tar.gz. The release's own build makes both.
 // Never write a sample again: it stands for the backups and folders that users have.
 //
-//   node scripts/make-backup-sample.js 0.4
+//   node scripts/make-backup-sample.js 0.5
 import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -47,6 +47,20 @@ async function writeKeys(redis) {
   await redis.set('string', 'of database 3');
   await redis.call('JSON.SET', 'document', '$', '{"a":[1.5,"b"]}');
   await redis.select(0);
+}
+
+/** The formats of cluster version 5: a string and a document in pieces, an alias, a mask and a grant in a record of its own. */
+async function writeVersion5(redis, cql) {
+  await redis.select(5);
+  await redis.set('pieces', 'p'.repeat(400_000));
+  await redis.append('pieces', 'end');
+  await redis.call('JSON.SET', 'pages', '$', JSON.stringify(Array.from({ length: 20_000 }, (_, n) => ({ n }))));
+  await redis.call('JSON.SET', 'pages', '$[12345].n', '"changed"');
+  await redis.select(0);
+  await redis.call('FT.ALIASADD', 'alias', 'fields');
+  await cql.change('CREATE TABLE shop.cards (k int PRIMARY KEY, digits text MASKED WITH mask_inner(0, 2))');
+  await cql.change("INSERT INTO shop.cards (k, digits) VALUES (1, '123456')");
+  await cql.change('GRANT SELECT ON shop.cards TO anna');
 }
 
 async function writeRows(cql) {
@@ -95,6 +109,7 @@ try {
   const repository = await openRepository({ target, passphrase: 'sample passphrase' }, { create: true });
   await writeKeys(redis);
   await writeRows(cql);
+  if (Number(release) >= 0.5) await writeVersion5(redis, cql);
   // What came before a stop is in the store. What comes after it is only in the log, and in the second restore point.
   cql.close();
   await cluster.stop(node);

@@ -1,1 +1,0 @@
-export function setIdle(pid: number, isIdle: boolean): void;

@@ -1,2 +1,0 @@
-export const END_TO_END_AREAS: readonly string[];
-export const MODELS: readonly string[];

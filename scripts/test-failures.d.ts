@@ -1,3 +1,0 @@
-import type { Reporter } from 'vitest/node';
-
-export const RecordedFailures: new () => Reporter;
