@@ -2,9 +2,10 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
 import { hasPostgres } from '../support/probes.ts';
 
@@ -13,11 +14,10 @@ const WRITERS = 40;
 
 test('three backups at once get seals with default options, and one with a low ceiling says why it does not', async () => {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-distance-'));
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     nodes: 3,
     tablets: 3,
     options: { postgres: hasPostgres ? 'on' : 'off' },
-    startTimeout_ms: WAIT_MS,
   });
   const [a, b, c] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const writers = Array.from({ length: WRITERS }, () => new Redis({ host: a.host, port: a.ports.redisSingle }));
@@ -36,22 +36,14 @@ test('three backups at once get seals with default options, and one with a low c
   await cluster.delayLink(a, c, 60);
   const hostFlag = ({ host, ports }: ClusterNode): string => `--host=${host}:${ports.admin}`;
   const follow = (node: ClusterNode, name: string, ...flags: string[]) =>
-    new RunningCommand([
-      'backup',
-      join(folder, name),
-      '--follow',
-      '--seal-every-ms=1000',
-      '--copy-percent=100',
-      hostFlag(node),
-      ...flags,
-    ]);
+    new RunningCommand(['backup', join(folder, name), '--follow', '--seal-every-ms=1000', hostFlag(node), ...flags]);
 
   const backups = [a, b, c].map((node) => follow(node, node.name));
   await Promise.all(backups.map((backup) => backup.printed(/restore point 4 of/, WAIT_MS)));
   await killCommands();
   // It tries for ten seconds before it says anything.
   const low = follow(a, 'low', '--max-pause-ms=1');
-  expect(await folkmoot('backup', join(folder, 'single'), '--copy-percent=100', hostFlag(a))).toMatchObject({
+  expect(await folkmoot('backup', join(folder, 'single'), hostFlag(a))).toMatchObject({
     code: 0,
   });
 

@@ -9,11 +9,11 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { startBackupNode } from '../support/backup-node.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasS3, RCLONE } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 
 const KEYS = { FOLKMOOT_S3_ACCESS_KEY: 'tester', FOLKMOOT_S3_SECRET_KEY: 'only-for-this-test' };
-const WAIT_MS = 120_000;
 
 test.skipIf(!hasS3())(
   `a full bucket is named, and attempts do not pile up in it${needs(hasS3(), 'rclone 1.65 or newer')}`,
@@ -28,7 +28,7 @@ test.skipIf(!hasS3())(
       await server.ended;
       rmSync(folder, { recursive: true });
     });
-    const origin = await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:\d+\//.exec(server.stderr)?.[0], WAIT_MS);
+    const origin = await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:\d+\//.exec(server.stderr)?.[0], DEADLINE_MS);
     const used = (): number =>
       readdirSync(folder, { recursive: true, encoding: 'utf8' })
         .map((name) => statSync(join(folder, name), { throwIfNoEntry: false }))
@@ -56,14 +56,7 @@ test.skipIf(!hasS3())(
     for (let key = 0; key < 24; key += 1) await node.redis.set(`key:${key}`, randomBytes(1_000_000));
     const command = (...words: string[]) => new RunningCommand(words, environment).ended;
     const backUp = () =>
-      command(
-        'backup',
-        's3://backups',
-        node.hostFlag,
-        '--max-pause-ms=1000',
-        '--copy-percent=100',
-        '--keep=within=0,last=1',
-      );
+      command('backup', 's3://backups', node.hostFlag, '--max-pause-ms=1000', '--keep=within=0,last=1');
     expect(await backUp()).toMatchObject({ code: 0 });
     const one = used();
     quota = 1.6 * one;

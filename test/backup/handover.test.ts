@@ -8,14 +8,15 @@ import { encodeMessage } from '../../src/cluster/backup/messages.ts';
 import { writeBatchesOf } from '../../src/cluster/backup/stream.ts';
 import { MemoryStore } from '../../src/storage/memory-store.test-support.ts';
 import { decodeWriteBatch } from '../../src/storage/write-batch.ts';
-import { type ClusterNode, createCluster } from '../../src/testing/index.ts';
+import type { ClusterNode } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 
 const PATIENT = { timeout: 120_000 };
 /** More than one request for a base brings. */
 const KEYS = 10_000;
 
 async function begin() {
-  const cluster = await createCluster({ nodes: 1, tablets: 1, options: { postgres: 'off', 'split-bytes': 0 } });
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'off', 'split-bytes': 0 } });
   onTestFinished(() => cluster.close());
   const node = cluster.nodes[0] as ClusterNode;
   const write = async (prefix: string, count: number): Promise<void> => {
@@ -79,7 +80,11 @@ test('successors are copied when a crash has taken the end of their source', PAT
 });
 
 test('a seal that one leader refuses leaves no other holding', PATIENT, async () => {
-  const cluster = await createCluster({ nodes: 2, tablets: 2, options: { postgres: 'off', 'balance-after-ms': 0 } });
+  const cluster = await createCalmCluster({
+    nodes: 2,
+    tablets: 2,
+    options: { postgres: 'off', 'balance-after-ms': 0 },
+  });
   onTestFinished(() => cluster.close());
   const [first, second] = cluster.nodes as [ClusterNode, ClusterNode];
   await cluster.transfer('foo', first);

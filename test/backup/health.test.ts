@@ -9,7 +9,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cluster, ClusterNode, ClusterOptions } from 'folkmoot/testing';
-import { afterAll, expect, test, vi } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import type { Live } from '../../src/admin/console-api.ts';
 import type { DoctorReport, Finding } from '../../src/admin/doctor/checkup.ts';
@@ -18,18 +18,17 @@ import { makeVerifier, verifierText } from '../../src/cluster/access/scram.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasPostgres, hasS3, needsPostgres, RCLONE } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
-import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
 const RULES = new URL('../../deploy/monitoring/alerts.yml', import.meta.url).pathname;
-const WAIT_MS = 60_000;
-const POLL = { timeout: WAIT_MS, interval: 250 };
+const POLL = { timeout: DEADLINE_MS, interval: 250 };
 /** On a crowded machine a copy would rest nine tenths of the time, and short holds would fail. */
-const BRISK = { 'seal-every-ms': 500, 'copy-percent': 100, 'max-pause-ms': 1_000 };
+const BRISK = { 'seal-every-ms': 500, 'max-pause-ms': 1_000 };
 const BRISK_FLAGS = Object.entries(BRISK).map(([name, value]) => `--${name}=${value}`);
 const root = mkdtempSync(join(tmpdir(), 'folkmoot-backup-health-'));
 afterAll(() => rmSync(root, { recursive: true }));
@@ -46,7 +45,7 @@ async function started(more: ClusterOptions = {}): Promise<[Cluster, ClusterNode
 
 function operatorOf({ host, ports }: NodeAddress) {
   const hostFlag = `--host=${host}:${ports.admin}`;
-  const admin = new AdminClient({ host, port: ports.admin }, WAIT_MS);
+  const admin = new AdminClient({ host, port: ports.admin }, DEADLINE_MS);
   const findings = async (): Promise<Finding[]> =>
     ((await admin.call('GET', '/api/doctor')) as DoctorReport).findings.filter(({ code }) => code.includes('backup'));
   return {
@@ -67,7 +66,7 @@ function operatorOf({ host, ports }: NodeAddress) {
         expect(found).toMatchObject([{ code, severity: 'error', problem: expect.stringMatching(problem) }]);
         return found[0] as Finding;
       }, POLL),
-    isContent: () => poll(findings, POLL).toEqual([]),
+    isContent: () => expect.poll(findings, POLL).toEqual([]),
   };
 }
 
@@ -76,7 +75,7 @@ function commandIn({ cure }: Finding): string[] {
   return /"folkmoot ([^"]+)"\.$/.exec(cure)?.[1]?.split(' ') ?? [];
 }
 
-lane('lost history', () => {
+describe('lost history', () => {
   test('a folder that has vanished is not made anew until it is forgotten', async () => {
     const target = newTarget();
     const [cluster, node] = await started({ options: { 'backup-to': target } });
@@ -85,7 +84,7 @@ lane('lost history', () => {
     renameSync(target, `${target}.away`);
     await finds('backup-history-lost', /no longer there/);
     await cluster.restart(node);
-    await poll(() => node.logTail(5), POLL).toMatch(/this node runs the backup.*no longer there/s);
+    await expect.poll(() => node.logTail(5), POLL).toMatch(/this node runs the backup.*no longer there/s);
     expect(await run('backup', target)).toMatchObject({ code: 1, stderr: expect.stringContaining('no longer there') });
     expect(existsSync(target)).toBe(false);
     renameSync(`${target}.away`, target);
@@ -97,8 +96,8 @@ lane('lost history', () => {
     const finding = await finds('backup-history-lost', /no longer there/);
     expect(readdirSync(target)).toEqual([]);
     expect(await run(...commandIn(finding))).toMatchObject({ code: 0 });
-    await poll(async () => (await openRepository({ target }, { create: false })).seals(), POLL).not.toEqual([]);
-    await poll(async () => (await folkmoot('backup', 'verify', target)).code, POLL).toBe(0);
+    await expect.poll(async () => (await openRepository({ target }, { create: false })).seals(), POLL).not.toEqual([]);
+    await expect.poll(async () => (await folkmoot('backup', 'verify', target)).code, POLL).toBe(0);
     await isContent();
   });
 
@@ -116,7 +115,7 @@ lane('lost history', () => {
         '--config=',
       ]);
       onTestFinished(() => void server.process.kill('SIGKILL'));
-      const endpoint = await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:\d+\//.exec(server.stderr)?.[0], WAIT_MS);
+      const endpoint = await vi.waitUntil(() => /http:\/\/127\.0\.0\.1:\d+\//.exec(server.stderr)?.[0], DEADLINE_MS);
       const s3 = { endpoint, region: 'us-east-1', accessKey: 'tester', secretKey: 'hush' };
       const bucket = await openTarget({ target: 's3://backups', s3 });
       const removeAll = async (name: string) => {
@@ -126,14 +125,14 @@ lane('lost history', () => {
       const { run, follow, finds, isContent } = operatorOf(node);
       const keys = [`--s3-endpoint=${endpoint}`, '--s3-access-key=tester', '--s3-secret-key=hush'];
       const command = follow('s3://backups', ...keys);
-      await command.printed(/restore point 2 of/, WAIT_MS);
+      await command.printed(/restore point 2 of/, DEADLINE_MS);
       await removeAll('data');
       await bucket.remove('folkmoot-backup.json');
-      await command.printed(/taking a new full backup.*restore point 2 of/s, WAIT_MS);
+      await command.printed(/taking a new full backup.*restore point 2 of/s, DEADLINE_MS);
       expect(await run(...commandIn(await finds('backup-history-lost', /no longer whole/)))).toMatchObject({ code: 0 });
       await isContent();
 
-      await poll(async () => (await run('backup', 'status')).stdout, POLL).toContain('s3://backups: ok');
+      await expect.poll(async () => (await run('backup', 'status')).stdout, POLL).toContain('s3://backups: ok');
       command.signal('SIGTERM');
       await command.ended;
       await removeAll('seals');
@@ -154,13 +153,13 @@ lane('lost history', () => {
     expect(refused.stderr).toContain('another cluster');
     renameSync(target, `${target}.old`);
     const command = follow(target);
-    await command.printed(/saved|no longer there/, WAIT_MS);
+    await command.printed(/saved|no longer there/, DEADLINE_MS);
     expect(command.stdout).toContain('saved');
     await isContent();
   });
 });
 
-lane('refusals', () => {
+describe('refusals', () => {
   test('a wrong key is an error everywhere, which a single backup does not hide and "forget" ends', async () => {
     const bucket = createServer((_request, response) =>
       response.writeHead(403).end('<Code>SignatureDoesNotMatch</Code>'),
@@ -187,7 +186,7 @@ lane('refusals', () => {
     if (hasPrometheus) {
       const prometheus = await startPrometheus(cluster, RULES);
       onTestFinished(() => prometheus.stop());
-      await poll(prometheus.alerts, POLL).toContain('FolkmootBackupFailing');
+      await expect.poll(prometheus.alerts, POLL).toContain('FolkmootBackupFailing');
     }
 
     await cluster.restart(node);
@@ -202,7 +201,7 @@ lane('refusals', () => {
     await isContent();
     const token = join(node.dataFolder, 'admin-token');
     renameSync(token, `${token}.away`);
-    await poll(() => node.logTail(20), POLL).toContain('the backup has failed');
+    await expect.poll(() => node.logTail(20), POLL).toContain('the backup has failed');
     renameSync(`${token}.away`, token);
     expect((await finds('backup-failing', /last failure/)).cure).toContain('Restart that node');
     await cluster.restart(node);
@@ -227,7 +226,7 @@ lane('refusals', () => {
     const keeper = (password: string) =>
       new AdminClient(
         { host: node.host, port: node.ports.admin, login: () => ({ user: 'keeper', password }) },
-        WAIT_MS,
+        DEADLINE_MS,
       );
     const passwd = async (old: string, password: string) =>
       keeper(old).call('POST', '/api/users', {
@@ -239,20 +238,20 @@ lane('refusals', () => {
     const command = follow(newTarget(), '--user=keeper', `--password-file=${file}`);
     const sealsAgain = (): Promise<void> => {
       command.stdout = '';
-      return command.printed(/(saved.*\n){3}/, WAIT_MS);
+      return command.printed(/(saved.*\n){3}/, DEADLINE_MS);
     };
     await sealsAgain();
     writeFileSync(file, 'two\n');
     await passwd('one', 'two');
     await sealsAgain();
     await passwd('two', 'three');
-    await command.printed(/wrong name or password; trying again/, WAIT_MS);
+    await command.printed(/wrong name or password; trying again/, DEADLINE_MS);
     writeFileSync(file, 'three\n');
     await sealsAgain();
   });
 });
 
-lane('backups that stand still', () => {
+describe('backups that stand still', () => {
   test('a backup that no node runs is an error, and so is a stopped --follow beside one that works', async () => {
     const [cluster, first] = await started({ nodes: 3 });
     const { run, follow, finds, findings, isContent } = operatorOf(first);
@@ -275,7 +274,7 @@ lane('backups that stand still', () => {
     const last = cluster.nodes[2] as ClusterNode;
     await cluster.stop(last);
     await cluster.start(last, backingUpTo(unused));
-    await poll(findings, POLL).toMatchObject([{ code: 'no-backup', problem: expect.stringContaining(unused) }]);
+    await expect.poll(findings, POLL).toMatchObject([{ code: 'no-backup', problem: expect.stringContaining(unused) }]);
     await later(600_000);
     expect((await finds('backup-failing', /yet; it does not run/)).cure).toContain('Start all nodes');
     for (const node of cluster.nodes.slice(0, 2)) {
@@ -286,7 +285,7 @@ lane('backups that stand still', () => {
   });
 });
 
-lane('other clusters and releases', () => {
+describe('other clusters and releases', () => {
   test.skipIf(!hasPostgres)(`a restored cluster has its own record, and logs no upgrade${needsPostgres}`, async () => {
     const [old, own] = [newTarget(), newTarget()];
     const [[source, first], [, node]] = await Promise.all([
@@ -297,7 +296,7 @@ lane('other clusters and releases', () => {
     await Promise.all([operatorOf(first).isContent(), isContent()]);
     await source.stop(first);
     expect(await run('restore', old)).toMatchObject({ code: 0 });
-    await poll(() => node.logTail(200), POLL).toContain('copying SQL again: its data was replaced');
+    await expect.poll(() => node.logTail(200), POLL).toContain('copying SQL again: its data was replaced');
     await isContent();
     expect(JSON.parse((await run('backup', 'status', '--json')).stdout).schedules).toMatchObject([{ target: own }]);
   });
@@ -307,16 +306,16 @@ lane('other clusters and releases', () => {
     async () => {
       const [target, other, release] = [newTarget(), newTarget(), await buildRelease('0.3')];
       const nodes = await StartedNodes.make('--postgres=off', '--tablets=2', `--backup-to=${target}`, ...BRISK_FLAGS);
-      onTestFinished(() => nodes.closeAlone());
+      onTestFinished(() => nodes.close());
       const [address] = (await freeAddresses(1)) as [NodeAddress];
       const { run, follow, finds, isContent } = operatorOf(address);
-      const startHeld = () => nodes.start(0, address, [address], '--hold-cluster-version=3').ready(WAIT_MS);
+      const startHeld = () => nodes.start(0, address, [address], '--hold-cluster-version=3').ready(DEADLINE_MS);
       await startHeld();
       await isContent();
       await nodes.stop(0);
 
       nodes.script = release;
-      await nodes.start(0, address, [address]).ready(WAIT_MS);
+      await nodes.start(0, address, [address]).ready(DEADLINE_MS);
       const command = follow(other);
       await command.printed(/restore point 2 of/);
       const status = await run('backup', 'status', '--json');

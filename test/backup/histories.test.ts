@@ -6,9 +6,10 @@ import pg from 'pg';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
-import { type Cluster, type ClusterNode, createCluster } from '../../src/testing/index.ts';
+import type { Cluster, ClusterNode } from '../../src/testing/index.ts';
 import { torture } from '../../src/testing/torture/torture.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand, until } from '../support/command.ts';
 
 const PATIENCE_MS = 180_000;
@@ -106,16 +107,14 @@ test.skipIf(!hasPostgres)(`nothing sealed is lost with all nodes${needsPostgres}
         '--follow',
         '--seal-every-ms=500',
         '--max-pause-ms=1000',
-        '--copy-percent=100',
         at(nodes[0] as ClusterNode),
       );
     },
     async successor(lost) {
       const sealed = await relayUntilLost(lost, backup);
-      const cluster = await createCluster({
+      const cluster = await createCalmCluster({
         nodes: 5,
         tablets: 7,
-        startTimeout_ms: PATIENCE_MS,
         options: { postgres: 'on' },
       });
       onTestFinished(() => cluster.close());

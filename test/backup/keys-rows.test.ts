@@ -9,14 +9,15 @@ import { openRepository } from '../../src/backup/repository/repository.ts';
 import { type RestoreOptions, restore } from '../../src/backup/restore.ts';
 import { RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 import { encodeMessage } from '../../src/cluster/backup/messages.ts';
-import { type Cluster, type ClusterNode, createCluster } from '../../src/testing/index.ts';
+import type { Cluster, ClusterNode } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
-import { CALM } from '../support/calm.ts';
+import { CALM, createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
 const PATIENT = { timeout: 240_000 };
-const WAIT = { timeout: 90_000, interval: 100 };
+const WAIT = { timeout: DEADLINE_MS, interval: 100 };
 const OPTIONS = { ...CALM, postgres: 'off' };
 const LONG_KEY = 'k'.repeat(3_000);
 const MEMBERS = Array.from({ length: 3_000 }, (_, i) => [String(i), `member ${i}`]).flat();
@@ -132,7 +133,7 @@ async function restoreHere(options: Partial<RestoreOptions>, loads = Number.POSI
 }
 
 beforeAll(async () => {
-  source = await createCluster({ nodes: 3, tablets: 3, options: OPTIONS, startTimeout_ms: 120_000 });
+  source = await createCalmCluster({ nodes: 3, tablets: 3, options: OPTIONS });
 }, PATIENT.timeout);
 
 afterAll(async () => {
@@ -172,11 +173,10 @@ test('a continuous backup outlives the node that it talks to, and resumes its ch
 });
 
 test('an interrupted restore keeps clients out, across a restart too, until it has been resumed', PATIENT, async () => {
-  target = await createCluster({
+  target = await createCalmCluster({
     nodes: 1,
     tablets: 5,
     options: { ...OPTIONS, 'admin-trust': 'none' },
-    startTimeout_ms: 120_000,
   });
   fresh = target.nodes[0] as ClusterNode;
   const scratch = join(folder, 'scratch');

@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import pg from 'pg';
-import { afterAll, expect, test, vi } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ClusterLink } from '../../src/backup/cluster-link.ts';
 import { openRepository } from '../../src/backup/repository/repository.ts';
 import { restore } from '../../src/backup/restore.ts';
@@ -15,9 +15,9 @@ import { slotKey } from '../../src/cluster/routing/key-spaces.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { type BackupNode, startBackupNode } from '../support/backup-node.ts';
 import { folkmoot, killCommands } from '../support/command.ts';
-import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
-const WAIT = { timeout: 60_000, interval: 100 };
+const WAIT = { timeout: DEADLINE_MS, interval: 100 };
 const BROKEN = 'broken off';
 const breakOff = () => Promise.reject(new Error(BROKEN));
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-restores-'));
@@ -29,7 +29,7 @@ afterAll(async () => {
 
 /** Resolves with the target. */
 async function backUp(node: BackupNode, target = mkdtempSync(join(folder, 't')), ...flags: string[]): Promise<string> {
-  const result = await folkmoot('backup', target, node.hostFlag, '--max-pause-ms=1000', '--copy-percent=100', ...flags);
+  const result = await folkmoot('backup', target, node.hostFlag, '--max-pause-ms=1000', ...flags);
   expect(result).toMatchObject({ code: 0, stderr: '' });
   return target;
 }
@@ -82,7 +82,7 @@ function sqlBackup() {
   return sharedBackup;
 }
 
-lane('keys and rows', () => {
+describe('keys and rows', () => {
   test('each full backup begins a chain, --keep deletes the oldest, and --time chooses among the rest', async () => {
     const node = await startBackupNode();
     const target = join(folder, 'chains');
@@ -121,7 +121,7 @@ lane('keys and rows', () => {
     await keys('set');
     await expect(keys('set', 1)).rejects.toThrow(BROKEN);
     await keys('a');
-    await poll(() => storedRecords(node), WAIT).toBe(records);
+    await expect.poll(() => storedRecords(node), WAIT).toBe(records);
     expect((await node.redis.smembers('set')).sort()).toEqual(members.sort());
   });
 
@@ -161,7 +161,7 @@ lane('keys and rows', () => {
   });
 });
 
-lane('SQL', () => {
+describe('SQL', () => {
   test.skipIf(!hasPostgres)(
     `a database is restored whose constraint needs its search_path${needsPostgres}`,
     async () => {
@@ -188,7 +188,7 @@ lane('SQL', () => {
     session.on('error', ({ message }) => errors.push(message));
     const link = await node.link({
       'restore-begin': () => session.query('CREATE TABLE slipped ()'),
-      'restore-publish': () => poll(() => errors.join(), WAIT).toContain('being restored'),
+      'restore-publish': () => expect.poll(() => errors.join(), WAIT).toContain('being restored'),
     });
     await restoreFrom(target, link);
     const later = await vi.waitFor(() => sqlSession(node), WAIT);
@@ -236,7 +236,7 @@ lane('SQL', () => {
         stderr: expect.stringContaining('--without-sql'),
       });
       expect(await folkmoot('restore', target, plain.hostFlag, '--without-sql')).toMatchObject({ code: 0 });
-      await poll(() => plain.redis.get('key').catch(String), WAIT).toBe('value');
+      await expect.poll(() => plain.redis.get('key').catch(String), WAIT).toBe('value');
     },
   );
 });

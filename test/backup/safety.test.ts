@@ -20,9 +20,7 @@ afterAll(async () => {
 
 /** Resolves with the time of its seal. */
 async function backUp(node: BackupNode, target: string, ...flags: string[]): Promise<string> {
-  expect(
-    await folkmoot('backup', target, node.hostFlag, '--max-pause-ms=1000', '--copy-percent=100', ...flags),
-  ).toMatchObject({ code: 0 });
+  expect(await folkmoot('backup', target, node.hostFlag, '--max-pause-ms=1000', ...flags)).toMatchObject({ code: 0 });
   return new Date((await (await openRepository({ target })).findSeal()).time_ms).toISOString();
 }
 

@@ -3,13 +3,15 @@ import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { openRepository } from '../../src/backup/repository/repository.ts';
 import { TargetFeed } from '../../src/backup/standby/target-feed.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
-const POLL = { timeout: 120_000, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 
 test('the backup clears away a failed attempt, and goes on when the node that runs it is killed', async () => {
   const target = await mkdtemp(join(tmpdir(), 'folkmoot-schedule-'));
@@ -27,7 +29,7 @@ test('the backup clears away a failed attempt, and goes on when the node that ru
     'max-pause-ms': 1_000,
     'admin-trust': 'none',
   };
-  const cluster = await createCluster({ nodes: 3, tablets: 2, tls: true, options, startTimeout_ms: POLL.timeout });
+  const cluster = await createCalmCluster({ nodes: 3, tablets: 2, tls: true, options, startTimeout_ms: POLL.timeout });
   onTestFinished(() => cluster.close());
   const seals = async (): Promise<number> => (await repository.seals()).length;
   await expect.poll(seals, POLL).toBeGreaterThan(1);

@@ -50,7 +50,6 @@ async function start(machine: number): Promise<void> {
     's3-endpoint': `http://${addressOf(isEast ? EAST : WEST)}:9000`,
     'standby-s3-endpoint': `http://${addressOf(isEast ? WEST : EAST)}:9000`,
     's3-credentials-file': join(folder, 'credentials'),
-    'copy-percent': 100,
     ...JSON.parse(page.under('Set it up')[isEast ? 0 : 1] as string),
   };
   const file = join(folder, `node-${machine}.json`);

@@ -3,22 +3,24 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
 
 const RULES = fileURLToPath(new URL('../../deploy/monitoring/alerts.yml', import.meta.url));
-const POLL = { timeout: 120_000, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-standby-'));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 async function start(name: string, more: object = {}) {
   const target = join(folder, name);
-  const options = { postgres: 'off', 'backup-to': target, 'seal-every-ms': 500, 'copy-percent': 100, ...more };
-  const cluster = await createCluster({ nodes: 1, tablets: 2, options, startTimeout_ms: POLL.timeout });
+  const options = { postgres: 'off', 'backup-to': target, 'seal-every-ms': 500, ...more };
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options, startTimeout_ms: POLL.timeout });
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as ClusterNode;
   const admin = `${host}:${ports.admin}`;

@@ -3,12 +3,13 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../src/admin/cluster-status.ts';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { folkmoot, killCommands, type Result, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasNamespaces, type Machine, needsNamespaces, PrivateNetwork } from '../support/private-network.ts';
 import { hasPostgres, hasRedisSource, pythonWith } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 
-const POLL = { timeout: 120_000, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 const PASSWORD = 'only-for-this-test';
 const ENVIRONMENT = {
   FOLKMOOT_SUPERUSER: 'admin',

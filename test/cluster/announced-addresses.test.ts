@@ -7,12 +7,11 @@ import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { until } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { forward, forwardDatagrams } from '../support/forwarder.ts';
 import { pythonWith } from '../support/probes.ts';
 import { needs, run } from '../support/programs.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
-
-const PATIENCE_MS = 90_000;
 
 let nodes: StartedNodes;
 let inside: NodeAddress[];
@@ -30,7 +29,7 @@ function start(node: number, members: readonly NodeAddress[]): Promise<void> {
     // The second one is behind the mapping for its peers, too.
     ...(node === 1 ? [`--announce-peer-port=${ports.peer}`] : []),
   ];
-  return nodes.start(node, inside[node] as NodeAddress, members, ...announce).ready(PATIENCE_MS);
+  return nodes.start(node, inside[node] as NodeAddress, members, ...announce).ready(DEADLINE_MS);
 }
 
 beforeAll(async () => {
@@ -50,17 +49,17 @@ beforeAll(async () => {
   for (const { host, ports } of inside.slice(0, 2)) {
     const client = connectRedis({ host, port: ports.redis });
     const leaders = async () => String(await client.send('CLUSTER', 'NODES')).match(/ connected \d/g)?.length;
-    await until('both nodes lead', async () => (await leaders()) === 2, PATIENCE_MS);
+    await until('both nodes lead', async () => (await leaders()) === 2, DEADLINE_MS);
     client.close();
   }
-}, PATIENCE_MS);
+}, DEADLINE_MS);
 
 afterAll(async () => {
   await nodes?.close();
   for (const forwarder of forwarders) forwarder.close();
 });
 
-test('ioredis is told of mapped addresses only, by slots and by MOVED', { timeout: PATIENCE_MS }, async () => {
+test('ioredis is told of mapped addresses only, by slots and by MOVED', { timeout: DEADLINE_MS }, async () => {
   const [first, second] = outside as [NodeAddress, NodeAddress];
   const mapped = [first, second].map(({ host, ports }) => `${host}:${ports.redis}`);
   const cluster = new Cluster([{ host: first.host, port: first.ports.redis }]);
@@ -111,7 +110,7 @@ test.runIf(hasPython)(
   },
 );
 
-test("Cassandra's driver finds them by tables and by events", { timeout: 2 * PATIENCE_MS }, async () => {
+test("Cassandra's driver finds them by tables and by events", { timeout: 2 * DEADLINE_MS }, async () => {
   const [first] = outside as [NodeAddress];
   const mapped = outside.map(({ host, ports }) => `${host}:${ports.cql}`);
   const client = new cassandra.Client({
@@ -129,7 +128,7 @@ test("Cassandra's driver finds them by tables and by events", { timeout: 2 * PAT
     expect(rows.map((row) => `${row['rpc_address']}:${row['rpc_port']}`)).toEqual([mapped[0]]);
     added.length = 0;
     await start(2, inside.slice(0, 2));
-    await until('the new node is heard of', () => added.includes(mapped[2] as string), PATIENCE_MS);
+    await until('the new node is heard of', () => added.includes(mapped[2] as string), DEADLINE_MS);
     expect(client.hosts.keys().sort()).toEqual([...mapped].sort());
   } finally {
     await client.shutdown();

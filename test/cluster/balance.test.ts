@@ -1,14 +1,14 @@
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { until } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { Load, untilReplicated, verify } from '../support/load.ts';
 
-const PATIENCE_MS = 120_000;
-
 test('a new node gets replicas and leaders under load, and a leader chosen by hand stays', {
-  timeout: 4 * PATIENCE_MS,
+  timeout: 4 * DEADLINE_MS,
 }, async () => {
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     tablets: 4,
     options: { postgres: 'off', 'balance-after-ms': 500, 'split-bytes': 0 },
   });
@@ -20,10 +20,10 @@ test('a new node gets replicas and leaders under load, and a leader chosen by ha
       tablets.filter(({ replicas }) => replicas.includes(id)).length === 3 &&
       tablets.every(({ rebuilding = [], replicas, leader }) => rebuilding.length === 0 && leader === replicas[0]) &&
       tablets.some(({ leader }) => leader === id),
-    { what: 'a share for the new node', timeout_ms: PATIENCE_MS },
+    { what: 'a share for the new node', timeout_ms: DEADLINE_MS },
   );
   await load.stop();
-  await untilReplicated(cluster, PATIENCE_MS);
+  await untilReplicated(cluster, DEADLINE_MS);
   expect(await verify(cluster, load.writes)).toMatchObject({ lost: [], undead: [] });
 
   // The empty key has the first slot.
@@ -36,8 +36,8 @@ test('a new node gets replicas and leaders under load, and a leader chosen by ha
         () => true,
         () => false,
       ),
-    PATIENCE_MS,
+    DEADLINE_MS,
   );
   await cluster.restart(chosen);
-  await until('it leads again', async () => (await cluster.leaderOf('')) === chosen, PATIENCE_MS);
+  await until('it leads again', async () => (await cluster.leaderOf('')) === chosen, DEADLINE_MS);
 });

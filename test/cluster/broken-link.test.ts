@@ -1,13 +1,14 @@
 /** Changes of schemas and users while a node does not reach the leader of the metadata group. */
 import cassandra from 'cassandra-driver';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { slotOfString } from '../../src/doors/redis/protocol/slot.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
-const WAIT_MS = 60_000;
-const POLL = { timeout: WAIT_MS, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 const ROWS = 30;
 const ids = Array.from({ length: ROWS }, (_, id) => id);
 
@@ -16,7 +17,7 @@ afterEach(() => cluster.close());
 
 /** Its founder, the first node, leads the metadata group. */
 async function start(nodes: number): Promise<[ClusterNode, ClusterNode, ClusterNode, ...ClusterNode[]]> {
-  cluster = await createCluster({
+  cluster = await createCalmCluster({
     nodes,
     tablets: 2 * nodes,
     options: { postgres: 'off', 'request-timeout-ms': 2_000 },
@@ -35,7 +36,7 @@ async function cqlAt({ host, ports }: ClusterNode): Promise<cassandra.Client> {
       loadBalancing: new loadBalancing.AllowListPolicy(new loadBalancing.RoundRobinPolicy(), [address]),
       retry: new retry.FallthroughRetryPolicy(),
     },
-    socketOptions: { readTimeout: WAIT_MS },
+    socketOptions: { readTimeout: DEADLINE_MS },
   });
   onTestFinished(() => client.shutdown());
   await client.connect();
@@ -43,7 +44,7 @@ async function cqlAt({ host, ports }: ClusterNode): Promise<cassandra.Client> {
 }
 
 function redisAt({ host, ports }: ClusterNode): (...command: [string, ...string[]]) => Promise<string> {
-  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  const client = connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
   onTestFinished(() => client.close());
   return (...command) =>
     client.send(...command).then((reply) => (reply as { text?: string } | null)?.text ?? String(reply), String);

@@ -2,17 +2,18 @@
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilReplicated } from '../support/load.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
-const WAIT_MS = 60_000;
-const POLL = { timeout: WAIT_MS, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 const KEYS = 60;
 
 let cluster: Cluster;
@@ -20,7 +21,7 @@ let nodes: [ClusterNode, ClusterNode, ClusterNode];
 let copies: string;
 
 beforeEach(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 3, options: { postgres: 'off' } });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 3, options: { postgres: 'off' } });
   nodes = [...cluster.nodes] as typeof nodes;
   copies = await mkdtemp(join(tmpdir(), 'folkmoot-copies-'));
   await write(nodes[0], 'before');
@@ -32,7 +33,7 @@ afterEach(async () => {
 });
 
 async function onEveryKey({ host, ports }: NodeAddress, command: string, ...rest: string[]): Promise<Set<string>> {
-  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  const client = connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
   const replies = Array.from({ length: KEYS }, (_, key) => client.send(command, `key:${key}`, ...rest));
   return new Set((await Promise.all(replies).finally(() => client.close())).map(String));
 }
@@ -77,11 +78,11 @@ test('copies that are started beside their cluster end, and form a separate one 
   // The two older copies are a majority, and have all the time to elect a leader.
   const early = [0, 1].map((node) => staging.start(node, addresses[node] as NodeAddress, addresses));
   const { host, ports } = addresses[0] as NodeAddress;
-  const admin = new AdminClient({ host, port: ports.admin }, WAIT_MS);
-  await early[0]?.printed(/liveness of a node changed/, WAIT_MS);
+  const admin = new AdminClient({ host, port: ports.admin }, DEADLINE_MS);
+  await early[0]?.printed(/liveness of a node changed/, DEADLINE_MS);
   await expect.poll(async () => (await admin.status()).nodes[0]?.uptime_s, POLL).toBeGreaterThan(3);
-  await staging.start(2, addresses[2] as NodeAddress, addresses).ready(WAIT_MS);
-  await Promise.all(early.map((command) => command.ready(WAIT_MS)));
+  await staging.start(2, addresses[2] as NodeAddress, addresses).ready(DEADLINE_MS);
+  await Promise.all(early.map((command) => command.ready(DEADLINE_MS)));
   expect((await admin.status()).clusterId).not.toBe(clusterId);
   expect(await onEveryKey({ host, ports }, 'GET')).toEqual(new Set(['in the last copy only']));
   await write({ host, ports }, 'staging');

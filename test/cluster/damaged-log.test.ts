@@ -1,7 +1,8 @@
 import { cpSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { cut, dataFilesOf, flipBit, flipIn, segmentsOf, sizeOf } from '../support/damage.ts';
 import { untilReplicated, verify } from '../support/load.ts';
 import { checkMajorities, rebuild, untilRebuilt, written } from '../support/rebuild.ts';
@@ -9,7 +10,7 @@ import { checkMajorities, rebuild, untilRebuilt, written } from '../support/rebu
 let cluster: Cluster;
 
 async function start(): Promise<void> {
-  cluster = await createCluster({ nodes: 3, tablets: 6 });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 6 });
 }
 
 const close = (): Promise<void> => cluster.close();
@@ -116,7 +117,7 @@ describe('nothing is destroyed when too much is damaged:', () => {
   });
 
   test('a node alone refuses to start', SLOW, async () => {
-    cluster = await createCluster({ nodes: 1, tablets: 4 });
+    cluster = await createCalmCluster({ nodes: 1, tablets: 4 });
     const [node] = cluster.nodes as [ClusterNode];
     const writes = await written(cluster, 300);
     await cluster.stop(node);

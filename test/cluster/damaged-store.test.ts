@@ -1,10 +1,11 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeListsOf, overwriteFreeLists } from '../../src/storage/store/free-lists.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import {
@@ -30,7 +31,7 @@ let cluster: Cluster;
 // node than the one before it, and writes meanwhile, which takes the vote of the node that was rebuilt last. It begins
 // with LMDB, and is migrated to sorted files in the middle.
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 6, options: { 'hold-cluster-version': 4 } });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 6, options: { 'hold-cluster-version': 4 } });
 });
 
 afterAll(() => cluster.close());
@@ -86,7 +87,7 @@ function testDamagedValues(): void {
     const answer = await client.send('GET', write.key);
     expect(answer === write.value || answer instanceof RespError).toBe(true);
     client.close();
-    await cluster.waitFor(async () => (await count(second, 'rebuilt')) === 1, { what: 'rebuilt', timeout_ms: 45_000 });
+    await cluster.waitFor(async () => (await count(second, 'rebuilt')) === 1, { what: 'rebuilt' });
     await untilRebuilt(cluster);
     await checkMajorities(cluster, second, writes);
   });
@@ -166,7 +167,7 @@ describe('the cluster goes on to sorted files', () => {
     expect(flipInStore(third, value)).toBeGreaterThan(0);
     expect(await command('upgrade', 'finish')).toMatchObject({ code: 0 });
     await untilMigrated(...nodes().map(({ dataFolder }) => dataFolder));
-    await expect.poll(() => count(third, 'rebuilt'), { timeout: 45_000 }).toBe(1);
+    await expect.poll(() => count(third, 'rebuilt')).toBe(1);
     await untilRebuilt(cluster);
     for (const node of nodes()) await checkReplicas(node, writes);
   });

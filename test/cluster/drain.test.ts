@@ -1,12 +1,13 @@
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, type Result } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 6 });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 6 });
 });
 
 afterAll(() => cluster?.close());
@@ -42,7 +43,7 @@ test('one node has to lead: the last one is not drained, and the others can come
   expect(stdout.match(/alive, drained/g)).toHaveLength(2);
 
   expect(await drain(first, '--undo')).toMatchObject({ code: 0 });
-  await cluster.waitFor(async () => (await leads(first)) === 2, { what: 'node-1 leads again', timeout_ms: 30_000 });
+  await cluster.waitFor(async () => (await leads(first)) === 2, { what: 'node-1 leads again' });
   expect(await drain(third)).toMatchObject({ code: 0, stdout: 'node-3 leads nothing any more\n' });
   await cluster.waitFor(async () => (await leads(first)) === 6, { what: 'node-1 leads everything' });
   await expectAllServe();

@@ -1,10 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { addressWithOwnPorts } from '../support/ports.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
-
-const PATIENCE_MS = 90_000;
 
 let nodes: StartedNodes;
 
@@ -14,13 +13,13 @@ beforeAll(async () => {
 
 afterAll(() => nodes?.close());
 
-test('nodes that listen at all addresses find each other at the announced ones', { timeout: PATIENCE_MS }, async () => {
+test('nodes that listen at all addresses find each other at the announced ones', { timeout: DEADLINE_MS }, async () => {
   // Ports of their own, since they share the machine.
   const members = [await addressWithOwnPorts(), await addressWithOwnPorts()];
   const started = members.map((address, node) =>
     nodes.start(node, { host: '0.0.0.0', ports: address.ports }, members, `--announce=${address.host}`),
   );
-  await Promise.all(started.map((command) => command.ready(PATIENCE_MS)));
+  await Promise.all(started.map((command) => command.ready(DEADLINE_MS)));
   const [{ host, ports }] = members as [NodeAddress, NodeAddress];
   const client = connectRedis({ host, port: ports.redis });
   const text = String(await client.send('CLUSTER', 'NODES'));

@@ -1,24 +1,25 @@
 /** Forming a cluster once, and growing it to the replication factor that was asked for. */
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
-const WAIT_MS = 60_000;
-const POLL = { timeout: WAIT_MS, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 
 async function waitingNodes(...started: number[]) {
   const nodes = await StartedNodes.make('--postgres=off', '--tablets=2');
   nodes.autoInit = false;
   onTestFinished(() => nodes.close());
   const members = (await freeAddresses(3)).slice(0, 3);
-  const admins = members.map(({ host, ports }) => new AdminClient({ host, port: ports.admin }, WAIT_MS));
+  const admins = members.map(({ host, ports }) => new AdminClient({ host, port: ports.admin }, DEADLINE_MS));
   const start = async (node: number) => {
     const command = nodes.start(node, members[node] as NodeAddress, members);
-    await command.printed(/folkmoot init/, WAIT_MS);
+    await command.printed(/folkmoot init/, DEADLINE_MS);
     return command;
   };
   const commands = await Promise.all(started.map(start));
@@ -49,7 +50,7 @@ test('init forms nothing without a majority of --join, and can then be run on an
 });
 
 test('a cluster that began with one node reaches its replication factor, which can be changed', async () => {
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     nodes: 1,
     tablets: 4,
     options: { 'replication-factor': 3, postgres: 'off' },
@@ -63,7 +64,7 @@ test('a cluster that began with one node reaches its replication factor, which c
       { what: `${count} replicas` },
     );
   const keys = Array.from({ length: 40 }, (_, key) => `key:${key}`);
-  const writer = connectRedis({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
+  const writer = connectRedis({ host: first.host, port: first.ports.redisSingle }, DEADLINE_MS);
   for (const key of keys) expect(await writer.send('SET', key, key)).toBe('OK');
   writer.close();
   await cluster.addNode();
@@ -78,7 +79,7 @@ test('a cluster that began with one node reaches its replication factor, which c
   await haveReplicas(3);
 
   await cluster.kill(first);
-  const reader = connectRedis({ host: third.host, port: third.ports.redisSingle }, WAIT_MS);
+  const reader = connectRedis({ host: third.host, port: third.ports.redisSingle }, DEADLINE_MS);
   onTestFinished(() => reader.close());
   for (const key of keys) expect(String(await reader.send('GET', key))).toBe(key);
   const lowered = await folkmoot(

@@ -10,18 +10,18 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, statfsSync, truncateSync,
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
-import { expect, test } from 'vitest';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill, free } from '../support/ballast.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from '../support/load.ts';
 import { untilMigrated } from '../support/migration.ts';
 import { works } from '../support/probes.ts';
-import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 
 const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
@@ -65,7 +65,7 @@ async function clusterOnSmallDisks(
     const at = join(folder, `node-${index + 1}`);
     return { ...address, launcher: ['unshare', '-m', 'sh', '-c', MOUNT, image, at] };
   });
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     nodes,
     tablets: 6,
     addresses,
@@ -107,7 +107,7 @@ async function metric({ host, ports }: ClusterNode, name: string): Promise<numbe
 const isFull = (cluster: Cluster, node: ClusterNode) => async (): Promise<boolean> =>
   (await cluster.status(node)).nodes.find(({ id }) => id === node.id)?.diskFull === true;
 
-lane('disks that fill up', () => {
+describe('disks that fill up', () => {
   test.runIf(canMount).each(STORES)(
     'under load, others take over from one full disk; with all full, writes are refused, reads go on, and nothing is lost: %s',
     async (_, options) => {
@@ -117,7 +117,7 @@ lane('disks that fill up', () => {
       await untilWritten(load, 300);
       const victim = running.nodes[1] as ClusterNode;
       await fill(victim);
-      await running.waitFor(isFull(running, victim), { timeout_ms: 60_000, what: 'a full disk' });
+      await running.waitFor(isFull(running, victim), { what: 'a full disk' });
       await running.waitFor((status) => status.tablets.every(({ leader }) => leader !== 0 && leader !== victim.id), {
         timeout_ms: 30_000,
         what: 'other leaders',
@@ -125,8 +125,7 @@ lane('disks that fill up', () => {
       await load.untilAcknowledged(tablets, performance.now());
 
       await Promise.all(running.nodes.filter((node) => node !== victim).map(fill));
-      for (const node of running.nodes)
-        await running.waitFor(isFull(running, node), { timeout_ms: 60_000, what: 'a full disk' });
+      for (const node of running.nodes) await running.waitFor(isFull(running, node), { what: 'a full disk' });
       const [first] = running.nodes;
       if (first === undefined) throw new Error('three nodes');
       const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 30_000);
@@ -184,11 +183,11 @@ lane('disks that fill up', () => {
       await Promise.all(running.nodes.map(fillAtOnce));
       const refusal = () =>
         client.send('SET', 'x', 'y').then((reply) => (reply instanceof RespError ? reply.text : ''));
-      await poll(refusal, { timeout: 60_000 }).toMatch(/^MISCONF/);
+      await expect.poll(refusal).toMatch(/^MISCONF/);
       for (const node of running.nodes)
-        await poll(() => metric(node, 'folkmoot_store_flushes_aborted_total'), { timeout: 60_000 }).toBeGreaterThan(0);
+        await expect.poll(() => metric(node, 'folkmoot_store_flushes_aborted_total')).toBeGreaterThan(0);
       expect(String(await client.send('FLUSHALL'))).toBe('OK');
-      await poll(refusal, { timeout: 90_000 }).toBe('');
+      await expect.poll(refusal).toBe('');
       expect(await client.send('DBSIZE')).toBe(1);
       for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
     },
@@ -217,8 +216,8 @@ lane('disks that fill up', () => {
       const before = await replicasOnSmall();
       // It may only have been behind with its flushes.
       for (const end = count + 200; count < end; ) await client.send('SET', `k${count++}`, value);
-      await poll(replicasOnSmall, { timeout: 60_000 }).toBeLessThan(before);
-      await poll(isFull(running, small), { timeout: 60_000 }).toBe(false);
+      await expect.poll(replicasOnSmall).toBeLessThan(before);
+      await expect.poll(isFull(running, small)).toBe(false);
       await untilReplicated(running, 60_000);
       expect(await replicasOnSmall()).toBeGreaterThan(0);
       for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
@@ -227,7 +226,7 @@ lane('disks that fill up', () => {
   );
 });
 
-lane('data that is deleted', () => {
+describe('data that is deleted', () => {
   test.runIf(canMount).each(STORES)(
     'a volume that data has filled is emptied, also after a restart, and takes writes again: %s',
     async (_, options) => {
@@ -251,7 +250,7 @@ lane('data that is deleted', () => {
         return count;
       };
       const fillWithKeys = () => fillWith((number) => send('SET', `k${number}`, value));
-      const untilWritable = () => poll(() => send('SET', 'x', 'y'), { timeout: 60_000 }).toBe('OK');
+      const untilWritable = () => expect.poll(() => send('SET', 'x', 'y')).toBe('OK');
 
       const moving = "redis.call('del', KEYS[1]); redis.pcall('set', KEYS[1], 'x')";
       let count = 0;
@@ -288,9 +287,8 @@ lane('data that is deleted', () => {
       await untilWritable();
       // Entries of more than a batch, until the WAL has gone through its segments.
       const large = randomText(2_000_000);
-      for (let times = 0; times < 10; times++)
-        await poll(() => send('SET', 'large', large), { timeout: 60_000 }).toBe('OK');
-      await poll(() => metric(node, 'folkmoot_wal_segments'), { timeout: 60_000 }).toBe(1);
+      for (let times = 0; times < 10; times++) await expect.poll(() => send('SET', 'large', large)).toBe('OK');
+      await expect.poll(() => metric(node, 'folkmoot_wal_segments')).toBe(1);
       expect(await send('DEL', 'large')).toBe('1');
       await untilWritable();
 
@@ -334,15 +332,15 @@ lane('data that is deleted', () => {
       const value = randomText(100_000);
       const keys = Array.from({ length: 450 }, (_, number) => `k${number}`);
       for (const key of keys) expect(await client.send('SET', key, value)).toBe('OK');
-      await poll(findings, { timeout: 60_000 }).toContain('upgrade-lacks-room');
+      await expect.poll(findings).toContain('upgrade-lacks-room');
       expect((await command('upgrade', 'finish')).stderr).toMatch(/too little free disk space.*node-1 needs/s);
 
       await client.send('UNLINK', ...keys.slice(50));
-      await poll(async () => (await command('upgrade', 'finish')).code, { timeout: 60_000 }).toBe(0);
+      await expect.poll(async () => (await command('upgrade', 'finish')).code).toBe(0);
       const folder = join(`/proc/${node.pid}/root`, node.dataFolder);
       await untilMigrated(folder);
       const hasReserve = () => readdirSync(join(folder, 'store')).some((name) => name.endsWith('.reserve'));
-      await poll(hasReserve, { timeout: 60_000 }).toBe(true);
+      await expect.poll(hasReserve).toBe(true);
       // The mount has to outlive the node, which gives up files when its disk fills.
       const holder = spawn('nsenter', ['-m', '-t', String(node.pid), 'sh', '-c', 'echo && exec cat']);
       onTestFinished(() => void holder.kill());
@@ -391,19 +389,18 @@ lane('data that is deleted', () => {
       await writeUntilFull(2);
       // The last one would have room for good, now that nothing is written.
       await Promise.all([first, second].map(fill));
-      await poll(fullNodes, { timeout: 60_000 }).toHaveLength(3);
+      await expect.poll(fullNodes).toHaveLength(3);
       expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
       const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
       expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
       expect(doctor.stdout).toMatch(/before production:.*node-3 has only [^,]*MB of disk/s);
 
       expect(await send('FLUSHALL')).toBe('OK');
-      await poll(fullNodes, { timeout: 60_000 }).toEqual([]);
+      await expect.poll(fullNodes).toEqual([]);
       await untilReplicated(running);
       // From here on no write commits without the node that was full first.
       await running.stop(second);
-      for (let key = 0; key < 50; key++)
-        await poll(() => send('SET', `after${key}`, value), { timeout: 30_000 }).toBe('OK');
+      for (let key = 0; key < 50; key++) await expect.poll(() => send('SET', `after${key}`, value)).toBe('OK');
       expect(await send('DBSIZE')).toBe('50');
       for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
     },

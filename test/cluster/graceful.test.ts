@@ -1,5 +1,6 @@
-import { type Cluster, createCluster } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { busiest, Load, median, print, untilReplicated, verify } from '../support/load.ts';
 
 const ROUNDS = Number(process.env['GRACEFUL_ROUNDS'] ?? 1);
@@ -7,7 +8,7 @@ const ROUNDS = Number(process.env['GRACEFUL_ROUNDS'] ?? 1);
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
 });
 
 afterAll(() => cluster.close());

@@ -2,13 +2,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode, ClusterStatus } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand, until } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { ReshapeLoad } from '../support/reshape-load.ts';
 
 /** For one wait: for a node, a split, a seal. */
-const TIMEOUT_MS = 120_000;
 /** For one step, which may be a hundred splits. */
 const STEP_TIMEOUT_MS = 300_000;
 const OPTIONS = {
@@ -53,7 +54,7 @@ async function runStep(cluster: Cluster, name: string, work: () => Promise<unkno
 
 test('a cluster grows and shrinks, and loses nothing', async () => {
   const backups = mkdtempSync(join(tmpdir(), 'folkmoot-growth-'));
-  const cluster = await createCluster({ nodes: 1, tablets: 1, options: OPTIONS, startTimeout_ms: TIMEOUT_MS });
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: OPTIONS });
   const first = cluster.nodes[0] as ClusterNode;
   const load = await ReshapeLoad.start(cluster, 600);
   onTestFinished(async () => {
@@ -68,12 +69,11 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
     at(first),
     '--follow',
     '--seal-every-ms=2000',
-    '--copy-percent=100',
     '--max-pause-ms=1000',
   ]);
   const seals = (): number => (backup.stdout + backup.stderr).match(/^saved/gm)?.length ?? 0;
   const tablets = async () => (await cluster.status(first)).tablets;
-  const wait = { timeout_ms: TIMEOUT_MS };
+  const wait = { timeout_ms: DEADLINE_MS };
   const step = (name: string, work: () => Promise<unknown>) => runStep(cluster, name, work);
   const underLoad = (name: string, work: () => Promise<unknown>) =>
     step(name, () => work().then(() => load.progress()));
@@ -102,9 +102,9 @@ test('a cluster grows and shrinks, and loses nothing', async () => {
   await step('nothing is lost', () => load.check(first));
 
   const before = seals();
-  const target = await createCluster({ nodes: 1, options: OPTIONS });
+  const target = await createCalmCluster({ nodes: 1, options: OPTIONS });
   onTestFinished(() => target.close());
-  await step('a seal after the last write', () => until('a seal', () => seals() > before + 1, TIMEOUT_MS));
+  await step('a seal after the last write', () => until('a seal', () => seals() > before + 1, DEADLINE_MS));
   await runStep(target, 'the restore', async () => {
     expect(await folkmoot('restore', backups, at(target.nodes[0] as ClusterNode))).toMatchObject({ code: 0 });
     await load.check(target.nodes[0] as ClusterNode);

@@ -1,7 +1,8 @@
 import { createHash } from 'node:crypto';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { print, untilReplicated } from '../support/load.ts';
 
 const MIB = 1_024 * 1_024;
@@ -11,7 +12,7 @@ const clients: Redis[] = [];
 
 async function start(): Promise<void> {
   // On a busy machine 64 MB take longer to reach two disks than the default allows.
-  cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': 60_000 } });
+  cluster = await createCalmCluster({ nodes: 3, options: { 'request-timeout-ms': 60_000 } });
 }
 
 afterEach(() => {

@@ -1,12 +1,13 @@
-import { type Cluster, type ClusterNode, createCluster, type TabletStatus } from 'folkmoot/testing';
+import type { Cluster, ClusterNode, TabletStatus } from 'folkmoot/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { Load, print, tagIn, untilReplicated, verify } from '../support/load.ts';
 
 let cluster: Cluster;
 
 beforeEach(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 6 });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 6 });
 });
 
 afterEach(() => cluster.close());
@@ -37,7 +38,7 @@ async function untilReplicas(id: number, nodes: readonly ClusterNode[]): Promise
       const views = await Promise.all(nodes.map((node) => tablet(id, node)));
       return views.every(({ replicas }) => String([...replicas].sort()) === String(wanted));
     },
-    { what: `tablet ${id} on nodes ${wanted}`, timeout_ms: 30_000 },
+    { what: `tablet ${id} on nodes ${wanted}` },
   );
 }
 

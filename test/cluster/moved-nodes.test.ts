@@ -5,9 +5,9 @@ import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { folkmoot, until } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
-const PATIENCE_MS = 120_000;
 const KEYS = 50;
 
 let nodes: StartedNodes;
@@ -68,14 +68,14 @@ async function expectWhole(members: readonly NodeAddress[]): Promise<void> {
     await until(
       `SQL through ${address.host}`,
       async () => JSON.stringify(await sql(address, 'SELECT * FROM kept').catch(() => [])) === '[{"answer":42}]',
-      PATIENCE_MS,
+      DEADLINE_MS,
     );
   }
 }
 
-test('nodes come back under other addresses: one alone, then all at once', { timeout: 5 * PATIENCE_MS }, async () => {
+test('nodes come back under other addresses: one alone, then all at once', { timeout: 5 * DEADLINE_MS }, async () => {
   const [a, b, c, d, e] = (await freeAddresses(5)) as [NodeAddress, NodeAddress, NodeAddress, NodeAddress, NodeAddress];
-  await nodes.startAll([a, b, c], PATIENCE_MS);
+  await nodes.startAll([a, b, c], DEADLINE_MS);
   await redis(a, ...Array.from({ length: KEYS }, (_, n) => ['SET', `key:${n}`, `value ${n}`]));
   await cql(
     a,
@@ -87,11 +87,11 @@ test('nodes come back under other addresses: one alone, then all at once', { tim
 
   expect(await nodes.stop(1)).toEqual([0]);
   // It is told of no address but its own, and finds the others where they were.
-  await nodes.start(1, d, [d]).ready(PATIENCE_MS);
+  await nodes.start(1, d, [d]).ready(DEADLINE_MS);
   await expectWhole([a, d, c]);
 
   expect(await nodes.stop(0, 1, 2)).toEqual([0, 0, 0]);
   // Two have the address that another one had, and one has a new one.
-  await nodes.startAll([c, e, a], PATIENCE_MS);
+  await nodes.startAll([c, e, a], DEADLINE_MS);
   await expectWhole([c, e, a]);
 });

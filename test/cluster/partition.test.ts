@@ -1,7 +1,8 @@
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { ConnectionLost } from '../../src/clients/connection-lost.ts';
 import { type RespConnection, RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { print, untilBalanced, untilReplicated } from '../support/load.ts';
 
@@ -13,7 +14,7 @@ let cluster: Cluster;
 const clients: RespConnection[] = [];
 
 beforeEach(async () => {
-  cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': REQUEST_TIMEOUT_MS } });
+  cluster = await createCalmCluster({ nodes: 3, options: { 'request-timeout-ms': REQUEST_TIMEOUT_MS } });
   await untilBalanced(cluster);
 });
 

@@ -1,5 +1,6 @@
-import { type Cluster, createCluster } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { afterEach, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { Load, print, untilReplicated, verify, type Write } from '../support/load.ts';
 
 const ROUNDS = Number(process.env['POWER_CUT_ROUNDS'] ?? 2);
@@ -32,7 +33,7 @@ async function check(running: Cluster, writes: readonly Write[], what: string): 
 }
 
 test(`three nodes killed at once under load lose nothing that was acknowledged, ${ROUNDS} times in a row`, async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   const all: Write[] = [];
   for (let round = 1; round <= ROUNDS; round++) {
     const writes = await cutPower(cluster, 500 * round);
@@ -44,14 +45,14 @@ test(`three nodes killed at once under load lose nothing that was acknowledged, 
 });
 
 test('a single node killed under load loses nothing that was acknowledged', async () => {
-  cluster = await createCluster({ nodes: 1 });
+  cluster = await createCalmCluster({ nodes: 1 });
   const all: Write[] = [];
   for (let round = 1; round <= ROUNDS; round++) all.push(...(await cutPower(cluster, 500)));
   await check(cluster, all, 'one node');
 });
 
 test('a majority that starts again serves without the third node', async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   const load = await Load.start(cluster);
   await Promise.all(cluster.nodes.map((node) => cluster?.kill(node)));
   await load.abandon();

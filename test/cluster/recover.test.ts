@@ -3,34 +3,34 @@ import { existsSync } from 'node:fs';
 import { readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
-import { type Cluster, type ClusterNode, type ClusterOptions, createCluster } from 'folkmoot/testing';
-import { expect, test } from 'vitest';
+import type { Cluster, ClusterNode, ClusterOptions } from 'folkmoot/testing';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { tagIn, untilKnown, untilReplicated } from '../support/load.ts';
 import { isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
-import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 
-const WAIT_MS = 120_000;
-const POLL = { timeout: WAIT_MS / 2, interval: 100 };
-const LONG = { timeout: 3 * WAIT_MS };
+const POLL = { timeout: DEADLINE_MS / 2, interval: 100 };
+const LONG = { timeout: 3 * DEADLINE_MS };
 
 type Five = [ClusterNode, ClusterNode, ClusterNode, ClusterNode, ClusterNode];
 
 async function clusterOf(options: ClusterOptions): Promise<[Cluster, ...Five]> {
-  const cluster = await createCluster({ options: { postgres: 'off' }, startTimeout_ms: WAIT_MS, ...options });
-  onTestFinished(() => cluster.close(), WAIT_MS);
+  const cluster = await createCalmCluster({ options: { postgres: 'off' }, ...options });
+  onTestFinished(() => cluster.close(), DEADLINE_MS);
   return [cluster, ...(cluster.nodes as Five)];
 }
 
 async function redis({ host, ports }: ClusterNode, ...command: [string, ...string[]]): Promise<string> {
-  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  const client = connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
   return String(await client.send(...command).finally(() => client.close()));
 }
 
 async function set(node: ClusterNode, key: string, value: string): Promise<void> {
-  await poll(() => redis(node, 'SET', key, value), POLL).toBe('OK');
+  await expect.poll(() => redis(node, 'SET', key, value), POLL).toBe('OK');
 }
 
 /** The rows of the last statement. */
@@ -39,7 +39,7 @@ async function cql({ host, ports }: ClusterNode, ...statements: string[]): Promi
     contactPoints: [`${host}:${ports.cql}`],
     localDataCenter: 'datacenter1',
     credentials: { username: 'cassandra', password: 'cassandra' },
-    socketOptions: { readTimeout: WAIT_MS, connectTimeout: WAIT_MS },
+    socketOptions: { readTimeout: DEADLINE_MS, connectTimeout: DEADLINE_MS },
   });
   try {
     let rows: unknown[] = [];
@@ -56,7 +56,7 @@ const recover = (node: ClusterNode, ...args: string[]) => folkmoot('recover', ..
 const ask = ({ host, ports }: ClusterNode, ...args: string[]) => folkmoot(...args, `--host=${host}:${ports.admin}`);
 const identityFile = (node: ClusterNode): string => join(node.dataFolder, 'node.json');
 
-lane('with SQL', () => {
+describe('with SQL', () => {
   test.skipIf(!hasPostgres)(
     `one survivor of three keeps all kinds of data, and grows${needsPostgres}`,
     LONG,
@@ -80,7 +80,7 @@ lane('with SQL', () => {
       await set(primary, 'key', 'before');
       await cluster.kill(primary);
 
-      await poll(async () => (await ask(survivor, 'status')).stdout, POLL).toContain('folkmoot recover');
+      await expect.poll(async () => (await ask(survivor, 'status')).stdout, POLL).toContain('folkmoot recover');
       const [removal, early] = await Promise.all([
         ask(survivor, 'remove', other.name),
         recover(survivor, survivor.name, '--yes'),
@@ -113,23 +113,22 @@ lane('with SQL', () => {
       }
       await Promise.all([cluster.start(primary), cluster.start(other)]);
       await cluster.waitFor(({ nodes, underReplicated }) => nodes.length === 3 && underReplicated === 0, {
-        timeout_ms: WAIT_MS,
+        timeout_ms: DEADLINE_MS,
       });
       await untilGroup(cluster, 'three servers', (group) => isWhole(group) && group.servers.length === 3);
       await cluster.stop(survivor);
-      await poll(() => redis(other, 'GET', 'key'), POLL).toBe('before');
+      await expect.poll(() => redis(other, 'GET', 'key'), POLL).toBe('before');
       expect(await redis(other, 'AUTH', 'ada', 'lovelace')).toBe('OK');
-      await poll(() => runSql(other, 'SELECT note FROM notes ORDER BY note'), POLL).toEqual([
-        { note: 'after' },
-        { note: 'before' },
-      ]);
+      await expect
+        .poll(() => runSql(other, 'SELECT note FROM notes ORDER BY note'), POLL)
+        .toEqual([{ note: 'after' }, { note: 'before' }]);
       const rows = await cql(other, 'INSERT INTO shop.items (id) VALUES (2)', 'SELECT id FROM shop.items');
       expect(rows.sort()).toEqual([1, 2]);
     },
   );
 });
 
-lane('without SQL', () => {
+describe('without SQL', () => {
   test('one survivor of two loses nothing, also when its first start is cut short', LONG, async () => {
     const [cluster, first, second] = await clusterOf({ nodes: 2, tablets: 2 });
     await untilReplicated(cluster);
@@ -171,11 +170,11 @@ lane('without SQL', () => {
     const { stdout } = await recover(first, first.name, second.name, '--yes');
     expect(stdout).toMatch(new RegExp(`1 of 5 tablets have NO surviving replica.*tablet ${lost[0]?.id},`, 's'));
     const started = cluster.start(first);
-    await poll(() => first.logTail(50), POLL).toContain('waiting for survivors');
+    await expect.poll(() => first.logTail(50), POLL).toContain('waiting for survivors');
     await expect(cluster.start(second)).rejects.toThrow(/as a survivor, but not in this data folder/);
     expect((await recover(second, String(second.id), first.name, '--yes')).code).toBe(0);
     await Promise.all([started, cluster.start(second)]);
-    await untilReplicated(cluster, WAIT_MS);
+    await untilReplicated(cluster, DEADLINE_MS);
     const expected = tablets.map((tablet) =>
       lost.includes(tablet) ? 'null' : shared.includes(tablet) ? 'newer' : 'old',
     );
@@ -192,7 +191,8 @@ lane('without SQL', () => {
     await cluster.kill(third);
     expect((await recover(third, third.name, '--yes')).code).toBe(0);
     await cluster.start(third);
-    for (const old of [first, second]) await poll(() => old.logTail(50), POLL).toContain('recovered without node');
+    for (const old of [first, second])
+      await expect.poll(() => old.logTail(50), POLL).toContain('recovered without node');
     await set(third, 'key', 'after');
   });
 
@@ -217,12 +217,12 @@ lane('without SQL', () => {
     const recovery = { ...identity.recovery, survivors: [...identity.recovery.survivors, 9] };
     await writeFile(identityFile(second), JSON.stringify({ ...identity, recovery }));
     const starts = [first, second].map((node) => cluster.start(node).catch(() => undefined));
-    await poll(async () => (await identityOf(first)).recovery.isDone, POLL).toBe(true);
+    await expect.poll(async () => (await identityOf(first)).recovery.isDone, POLL).toBe(true);
     await Promise.all([cluster.kill(first), cluster.kill(second), ...starts]);
 
     expect((await recover(first, first.name, '--yes')).stdout).not.toContain('NO surviving replica');
     await cluster.start(first);
     for (const key of keys) expect((await redis(first, 'GET', key)).length, key).toBe(value.length);
-    await poll(() => existsSync(join(first.dataFolder, 'store.spare')), POLL).toBe(false);
+    await expect.poll(() => existsSync(join(first.dataFolder, 'store.spare')), POLL).toBe(false);
   });
 });

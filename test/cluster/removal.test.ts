@@ -1,7 +1,8 @@
 import { renameSync } from 'node:fs';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { Load, print, untilReplicated, verify, type Write } from '../support/load.ts';
 import { cqlClient } from '../support/reshape-load.ts';
@@ -9,7 +10,7 @@ import { cqlClient } from '../support/reshape-load.ts';
 let cluster: Cluster;
 
 async function start(count = 3): Promise<void> {
-  cluster = await createCluster({ nodes: count, tablets: 6 });
+  cluster = await createCalmCluster({ nodes: count, tablets: 6 });
 }
 
 afterEach(async () => {
@@ -34,7 +35,6 @@ async function written(duration_ms = 400): Promise<Write[]> {
 async function untilThreeReplicas(): Promise<void> {
   await cluster.waitFor(({ tablets }) => tablets.every(({ replicas }) => replicas.length === 3), {
     what: 'three replicas of each tablet',
-    timeout_ms: 45_000,
   });
   await untilReplicated(cluster, 45_000);
 }

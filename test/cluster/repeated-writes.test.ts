@@ -2,20 +2,21 @@
  * Counts the increments that unmodified clients repeat while the cluster is disturbed, and compares with docs/retries.md.
  * `REPEAT_ROUNDS=6` disturbs it that often in each way, and prints the counts.
  */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { CLIENTS, cqlClient, python } from '../support/incrementing-clients.ts';
 import { untilReplicated } from '../support/load.ts';
 import { needs } from '../support/programs.ts';
 
 const ROUNDS = Number(process.env['REPEAT_ROUNDS'] ?? 1);
-const PATIENCE_MS = 90_000;
-const PATIENTLY = { timeout: PATIENCE_MS, interval: 100 };
+const PATIENTLY = { timeout: DEADLINE_MS, interval: 100 };
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, startTimeout_ms: PATIENCE_MS, options: { postgres: 'off' } });
+  cluster = await createCalmCluster({ nodes: 3, options: { postgres: 'off' } });
   const cql = cqlClient(cluster);
   await vi.waitFor(async () => {
     await cql.execute(
@@ -24,7 +25,7 @@ beforeAll(async () => {
     await cql.execute('CREATE TABLE IF NOT EXISTS repeats.counters (name text PRIMARY KEY, n counter)');
   }, PATIENTLY);
   await cql.shutdown();
-}, 2 * PATIENCE_MS);
+}, 2 * DEADLINE_MS);
 afterAll(() => cluster.close());
 
 async function moveLeaders(to: ClusterNode): Promise<void> {
@@ -77,7 +78,7 @@ test.skipIf(python === undefined).each([
   async ({ what, disturb, losesConnections }) => {
     const tallies = CLIENTS.map((client) => ({ client, prefix: `${what}/${client.name}/`, done: new Set<string>() }));
     for (let round = 0; round < ROUNDS; round += 1) {
-      await untilReplicated(cluster, PATIENCE_MS);
+      await untilReplicated(cluster, DEADLINE_MS);
       const running = await Promise.all(
         tallies.map(async (tally) => ({ ...tally, load: await tally.client.start(cluster, tally.prefix + round) })),
       );

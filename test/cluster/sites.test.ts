@@ -1,14 +1,15 @@
 /** Four zones for three replicas, with delayed links, and one of them preferred. The tests build on each other. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { command, warningsOf } from '../support/asking.ts';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
-const WAIT_MS = 90_000;
-const POLL = { timeout: WAIT_MS, interval: 300 };
+const POLL = { timeout: DEADLINE_MS, interval: 300 };
 
 describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`, () => {
   let cluster: Cluster;
@@ -18,7 +19,7 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
 
   const untilLedFromThere = async (): Promise<void> => {
     await cluster.waitFor(({ tablets }) => tablets.every(({ leader }) => leader === preferred.id), {
-      timeout_ms: WAIT_MS,
+      timeout_ms: DEADLINE_MS,
     });
     await untilGroup(cluster, 'a whole group', (group) => isWhole(group) && group.primary === preferred.id);
     await expect.poll(async () => (await command(first, 'status')).stdout, POLL).toMatch(/^preferred zone d$/m);
@@ -26,7 +27,7 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
 
   beforeAll(async () => {
     const options = { postgres: 'on', 'balance-after-ms': 500, 'split-bytes': 0 };
-    cluster = await createCluster({ tablets: 4, zones: [...'abcd'], options, startTimeout_ms: WAIT_MS });
+    cluster = await createCalmCluster({ tablets: 4, zones: [...'abcd'], options });
     first = cluster.nodes[0] as ClusterNode;
     await untilGroup(cluster, 'a whole group', isWhole);
     preferred = await cluster.addNode();
@@ -66,7 +67,7 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
   test('without a preference the leaders spread again', async () => {
     expect(await command(first, 'prefer-zone', 'none')).toMatchObject({ code: 0 });
     await cluster.waitFor(({ tablets }) => new Set(tablets.map(({ leader }) => leader)).size > 2, {
-      timeout_ms: WAIT_MS,
+      timeout_ms: DEADLINE_MS,
     });
   });
 
@@ -76,7 +77,7 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
     await expect.poll(isAlive, POLL).toBe(false);
     await cluster.kill(first);
     await cluster.start(first, { ready: false });
-    await cluster.waitFor(({ nodes }) => nodes.filter(({ alive }) => alive).length === 3, { timeout_ms: WAIT_MS });
+    await cluster.waitFor(({ nodes }) => nodes.filter(({ alive }) => alive).length === 3, { timeout_ms: DEADLINE_MS });
     await expect.poll(isAlive, POLL).toBe(false);
     await cluster.delayLink(first, preferred, 0);
     await expect.poll(isAlive, POLL).toBe(true);
@@ -84,7 +85,11 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
 });
 
 test('while one node of the preferred zone is away, tablets return to the other', async () => {
-  await using cluster = await createCluster({ tablets: 4, zones: [...'aab'], options: { 'balance-after-ms': 500 } });
+  await using cluster = await createCalmCluster({
+    tablets: 4,
+    zones: [...'aab'],
+    options: { 'balance-after-ms': 500 },
+  });
   const [drained, other, outside] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   const leadersAre = (...nodes: ClusterNode[]) =>
     cluster.waitFor(({ tablets }) =>
@@ -103,7 +108,7 @@ test('heartbeats are delayed between nodes that have names', async () => {
   const addresses = (await Promise.all([freeAddresses(1), freeAddresses(1)]))
     .flat()
     .map((address) => ({ ...address, host: 'localhost' }));
-  await using cluster = await createCluster({ nodes: 2, tablets: 1, addresses });
+  await using cluster = await createCalmCluster({ nodes: 2, tablets: 1, addresses });
   const [a, b] = cluster.nodes as [ClusterNode, ClusterNode];
   await cluster.delayLink(a, b, 200);
   const roundTrip_s = async (): Promise<number> => {

@@ -1,12 +1,13 @@
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 
 test.runIf(hasPostgres)(
   'tablets are handed over although an open transaction holds up the switchover',
   async () => {
-    const cluster = await createCluster({
+    const cluster = await createCalmCluster({
       startTimeout_ms: 90_000,
       options: { postgres: 'on', 'drain-timeout-ms': 2_000 },
     });

@@ -1,14 +1,15 @@
 /** Work that keeps a node's main thread for longer than its peers wait for a stuck one. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { busiest, tagIn, untilBalanced } from '../support/load.ts';
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, tablets: 6, options: { postgres: 'off' } });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 6, options: { postgres: 'off' } });
   await untilBalanced(cluster);
 });
 afterAll(() => cluster.close());

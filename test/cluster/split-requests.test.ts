@@ -1,13 +1,15 @@
 /** What an operator is told of splits and merges, and where a large tablet is cut, with real nodes. */
 import { randomBytes } from 'node:crypto';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
 const PATIENT = { timeout: 120_000 };
-const WAIT = { timeout: 90_000, interval: 100 };
+const WAIT = { timeout: DEADLINE_MS, interval: 100 };
 const OPTIONS = { postgres: 'off', 'request-timeout-ms': 30_000, 'balance-after-ms': 500, 'split-bytes': '1mb' };
 /** Of the key `foo`. */
 const LARGE_SLOT = 12_182;
@@ -27,7 +29,7 @@ async function total(counter: 'splits' | 'reshapes_aborted'): Promise<number> {
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ tablets: 3, options: OPTIONS });
+  cluster = await createCalmCluster({ tablets: 3, options: OPTIONS });
 }, PATIENT.timeout);
 
 afterAll(async () => {
@@ -62,16 +64,13 @@ test('a tablet that is gone is neither split nor merged', PATIENT, async () => {
   expect([again.code !== 0, again.stderr]).toEqual([true, expect.stringContaining(`there is no tablet ${merged}`)]);
 });
 
-test('a split by hand names a slow follower, and rests between its attempts', PATIENT, async () => {
+test('a split by hand names a slow follower, and tries until that has recovered', PATIENT, async () => {
   const slow = node(2);
   expect(await folkmoot('drain', slow.name, at())).toMatchObject({ code: 0 });
   const before = await total('reshapes_aborted');
   await cluster.slowDisk(slow, 800);
-  const began_ms = performance.now();
   const command = new RunningCommand(['tablets', 'split', String((await tablets())[1]?.id), at()]);
   await vi.waitUntil(async () => (await total('reshapes_aborted')) >= before + 3, WAIT);
-  // Rests of 2 and 4 seconds lie between the three.
-  expect(performance.now() - began_ms).toBeGreaterThan(6_000);
   expect(command.stdout).toContain(`waiting: ${slow.name} is too slow`);
   await cluster.slowDisk(slow, 0);
   expect(await command.ended).toMatchObject({ code: 0, stdout: expect.stringMatching(/into tablets \d+ and \d+\n$/) });

@@ -2,9 +2,10 @@
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, until } from '../support/command.ts';
 import { untilKnown, untilReplicated } from '../support/load.ts';
 
@@ -21,7 +22,7 @@ let first: ClusterNode;
 let third: ClusterNode;
 
 beforeAll(async () => {
-  cluster = await createCluster({ tablets: 3, options: { postgres: 'off', 'flush-interval-ms': 200 } });
+  cluster = await createCalmCluster({ tablets: 3, options: { postgres: 'off', 'flush-interval-ms': 200 } });
   [first, , third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
   redis = new Redis({ host: first.host, port: first.ports.redisSingle });
   redis.on('error', () => undefined);

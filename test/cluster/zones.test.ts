@@ -1,20 +1,21 @@
 /** A cluster that begins in one zone and grows to three, with all doors. The tests build on each other. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { adminOf, command, warningsOf } from '../support/asking.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { CqlWriter } from '../support/cql-writer.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { Load, untilReplicated, verify } from '../support/load.ts';
 import { groupOf, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
 
-const WAIT_MS = 90_000;
-const POLL = { timeout: WAIT_MS, interval: 500 };
+const POLL = { timeout: DEADLINE_MS, interval: 500 };
 const ZONES = 'aaabcc';
 
 describe.skipIf(!hasPostgres)(
   `a cluster that grows from one zone to three${needsPostgres}`,
-  { timeout: 4 * WAIT_MS },
+  { timeout: 4 * DEADLINE_MS },
   () => {
     let cluster: Cluster;
     let sql: PostgresWriters;
@@ -24,17 +25,17 @@ describe.skipIf(!hasPostgres)(
 
     beforeAll(async () => {
       const options = { postgres: 'on', 'balance-after-ms': 500, 'split-bytes': 0 };
-      cluster = await createCluster({ tablets: 3, zones: [...ZONES], options, startTimeout_ms: WAIT_MS });
+      cluster = await createCalmCluster({ tablets: 3, zones: [...ZONES], options });
       await untilGroup(cluster, 'a whole group', isWhole);
       sql = await PostgresWriters.start(cluster, 1);
       sql.hasLulls = true;
       cql = await CqlWriter.start(cluster);
-    }, 2 * WAIT_MS);
+    }, 2 * DEADLINE_MS);
 
     afterAll(async () => {
       await Promise.all([sql?.stop(), cql?.stop()]);
       await cluster?.close();
-    }, WAIT_MS);
+    }, DEADLINE_MS);
 
     test('moves tablets, metadata voters and SQL servers apart, and says so until it has', async () => {
       const first = running();
@@ -57,13 +58,17 @@ describe.skipIf(!hasPostgres)(
     });
 
     test('serves all doors without each zone in turn, and loses nothing', async () => {
-      await untilReplicated(cluster, WAIT_MS);
+      await untilReplicated(cluster, DEADLINE_MS);
       const redis = await Load.start(cluster, { lanes: 1, pace_ms: 150 });
       onTestFinished(() => redis.abandon());
       const tablets = (await cluster.status()).tablets.map(({ id }) => id);
       for (const zone of 'abc') {
         await Promise.all(nodesIn(zone).map((node) => cluster.kill(node)));
-        await Promise.all([redis.untilAcknowledged(tablets, performance.now(), WAIT_MS), sql.more(10), cql.more(10)]);
+        await Promise.all([
+          redis.untilAcknowledged(tablets, performance.now(), DEADLINE_MS),
+          sql.more(10),
+          cql.more(10),
+        ]);
         await expect.poll(() => warningsOf(running()), POLL).toHaveProperty('node-majority');
         await Promise.all(nodesIn(zone).map((node) => cluster.start(node)));
         await untilGroup(cluster, 'a whole group', isWhole);
@@ -83,9 +88,9 @@ describe.skipIf(!hasPostgres)(
       expect((await groupOf(cluster)).voters).toContain(old.id);
       expect((await cluster.status()).nodes.filter(({ leaving }) => leaving)).toEqual([]);
 
-      expect(await command(survivor, 'remove', old.name, `--timeout-ms=${WAIT_MS}`)).toMatchObject({ code: 0 });
+      expect(await command(survivor, 'remove', old.name, `--timeout-ms=${DEADLINE_MS}`)).toMatchObject({ code: 0 });
       await Promise.all(nodesIn('a').map((node) => cluster.kill(node)));
-      const client = connectRedis({ host: survivor.host, port: survivor.ports.redisSingle }, WAIT_MS);
+      const client = connectRedis({ host: survivor.host, port: survivor.ports.redisSingle }, DEADLINE_MS);
       onTestFinished(() => client.close());
       await expect
         .poll(async () => String(await client.send('ACL', 'SETUSER', 'anna', 'on', '>secret')), POLL)

@@ -8,8 +8,9 @@
 
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { type Cluster, createCluster } from '../../src/testing/index.ts';
+import type { Cluster } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { CQL_LIBRARIES, GO_PACKAGES, goWith, jarsOf, pythonWith, RUST_SHOP } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 
@@ -59,7 +60,7 @@ function allPrinted(pattern: RegExp): Promise<void> {
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   const leader = await cluster.leaderOf('any');
   const port = String(leader.ports.cql);
   const others = cluster.nodes.map(({ host }) => host).filter((host) => host !== leader.host);
@@ -112,6 +113,6 @@ for (const { name, isHere } of SELLERS) {
 }
 
 test.skipIf(CQL_LIBRARIES === undefined)(
-  `LangChain's vector store finds the nearest of all acknowledged documents by their metadata${needs(CQL_LIBRARIES !== undefined, 'what .ci/run installs')}`,
+  `LangChain's vector store finds the nearest of all acknowledged documents by their metadata${needs(CQL_LIBRARIES !== undefined, 'what .ci/install release installs')}`,
   () => expect(store?.stdout).toContain(`found ${ROUNDS - 1}\nleft 5 10 20 25 35 40 50 55\n`),
 );

@@ -6,14 +6,15 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { startDoor } from '../../src/doors/cql/conformance/test-door.test-support.ts';
-import { type Cluster, createCluster } from '../../src/testing/index.ts';
+import type { Cluster } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
 import { exportCsv } from '../../src/transfer/csv/export-csv.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { CQLSH } from '../support/probes.ts';
 import { needs, run } from '../support/programs.ts';
 
 const FOLKMOOT = fileURLToPath(new URL('../../bin/folkmoot.js', import.meta.url));
-/** Where .ci/run puts it. */
+/** Where .ci/install puts it. */
 const REPLICATION = "WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}";
 const PATIENT = { timeout: 240_000 };
 
@@ -21,7 +22,7 @@ let cluster: Cluster;
 let host: string;
 let port: string;
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   host = String(cluster.nodes[0]?.host);
   port = String(cluster.nodes[0]?.ports.cql);
 }, PATIENT.timeout);

@@ -1,7 +1,8 @@
 /** The Cassandra driver of Node.js, unmodified, on three real nodes. */
 import cassandra from 'cassandra-driver';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Cluster, createCluster } from '../../src/testing/index.ts';
+import type { Cluster } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 
 let cluster: Cluster;
 let client: cassandra.Client;
@@ -23,7 +24,7 @@ function rowsOf(query: string, fetchSize: number): AsyncIterable<cassandra.types
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   client = connect();
   await client.connect();
   await client.execute("CREATE KEYSPACE app WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 3}");

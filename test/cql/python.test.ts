@@ -1,6 +1,7 @@
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { type Cluster, createCluster } from '../../src/testing/index.ts';
+import type { Cluster } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { pythonWith } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 
@@ -11,7 +12,7 @@ const python = pythonWith('cassandra');
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, tls: true });
+  cluster = await createCalmCluster({ nodes: 3, tls: true });
 });
 
 afterAll(() => cluster.close());

@@ -1,17 +1,19 @@
 /** A driver whose retries and speculative execution are on, and a node that is paused with the driver's first attempts in its socket. */
 import cassandra from 'cassandra-driver';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
 const KEYS = Array.from({ length: 30 }, (_, k) => k);
-const EVENTUALLY = { timeout: 60_000, interval: 100 };
+const EVENTUALLY = { timeout: DEADLINE_MS, interval: 100 };
 const { loadBalancing, speculativeExecution } = cassandra.policies;
 
 let cluster: Cluster;
 let client: cassandra.Client;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, options: { postgres: 'off' } });
+  cluster = await createCalmCluster({ nodes: 3, options: { postgres: 'off' } });
   client = new cassandra.Client({
     contactPoints: cluster.nodes.map(({ host }) => host),
     protocolOptions: { port: cluster.nodes[0]?.ports.cql ?? 0 },

@@ -6,8 +6,8 @@ import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { pictureOf } from '../../src/console-api/live-view.ts';
 import { largeStatus } from '../../src/console-api/statuses.test-support.ts';
-import { createCluster } from '../../src/testing/index.ts';
 import { ConsolePage, launchBrowser, needsChromium, SLOW } from '../support/browser.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { freePorts } from '../support/ports.ts';
 import { CHROMIUM } from '../support/probes.ts';
@@ -76,7 +76,11 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
   });
 
   test('a node that starts without a quorum lets a user in, and has its history; no other cluster offers failures', async () => {
-    const cluster = await createCluster({ nodes: 3, tablets: 3, options: { 'admin-trust': 'owner', postgres: 'off' } });
+    const cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 3,
+      options: { 'admin-trust': 'owner', postgres: 'off' },
+    });
     try {
       const [first, second, third] = cluster.nodes;
       if (!first || !second || !third) throw new Error('three nodes');

@@ -4,6 +4,7 @@ import { mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RELEASES } from '../../scripts/releases/build-commit.js';
 import { folkmoot } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { ALL_VALUES, CHART, output } from '../support/deploy.ts';
 import { hasEnded, Kubelet, type RunningPod } from '../support/kubelet.ts';
 import { hasKubernetes, Kubernetes, NAMESPACE } from '../support/kubernetes.ts';
@@ -14,7 +15,7 @@ import { hasRelease, needsRelease } from '../support/released-build.ts';
 
 const hasTools = hasKubernetes && hasNamespaces && hasPostgres && hasOpenssl();
 /** Many looks start curl or psql. */
-const POLL = { timeout: 120_000, interval: 500 };
+const POLL = { timeout: DEADLINE_MS, interval: 500 };
 const PODS = ['db-0', 'db-1', 'db-2'];
 const DOMAIN = `db-nodes.${NAMESPACE}.svc`;
 const SERVICE = `db.${NAMESPACE}.svc`;

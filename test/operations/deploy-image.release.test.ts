@@ -9,13 +9,14 @@ import { dirname, join } from 'node:path';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { composeEnvironments, DEPLOY, output, PASSWORD, UNIT } from '../support/deploy.ts';
 import { works } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
 
 const TOOLS = ['buildah', 'systemd-nspawn', 'debootstrap', 'docker-compose'];
 const hasTools = process.getuid?.() === 0 && TOOLS.every((tool) => works(tool, '--version'));
-const POLL = { timeout: 120_000, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 const NSPAWN = ['--quiet', '--register=no', '--keep-unit', '--resolv-conf=off', '--timezone=off'];
 
 describe.skipIf(!hasTools)(`the image${needs(hasTools, `root, ${TOOLS.join(', ')}`)}`, () => {

@@ -22,7 +22,7 @@ const WAIT = { timeout: 150_000, interval: 400 };
 /** Each look starts a command. */
 const SEAL_WAIT = { ...WAIT, interval: 1_200 };
 /** Pauses that the steps would only sit out. Timeouts, which have to suit the distances, stay as they are. */
-const SOONER = { 'seal-every-ms': 2_000, 'copy-percent': 100, 'balance-after-ms': 5_000 };
+const SOONER = { 'seal-every-ms': 2_000, 'balance-after-ms': 5_000 };
 /** The listings of backup.md give no passphrase. */
 const PLAIN_BACKUPS = { 'passphrase-file': undefined, keep: undefined };
 const LEDGER = fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url));

@@ -6,7 +6,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Cluster, type ClusterNode, type ClusterOptions, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode, ClusterOptions } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
@@ -14,9 +14,10 @@ import { ClusterLink } from '../../src/backup/cluster-link.ts';
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { makeCertificates } from '../../src/node/tls/make-certificates.ts';
-import { CALM } from '../support/calm.ts';
+import { CALM, createCalmCluster } from '../support/calm.ts';
 import { folkmoot, isAlive } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { useLogicalDecoding } from '../support/logical-consumer.ts';
 import { askServer, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 import { works } from '../support/probes.ts';
@@ -24,8 +25,7 @@ import { needs, run } from '../support/programs.ts';
 import { hasPrometheus, type Prometheus, startPrometheus } from '../support/prometheus.ts';
 
 const RULES = fileURLToPath(new URL('../../deploy/monitoring/alerts.yml', import.meta.url));
-const WAIT_MS = 90_000;
-const POLL = { timeout: WAIT_MS, interval: 250 };
+const POLL = { timeout: DEADLINE_MS, interval: 250 };
 const DOCTOR_POLL = { ...POLL, interval: 400 };
 /** Each look starts a process. */
 const COMMAND_POLL = { ...POLL, interval: 1_000 };
@@ -54,7 +54,7 @@ function watched({ options, ...more }: ClusterOptions) {
   let prometheus: Prometheus | undefined;
   beforeAll(async () => {
     const all = { postgres: 'off', ...options };
-    cluster = await createCluster({ tablets: 3, startTimeout_ms: WAIT_MS, options: all, ...more });
+    cluster = await createCalmCluster({ tablets: 3, options: all, ...more });
   });
   afterAll(async () => {
     await prometheus?.stop();
@@ -92,7 +92,7 @@ function watched({ options, ...more }: ClusterOptions) {
   });
 }
 
-const redisAt = ({ host, ports }: ClusterNode) => connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+const redisAt = ({ host, ports }: ClusterNode) => connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
 
 function startWith(cluster: Cluster, node: ClusterNode, flags: string): Promise<void> {
   return cluster.start(node, { launcher: ['sh', '-c', `exec "$@" ${flags}`, 'sh'] });
@@ -109,15 +109,8 @@ async function lengthenLog(primary: ClusterNode, bytes: number): Promise<void> {
   for (let left = bytes; left > 0; left -= 5 * 4 * 2 ** 20) await runSql(primary, sql);
 }
 
-/** A group that is declared `concurrent` runs beside its like, and would hand that on to its tests. */
-function sideBySide(name: string, groups: () => void): void {
-  describe.concurrent(name, () => {
-    describe('in turn', { concurrent: false }, groups);
-  });
-}
-
 describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'prometheus')}`, () => {
-  sideBySide('of several nodes', () => {
+  describe('of several nodes', () => {
     const watch = watched({
       nodes: 1,
       zones: ['a', 'a', 'b', 'c'],
@@ -190,23 +183,23 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
         for (const client of clients) client.close();
       });
       await Promise.all(clients.map((client) => client.send('PING')));
-      const after = (count: number, command: string) => async (): Promise<string[]> => {
+      const sending = (count: number, command: string) => async (): Promise<string[]> => {
         await Promise.all(clients.slice(0, count).map((client) => client.send(command, 'key')));
         return await alerts();
       };
       await cluster.slowDisk(nodes[2], 1_200);
-      await untilHas(after(1, 'INCR'), 'FolkmootNodeSick');
+      await untilHas(sending(1, 'INCR'), 'FolkmootNodeSick');
       for (const node of nodes) await cluster.slowDisk(node, 1_200);
       // One request in 17 is timed.
-      await untilHas(after(clients.length, 'INCR'), 'FolkmootSlowRequests');
+      await untilHas(sending(clients.length, 'INCR'), 'FolkmootSlowRequests');
       for (const node of nodes) await cluster.slowDisk(node, 0);
       await cluster.partition([first], nodes.slice(1));
-      await untilHas(after(clients.length, 'GET'), 'FolkmootRequestErrors');
+      await untilHas(sending(clients.length, 'GET'), 'FolkmootRequestErrors');
     });
 
     test('see the replica of that node lag', async () => {
       const { cluster, findings, cured } = watch();
-      const leader = () => cluster.leaderOf('key', { timeout_ms: WAIT_MS });
+      const leader = () => cluster.leaderOf('key', { timeout_ms: DEADLINE_MS });
       const afterWrites = async (): Promise<string[]> => {
         const node = await leader();
         const redis = redisAt(node);
@@ -218,7 +211,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
         }
         return await findings((codes) => codes.includes('replica-lag'), node);
       };
-      await untilHas(afterWrites, 'replica-lag', { timeout: 6 * WAIT_MS, interval: 10 });
+      await untilHas(afterWrites, 'replica-lag', { timeout: 6 * DEADLINE_MS, interval: 10 });
       await cluster.heal();
       await cured('node-dead', await leader());
       await cured('replica-lag', await leader());
@@ -236,7 +229,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     });
   });
 
-  sideBySide('of one node', () => {
+  describe('of one node', () => {
     describe('without TLS', () => {
       const watch = watched({ nodes: 1 });
 
@@ -252,7 +245,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
         await cluster.shiftClock(first, 27 * 3_600_000);
         await finds('backup-stale');
         await fires('BackupStale');
-        const admin = new AdminClient({ host: first.host, port: first.ports.admin }, WAIT_MS);
+        const admin = new AdminClient({ host: first.host, port: first.ports.admin }, DEADLINE_MS);
         const link = await ClusterLink.open({ first: admin, clientOf: () => admin });
         const plan = { seal: 'any', what: 'keys "*"', isWhole: false, version: '' };
         await link.ask('restore-begin', { plan, sections: {} }, { leaderOf: METADATA_TABLET });
@@ -305,13 +298,13 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
     });
   });
 
-  sideBySide('of PostgreSQL', () => {
+  describe('of PostgreSQL', () => {
     describe.skipIf(!hasPostgres)(`on one node${needsPostgres}`, () => {
       const watch = watched({ nodes: 1, options: { postgres: 'on' } });
 
       test('see a slot that is idle, until it is dropped', async () => {
         const { cluster, finds, cured } = watch();
-        await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+        await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
         const primary = await useLogicalDecoding(cluster);
         await runSql(primary, "SELECT FROM pg_create_logical_replication_slot('idle', 'test_decoding')");
         await lengthenLog(primary, 1.02e9);
@@ -327,7 +320,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
 
       test('see a standby that falls behind', async () => {
         const { cluster, nodes, finds, cured } = watch();
-        const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+        const primary = await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
         const standby = nodes.find((node) => node !== primary) as ClusterNode;
         const { stdout } = await run('pgrep', [
           '--parent',
@@ -356,7 +349,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
           await finds('postgres-standby', primary);
           expect(await folkmoot('pg', 'reinit', standby.name, hostFlag(primary))).toMatchObject({ code: 0 });
           await cured('postgres-standby', primary);
-          await untilGroup(cluster, 'a whole group again', isWhole, WAIT_MS);
+          await untilGroup(cluster, 'a whole group again', isWhole, DEADLINE_MS);
         } finally {
           if (isAlive(receiver)) process.kill(receiver, 'SIGCONT');
         }
@@ -365,20 +358,20 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
 
       test('see a standby whose copies break off, until the cause is gone', async () => {
         const { cluster, nodes, finds, cured } = watch();
-        const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+        const primary = await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
         const standby = nodes.find((node) => node !== primary) as ClusterNode;
         const unreadable = join(primary.dataFolder, 'postgres/data/base/5/unreadable');
         writeFileSync(unreadable, 'text', { mode: 0 });
         await folkmoot('pg', 'reinit', standby.name, hostFlag(primary));
         await finds('postgres-copied-again', primary);
         rmSync(unreadable);
-        await untilGroup(cluster, 'a whole group again', isWhole, WAIT_MS);
+        await untilGroup(cluster, 'a whole group again', isWhole, DEADLINE_MS);
         await cured('postgres-copied-again', primary);
       });
 
       test('see a missing reader, and a slot that is not copied, and lost', async () => {
         const { cluster, finds, cured } = watch();
-        await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+        await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
         const primary = await useLogicalDecoding(cluster);
         expect(await folkmoot('pg', 'readers', '1', hostFlag(primary))).toMatchObject({ code: 0 });
         await finds('postgres-readers', primary);
@@ -392,7 +385,7 @@ describe.skipIf(!hasPrometheus)(`doctor and the alerts${needs(hasPrometheus, 'pr
 
       test('see SQL stand still, until a second server is back', async () => {
         const { cluster, nodes, finds, cured } = watch();
-        const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+        const primary = await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
         const [standby, witness] = nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
         await restartWith(cluster, standby, '--postgres=off');
         await cluster.kill(primary);

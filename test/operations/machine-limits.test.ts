@@ -1,24 +1,25 @@
 import { connect } from 'node:net';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import type { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { until } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasPrlimit } from '../support/probes.ts';
 
 const MIB = 1_024 * 1_024;
-const PATIENCE_MS = 60_000;
 
 async function nodeUnder(...launcher: string[]): Promise<{ node: ClusterNode; client: RespConnection }> {
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     nodes: 1,
     addresses: (await freeAddresses(1)).map((address) => ({ ...address, launcher })),
-    options: { postgres: 'off', auth: 'off', 'wal-segment-bytes': MIB, 'request-timeout-ms': PATIENCE_MS },
+    options: { postgres: 'off', auth: 'off', 'wal-segment-bytes': MIB, 'request-timeout-ms': DEADLINE_MS },
   });
   onTestFinished(() => cluster.close());
   const [node] = cluster.nodes as [ClusterNode];
-  const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, PATIENCE_MS);
+  const client = connectRedis({ host: node.host, port: node.ports.redisSingle }, DEADLINE_MS);
   onTestFinished(() => client.close());
   await client.send('PING');
   return { node, client };
@@ -36,9 +37,9 @@ test.runIf(hasPrlimit())(
           heard += bytes.toString('latin1');
         });
     const crowd = Array.from({ length: 300 }, () => open(node.ports.redis));
-    await until('a refusal', () => heard.includes('max number of clients'), PATIENCE_MS);
+    await until('a refusal', () => heard.includes('max number of clients'), DEADLINE_MS);
     crowd.push(open(node.ports.cql));
-    await until('a refusal at another door', () => heard.includes('limit of connections'), PATIENCE_MS);
+    await until('a refusal at another door', () => heard.includes('limit of connections'), DEADLINE_MS);
     // Each of these needs another file of the log.
     for (let n = 0; n < 6; n++) expect(await client.send('SET', `key:${n}`, 'v'.repeat(MIB))).toBe('OK');
     expect(node.logTail(50)).toContain('limit of open files');
@@ -50,13 +51,13 @@ test.runIf(hasPrlimit())(
         open(node.ports.redis).end('PING\r\n');
         return heard.includes('+PONG');
       },
-      PATIENCE_MS,
+      DEADLINE_MS,
     );
     expect(node.crashes).toEqual([]);
   },
 );
 
-test('with a small heap, more keys are written than fit into it', { timeout: 3 * PATIENCE_MS }, async () => {
+test('with a small heap, more keys are written than fit into it', { timeout: 3 * DEADLINE_MS }, async () => {
   const { node, client } = await nodeUnder(
     'env',
     'NODE_OPTIONS=--max-old-space-size=96',
@@ -82,7 +83,7 @@ test('clients that buffer the most are closed, whatever their door, and others a
     return socket;
   };
   const evictions = () => node.logTail(100).split('memory for client buffers is used up').length - 1;
-  const options = { timeout: PATIENCE_MS };
+  const options = { timeout: DEADLINE_MS };
 
   // Each stays below the limit by itself: a Redis command and a CQL query that are never completed.
   const redis = send(node.ports.redis, `*2\r\n$4\r\nECHO\r\n$${16 * MIB}\r\n`, Buffer.alloc(6 * MIB)).resume();

@@ -1,5 +1,6 @@
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterEach, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { freePorts } from '../support/ports.ts';
@@ -12,7 +13,7 @@ afterEach(async () => {
 });
 
 async function make(nodes: number): Promise<Cluster> {
-  const cluster = await createCluster({ nodes });
+  const cluster = await createCalmCluster({ nodes });
   open.push(cluster);
   return cluster;
 }

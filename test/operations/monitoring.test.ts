@@ -4,20 +4,21 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import cassandra from 'cassandra-driver';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilKnown } from '../support/load.ts';
 import { isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 import { needs } from '../support/programs.ts';
 import { hasPrometheus, type Prometheus, startPrometheus } from '../support/prometheus.ts';
 
 const MONITORING = fileURLToPath(new URL('../../deploy/monitoring/', import.meta.url));
-const WAIT_MS = 120_000;
-const POLL = { timeout: WAIT_MS, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 /** These depend on the machine that runs the test. */
 const OF_THE_MACHINE = /disk-?low|SlowRequests/i;
 
@@ -38,11 +39,11 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
       'slow-cql-ms': 1,
       'request-timeout-ms': 2_000,
     };
-    cluster = await createCluster({ nodes: 3, tablets: 3, options, startTimeout_ms: WAIT_MS });
+    cluster = await createCalmCluster({ nodes: 3, tablets: 3, options });
     [first, second, third] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     if (hasPrometheus) prometheus = await startPrometheus(cluster, join(MONITORING, 'alerts.yml'));
-    await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
-  }, 3 * WAIT_MS);
+    await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
+  }, 3 * DEADLINE_MS);
 
   afterAll(async () => {
     await prometheus?.stop();
@@ -90,7 +91,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
   });
 
   test('counts, times and logs what comes through each door, without passwords or values', async () => {
-    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
+    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, DEADLINE_MS);
     const cql = new cassandra.Client({
       contactPoints: [`${first.host}:${first.ports.cql}`],
       localDataCenter: 'datacenter1',
@@ -101,7 +102,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
           [`${first.host}:${first.ports.cql}`],
         ),
       },
-      socketOptions: { readTimeout: WAIT_MS, connectTimeout: WAIT_MS },
+      socketOptions: { readTimeout: DEADLINE_MS, connectTimeout: DEADLINE_MS },
     });
     onTestFinished(() => cql.shutdown());
     onTestFinished(() => redis.close());
@@ -123,7 +124,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     }
     expect(metrics).toMatch(/^folkmoot_request_errors_total{door="redis",class="denied".*} 1$/m);
     await expect.poll(() => first.logTail(200), POLL).toMatch(/slow CQL statement.*user=cassandra.*PASSWORD = \?/);
-    const primary = await untilGroup(cluster, 'a whole group', isWhole, WAIT_MS);
+    const primary = await untilGroup(cluster, 'a whole group', isWhole, DEADLINE_MS);
     const slowSql = async (): Promise<string> => {
       await runSql(first, 'SELECT pg_sleep(0.1)');
       return primary.logTail(200);
@@ -152,9 +153,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
         status: 200,
       },
     ];
-    await expect
-      .poll(entries, { timeout: 30_000 })
-      .toEqual(expect.arrayContaining(expected.map((each) => expect.objectContaining(each))));
+    await expect.poll(entries).toEqual(expect.arrayContaining(expected.map((each) => expect.objectContaining(each))));
     expect(readFileSync(auditLog, 'utf8') + first.logTail(200)).not.toContain('hush');
     expect(statSync(auditLog).mode & 0o777).toBe(0o600);
   });
@@ -170,7 +169,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
   });
 
   test('with a hot slot, a wrong clock, a drained node and a slow or full disk says so', async () => {
-    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
+    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, DEADLINE_MS);
     onTestFinished(() => redis.close());
     const afterLoad =
       (count: number, ...words: [string, ...string[]]) =>
@@ -200,7 +199,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     await lacks('node-drained');
     await cluster.shiftClock(third, -60_000);
     await lacks('clock-skew');
-    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, WAIT_MS);
+    const redis = connectRedis({ host: first.host, port: first.ports.redisSingle }, DEADLINE_MS);
     onTestFinished(() => redis.close());
     const afterSpreadLoad = async (): Promise<string[]> => {
       await Promise.all(Array.from({ length: 3_000 }, (_, at) => redis.send('GET', `key:${at}`)));

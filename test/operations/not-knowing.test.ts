@@ -1,14 +1,15 @@
 /** What a node does not know, it does not report as a fact. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { Live } from '../../src/admin/console-api.ts';
 import type { DoctorReport, Finding } from '../../src/admin/doctor/checkup.ts';
 import type { NodeAddress } from '../../src/node/launch/addresses.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
-const WAIT_MS = 90_000;
-const POLL = { timeout: WAIT_MS, interval: 250 };
+const POLL = { timeout: DEADLINE_MS, interval: 250 };
 const CUT_OFF = 'this node reaches no majority (no answer from node-2, node-3): ask another node';
 const AS_FACTS = /dead|have lost|neither read|under-replicated|AT RISK/i;
 
@@ -25,15 +26,15 @@ const command = ({ host, ports }: NodeAddress, ...words: string[]) =>
   folkmoot(...words, `--host=${host}:${ports.admin}`);
 
 function redisAt({ host, ports }: ClusterNode) {
-  const redis = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  const redis = connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
   onTestFinished(() => redis.close());
   return redis;
 }
 
 beforeAll(async () => {
-  cluster = await createCluster({ tablets: 3, options: { postgres: 'off' }, startTimeout_ms: WAIT_MS });
+  cluster = await createCalmCluster({ tablets: 3, options: { postgres: 'off' } });
   [first, ...others] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-}, 2 * WAIT_MS);
+}, 2 * DEADLINE_MS);
 
 afterAll(() => cluster?.close());
 

@@ -7,7 +7,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { type Cluster, type ClusterOptions, createCluster } from '../../src/testing/index.ts';
+import type { Cluster, ClusterOptions } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand, until } from '../support/command.ts';
 import { freePorts } from '../support/ports.ts';
 import { works } from '../support/probes.ts';
@@ -21,7 +22,7 @@ let host: string;
 
 beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'folkmoot-slips-'));
-  cluster = await createCluster({ nodes: 1, tablets: 1 });
+  cluster = await createCalmCluster({ nodes: 1, tablets: 1 });
   host = `--host=${cluster.nodes.map((node) => `${node.host}:${node.ports.admin}`)}`;
 });
 
@@ -97,7 +98,7 @@ test('up takes the number of nodes from its folder, and start refuses that folde
 test('createCluster warns about options that it does not know, and starts', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
   onTestFinished(() => warn.mockRestore());
-  await (await createCluster({ nodes: 1, postgres: 'on', tablet: 1 } as ClusterOptions)).close();
+  await (await createCalmCluster({ nodes: 1, postgres: 'on', tablet: 1 } as ClusterOptions)).close();
   expect(warn.mock.calls).toEqual([
     [expect.stringContaining("Did you mean { options: { 'postgres': ... } }?")],
     [expect.stringContaining('Did you mean "tablets"?')],

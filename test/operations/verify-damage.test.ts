@@ -1,7 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { startWithDamagedStore } from '../../src/testing/torture/faults/damaged-store.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { lmdbFileOf } from '../support/damage.ts';
 import { untilReplicated } from '../support/load.ts';
@@ -11,7 +12,7 @@ const PAGE_BYTES = 4_096;
 const MARK = 'a value whose page is damaged';
 
 test('a run waits for the scrub of a large LMDB file, and starts the node again that it has ended', async () => {
-  const cluster = await createCluster({ nodes: 3, tablets: 1, options: { 'hold-cluster-version': 4 } });
+  const cluster = await createCalmCluster({ nodes: 3, tablets: 1, options: { 'hold-cluster-version': 4 } });
   onTestFinished(() => cluster.close());
   const [first, victim] = cluster.nodes as [ClusterNode, ClusterNode];
   const client = connectRedis({ host: first.host, port: first.ports.redisSingle });
@@ -36,6 +37,6 @@ test('a run waits for the scrub of a large LMDB file, and starts the node again 
 
   expect(crash).toContain('the store is damaged');
   expect(victim.crashes).toEqual([crash]);
-  await expect.poll(() => count(victim, 'rebuilt'), { timeout: 60_000 }).toBeGreaterThan(0);
+  await expect.poll(() => count(victim, 'rebuilt')).toBeGreaterThan(0);
   expect(await client.send('GET', '{a}small500')).toBe(MARK);
 }, 180_000);

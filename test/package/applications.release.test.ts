@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { homeSlot, slotOfDatabase } from '../../src/doors/redis/keys/databases.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { untilBalanced } from '../support/load.ts';
 import { freePorts } from '../support/ports.ts';
 import { needs } from '../support/programs.ts';
@@ -162,7 +163,7 @@ describe.skipIf(INSTALLED === '')(`applications${needs(INSTALLED !== '', 'APPLIC
 
   beforeAll(async () => {
     folder = mkdtempSync(join(tmpdir(), 'folkmoot-applications-'));
-    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: 120_000 });
+    cluster = await createCalmCluster({ nodes: 3, options: { postgres: 'on' } });
     await cluster.waitFor(({ postgres }) => postgres?.availability === 'serving');
     await untilBalanced(cluster);
     const { postgres, tablets } = await cluster.status();

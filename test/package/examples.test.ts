@@ -18,7 +18,6 @@ beforeAll(async () => {
   cluster = await createCalmCluster({
     nodes: 3,
     options: { postgres: hasPostgres ? 'on' : 'off' },
-    startTimeout_ms: 120_000,
   });
   if (hasPostgres) await cluster.waitFor(({ postgres }) => postgres?.availability === 'serving');
 }, 180_000);
@@ -116,7 +115,7 @@ describe('getting started', () => {
   for (const [file, port, runner] of programs) {
     const canRun = runner !== null && (port !== 'postgres' || hasPostgres);
     test.skipIf(!canRun)(
-      `${file} reads what it wrote${needs(canRun, 'what .ci/run installs')}`,
+      `${file} reads what it wrote${needs(canRun, 'what .ci/install release installs')}`,
       async () => {
         const [program = '', ...args] = runner ?? [];
         const address = `${cluster.nodes[0]?.host}:${cluster.nodes[0]?.ports[port]}`;

@@ -3,9 +3,10 @@ import { execFileSync } from 'node:child_process';
 import { appendFile, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
 import { runSql } from '../support/postgres-load.ts';
 import { works } from '../support/probes.ts';
@@ -23,7 +24,7 @@ function isolated(setUp: string, ...args: string[]): RunningCommand {
 }
 
 test.skipIf(!hasPostgres)(`SQL starts after the volume's group was given write access${needsPostgres}`, async () => {
-  const cluster = await createCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' }, startTimeout_ms: 120_000 });
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
   onTestFinished(() => cluster.close());
   const [node] = cluster.nodes as [ClusterNode];
   await cluster.stop(node);

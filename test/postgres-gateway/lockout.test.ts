@@ -1,8 +1,9 @@
 /** Rights that are taken away, and databases that are in use. Each expected error is that of PostgreSQL alone. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
@@ -16,7 +17,12 @@ describe.skipIf(!hasPostgres)(`locking out at the PostgreSQL door${needsPostgres
   let adminNode: ClusterNode;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, tablets: 2, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 2,
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     [clientNode, adminNode] = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
   }, SETTLE_MS);

@@ -1,7 +1,8 @@
 /** What `doctor`, the metrics and the console say about the readers and slots of a further group. */
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { ConsolePage, launchBrowser, needsChromium } from '../support/browser.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { useLogicalDecoding } from '../support/logical-consumer.ts';
 import { commandAt, SETTLE_MS, untilAllWhole, valueIn } from '../support/postgres-groups.ts';
 import { CHROMIUM, hasPostgres, needsPostgres } from '../support/probes.ts';
@@ -9,7 +10,7 @@ import { CHROMIUM, hasPostgres, needsPostgres } from '../support/probes.ts';
 test.skipIf(!hasPostgres || CHROMIUM === undefined)(
   `a further group is shown${needsPostgres}${needsChromium}`,
   async () => {
-    const cluster = await createCluster({
+    const cluster = await createCalmCluster({
       nodes: 4,
       tablets: 1,
       options: { postgres: 'on' },

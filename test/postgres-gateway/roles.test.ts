@@ -1,10 +1,11 @@
 import { spawn } from 'node:child_process';
 import { text } from 'node:stream/consumers';
 import { fileURLToPath } from 'node:url';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { connectPostgres, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
@@ -16,7 +17,7 @@ describe.skipIf(!hasPostgres)(`users of a cluster, by SQL and by hand${needsPost
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
     await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
   }, SETTLE_MS);
 

@@ -4,33 +4,34 @@ import { mkdtemp, rename, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { readLineage } from '../../src/cluster/membership/lineage-file.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { RealDisk } from '../../src/node/real-disk.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilReplicated } from '../support/load.ts';
 import { groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
-const WAIT_MS = 120_000;
-const POLL = { timeout: WAIT_MS / 2, interval: 100 };
+const POLL = { timeout: DEADLINE_MS / 2, interval: 100 };
 
-describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { timeout: 2 * WAIT_MS }, () => {
+describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { timeout: 2 * DEADLINE_MS }, () => {
   let cluster: Cluster;
   let copies: string;
 
   beforeAll(async () => {
     copies = await mkdtemp(join(tmpdir(), 'folkmoot-copies-'));
     const options = { postgres: 'on', 'support-duration-ms': 2_000, 'drain-timeout-ms': 500 } as const;
-    cluster = await createCluster({ nodes: 3, tablets: 1, options, startTimeout_ms: WAIT_MS });
+    cluster = await createCalmCluster({ nodes: 3, tablets: 1, options });
     await runSql(await untilGroup(cluster, 'a whole group', isWhole), 'CREATE TABLE notes (note text)');
-  }, 2 * WAIT_MS);
+  }, 2 * DEADLINE_MS);
 
   afterAll(async () => {
     await cluster?.close();
     await rm(copies, { recursive: true, force: true });
-  }, WAIT_MS);
+  }, DEADLINE_MS);
 
   /** With owners and sockets. */
   const copy = (from: string, to: string) => promisify(execFile)('cp', ['-a', from, to]);
@@ -59,7 +60,7 @@ describe.skipIf(!hasPostgres)(`copies of folders with SQL${needsPostgres}`, { ti
   async function notesAt(node: ClusterNode): Promise<unknown[]> {
     await cluster.waitFor(async () => (await groupOf(cluster, node)).availability === 'serving', {
       what: 'SQL to be served',
-      timeout_ms: WAIT_MS,
+      timeout_ms: DEADLINE_MS,
     });
     return (await runSql(node, 'SELECT note FROM notes')).map(({ note }) => note);
   }

@@ -2,10 +2,12 @@
 import { chmod, cp, mkdir, mkdtemp, readdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import type { ClusterStatus } from '../../src/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { Page } from '../support/manual-shell.ts';
 import { commandAt, connectTo, SETTLE_MS, untilAllWhole, valueIn } from '../support/postgres-groups.ts';
 import { groupOf, isWhole, untilGroup } from '../support/postgres-load.ts';
@@ -17,7 +19,7 @@ const LATE_LIBRARIES = /^(?:postgis-3|pg_cron)\.so$/;
 const DISTANCE = "SELECT ST_Distance('POINT(0 0)'::geometry, 'POINT(3 4)')";
 /** pg_cron 1.4 has no shorter interval than a minute. This job runs whenever a server becomes the primary. */
 const JOB = "SELECT cron.schedule_in_database('tick', '@reboot', 'INSERT INTO ticks DEFAULT VALUES', 'shop')";
-const WAIT = { timeout: 60_000, interval: 250 };
+const WAIT = { timeout: DEADLINE_MS, interval: 250 };
 
 const canRun = hasDebianExtensions();
 
@@ -64,7 +66,7 @@ describe.skipIf(!canRun)(`extensions${needs(canRun, 'PostGIS and pg_cron from De
     await symlink('/usr/share', join(root, 'usr/share'));
     await installLibraries((file) => !LATE_LIBRARIES.test(file));
     const options = { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN };
-    cluster = await createCluster({ nodes: 3, tablets: 1, options, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({ nodes: 3, tablets: 1, options, startTimeout_ms: SETTLE_MS });
     const first = await primary();
     late = cluster.nodes.find((node) => node !== first) as ClusterNode;
   }, SETTLE_MS);

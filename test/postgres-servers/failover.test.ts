@@ -1,10 +1,11 @@
 import { readFile, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { WireClient } from '../../src/pg/server/wire-client.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectPostgres, groupOf, isWhole, PostgresWriters, runSql, untilGroup } from '../support/postgres-load.ts';
 
@@ -15,7 +16,7 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
   let writers: PostgresWriters;
 
   beforeAll(async () => {
-    cluster = await createCluster({
+    cluster = await createCalmCluster({
       nodes: 3,
       logLevel: 'debug',
       options: { postgres: 'on' },
@@ -59,7 +60,7 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
         const sums = await Promise.all(cluster.nodes.map((node) => direct(node, sql.replace('$MAX', String(newest)))));
         return new Set(sums).size === 1;
       },
-      { what: 'equal servers', timeout_ms: 60_000 },
+      { what: 'equal servers' },
     );
   }
 
@@ -140,7 +141,7 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
         const group = await groupOf(cluster, asked);
         return group.epoch > before && group.availability === 'serving';
       },
-      { what: 'another reign', timeout_ms: 60_000 },
+      { what: 'another reign' },
     );
     expect(await alone).toBe('broken off');
     await cluster.waitFor(async () => (await groupOf(cluster, primary)).primary === 0, { what: 'an insight' });
@@ -175,7 +176,7 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
     const before = await postmasterOf(standby);
     await admin.call('POST', '/api/postgres/reinit', { node: standby.id });
     const isNew = async (): Promise<boolean> => (await postmasterOf(standby).catch(() => before)) !== before;
-    await cluster.waitFor(isNew, { what: 'a new server', timeout_ms: 60_000 });
+    await cluster.waitFor(isNew, { what: 'a new server' });
   });
 
   disturb('with too few servers nobody is promoted; with enough of them nothing is missing', async (primary) => {
@@ -231,7 +232,7 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
 
 test('a node that finds no PostgreSQL serves its other doors', async () => {
   const options = { postgres: 'auto', 'postgres-bin': '/nowhere' };
-  const alone = await createCluster({ nodes: 1, tablets: 2, options });
+  const alone = await createCalmCluster({ nodes: 1, tablets: 2, options });
   try {
     const [node] = alone.nodes as [ClusterNode];
     const status = await alone.status();

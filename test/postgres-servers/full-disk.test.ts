@@ -3,15 +3,16 @@
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { Client } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill, free } from '../support/ballast.ts';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { works } from '../support/probes.ts';
 
-const PATIENCE_MS = 90_000;
 const ON_SMALL_DISK = ['-m', 'sh', '-c', 'mkdir -p "$0" && mount -t tmpfs -o size=300m small "$0" && exec "$@"'];
 const canMount = works('unshare', ...ON_SMALL_DISK, tmpdir(), 'true');
 
@@ -37,7 +38,7 @@ async function ask({ host, ports }: ClusterNode, text: string): Promise<string> 
 
 test.runIf(canMount && hasPostgres)(
   'a primary with a full disk is relieved; with all disks full, writes are refused and reads go on',
-  { timeout: 5 * PATIENCE_MS },
+  { timeout: 5 * DEADLINE_MS },
   async () => {
     const dataFolder = mkdtempSync(join(tmpdir(), 'folkmoot-full-'));
     chmodSync(dataFolder, 0o711);
@@ -46,11 +47,10 @@ test.runIf(canMount && hasPostgres)(
       ...address,
       launcher: ['unshare', ...ON_SMALL_DISK, join(dataFolder, `node-${index + 1}`)],
     }));
-    const cluster = await createCluster({
+    const cluster = await createCalmCluster({
       tablets: 1,
       addresses,
       dataFolder,
-      startTimeout_ms: PATIENCE_MS,
       options: { postgres: 'on' },
     });
     onTestFinished(() => cluster.close());
@@ -60,15 +60,15 @@ test.runIf(canMount && hasPostgres)(
           .map(({ role }) => role)
           .sort()
           .join() === 'primary,standby,standby',
-      { timeout_ms: PATIENCE_MS },
+      { timeout_ms: DEADLINE_MS },
     );
     const first = cluster.nodes.find(({ id }) => id === postgres?.primary) as ClusterNode;
     const answers = async (text: string, expected: string): Promise<void> =>
-      await expect.poll(() => ask(first, text), { message: text, timeout: PATIENCE_MS, interval: 200 }).toBe(expected);
+      await expect.poll(() => ask(first, text), { message: text, timeout: DEADLINE_MS, interval: 200 }).toBe(expected);
     await answers('CREATE TABLE IF NOT EXISTS kept AS SELECT 1 AS n', 'done');
 
     await fill(first);
-    await cluster.waitFor((status) => (status.postgres?.primary || first.id) !== first.id, { timeout_ms: PATIENCE_MS });
+    await cluster.waitFor((status) => (status.postgres?.primary || first.id) !== first.id, { timeout_ms: DEADLINE_MS });
     await answers('UPDATE kept SET n = 2', 'done');
 
     await Promise.all(cluster.nodes.filter((node) => node !== first).map(fill));

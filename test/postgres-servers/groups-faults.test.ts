@@ -4,9 +4,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { type Cluster, type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode, ClusterStatus } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { postgresProgram } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import {
   BankAndList,
   commandAt,
@@ -26,7 +27,7 @@ const WAIT = { timeout: SETTLE_MS, interval: 100 };
 const PHASES = ['copying', 'holding', 'splitting', 'opening', 'cleaning', 'done'];
 
 function startCluster(nodes: number, more: Record<string, string> = {}): Promise<Cluster> {
-  return createCluster({ nodes, tablets: 1, options: { postgres: 'on', ...more }, startTimeout_ms: SETTLE_MS });
+  return createCalmCluster({ nodes, tablets: 1, options: { postgres: 'on', ...more }, startTimeout_ms: SETTLE_MS });
 }
 
 describe.skipIf(!hasPostgres)(`moves on three nodes${needsPostgres}`, { timeout: 2 * SETTLE_MS }, () => {
@@ -193,7 +194,7 @@ describe.skipIf(!hasPostgres)(`several groups on one node${needsPostgres}`, { ti
     const counting = (async () => {
       while (isCounting) for (const client of clients) await client.query('UPDATE counter SET n = n + 1');
     })();
-    expect(await commandAt(node, 'backup', target, '--copy-percent=100')).toMatchObject({ code: 0 });
+    expect(await commandAt(node, 'backup', target)).toMatchObject({ code: 0 });
     isCounting = false;
     await counting;
     await Promise.all(clients.map((client) => client.end()));

@@ -1,8 +1,9 @@
 /** Several groups of PostgreSQL servers behind the same gateways, and a database that moves while it is in use. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { BankAndList, commandAt, connectTo, SETTLE_MS, untilAllWhole, valueIn } from '../support/postgres-groups.ts';
 import { hasPostgres, needsPostgres } from '../support/probes.ts';
@@ -16,7 +17,12 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
   const ANNA = { user: 'anna', password: 'first' };
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, tablets: 1, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 1,
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
     await untilAllWhole(cluster);
     [one, two] = cluster.nodes as [ClusterNode, ClusterNode];
     for (const name of ['shop', 'stays']) await valueIn(one, 'postgres', `CREATE DATABASE ${name} STRATEGY file_copy`);

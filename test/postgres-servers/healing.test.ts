@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
+import type { ClusterNode, ClusterStatus } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { command, warningsOf } from '../support/asking.ts';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { groupOf, isWhole, PostgresWriters, runSql, untilGroup } from '../support/postgres-load.ts';
 
-const WAIT_MS = 90_000;
-const POLL = { timeout: WAIT_MS, interval: 250 };
+const POLL = { timeout: DEADLINE_MS, interval: 250 };
 /** A second for each of the three databases, as with very many files. */
 const SLOW_SIZES = `ALTER FUNCTION pg_catalog.pg_database_size(oid) RENAME TO quick_size;
   CREATE FUNCTION pg_catalog.pg_database_size(oid) RETURNS bigint LANGUAGE sql AS 'SELECT quick_size($1) FROM pg_sleep(1)'`;
@@ -16,7 +17,7 @@ test.skipIf(!hasPostgres)(
   `the server of a dead node is replaced once there is room, however slowly it is measured, and its data is freed when it returns${needsPostgres}`,
   async () => {
     const options = { postgres: 'on', 'heal-after-ms': 2_000, 'balance-after-ms': 0 };
-    const cluster = await createCluster({ nodes: 4, tablets: 2, options, startTimeout_ms: WAIT_MS });
+    const cluster = await createCalmCluster({ nodes: 4, tablets: 2, options });
     onTestFinished(() => cluster.close());
     const primary = await untilGroup(cluster, 'a whole group', isWhole);
     const { voters = [] } = await groupOf(cluster);
@@ -75,5 +76,5 @@ test.skipIf(!hasPostgres)(
     expect(stderr).toContain(`the metadata needs a voter on a node that does not answer: ${spare.name}`);
     expect((await command(other, 'status')).stdout).toContain(`WAITING: ${reason}`);
   },
-  4 * WAIT_MS,
+  4 * DEADLINE_MS,
 );

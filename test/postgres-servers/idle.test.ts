@@ -1,6 +1,7 @@
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
@@ -13,13 +14,17 @@ function isAsleep(node: ClusterNode): boolean {
 test.skipIf(!hasPostgres)(
   `a group without clients sleeps, and still fences and replaces a primary that falls silent${needsPostgres}`,
   async () => {
-    const cluster = await createCluster({ logLevel: 'debug', options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    const cluster = await createCalmCluster({
+      logLevel: 'debug',
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
     onTestFinished(() => cluster.close());
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     const others = cluster.nodes.filter((node) => node !== primary) as [ClusterNode, ClusterNode];
     await runSql(primary, 'CREATE TABLE kept AS SELECT 1 AS id');
     const { epoch } = await groupOf(cluster);
-    await cluster.waitFor(() => cluster.nodes.every(isAsleep), { what: 'sleep on all nodes', timeout_ms: 60_000 });
+    await cluster.waitFor(() => cluster.nodes.every(isAsleep), { what: 'sleep on all nodes' });
 
     await cluster.lose(...others.flatMap((other) => [[primary, other] as const, [other, primary] as const]));
     const seenBy = async (node: ClusterNode) => (await cluster.status(node)).postgres;

@@ -1,7 +1,8 @@
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import {
   askServer,
   connectPostgres,
@@ -20,7 +21,7 @@ describe.skipIf(!hasPostgres)(`PostgreSQL servers with much to replay${needsPost
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
     const node = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     const admin = new AdminClient({ host: node.host, port: node.ports.admin }, 20_000);
     // A checkpoint takes nine tenths of that: none ends in this test but those that a copy asks for.

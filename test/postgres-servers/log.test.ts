@@ -1,10 +1,11 @@
 /** What is written while a standby is away. */
 import { chmod, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { commandAt, connectToServer, untilAllWhole } from '../support/postgres-groups.ts';
 import { askServer, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
@@ -18,7 +19,12 @@ describe.skipIf(!hasPostgres)(`the log of PostgreSQL${needsPostgres}`, () => {
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, tablets: 1, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 1,
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
     const primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     const admin = new AdminClient({ host: primary.host, port: primary.ports.admin }, 20_000);
     for (const [name, value] of Object.entries(FRUGAL)) await admin.call('POST', '/api/postgres/set', { name, value });

@@ -1,14 +1,16 @@
 /** Readers and logical consumers: both follow the primary, and neither may show what a failover could lose. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { LogicalConsumer, useLogicalDecoding } from '../support/logical-consumer.ts';
 import { askServer, groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 import { hasPostgres, needsPostgres } from '../support/probes.ts';
 
 const SETTLE_MS = 240_000;
-const WAIT = { timeout: 60_000, interval: 50 };
+const WAIT = { timeout: DEADLINE_MS, interval: 50 };
 
 describe.skipIf(!hasPostgres)(`followers that do not vote${needsPostgres}`, () => {
   let cluster: Cluster;
@@ -47,7 +49,12 @@ describe.skipIf(!hasPostgres)(`followers that do not vote${needsPostgres}`, () =
   }
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 4, tablets: 1, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({
+      nodes: 4,
+      tablets: 1,
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
     await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     primary = await useLogicalDecoding(cluster);
     await runSql(primary, 'CREATE TABLE ledger (id int PRIMARY KEY)');

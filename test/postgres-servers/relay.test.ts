@@ -1,9 +1,10 @@
 /** Clients of one node and a server on another, under TLS: the relay thread, and the read port. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { askServer, isWhole, untilGroup } from '../support/postgres-load.ts';
 import { hasPostgres, NEWEST_POSTGRES_BIN, needsPostgres } from '../support/probes.ts';
 import { needs, run } from '../support/programs.ts';
@@ -25,7 +26,7 @@ describe.skipIf(!hasPostgres)(`SQL through another node${needsPostgres}`, () => 
   }
 
   beforeAll(async () => {
-    cluster = await createCluster({ tablets: 1, tls: true, options: { postgres: 'on' }, startTimeout_ms: 240_000 });
+    cluster = await createCalmCluster({ tablets: 1, tls: true, options: { postgres: 'on' }, startTimeout_ms: 240_000 });
     primary = await untilGroup(cluster, 'a whole group', isWhole, 240_000);
     other = cluster.nodes.find((node) => node !== primary) as ClusterNode;
   });

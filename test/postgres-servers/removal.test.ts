@@ -1,6 +1,7 @@
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { isWhole, PostgresWriters, runSql, untilGroup } from '../support/postgres-load.ts';
 
@@ -10,7 +11,7 @@ describe.skipIf(!hasPostgres)(`nodes with PostgreSQL servers come and go${needsP
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await createCluster({
+    cluster = await createCalmCluster({
       nodes: 1,
       tablets: 2,
       options: { postgres: 'on', 'support-duration-ms': 2_000 },

@@ -1,9 +1,10 @@
 import { realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { processesOf } from '../../src/pg/server/processes.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { groupOf, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
@@ -15,7 +16,7 @@ describe.skipIf(!hasPostgres || process.platform !== 'linux')(`PostgreSQL under 
 
   beforeAll(async () => {
     const options = { postgres: 'on', 'replication-factor': 1 } as const;
-    cluster = await createCluster({ nodes: 3, options, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({ nodes: 3, options, startTimeout_ms: SETTLE_MS });
     await whole();
     writers = await PostgresWriters.start(cluster);
   }, SETTLE_MS);

@@ -1,14 +1,14 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 test.skipIf(!hasPostgres)(
   `a group of one takes writes again after its server has crashed, and keeps unlogged tables over a restart${needsPostgres}`,
   async () => {
-    const cluster = await createCluster({ nodes: 1, options: { postgres: 'on' }, startTimeout_ms: 100_000 });
+    const cluster = await createCalmCluster({ nodes: 1, options: { postgres: 'on' } });
     onTestFinished(() => cluster.close());
     const node = await untilGroup(cluster, 'SQL', ({ availability }) => availability === 'serving');
     const before = (await groupOf(cluster)).epoch;

@@ -2,9 +2,10 @@
 import { spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { fileURLToPath } from 'node:url';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { RealServer } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { LogicalConsumer, useLogicalDecoding } from '../support/logical-consumer.ts';
 import { commandAt, connectToServer } from '../support/postgres-groups.ts';
@@ -53,7 +54,7 @@ describe.skipIf(!hasNewest)(`over changes of the primary${needs(hasNewest, 'NEWE
 
   beforeAll(async () => {
     const options = { postgres: 'on', 'postgres-bin': NEWEST_POSTGRES_BIN } as const;
-    cluster = await createCluster({ nodes: 3, tablets: 1, options, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({ nodes: 3, tablets: 1, options, startTimeout_ms: SETTLE_MS });
     await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     await useLogicalDecoding(cluster);
     consumer = await LogicalConsumer.start(cluster, 'changes');
@@ -162,7 +163,7 @@ async function expectRefusalUnlessForced(cluster: Cluster, primary: ClusterNode)
 }
 
 test.skipIf(!hasPostgres)(`a subscriber outside copies a table and follows it${needsPostgres}`, async () => {
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     nodes: 1,
     tablets: 1,
     options: { postgres: 'on' },

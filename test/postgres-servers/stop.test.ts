@@ -1,9 +1,10 @@
 /** What clients of the PostgreSQL door are told when nodes stop in order. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { commandAt } from '../support/postgres-groups.ts';
 import { askServer, connectPostgres, isWhole, PostgresWriters, untilGroup } from '../support/postgres-load.ts';
 
@@ -14,7 +15,7 @@ describe.skipIf(!hasPostgres)(`an orderly stop${needsPostgres}`, { timeout: SETT
   let cluster: Cluster;
 
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({ nodes: 3, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
   }, SETTLE_MS);
 
   afterAll(() => cluster?.close(), SETTLE_MS);

@@ -1,14 +1,16 @@
 /** Logical replication from a PostgreSQL outside into the cluster. */
 import { chmodSync } from 'node:fs';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, needsPostgres, RealServer } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { LIST_VERSIONS } from '../../src/doors/postgres/sql/routines.ts';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { connectTo } from '../support/postgres-groups.ts';
 import { connectPostgres, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 const SETTLE_MS = 240_000;
-const WAIT = { timeout: 60_000, interval: 50 };
+const WAIT = { timeout: DEADLINE_MS, interval: 50 };
 
 describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`, () => {
   let publisher: RealServer;
@@ -26,7 +28,12 @@ describe.skipIf(!hasPostgres)(`a subscription into the cluster${needsPostgres}`,
     // The cluster's servers may run as another user.
     chmodSync(publisher.folder, 0o755);
     source = `CONNECTION 'host=${publisher.folder} user=postgres dbname=postgres' PUBLICATION p`;
-    cluster = await createCluster({ nodes: 3, tablets: 2, options: { postgres: 'on' }, startTimeout_ms: SETTLE_MS });
+    cluster = await createCalmCluster({
+      nodes: 3,
+      tablets: 2,
+      options: { postgres: 'on' },
+      startTimeout_ms: SETTLE_MS,
+    });
     primary = await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
   }, SETTLE_MS);
 

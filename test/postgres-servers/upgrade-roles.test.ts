@@ -4,11 +4,11 @@ import { expect, onTestFinished, test } from 'vitest';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
-const WAIT_MS = 120_000;
-const POLL = { timeout: WAIT_MS, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 
 test.skipIf(!hasRelease || !hasPostgres)(
   `the upgrade from 0.1 keeps memberships and limits that were given by SQL${needsRelease}${needsPostgres}`,
@@ -25,8 +25,8 @@ test.skipIf(!hasRelease || !hasPostgres)(
     const app = () => sql("SELECT rolconnlimit, rolvaliduntil FROM pg_roles WHERE rolname = 'app'");
 
     nodes.script = await buildRelease('0.1');
-    await nodes.start(0, address, [address]).ready(WAIT_MS);
-    const redis = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+    await nodes.start(0, address, [address]).ready(DEADLINE_MS);
+    const redis = connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
     expect(String(await redis.send('ACL', 'SETUSER', 'app', 'on', '>secret'))).toBe('OK');
     redis.close();
     await expect.poll(app, POLL).toHaveLength(1);
@@ -35,7 +35,7 @@ test.skipIf(!hasRelease || !hasPostgres)(
     await nodes.stop(0);
 
     nodes.script = undefined;
-    await nodes.start(0, address, [address]).ready(WAIT_MS);
+    await nodes.start(0, address, [address]).ready(DEADLINE_MS);
     // It is answered when both sides have been compared.
     await sql('CREATE ROLE later');
     expect(await app()).toEqual([{ rolconnlimit: 50, rolvaliduntil: new Date('2099-01-01T00:00Z') }]);

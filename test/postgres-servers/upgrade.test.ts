@@ -1,8 +1,9 @@
 import { delimiter, dirname } from 'node:path';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { hasPostgres, postgresProgram } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { valueIn } from '../support/postgres-groups.ts';
 import { isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
@@ -23,7 +24,7 @@ describe.skipIf(!canRun)(`a major upgrade of PostgreSQL${needs}`, { timeout: SET
 
   beforeAll(async () => {
     const both = [dirname(postgresProgram('postgres')), NEWEST_POSTGRES_BIN].join(delimiter);
-    cluster = await createCluster({
+    cluster = await createCalmCluster({
       nodes: 3,
       options: { postgres: 'on', 'postgres-bin': both },
       startTimeout_ms: SETTLE_MS,

@@ -1,13 +1,14 @@
-import { type Cluster, createCluster } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { createClient, createCluster as createRedisCluster } from 'redis';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { busiest, tagIn, untilBalanced, untilKnown, untilReplicated } from '../support/load.ts';
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
 });
 
 afterAll(() => cluster.close());
@@ -74,7 +75,7 @@ describe('ioredis Cluster', () => {
     expect(await Promise.all(names.map((name) => redis.get(name)))).toEqual(names.map((name) => `value of ${name}`));
     expect(await redis.set('ioredis-cluster:short', 'x', 'PX', 60)).toBe('OK');
     expect(await redis.pttl('ioredis-cluster:short')).toBeLessThanOrEqual(60);
-    await expect.poll(() => redis.get('ioredis-cluster:short'), { timeout: 5_000 }).toBeNull();
+    await expect.poll(() => redis.get('ioredis-cluster:short')).toBeNull();
     expect(await redis.get('never written')).toBeNull();
   });
 
@@ -199,7 +200,7 @@ describe('node-redis cluster', () => {
     await Promise.all(names.map((name) => redis.set(name, `value of ${name}`)));
     expect(await Promise.all(names.map((name) => redis.get(name)))).toEqual(names.map((name) => `value of ${name}`));
     await redis.set('node-redis-cluster:short', 'x', { expiration: { type: 'PX', value: 50 } });
-    await expect.poll(() => redis.get('node-redis-cluster:short'), { timeout: 5_000 }).toBeNull();
+    await expect.poll(() => redis.get('node-redis-cluster:short')).toBeNull();
     expect(await redis.multi().set('{q}:a', '1').incr('{q}:a').get('{q}:a').exec()).toEqual(['OK', 2, '2']);
   });
 

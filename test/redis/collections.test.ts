@@ -1,15 +1,16 @@
 /** Large collections with their ranks, bitmaps, HyperLogLogs and positions on real nodes: they survive the death of their leader and of all nodes. */
-import { type Cluster, createCluster } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { createCluster as createRedisCluster } from 'redis';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 
 const SIZE = 3_000;
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
 });
 
 afterAll(() => cluster.close());
@@ -105,7 +106,7 @@ async function writeBitsAndPositions(): Promise<() => Promise<void>> {
 
   return async () => {
     // node-redis rejects what waits while it looks for the new leader (docs/retries.md): a program repeats its reads.
-    await expect.poll(seen, { timeout: 30_000 }).toEqual(before);
+    await expect.poll(seen).toEqual(before);
     await redis.close();
   };
 }
@@ -122,7 +123,7 @@ test('survive the death of their leader and of all nodes, and what replaced one 
   const leader = await cluster.leaderOf('{c}set');
   await cluster.kill(leader);
   const other = connect(cluster.nodes.findIndex((node) => node.id !== leader.id));
-  await expect.poll(() => other.scard('{c}set').catch(() => 0), { timeout: 20_000 }).toBe(SIZE);
+  await expect.poll(() => other.scard('{c}set').catch(() => 0)).toBe(SIZE);
   await other.sadd('{c}gone', 'new');
   await check(other);
   expect(await other.smembers('{c}gone')).toEqual(['new']);
@@ -133,7 +134,7 @@ test('survive the death of their leader and of all nodes, and what replaced one 
   for (const node of cluster.nodes) await cluster.kill(node);
   await Promise.all(cluster.nodes.map((node) => cluster.start(node)));
   await cluster.waitFor((status) => status.nodes.every((node) => node.alive));
-  await expect.poll(() => other.scard('{c}gone').catch(() => 0), { timeout: 20_000 }).toBe(1);
+  await expect.poll(() => other.scard('{c}gone').catch(() => 0)).toBe(1);
   await check(other);
   redis.disconnect();
   other.disconnect();

@@ -1,15 +1,16 @@
 /** `folkmoot import --follow` between a real Redis and a real cluster, in both directions, under writes and faults. */
 
 import { connect, createServer, type Socket } from 'node:net';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { RespConnection, RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
 import { startRedis } from '../../src/doors/redis/differential/redis-server.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand, until } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { hasRedisSource } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
-const PATIENCE_MS = 60_000;
 const PATIENT = { timeout: 240_000 };
 const QUIET_KEYS = 1_500;
 const BUSY_KEYS = 60;
@@ -37,7 +38,7 @@ class Client {
       reply = await this.send(line).catch(() => new RespError('lost'));
       return !(reply instanceof RespError);
     };
-    await until(line, isDone, PATIENCE_MS);
+    await until(line, isDone, DEADLINE_MS);
     return reply;
   }
 
@@ -103,7 +104,7 @@ function keepWriting(client: Client): () => Promise<void> {
 describe.skipIf(!hasRedisSource())(`a cutover${needs(hasRedisSource(), 'redis-server')}`, () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, tablets: 3 });
+    cluster = await createCalmCluster({ nodes: 3, tablets: 3 });
   }, PATIENT.timeout);
   afterAll(() => cluster.close());
   const at = ({ host, ports }: ClusterNode): Client => new Client(host, ports.redisSingle);
@@ -140,7 +141,7 @@ describe.skipIf(!hasRedisSource())(`a cutover${needs(hasRedisSource(), 'redis-se
           expect(command.process.exitCode, command.stdout + command.stderr).toBeNull();
           return (await target.insist(`EXISTS ${keys}`)) === 0;
         };
-        await until('the deletions', isThere, PATIENCE_MS);
+        await until('the deletions', isThere, DEADLINE_MS);
       };
 
       await cluster.split((await cluster.status()).tablets.at(isBack ? 0 : -1)?.id ?? 0);
@@ -157,13 +158,13 @@ describe.skipIf(!hasRedisSource())(`a cutover${needs(hasRedisSource(), 'redis-se
         const before = command.stdout.length;
         relay.setCut(true);
         await deleteOne();
-        await until('the wait', () => command.stdout.includes('waiting, lag', before), PATIENCE_MS);
+        await until('the wait', () => command.stdout.includes('waiting, lag', before), DEADLINE_MS);
         relay.setCut(false);
         await followed();
       }
       await command.printed(/^follow, lag \d+\.\d s: /m);
       const isReady = (): boolean => command.stdout.lastIndexOf('Ready') > command.stdout.lastIndexOf('Comparing');
-      await until('the comparison', isReady, PATIENCE_MS);
+      await until('the comparison', isReady, DEADLINE_MS);
 
       await stopWriting();
       await source.insist('XREADGROUP GROUP group consumer STREAMS stream >');

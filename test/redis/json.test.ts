@@ -2,16 +2,16 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
 import { encode } from '../../src/doors/redis/raw-client.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
 
 const DOCUMENT = '{"2":1.0,"1":9007199254740993,"é":["😀"]}';
 
 async function start() {
-  const cluster = await createCluster({ nodes: 1, options: { postgres: 'off' } });
+  const cluster = await createCalmCluster({ nodes: 1, options: { postgres: 'off' } });
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as (typeof cluster.nodes)[number];
   const redis = new Redis({ host, port: ports.redisSingle });

@@ -1,7 +1,8 @@
 /** Unmodified libraries at work on one cluster, while the leader of all their keys is killed. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, test, vi } from 'vitest';
 import { homeSlot, slotOfDatabase } from '../../src/doors/redis/keys/databases.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { bullMq, celery, lettuce, rq, sidekiq } from '../support/libraries/job-queues.ts';
 import { PATIENCE, type Scenario, Site } from '../support/libraries/scenario.ts';
 import { rateLimiter, redlock, sessions, socketIo } from '../support/libraries/web-servers.ts';
@@ -16,7 +17,7 @@ let site: Site | undefined;
 const begun = new Map<Scenario, ReturnType<Scenario['begin']>>();
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3, options: { 'request-timeout-ms': PATIENCE.timeout } });
+  cluster = await createCalmCluster({ nodes: 3, options: { 'request-timeout-ms': PATIENCE.timeout } });
   await untilBalanced(cluster);
   const home = homeSlot(slotOfDatabase(1));
   const { tablets } = await cluster.status();
@@ -39,7 +40,7 @@ afterAll(async () => {
 
 for (const scenario of SCENARIOS.toReversed()) {
   const { name, isMissing = false } = scenario;
-  test.skipIf(isMissing)(name + needs(!isMissing, 'what .ci/run installs'), async () =>
+  test.skipIf(isMissing)(name + needs(!isMissing, 'what .ci/install release installs'), async () =>
     (await begun.get(scenario))?.(),
   );
 }

@@ -3,15 +3,16 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createCluster } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { startRedis } from '../../src/doors/redis/differential/redis-server.test-support.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { freePorts } from '../support/ports.ts';
 import { hasRedisSource } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
-const PATIENCE = { timeout: 60_000 };
+const PATIENCE = { timeout: DEADLINE_MS };
 
 function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-moving-'));
@@ -38,7 +39,7 @@ test.skipIf(!hasRedisSource())(
   async () => {
     const [low, high] = [await primaryOf('0 8191'), await primaryOf('8192 16383')];
     await low.send(`CLUSTER MEET 127.0.0.1 ${high.port} ${high.peer}`);
-    const cluster = await createCluster({ nodes: 3, tls: true });
+    const cluster = await createCalmCluster({ nodes: 3, tls: true });
     onTestFinished(() => cluster.close());
     onTestFinished(killCommands);
     const url = `rediss://${cluster.nodes[0]?.host}:${cluster.nodes[0]?.ports.redisSingle}`;

@@ -1,17 +1,19 @@
 /** The order of one connection's commands and of messages, on three real nodes. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { tagIn, untilBalanced } from '../support/load.ts';
 
-const WAIT = { timeout: 30_000 };
+const WAIT = { timeout: DEADLINE_MS };
 let cluster: Cluster;
 let nodes: [ClusterNode, ClusterNode, ClusterNode];
 /** Hash tags of different tablets. */
 let tags: string[];
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
   await untilBalanced(cluster);
   nodes = [...cluster.nodes] as typeof nodes;
   tags = (await cluster.status()).tablets.filter(({ id }) => id > 1).map((tablet) => `{${tagIn(tablet)}}`);

@@ -1,13 +1,14 @@
 /** Programs that live by scripts, while the leader of their keys is killed. */
-import { type Cluster, createCluster } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { busiest, tagIn } from '../support/load.ts';
 
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
 });
 afterAll(() => cluster.close());
 

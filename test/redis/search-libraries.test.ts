@@ -1,33 +1,34 @@
 /** Unmodified libraries that need JSON and search, at work while the leader of their database is killed. */
 import { fileURLToPath } from 'node:url';
-import { type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
 import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilBalanced } from '../support/load.ts';
 import { LANGCHAIN, SEARCH_LIBRARIES } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
 const PROGRAM = fileURLToPath(new URL('../support/libraries/search.py', import.meta.url));
 const NODE_PROGRAM = fileURLToPath(new URL('../support/libraries/langchain.mjs', import.meta.url));
-const PATIENCE_MS = 120_000;
 const ROUNDS = 5;
 const hasLibraries = SEARCH_LIBRARIES !== undefined && LANGCHAIN !== undefined;
 
 const roundsOf = ({ stdout }: RunningCommand): number => stdout.split('\n').length - 1;
 
 test.skipIf(!hasLibraries)(
-  `redis-om, redisvl, LangGraph and LangChain go on, and find every write that was acknowledged${needs(hasLibraries, 'what .ci/run installs')}`,
+  `redis-om, redisvl, LangGraph and LangChain go on, and find every write that was acknowledged${needs(hasLibraries, 'what .ci/install release installs')}`,
   async () => {
-    const options = { postgres: 'off', 'redis-keys': 'together', 'request-timeout-ms': PATIENCE_MS };
-    const cluster = await createCluster({ tablets: 3, sentinel: true, options });
+    const options = { postgres: 'off', 'redis-keys': 'together', 'request-timeout-ms': DEADLINE_MS };
+    const cluster = await createCalmCluster({ tablets: 3, sentinel: true, options });
     onTestFinished(async () => {
       await killCommands();
       await cluster.close();
     });
     await untilBalanced(cluster);
     const first = cluster.nodes[0] as ClusterNode;
-    const sentinel = new RespConnection(first.host, first.ports.sentinel ?? 0, { timeout_ms: PATIENCE_MS });
+    const sentinel = new RespConnection(first.host, first.ports.sentinel ?? 0, { timeout_ms: DEADLINE_MS });
     onTestFinished(() => sentinel.close());
     async function leader(): Promise<ClusterNode | undefined> {
       const address = String(await sentinel.send('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster'));
@@ -36,7 +37,7 @@ test.skipIf(!hasLibraries)(
     const victim = await leader();
     const entry = cluster.nodes.find((node) => node !== victim) as ClusterNode;
 
-    const url = `redis://${entry.host}:${entry.ports.redisSingle}?socket_timeout=${PATIENCE_MS / 1_000}`;
+    const url = `redis://${entry.host}:${entry.ports.redisSingle}?socket_timeout=${DEADLINE_MS / 1_000}`;
     const programs = ['redis-om', 'redisvl', 'LangGraph'].map(
       (library) => new RunningCommand([library, url], { PYTHONPATH: SEARCH_LIBRARIES ?? '' }, ['python3'], PROGRAM),
     );

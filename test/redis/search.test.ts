@@ -2,16 +2,17 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { expect, onTestFinished, test } from 'vitest';
+import { createCalmCluster } from '../support/calm.ts';
 import { killCommands, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
-const WAIT = { timeout: 60_000 };
+const WAIT = { timeout: DEADLINE_MS };
 const SCHEMA = 'PREFIX 1 doc: STOPWORDS 1 und SCHEMA n NUMERIC SORTABLE parity TAG SEPARATOR ; text AS t TEXT NOSTEM';
 
 async function start(nodes: number) {
-  const cluster = await createCluster({ nodes, options: { postgres: 'off', tablets: 2, 'merge-after-ms': 0 } });
+  const cluster = await createCalmCluster({ nodes, options: { postgres: 'off', tablets: 2, 'merge-after-ms': 0 } });
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as (typeof cluster.nodes)[number];
   const redis = new Redis({ host, port: ports.redisSingle, protocol: 2 });

@@ -3,21 +3,23 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { startRedis } from '../../src/doors/redis/differential/redis-server.test-support.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { command } from '../support/asking.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { print } from '../support/load.ts';
 import { freePorts } from '../support/ports.ts';
 import { CURRENT, GO_SENTINEL, hasCurrent, hasRedisSource, jarsOf, pythonWith } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
-const POLL = { timeout: 90_000 };
+const POLL = { timeout: DEADLINE_MS };
 const PASSWORD = 'admin-secret';
 const program = (name: string): string => fileURLToPath(new URL(`../support/sentinel/${name}`, import.meta.url));
 const [python, jars] = [pythonWith('redis.sentinel'), jarsOf('examples/java')];
@@ -63,7 +65,7 @@ describe('a cluster with sentinel ports, and database 0 on one tablet', () => {
   beforeAll(async () => {
     const login = { auth: 'on', superuser: 'admin', 'superuser-password': PASSWORD };
     const options = { ...login, postgres: 'off', 'redis-keys': 'together', 'sentinel-names': 'mymaster,other' };
-    cluster = await createCluster({ tablets: 3, sentinel: true, options });
+    cluster = await createCalmCluster({ tablets: 3, sentinel: true, options });
     first = cluster.nodes[0] as ClusterNode;
   });
 
@@ -161,7 +163,7 @@ describe('a cluster with sentinel ports, and database 0 on one tablet', () => {
   });
 
   test.skipIf(!hasClients)(
-    `five clients go on when their node dies${needs(hasClients, 'what .ci/run installs')}`,
+    `five clients go on when their node dies${needs(hasClients, 'what .ci/install release installs')}`,
     async () => {
       const addresses = cluster.nodes.map(({ host, ports }) => `${host}:${ports.sentinel}`);
       const clients = Object.entries(CLIENTS).map(([name, launcher]) => {
@@ -200,7 +202,7 @@ describe('a cluster with sentinel ports, and database 0 on one tablet', () => {
 });
 
 test('with TLS a client needs it at the sentinel port, too', async () => {
-  const cluster = await createCluster({
+  const cluster = await createCalmCluster({
     nodes: 1,
     tablets: 1,
     tls: true,
@@ -220,7 +222,7 @@ test('with TLS a client needs it at the sentinel port, too', async () => {
 test.skipIf(!hasRedisSource())(
   `database 0 is spread by default, and errors and imports name the option${needs(hasRedisSource(), 'redis-server')}`,
   async () => {
-    const cluster = await createCluster({ nodes: 1, tablets: 2, options: { postgres: 'off' } });
+    const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options: { postgres: 'off' } });
     onTestFinished(() => cluster.close());
     const [node] = cluster.nodes as [ClusterNode];
     expect(node.ports.sentinel).toBeUndefined();
@@ -261,7 +263,11 @@ test('a whole restore brings back the choice of the cluster that was backed up',
   const folder = await mkdtemp(join(tmpdir(), 'folkmoot-keys-'));
   onTestFinished(() => rm(folder, { recursive: true }));
   for (const [step, formed] of ['together', 'spread', 'spread', 'together'].entries()) {
-    const cluster = await createCluster({ nodes: 1, tablets: 2, options: { postgres: 'off', 'redis-keys': formed } });
+    const cluster = await createCalmCluster({
+      nodes: 1,
+      tablets: 2,
+      options: { postgres: 'off', 'redis-keys': formed },
+    });
     onTestFinished(() => cluster.close());
     const [node] = cluster.nodes as [ClusterNode];
     const ask = (...words: [string, ...string[]]) => connect(node.host, node.ports.redisSingle).send(...words);

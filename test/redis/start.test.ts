@@ -1,12 +1,13 @@
 /** What clients are told while a node starts: it is there before it knows the cluster. */
-import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { RespError, type RespValue } from '../../src/clients/redis/resp-connection.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 
 let cluster: Cluster;
 beforeAll(async () => {
-  cluster = await createCluster({ nodes: 3 });
+  cluster = await createCalmCluster({ nodes: 3 });
 });
 afterAll(() => cluster.close());
 

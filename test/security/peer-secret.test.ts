@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { NodeAddress } from '../../src/node/launch/addresses.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { addressWithOwnPorts } from '../support/ports.ts';
 
-const PATIENCE_MS = 120_000;
 const OPEN_TO_OTHERS = '0.0.0.0';
 
 let folder: string;
@@ -59,7 +59,7 @@ async function form(): Promise<string> {
   return stdout;
 }
 
-test('who does not know the secret does not get in', { timeout: PATIENCE_MS }, async () => {
+test('who does not know the secret does not get in', { timeout: DEADLINE_MS }, async () => {
   const nodes = [start(1), start(2), start(3)] as const;
   await Promise.all(nodes.map((node) => node.printed(/waiting for `folkmoot init`/)));
   expect(await form()).toContain(`copy ${secretOf(1)} from`);
@@ -70,14 +70,14 @@ test('who does not know the secret does not get in', { timeout: PATIENCE_MS }, a
   nodes[2].signal('SIGTERM');
   await nodes[2].ended;
   const third = start(3, { FOLKMOOT_PEER_SECRET: (await readFile(secretOf(1), 'utf8')).trim() });
-  await Promise.all([nodes[0], nodes[1], third].map((node) => node.ready(PATIENCE_MS)));
+  await Promise.all([nodes[0], nodes[1], third].map((node) => node.ready(DEADLINE_MS)));
 
   const stranger = start(4, { FOLKMOOT_PEER_SECRET: 'x'.repeat(40) });
   await stranger.printed(/the cluster does not take this node in/);
   stranger.signal('SIGTERM');
   await stranger.ended;
   await copyFile(secretOf(1), secretOf(4));
-  await start(4).ready(PATIENCE_MS);
+  await start(4).ready(DEADLINE_MS);
 
   third.signal('SIGTERM');
   await third.ended;
@@ -89,25 +89,25 @@ test('who does not know the secret does not get in', { timeout: PATIENCE_MS }, a
 });
 
 test('a cluster that is older than its secret goes on, and closes when all nodes know it', {
-  timeout: PATIENCE_MS,
+  timeout: DEADLINE_MS,
 }, async () => {
   const before = [start(1), start(2), start(3)] as const;
   await Promise.all(before.map((node) => node.printed(/waiting for `folkmoot init`/)));
   await form();
   for (const node of [2, 3]) await copyFile(secretOf(1), secretOf(node));
-  await Promise.all(before.map((node) => node.ready(PATIENCE_MS)));
+  await Promise.all(before.map((node) => node.ready(DEADLINE_MS)));
   for (const node of before) node.signal('SIGTERM');
   await Promise.all(before.map((node) => node.ended));
   for (const node of [1, 2, 3]) await forgetSecret(node);
 
   const nodes = [start(1), start(2), start(3)] as const;
-  await Promise.all(nodes.map((node) => node.ready(PATIENCE_MS)));
+  await Promise.all(nodes.map((node) => node.ready(DEADLINE_MS)));
   await Promise.all(nodes.map((node) => node.printed(/can pass for a node of this cluster/)));
   // Nobody new gets in as long as that could be anybody.
   const fourth = start(4);
   await fourth.printed(/the cluster does not take this node in/);
   for (const node of [2, 3, 4]) await copyFile(secretOf(1), secretOf(node));
-  await fourth.ready(PATIENCE_MS);
+  await fourth.ready(DEADLINE_MS);
   await Promise.all(nodes.map((node) => node.printed(/who does not is refused from now on/)));
   const { host, ports } = members[3] as NodeAddress;
   const { stdout } = await folkmoot('status', `--host=${host}:${ports.admin}`, '--json');
@@ -124,21 +124,21 @@ async function forgetSecret(node: number): Promise<void> {
 }
 
 test('a node of a cluster with certificates takes plain connections only with the secret', {
-  timeout: PATIENCE_MS,
+  timeout: DEADLINE_MS,
 }, async () => {
   const { host } = members[0] as NodeAddress;
   await folkmoot('cert', `--dir=${folder}/certs`, `--hosts=${host}`);
   const flags = [`--tls-dir=${folder}/certs/${host}`, '--auth=off', '--auto-init'];
   const first = start(1, {}, ...flags);
-  await first.ready(PATIENCE_MS);
+  await first.ready(DEADLINE_MS);
   first.signal('SIGTERM');
   await first.ended;
 
   for (const step of ['accept', 'use']) {
     const node = start(1, {}, ...flags, `--peer-tls=${step}`);
-    const refusal = await node.ready(PATIENCE_MS).catch(async () => (await node.ended).stderr);
+    const refusal = await node.ready(DEADLINE_MS).catch(async () => (await node.ended).stderr);
     expect(refusal).toContain('FOLKMOOT_PEER_SECRET');
   }
-  await start(1, { FOLKMOOT_PEER_SECRET: 'x'.repeat(40) }, ...flags, '--peer-tls=use').ready(PATIENCE_MS);
+  await start(1, { FOLKMOOT_PEER_SECRET: 'x'.repeat(40) }, ...flags, '--peer-tls=use').ready(DEADLINE_MS);
   await start(4).printed(/the cluster does not take this node in/);
 });

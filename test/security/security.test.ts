@@ -6,7 +6,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest';
-import { type Cluster, createCluster } from '../../src/testing/index.ts';
+import type { Cluster } from '../../src/testing/index.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand, until } from '../support/command.ts';
 import { freePorts } from '../support/ports.ts';
 
@@ -35,7 +36,7 @@ function plainAnswer(host: string, port: number): Promise<string> {
 describe('a cluster with certificates', () => {
   let cluster: Cluster;
   beforeAll(async () => {
-    cluster = await createCluster({ nodes: 3, tls: true });
+    cluster = await createCalmCluster({ nodes: 3, tls: true });
   }, 60_000);
   afterAll(() => cluster.close());
 

@@ -6,8 +6,9 @@ import { afterEach, expect, onTestFinished, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 
-const POLL = { timeout: 60_000, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 const SECRET = { FOLKMOOT_PEER_SECRET: 'a secret that only the nodes of this test know' };
 
 afterEach(killCommands);

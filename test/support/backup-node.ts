@@ -1,14 +1,16 @@
 /** A cluster of one node that lasts for one test, with clients for it. */
+
 import { Redis } from 'ioredis';
+import { onTestFinished } from 'vitest';
 import { AdminClient } from '../../src/admin/admin-client.ts';
 import { ClusterLink } from '../../src/backup/cluster-link.ts';
-import { type ClusterNode, createCluster } from '../../src/testing/index.ts';
+import type { ClusterNode } from '../../src/testing/index.ts';
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
-import { onTestFinished } from './side-by-side.ts';
+import { createCalmCluster } from './calm.ts';
 
 export async function startBackupNode(postgres: 'on' | 'off' = 'off', more: object = {}) {
   const options = { postgres, 'request-timeout-ms': 30_000, ...more };
-  const cluster = await createCluster({ nodes: 1, tablets: 2, options, startTimeout_ms: 120_000 });
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options });
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as ClusterNode;
   const admin = new AdminClient({ host, port: ports.admin }, 60_000);

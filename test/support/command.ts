@@ -2,8 +2,10 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import type { NodePorts } from '../../src/cluster/view.ts';
+import { DEADLINE_MS } from './deadline.ts';
 
 const COMMAND = fileURLToPath(new URL('../../bin/folkmoot.js', import.meta.url));
+const READY = /^ready /m;
 
 export interface Result {
   readonly code: number | null;
@@ -48,21 +50,24 @@ export class RunningCommand {
   }
 
   /** Resolves when what was printed so far matches; rejects when the command ends before or takes too long. */
-  async printed(pattern: RegExp, timeout_ms = 120_000): Promise<void> {
+  async printed(pattern: RegExp, timeout_ms = DEADLINE_MS): Promise<void> {
     let over: string | undefined;
     void this.ended.then((result) => {
       over ??= `ended with ${result.code ?? result.signal}`;
     });
     const end_ms = performance.now() + timeout_ms;
     while (!pattern.test(this.stdout) && !pattern.test(this.stderr)) {
-      if (performance.now() > end_ms) over = 'took too long';
-      if (over !== undefined) throw new Error(`${over} before ${pattern}:\n${this.stdout}\n${this.stderr}`);
+      if (over !== undefined || performance.now() > end_ms) {
+        const error = new Error(`${over ?? 'took too long'} before ${pattern}:\n${this.stdout}\n${this.stderr}`);
+        // A node that is slow to start gets a second try (scripts/tests/verdict.js). Other output that is missing may be a wrong answer.
+        throw over === undefined && pattern === READY ? Object.assign(error, { code: 'TIMED_OUT' }) : error;
+      }
       await new Promise((resolve) => setTimeout(resolve, 10));
     }
   }
 
   ready(timeout_ms?: number): Promise<void> {
-    return this.printed(/^ready /m, timeout_ms);
+    return this.printed(READY, timeout_ms);
   }
 
   signal(signal: NodeJS.Signals): void {
@@ -111,7 +116,11 @@ export function portFlags(ports: NodePorts): string[] {
 }
 
 /** Polls until `probe` is true; never sleeps longer than it has to. */
-export async function until(what: string, probe: () => boolean | Promise<boolean>, timeout_ms = 15_000): Promise<void> {
+export async function until(
+  what: string,
+  probe: () => boolean | Promise<boolean>,
+  timeout_ms = DEADLINE_MS,
+): Promise<void> {
   const end_ms = performance.now() + timeout_ms;
   while (!(await probe())) {
     if (performance.now() > end_ms) throw new Error(`${what}: not within ${timeout_ms} ms`);

@@ -1,6 +1,6 @@
 /**
  * What this machine has for the tests, beyond Node.js. A test that lacks something is skipped and says so in its name (`needs`).
- * .ci/run installs all of it.
+ * `.ci/install release` installs all of it.
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';

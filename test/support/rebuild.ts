@@ -11,7 +11,7 @@ export async function written(cluster: Cluster, duration_ms = 600): Promise<Writ
   await load.untilAcknowledged(tablets, performance.now() + duration_ms);
   // Tests pick writes by their place, however slow the machine is.
   const acknowledged = () => load.writes.filter(({ outcome }) => outcome === 'acknowledged').length;
-  await expect.poll(acknowledged, { timeout: 60_000 }).toBeGreaterThan(250);
+  await expect.poll(acknowledged).toBeGreaterThan(250);
   await load.stop();
   await untilReplicated(cluster);
   return load.writes;
@@ -35,7 +35,7 @@ export async function untilRebuilt(cluster: Cluster): Promise<void> {
         view.tablets.every(({ replicas, rebuilding }) => replicas.length === 3 && (rebuilding ?? []).length === 0),
       );
     },
-    { what: 'all replicas in place', timeout_ms: 45_000 },
+    { what: 'all replicas in place' },
   );
   await untilReplicated(cluster, 45_000);
   print(`rebuilt after ${(performance.now() - begin_ms).toFixed(0)} ms`);
@@ -86,7 +86,6 @@ export async function rebuild(
   expect(node.logTail(200)).toMatch(said);
   await cluster.waitFor(async () => (await count(node, 'rebuilt')) === (await count(node, 'lost')), {
     what: 'every lost replica rebuilt',
-    timeout_ms: 45_000,
   });
   await untilRebuilt(cluster);
   await load.stop();

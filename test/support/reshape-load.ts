@@ -6,10 +6,11 @@ import { Client, types } from 'cassandra-driver';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { expect, vi } from 'vitest';
+import { DEADLINE_MS } from './deadline.ts';
 
 const LONG = 'x'.repeat(2_500);
 const GROUPS = 5;
-const WAIT = { timeout: 60_000, interval: 200 };
+const WAIT = { timeout: DEADLINE_MS, interval: 200 };
 const SCHEMA = [
   "CREATE KEYSPACE grow WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
   'CREATE TABLE grow.rows (k int PRIMARY KEY, v int)',

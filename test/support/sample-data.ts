@@ -14,6 +14,22 @@ export async function checkSample(name: string, node: SampleNode): Promise<void>
   await checkOtherKeys(node.redis);
   await checkRows(node);
   if (name !== 'format-1') await checkDocuments(node.redis);
+  if (Number(name) >= 0.5) await checkVersion5(node);
+}
+
+async function checkVersion5({ redis, cql }: SampleNode): Promise<void> {
+  expect(await redis.call('FT.SEARCH', 'alias', '*', 'LIMIT', 0, 0)).toEqual(
+    expect.arrayContaining(['total_results', 2]),
+  );
+  await redis.select(5);
+  expect((await redis.get('pieces')) === `${'p'.repeat(400_000)}end`).toBe(true);
+  const pages = JSON.parse(String(await redis.call('JSON.GET', 'pages')));
+  expect(pages).toEqual(Array.from({ length: 20_000 }, (_, n) => ({ n: n === 12_345 ? 'changed' : n })));
+  const admin = cql('admin:admin-secret@');
+  expect(await admin.json('digits FROM shop.cards')).toEqual([{ digits: '123456' }]);
+  const masks = await admin.json('column_name, function_name FROM system_schema.column_masks');
+  expect(masks).toEqual([{ column_name: 'digits', function_name: 'mask_inner' }]);
+  await expect(cql('anna:anna-secret@').change('SELECT * FROM shop.cards')).resolves.toBeUndefined();
 }
 
 async function checkDocuments(redis: Redis): Promise<void> {
@@ -62,6 +78,6 @@ async function checkRows(node: SampleNode): Promise<void> {
   await admin.change("UPDATE shop.t SET v = 0 WHERE k = 5 AND c = 'c'");
   for (const table of ['t', 'by_v']) {
     const keys = async () => (await admin.json<{ k: number }>(`k FROM shop.${table} WHERE v = 1`)).map(({ k }) => k);
-    await expect.poll(async () => (await keys()).sort(), { timeout: 60_000 }).toEqual([3, 7]);
+    await expect.poll(async () => (await keys()).sort()).toEqual([3, 7]);
   }
 }

@@ -16,7 +16,6 @@ export class StartedNodes {
   readonly #flags: readonly string[];
   /** By number of the node, from 0. */
   readonly #running: RunningCommand[] = [];
-  readonly #started: RunningCommand[] = [];
 
   private constructor(folder: string, flags: readonly string[]) {
     this.#folder = folder;
@@ -51,7 +50,6 @@ export class StartedNodes {
     ];
     const command = new RunningCommand(args, this.env, undefined, this.script);
     this.#running[node] = command;
-    this.#started.push(command);
     return command;
   }
 
@@ -77,14 +75,6 @@ export class StartedNodes {
 
   async close(): Promise<void> {
     await killCommands();
-    await this.closeAlone();
-  }
-
-  /** Leaves other commands running, for tests that run side by side. */
-  async closeAlone(): Promise<void> {
-    const left = this.#started.filter(({ process }) => process.exitCode === null && process.signalCode === null);
-    for (const command of left) command.killGroup();
-    await Promise.all(left.map((command) => command.ended));
     await rm(this.#folder, { recursive: true, force: true });
   }
 }

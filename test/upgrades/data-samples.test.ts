@@ -37,7 +37,7 @@ function check(release: string, { host, ports }: NodeAddress): Promise<void> {
   return checkSample(release, { redis, cql });
 }
 
-test.each(releases)('the folder of %s opens, and is migrated, with its keys, rows and users', async (release) => {
+test.each(releases)('the folder of %s opens, in sorted files, with its keys, rows and users', async (release) => {
   const address = await start(join(SAMPLES, `${release}.tar.gz`));
   await untilMigrated(address.data);
   await check(release, address);

@@ -2,20 +2,20 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
-import { expect, test } from 'vitest';
+import type { ClusterNode, ClusterStatus } from 'folkmoot/testing';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { adminOf, command, warningsOf } from '../support/asking.ts';
 import { leaveFree } from '../support/ballast.ts';
+import { createCalmCluster } from '../support/calm.ts';
 import { connectRedis } from '../support/connect-redis.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilReplicated } from '../support/load.ts';
 import { works } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
-import { lane, onTestFinished, poll } from '../support/side-by-side.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 
-const WAIT_MS = 90_000;
-const POLL = { timeout: WAIT_MS, interval: 100 };
+const POLL = { timeout: DEADLINE_MS, interval: 100 };
 const MB = 1024 * 1024;
 /** At the lowest rate, a quarter of it is copied for twelve seconds. */
 const SLOW_BYTES = 48 * MB;
@@ -31,7 +31,7 @@ const moving = ({ tablets }: ClusterStatus) =>
   tablets.filter(({ rebuilding = [], leaving = [] }) => rebuilding.length + leaving.length > 0);
 
 function redisAt({ host, ports }: NodeAddress) {
-  const client = connectRedis({ host, port: ports.redisSingle }, WAIT_MS);
+  const client = connectRedis({ host, port: ports.redisSingle }, DEADLINE_MS);
   onTestFinished(() => client.close());
   return client;
 }
@@ -55,9 +55,9 @@ async function snapshotsInstalled(nodes: readonly ClusterNode[]): Promise<string
   return (await Promise.all(texts)).flatMap((text) => text.match(/^folkmoot_snapshots_installed_total.*$/gm) ?? []);
 }
 
-lane('slow copies', () => {
+describe('slow copies', () => {
   test('a newcomer that dies while it is copied to is removed, and nothing is copied again', {
-    timeout: 3 * WAIT_MS,
+    timeout: 3 * DEADLINE_MS,
   }, async () => {
     const options = {
       postgres: 'off',
@@ -66,13 +66,13 @@ lane('slow copies', () => {
       'flush-interval-ms': 200,
       'snapshot-bytes-per-second': MB,
     };
-    const cluster = await createCluster({ tablets: 4, options });
+    const cluster = await createCalmCluster({ tablets: 4, options });
     onTestFinished(() => cluster.close());
     const old = [...cluster.nodes] as Three;
     const [first, , third] = old;
     await write(first, SLOW_BYTES);
     const newcomer = await cluster.addNode();
-    await cluster.waitFor((status) => moving(status).length > 0, { what: 'a move', timeout_ms: WAIT_MS });
+    await cluster.waitFor((status) => moving(status).length > 0, { what: 'a move', timeout_ms: DEADLINE_MS });
     await cluster.kill(newcomer);
     const before = await snapshotsInstalled(old);
     const isOpenAndSound = (status: ClusterStatus): boolean =>
@@ -85,12 +85,12 @@ lane('slow copies', () => {
     expect(before).not.toEqual([]);
     expect(await snapshotsInstalled(old)).toEqual(before);
     await cluster.kill(third);
-    await poll(() => missing(first, SLOW_BYTES), POLL).toEqual([]);
+    await expect.poll(() => missing(first, SLOW_BYTES), POLL).toEqual([]);
   });
 
   test.skipIf(!hasRelease)(
     `moves that 0.3 has begun are finished after an upgrade${needsRelease}`,
-    { timeout: 5 * WAIT_MS },
+    { timeout: 5 * DEADLINE_MS },
     async () => {
       const nodes = await StartedNodes.make(
         '--postgres=off',
@@ -99,19 +99,19 @@ lane('slow copies', () => {
         '--balance-after-ms=1000',
         '--flush-interval-ms=200',
       );
-      onTestFinished(() => nodes.closeAlone());
+      onTestFinished(() => nodes.close());
       const addresses = await freeAddresses(4, 0);
       const members = addresses.slice(0, 3);
       const [first] = addresses as [NodeAddress];
       const start = (node: number, ...flags: string[]) =>
-        nodes.start(node, addresses[node] as NodeAddress, members, ...flags).ready(WAIT_MS);
+        nodes.start(node, addresses[node] as NodeAddress, members, ...flags).ready(DEADLINE_MS);
       const slowly = '--snapshot-bytes-per-second=1mb';
       const status = () => adminOf(first).status();
       nodes.script = await buildRelease('0.3');
       await Promise.all(members.map((_, node) => start(node, slowly)));
       await write(first, SLOW_BYTES);
       await start(3, slowly);
-      await poll(async () => moving(await status()).length, POLL).toBeGreaterThan(0);
+      await expect.poll(async () => moving(await status()).length, POLL).toBeGreaterThan(0);
 
       const changes = [
         ['remove', 'node-4'],
@@ -137,16 +137,16 @@ lane('slow copies', () => {
         const shares = now.nodes.map(({ id }) => now.tablets.filter(({ replicas }) => replicas.includes(id)).length);
         return { version: now.clusterVersion, shares, moving: moving(now), underReplicated: now.underReplicated };
       };
-      await poll(outcome, POLL).toEqual({ version: 6, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
+      await expect.poll(outcome, POLL).toEqual({ version: 6, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
       expect(await missing(first, SLOW_BYTES)).toEqual([]);
     },
   );
 });
 
-lane('small disks', () => {
+describe('small disks', () => {
   test.runIf(canMount)(
     'a dead node whose replicas fit nowhere is removed only after data is deleted',
-    { timeout: 3 * WAIT_MS },
+    { timeout: 3 * DEADLINE_MS },
     async () => {
       const folder = await mkdtemp(join(tmpdir(), 'folkmoot-small-'));
       onTestFinished(() => rm(folder, { recursive: true, force: true }));
@@ -155,7 +155,7 @@ lane('small disks', () => {
         launcher: ['unshare', '-m', 'sh', '-c', MOUNT, join(folder, `node-${at + 1}`)],
       }));
       const options = { postgres: 'off', 'wal-segment-bytes': 4 * MB, 'flush-interval-ms': 200, 'balance-after-ms': 0 };
-      const cluster = await createCluster({ nodes: 4, tablets: 4, addresses, dataFolder: folder, options });
+      const cluster = await createCalmCluster({ nodes: 4, tablets: 4, addresses, dataFolder: folder, options });
       onTestFinished(() => cluster.close());
       const [dead, ...others] = cluster.nodes as [ClusterNode, ...Three];
       const [first] = others;
@@ -165,7 +165,7 @@ lane('small disks', () => {
         const { tablets } = await adminOf(first).plan({ type: 'setReplicationFactor', factor: 4 });
         return tablets.reduce((sum, { bytes }) => sum + bytes, 0);
       };
-      await poll(copied, POLL).toBeGreaterThan(40 * MB);
+      await expect.poll(copied, POLL).toBeGreaterThan(40 * MB);
       expect((await command(first, 'replication-factor', '4', '--dry-run')).stdout).toMatch(
         /about \d+ MB would be copied/,
       );
@@ -176,11 +176,11 @@ lane('small disks', () => {
 
       for (const node of others) leaveFree(node, 56 * MB);
       await cluster.kill(dead);
-      await poll(() => warningsOf(first), POLL).toHaveProperty('node-dead');
+      await expect.poll(() => warningsOf(first), POLL).toHaveProperty('node-dead');
       const refusal =
         /without node 1 (tablet \d+ needs|\d tablets need) a new replica, for which there is no room on node-/;
       const ask = () => adminOf(first).plan({ type: 'removeNode', node: dead.id, isForced: false }).catch(String);
-      await poll(ask, POLL).toMatch(refusal);
+      await expect.poll(ask, POLL).toMatch(refusal);
       for (const flags of [['--dry-run'], []])
         expect(await command(first, 'remove', dead.name, ...flags)).toMatchObject({
           code: 1,
@@ -190,8 +190,8 @@ lane('small disks', () => {
       expect(String(await client.send('SET', 'still', 'written'))).toBe('OK');
 
       expect(String(await client.send('FLUSHALL'))).toBe('OK');
-      await poll(ask, POLL).toMatchObject({ waits: [] });
-      expect(await command(first, 'remove', dead.name, `--timeout-ms=${WAIT_MS}`)).toMatchObject({ code: 0 });
+      await expect.poll(ask, POLL).toMatchObject({ waits: [] });
+      expect(await command(first, 'remove', dead.name, `--timeout-ms=${DEADLINE_MS}`)).toMatchObject({ code: 0 });
       await untilReplicated(cluster);
     },
   );

@@ -14,14 +14,14 @@ import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses
 import { RealDisk } from '../../src/node/real-disk.ts';
 import { adminOf, command } from '../support/asking.ts';
 import type { RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilMigrated } from '../support/migration.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 import { withDoors } from '../support/with-doors.ts';
 
-const WAIT_MS = 120_000;
-const POLL = { timeout: WAIT_MS, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 const THIS_BUILD = undefined;
 const KEY_BYTES_MAX = 1850;
 const YEAR_2100_MS = Date.UTC(2100, 0);
@@ -48,7 +48,7 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
     return nodes.start(node, members[node] as NodeAddress, members);
   }
   const serve = (script: string | undefined, ...some: number[]) =>
-    Promise.all(some.map((node) => start(node, script).ready(WAIT_MS)));
+    Promise.all(some.map((node) => start(node, script).ready(DEADLINE_MS)));
 
   beforeAll(async () => {
     release = await buildRelease(`0.${version}`);
@@ -59,7 +59,7 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
       '--superuser=admin',
       '--superuser-password=admin-secret',
       '--flush-interval-ms=60000',
-      `--request-timeout-ms=${WAIT_MS}`,
+      `--request-timeout-ms=${DEADLINE_MS}`,
     );
     // PostgreSQL may run under another account.
     await chmod(dirname(nodes.dataOf(0)), 0o755);
@@ -91,7 +91,7 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
     await nodes.stop(2);
     const { clusterVersion = 1 } = await readIdentity(new RealDisk(), nodes.dataOf(2));
     expect(clusterVersion).toBe(version);
-    await Promise.all([first.ready(WAIT_MS), second.ready(WAIT_MS), serve(release, 2)]);
+    await Promise.all([first.ready(DEADLINE_MS), second.ready(DEADLINE_MS), serve(release, 2)]);
     await withClients(members[2], 'admin', async (clients) => {
       await write(clients, 'logged');
       await writePrices(clients, '1.50');
@@ -206,7 +206,7 @@ async function readAndChangeRows({ cql, sql }: Clients, name: string): Promise<v
   };
   await cql.execute(`UPDATE shop.items SET label = '${name}!', tags = tags + ['b'] WHERE name = '${name}' AND n = 2`);
   // The index may still have been building when the release ended.
-  await expect.poll(() => labelled(name), { timeout: WAIT_MS }).toEqual([[1, ['a']]]);
+  await expect.poll(() => labelled(name), { timeout: DEADLINE_MS }).toEqual([[1, ['a']]]);
   expect(await labelled(`${name}!`)).toEqual([[2, ['a', 'b']]]);
   if (sql === undefined) return;
   expect((await sql.query('UPDATE items SET n = n + 1 WHERE name = $1 RETURNING n', [name])).rows).toEqual([{ n: 2 }]);
@@ -263,6 +263,6 @@ async function readPricesByValue({ cql }: Clients, hasViews: boolean): Promise<v
       const { rows } = await cql.execute(`SELECT price, n, tax, notes FROM shop.${source}`);
       return rows.map((row) => row.values().join(' '));
     };
-    await expect.poll(read, { timeout: WAIT_MS, message: source }).toEqual(merged);
+    await expect.poll(read, { timeout: DEADLINE_MS, message: source }).toEqual(merged);
   }
 }

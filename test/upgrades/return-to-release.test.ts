@@ -6,13 +6,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { adminOf } from '../support/asking.ts';
 import { RunningCommand } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { untilMigrated } from '../support/migration.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 import { withDoors } from '../support/with-doors.ts';
 
-const WAIT_MS = 120_000;
-const POLL = { timeout: WAIT_MS, interval: 200 };
+const POLL = { timeout: DEADLINE_MS, interval: 200 };
 /** Packed, just unpacked, and so large that version 4 leaves a trim to the background. */
 const SIZES = [5, 300, 12_000];
 const ROWS = 6_000;
@@ -29,19 +29,17 @@ const read = (at = address) =>
   withDoors(at, 'admin', async (redis, cql) => [await readKeys(redis), await readRows(cql)]);
 const command = (script: string | undefined, { host, ports }: NodeAddress, ...args: string[]) =>
   new RunningCommand([...args, `--host=${host}:${ports.admin}`], {}, undefined, script).ended;
-/** On a crowded machine the node looks busy, and a copy would rest nine tenths of the time. */
-const FULL_SPEED = '--copy-percent=100';
-const backUpBy = async (release: '0.3' | '0.4') =>
-  command(await buildRelease(release), address, 'backup', join(dirname(nodes.dataOf(0)), release), FULL_SPEED);
+const backUpBy = async (release: '0.3' | '0.4' | '0.5') =>
+  command(await buildRelease(release), address, 'backup', join(dirname(nodes.dataOf(0)), release));
 const refusal = (text: RegExp) => ({ code: 1, stderr: expect.stringMatching(text) });
 
 /** A release, or this build with the cluster version that it holds. */
-type Build = '0.3' | '0.4' | 3 | 4;
+type Build = '0.3' | '0.4' | '0.5' | 3 | 4 | 5;
 
 async function start(build: Build, node = 0, at = address): Promise<void> {
   const isThis = typeof build === 'number';
   nodes.script = isThis ? undefined : await buildRelease(build);
-  await nodes.start(node, at, [at], ...(isThis ? [`--hold-cluster-version=${build}`] : [])).ready(WAIT_MS);
+  await nodes.start(node, at, [at], ...(isThis ? [`--hold-cluster-version=${build}`] : [])).ready(DEADLINE_MS);
 }
 
 /** The build that runs writes one more round, and `reader` takes its place. */
@@ -166,10 +164,7 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
 
   test('gives a backup at version 3 that 0.3 restores, and 0.2 refuses', async () => {
     const target = join(dirname(nodes.dataOf(0)), 'backups');
-    const [backup] = await Promise.all([
-      command(undefined, address, 'backup', target, FULL_SPEED),
-      start('0.3', 1, spare),
-    ]);
+    const [backup] = await Promise.all([command(undefined, address, 'backup', target), start('0.3', 1, spare)]);
     expect(backup).toMatchObject({ code: 0 });
     expect(await command(await buildRelease('0.2'), spare, 'restore', target)).toMatchObject(refusal(/newer version/));
     expect(await command(await buildRelease('0.3'), spare, 'restore', target)).toMatchObject({ code: 0 });
@@ -199,16 +194,27 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
     }
   });
 
-  test('ignores the hold at 3 that is left in its options, and migrates all its data', async () => {
+  test('migrates all its data when the hold moves to 5', async () => {
+    const before = await read();
+    await nodes.stop(0);
+    await start(5);
+    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 5, clusterVersionHeld: true });
+    await untilMigrated(nodes.dataOf(0));
+    expect(await read()).toEqual(before);
+    expect(await backUpBy('0.4')).toMatchObject(refusal(/command is older than the cluster/));
+  });
+
+  test('goes from this build at version 5 to release 0.5, and back', async () => {
+    for (const reader of ['0.5', 5] as const) await writeAndHandTo(reader);
+    expect(await backUpBy('0.5')).toMatchObject({ code: 0 });
+  });
+
+  test('ignores the hold at 3 that is left in its options, and is then not backed up by 0.5', async () => {
     const before = await read();
     await nodes.stop(0);
     await start(3);
-    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 5 });
-    await untilMigrated(nodes.dataOf(0));
+    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 6 });
     expect(await read()).toEqual(before);
-  });
-
-  test('is not backed up by 0.4 at version 5', async () => {
-    expect(await backUpBy('0.4')).toMatchObject(refusal(/command is older than the cluster/));
+    expect(await backUpBy('0.5')).toMatchObject(refusal(/command is older than the cluster/));
   });
 });

@@ -3,9 +3,10 @@ import { setTimeout as pause } from 'node:timers/promises';
 import type { ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { vi } from 'vitest';
+import { DEADLINE_MS } from '../deadline.ts';
 import { Program } from '../programs.ts';
 
-export const PATIENCE = { timeout: 90_000 };
+export const PATIENCE = { timeout: DEADLINE_MS };
 const PACE_MS = 20;
 const STEPS = 10;
 
