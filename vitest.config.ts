@@ -1,10 +1,10 @@
 import { defineConfig } from 'vitest/config';
 import { boundImports } from './scripts/bound-imports.js';
-import { END_TO_END_AREAS, MODELS } from './scripts/test-areas.js';
-import { RecordedFailures } from './scripts/test-failures.js';
-import { LongestFirst, SlowestFiles } from './scripts/test-queue.js';
+import { END_TO_END_FOLDERS, MODELS } from './scripts/tests/suite.js';
+import { LongestFirst, ResultsReporter } from './scripts/tests/vitest-parts.js';
+import { DEADLINE_MS } from './test/support/deadline.ts';
 
-const END_TO_END = END_TO_END_AREAS.map((area) => `test/${area}/*.test.ts`);
+const END_TO_END = END_TO_END_FOLDERS.map((folder) => `test/${folder}/*.test.ts`);
 
 /** They put something in the place of a module or of the timers, which have to be theirs alone then. */
 const ALONE = [
@@ -29,42 +29,31 @@ const FURNISHED = { TEST_POSTGRES_FURNISHED: '1' };
 const expect = { poll: { timeout: 30_000 } };
 
 const endToEnd = {
-  setupFiles: ['test/support/logs-on-failure.ts'],
-  expect,
+  setupFiles: ['test/support/logs-on-failure.ts', 'test/support/calm-commands.ts'],
+  expect: { poll: { timeout: DEADLINE_MS } },
   testTimeout: 600_000,
   hookTimeout: 300_000,
 };
 
 const SEEDED = 'test/support/seeded-properties.ts';
 
-/** While they give way to all other tests, a timeout would only measure those. */
-const models =
-  process.env['IDLE_TESTS'] === '1'
-    ? { setupFiles: [SEEDED, 'test/support/idle-tests.ts'], testTimeout: 0, hookTimeout: 0 }
-    : { setupFiles: [SEEDED], testTimeout: 300_000 };
-
 /** Runs before all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
 const NINE_NODES = 'test/cluster/growth.test.ts';
 
-/** Where scripts/run-tests.js reads the results. */
-const REPORT = process.env['TEST_REPORT'];
+/** Where scripts/tests/run-files.js reads them. */
+const RESULTS = process.env['TEST_RESULTS'];
 
 const plugins = [boundImports()];
 
 export default defineConfig({
   test: {
     // Also on a machine with two cores, for which vitest would use one process. Tests of real servers mostly wait; those of whole clusters do
-    // not, and run two at a time (scripts/run-tests.js).
+    // not, and run two at a time (scripts/tests/run-files.js).
     maxWorkers: 3,
     // Otherwise each project of each run transforms the same sources again.
     experimental: { fsModuleCache: true },
     sequence: { sequencer: LongestFirst },
-    reporters: [
-      'default',
-      new SlowestFiles(),
-      new RecordedFailures(),
-      ...(REPORT === undefined ? [] : [['json', { outputFile: REPORT }] as ['json', { outputFile: string }]]),
-    ],
+    reporters: ['default', ...(RESULTS === undefined ? [] : [new ResultsReporter(RESULTS)])],
     projects: [
       {
         test: {
@@ -93,7 +82,7 @@ export default defineConfig({
           testTimeout: 300_000,
         },
       },
-      { test: { ...models, name: 'models', include: [...MODELS] } },
+      { test: { name: 'models', include: [...MODELS], setupFiles: [SEEDED], testTimeout: 600_000 } },
       { test: { ...endToEnd, name: 'end-to-end', include: END_TO_END, exclude: [NINE_NODES, ...WITH_EXTENSIONS] } },
       { test: { ...endToEnd, name: 'extensions', include: WITH_EXTENSIONS, env: FURNISHED } },
       { test: { ...endToEnd, name: 'nine-nodes', include: [NINE_NODES] } },

@@ -9,7 +9,7 @@ import { parseArgs } from 'node:util';
 import { runAndShow } from '../dist/cli/verify/run.js';
 import { makeNamespaces, runInRouter } from '../dist/testing/torture/namespaces.js';
 import { FAULT_KINDS } from '../dist/testing/torture/plan.js';
-import { recordFailedScript } from './test-failures.js';
+import { recordFailedScript } from './tests/last-lines.js';
 
 const { values } = parseArgs({
   options: {
