@@ -1,16 +1,20 @@
 /** The target as the standby sees it: each seal of the recording appears at its time, and only the newest chain is sure to be kept. */
+import { ErrorAnswer } from '../../src/backup/repository/target.ts';
 import type { ObjectRef, Seal } from '../../src/backup/repository/types.ts';
 import type { Feed, Promotion, Stretch } from '../../src/backup/standby/parts.ts';
 import { unavailable } from '../../src/cluster/backup/messages.ts';
 import type { ClientMachine } from '../doors/client-machine.ts';
 import type { Recording } from './recording.ts';
 
+export const BUSY = 'the target is busy';
 const LATENCY_MS = 5;
 const STRETCH_SEALS_MAX = 12;
 
 export class SimFeed implements Feed {
   /** Of its requests. With 1 it is gone. */
   failingShare = 0;
+  /** Until then it answers every request with an error. */
+  busyUntil_ms = 0;
   readonly #recording: Recording;
   readonly #machine: ClientMachine;
   #mark: (Promotion & { readonly at_ms: number }) | null = null;
@@ -69,6 +73,8 @@ export class SimFeed implements Feed {
 
   async #request(): Promise<void> {
     await this.#machine.pause(LATENCY_MS);
+    if (this.#machine.world.scheduler.now_ms < this.busyUntil_ms)
+      throw new ErrorAnswer('BACKUP_TARGET_REFUSED', BUSY, '');
     if (this.#machine.prng.chance(this.failingShare)) throw unavailable('the target does not answer');
   }
 }

@@ -18,7 +18,7 @@ import { applySizes } from '../swarm.ts';
 import { EventKind } from '../world/scheduler.ts';
 import { PairLoad } from './pair-load.ts';
 import { Recording } from './recording.ts';
-import { SimFeed } from './sim-feed.ts';
+import { BUSY, SimFeed } from './sim-feed.ts';
 import { SimLink } from './sim-link.ts';
 
 const TARGET = '/target';
@@ -27,6 +27,8 @@ const READ_MS = 10;
 /** Of the reads, those that are made while nothing is being applied. */
 const IDLE_READ_SHARE = 0.15;
 const POLL_MS = 100;
+/** Well within the minute that a promotion waits. */
+const BUSY_MS = 10_000;
 const FINISH_MS = 90_000;
 /** The follower sleeps for so much of what it asks for, so that a short run has many steps. */
 const SLEEP_SHARE = 0.3;
@@ -97,8 +99,11 @@ export class StandbyLoad {
     const feed = this.#feed;
     if (prng.chance(0.3)) feed.failingShare = 1;
     const request = { catchesUp: prng.chance(0.6), marks: true };
+    if (prng.chance(0.3)) feed.busyUntil_ms = this.#world.scheduler.now_ms + BUSY_MS * SLEEP_SHARE;
     const saved = feed.saved.length - 1;
     const { point, promotion } = await this.#command((link) => promote(link, request, this.#pacing));
+    if (promotion?.shortfall === BUSY)
+      throw new Violation('standby-lost', 'it was promoted without waiting for a target that answered with errors');
     const isWhole = request.catchesUp && promotion?.shortfall === '' && feed.failingShare === 0;
     if (isWhole && Number(point?.seal) < saved)
       throw new Violation('standby-lost', `it was promoted at seal ${point?.seal} of ${saved}, and does not say so`);

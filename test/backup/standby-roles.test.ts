@@ -1,5 +1,5 @@
-/** What an operator does with a standby besides the drill, and gets wrong: two single nodes and a folder. */
-import { mkdtempSync, rmSync } from 'node:fs';
+/** What an operator does with a standby besides the drill, and gets wrong: two single nodes, and a folder or a bucket. */
+import { mkdtempSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -7,10 +7,13 @@ import type { ClusterNode } from 'folkmoot/testing';
 import { afterAll, expect, onTestFinished, test } from 'vitest';
 import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { createCalmCluster } from '../support/calm.ts';
-import { folkmoot } from '../support/command.ts';
+import { folkmoot, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
+import { hasS3 } from '../support/probes.ts';
+import { needs } from '../support/programs.ts';
 import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
+import { startTroubledBucket } from '../support/troubled-bucket.ts';
 
 const RULES = fileURLToPath(new URL('../../deploy/monitoring/alerts.yml', import.meta.url));
 const POLL = { timeout: DEADLINE_MS, interval: 200 };
@@ -20,7 +23,7 @@ afterAll(() => rmSync(folder, { recursive: true }));
 async function start(name: string, more: object = {}) {
   const target = join(folder, name);
   const options = { postgres: 'off', 'backup-to': target, 'seal-every-ms': 500, ...more };
-  const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options, startTimeout_ms: POLL.timeout });
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options });
   onTestFinished(() => cluster.close());
   const { host, ports } = cluster.nodes[0] as ClusterNode;
   const admin = `${host}:${ports.admin}`;
@@ -81,3 +84,59 @@ test('a delayed standby is rehearsed with, is given wrong targets, and catches u
   expect(await west.redis('GETSET', 'key', 'promoted')).toBe('later');
   await expect.poll(east.findings, POLL).toContain('backup-failing');
 });
+
+test('all or nothing leaves a standby as it is while its folder is gone', async () => {
+  const north = await start('north');
+  await north.untilSealed();
+  const south = await start('south', { 'standby-of': north.target, 'standby-delay-ms': 3_600_000 });
+  await north.redis('SET', 'key', 'saved');
+  await north.untilSealed();
+  await north.cluster.close();
+
+  renameSync(north.target, `${north.target}-away`);
+  expect(await south.standby('promote', '--all-or-nothing')).toMatch(/^1 .*stays a standby.*no complete backup/s);
+  expect(await south.redis('SET', 'key', 'refused')).toMatch(/^READONLY/);
+  renameSync(`${north.target}-away`, north.target);
+  expect(await south.standby('promote', '--all-or-nothing')).toMatch(/^0 (?!.*later restore points)/s);
+  expect(await south.redis('GETSET', 'key', 'promoted')).toBe('saved');
+});
+
+test.skipIf(!hasS3())(
+  `a promotion waits for a bucket that answers with errors${needs(hasS3(), 'rclone')}`,
+  async () => {
+    const bucket = await startTroubledBucket(join(folder, 'buckets'));
+    const primary = await start('buckets/backups/primary');
+    await primary.untilSealed();
+    const following = { ...bucket.options, 'standby-of': 's3://backups/primary', 'standby-delay-ms': 3_600_000 };
+    const [busy, throttled] = [await start('busy', following), await start('throttled', following)];
+    const [silent, unwritable] = [await start('silent', following), await start('unwritable', following)];
+    await primary.redis('SET', 'key', 'saved');
+    await primary.untilSealed();
+    await primary.cluster.close();
+    const promote = ({ admin }: { admin: string }) =>
+      new RunningCommand(['standby', 'promote', '--restore-point=newest', '--yes', `--host=${admin}`]);
+
+    for (const [standby, status, code] of [
+      [busy, 503, 'SlowDown'],
+      [throttled, 400, 'ThrottlingException'],
+    ] as const) {
+      bucket.trouble = () => ({ status, code });
+      const command = promote(standby);
+      await command.printed(new RegExp(`answers ${status} ${code}; --restore-point=applied does not wait`));
+      bucket.trouble = undefined;
+      expect(await command.ended).toMatchObject({ code: 0, stderr: '' });
+      expect(await standby.redis('GETSET', 'key', 'promoted')).toBe('saved');
+    }
+
+    bucket.trouble = () => 'silence';
+    expect(await promote(silent).ended).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('later restore points'),
+    });
+    expect(await silent.redis('SETNX', 'key', 'promoted')).toBe('1');
+
+    bucket.trouble = (method) => (method === 'PUT' ? { status: 503, code: 'SlowDown' } : undefined);
+    await promote(unwritable).printed(/the cluster takes writes\n/);
+    expect(await unwritable.redis('GETSET', 'key', 'promoted')).toBe('saved');
+  },
+);

@@ -5,7 +5,10 @@ import { dirname, join, resolve } from 'node:path';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { syncFolder } from '../../pg/server/folders.ts';
 import { historyLost } from './history.ts';
-import { inBatches, type Target } from './target.ts';
+import { ErrorAnswer, inBatches, type Target } from './target.ts';
+
+/** The folder is missing, or the server of its share is. */
+const GONE = ['ENOENT', 'ENOTDIR', 'ENOTCONN', 'EHOSTDOWN', 'EHOSTUNREACH', 'ETIMEDOUT'];
 
 export class FolderTarget implements Target {
   readonly location: string;
@@ -97,10 +100,10 @@ export class FolderTarget implements Target {
     if (errnoOf(cause) === 'ENOENT' && this.#marker !== undefined) return historyLost(this.location);
     if (['ENOSPC', 'EDQUOT'].includes(errnoOf(cause))) {
       const text = `the disk that holds ${this.location} is full`;
-      return new FolkmootError('BACKUP_TARGET_FULL', text, 'Make room, or keep fewer backups.', { cause });
+      return new ErrorAnswer('BACKUP_TARGET_FULL', text, 'Make room, or keep fewer backups.', { cause });
     }
     const text = `${this.location} cannot be used: ${(cause as Error).message}`;
-    return new FolkmootError(
+    return new (GONE.includes(errnoOf(cause)) ? FolkmootError : ErrorAnswer)(
       'BACKUP_TARGET_REFUSED',
       text,
       'Let this user read and write that folder, or name another one.',

@@ -5,6 +5,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import { retry } from '../../base/retry.ts';
 import { exchange, type HttpRequest } from './s3-http.ts';
 import { type KeySource, keySourceOf } from './s3-keys.ts';
+import { ErrorAnswer } from './target.ts';
 import type { S3Keys, S3Options } from './types.ts';
 
 /** About three minutes in all. */
@@ -65,7 +66,7 @@ export class S3Requests {
         this.#keys.refused(keys);
         // Keys that rotate are waited for like a server that is away: their file may be half written, or be renewed late.
         const { message, cure } = this.#explained(status, code);
-        throw new FolkmootError('BACKUP_TARGET_UNREACHABLE', message, cure);
+        throw new ErrorAnswer('BACKUP_TARGET_UNREACHABLE', message, cure);
       }
       this.#hasAnswered ||= !isStray(status, code);
       attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.stray;
@@ -73,10 +74,26 @@ export class S3Requests {
       if (status === 404 && code === 'NoSuchKey') return null;
       throw this.#explained(status, code);
     };
-    return retry(PAUSES_MS, attempt, (error) => {
+    return retry(PAUSES_MS, this.#observed(request, attempt), (error) => {
       const isAbsent = ++attempts >= attemptsAtFirst && !this.#hasAnswered;
       if (isAbsent || (error as FolkmootError).code !== 'BACKUP_TARGET_UNREACHABLE') throw error;
     });
+  }
+
+  #observed<Result>({ method, key, query }: S3Request, attempt: () => Promise<Result>): () => Promise<Result> {
+    const { reads } = this.#options;
+    if (reads === undefined || method !== 'GET') return attempt;
+    const read = `${key}?${new URLSearchParams(query)}`;
+    return async () => {
+      try {
+        const result = await attempt();
+        reads.succeeded(read);
+        return result;
+      } catch (error) {
+        reads.failed(read, error);
+        throw error;
+      }
+    };
   }
 
   async #sign(
@@ -110,8 +127,9 @@ export class S3Requests {
   /** `status`: 0 when there was no answer; `code` then says why. */
   #explained(status: number, code: string): FolkmootError {
     const reason = `${this.#origin} ${status === 0 ? `does not answer (${code})` : `answers ${status} ${code}`.trim()}`;
+    const Failure = status === 0 || code === 'NoSuchBucket' ? FolkmootError : ErrorAnswer;
     if (status === 507 || /Quota|StorageFull/.test(code)) {
-      return new FolkmootError(
+      return new Failure(
         'BACKUP_TARGET_FULL',
         `${this.#location} is full: ${reason}`,
         'Make room, or keep fewer backups.',
@@ -124,10 +142,10 @@ export class S3Requests {
       status >= 500 ||
       ['RequestTimeout', 'BadDigest'].includes(code)
     ) {
-      return new FolkmootError('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.');
+      return new Failure('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.');
     }
     const cure = status === 404 ? 'Create the bucket first.' : 'Check the keys, their rights, and --s3-region.';
-    return new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
+    return new Failure('BACKUP_TARGET_REFUSED', text, cure);
   }
 }
 

@@ -1,3 +1,5 @@
+import { FolkmootError } from '../../base/errors.ts';
+
 /** Where a repository keeps its files. Names have `/` between their parts. Failures are `FolkmootError`s. */
 export interface Target {
   readonly location: string;
@@ -13,6 +15,9 @@ export interface Target {
   /** Where folders have owners: makes one at the top for this account, unless it is there. */
   makeFolder(folder: string): Promise<void>;
 }
+
+/** The target is there, and has answered with an error. Other failures are of a target that is silent or gone. */
+export class ErrorAnswer extends FolkmootError {}
 
 const REQUESTS_MAX = 16;
 /** Seals are small, and a chain has tens of thousands. */

@@ -37,6 +37,14 @@ interface S3Server {
   readonly region: string;
   /** The bucket is named in the host, not in the path. */
   readonly isVirtualHosted?: boolean;
+  /** Told of each attempt, since a read that fails is repeated for minutes before its caller hears of it. */
+  readonly reads?: ReadObserver;
+}
+
+/** `read` is the same for all attempts at the same object or listing. */
+export interface ReadObserver {
+  succeeded(read: string): void;
+  failed(read: string, error: unknown): void;
 }
 
 /** Where an object is and what it must be. Plain JSON. */

@@ -9,10 +9,11 @@ import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import { isFollowing, nextGeneration } from '../../cluster/standby/transitions.ts';
 import type { Slot } from '../../cluster/view.ts';
 import { megabytes, type Report } from '../progress.ts';
-import { inBatches } from '../repository/target.ts';
-import type { ObjectRef } from '../repository/types.ts';
+import { ErrorAnswer, inBatches } from '../repository/target.ts';
+import type { ObjectRef, ReadObserver } from '../repository/types.ts';
 import { failureOf } from '../schedule-notes.ts';
 import { tabletsPartOf } from '../tablets-part.ts';
+import { CatchUp } from './catch-up.ts';
 import type { Feed, SqlFollower, Stretch } from './parts.ts';
 import { cutRound, roundsOf } from './rounds.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
@@ -22,8 +23,8 @@ import { checkNotReplaced, findStep } from './step-plan.ts';
 const POLL_MS = { min: 250, max: 1_000 };
 const RETRY_MS = { passing: 500, lasting: 2_000 };
 const WATCH_MS = 500;
-/** A promotion does without a target that has not answered for so long. */
-const TARGET_TIMEOUT_MS = 3_000;
+/** A promotion waits so long for its mark, which is owed afterwards anyway. */
+const MARK_TIMEOUT_MS = 3_000;
 /** After so many empty looks it asks whether another standby has been promoted. */
 const LOOKS_PER_MARK = 15;
 
@@ -34,8 +35,8 @@ export interface Source {
 
 export interface FollowerOptions extends Pick<FollowerNote, 'target' | 'delay_ms' | 'backupTo'> {
   readonly standby: StandbyLink;
-  /** Asked again until it has succeeded. `answered` is for each object that SQL has read. */
-  readonly open: (answered: () => void) => Promise<Source>;
+  /** Asked again until it has succeeded. `reads` is for the attempts that the feed does not show, and for what SQL reads. */
+  readonly open: (reads: ReadObserver) => Promise<Source>;
   /** False once the standby has been given another target. */
   readonly follows?: (record: StandbyRecord) => boolean;
   readonly sleep: Sleep;
@@ -50,10 +51,15 @@ export class Follower {
   #failure: FollowerNote['failure'] = null;
   #progress = '';
   #emptyLooks = 0;
-  /** Of the target. */
-  #answers = 0;
+  /** While a promotion waits for what is left in the target. */
+  #catchUp: CatchUp | undefined;
+  readonly #reads: ReadObserver = {
+    succeeded: (read) => this.#catchUp?.succeeded(read),
+    failed: (read, error) => this.#catchUp?.failed(read, error),
+  };
   /** The generation with which it has marked the target. */
   #marked = 0;
+  #isMarking = false;
   #stagedSql: { readonly step: number; readonly point: unknown } | undefined;
 
   constructor(options: FollowerOptions) {
@@ -73,6 +79,7 @@ export class Follower {
         state = await standby.state();
         const hasAdvanced = await this.#advance(state);
         this.#failure = null;
+        this.#catchUp?.advanced();
         this.#emptyLooks = hasAdvanced ? 0 : this.#emptyLooks + 1;
         if (!hasAdvanced) await sleep(Math.min(POLL_MS.max, POLL_MS.min * Math.ceil(this.#emptyLooks / 4)));
       } catch (error) {
@@ -80,9 +87,10 @@ export class Follower {
         const failure = failureOf(error);
         if (failure.text !== this.#failure?.text) report(`${failure.text}; trying again. ${failure.cure}`, 'warning');
         this.#failure = failure;
-        if (state !== undefined && !isRetriable(error))
+        if (mayPass(error)) this.#reads.failed('step', error);
+        else if (state !== undefined && !isRetriable(error))
           await this.#stopCatchingUp(state.record, failure.text).catch(() => undefined);
-        await sleep(failure.isLasting ? RETRY_MS.lasting : RETRY_MS.passing);
+        await sleep(failure.isLasting && this.#catchUp === undefined ? RETRY_MS.lasting : RETRY_MS.passing);
       }
     }
   }
@@ -93,44 +101,52 @@ export class Follower {
     const look = async (): Promise<void> => {
       const { record, note, now_ms } = await standby.state();
       if (follows?.(record) === false) return;
-      // A command that waits for the promotion takes each note as a sign of life.
-      const isAwaited = isCatchingUp(record);
+      const catchUp = this.#catchUpOf(record);
+      // A staged step is finished without the target.
+      if (record.step?.isStaged) catchUp?.advanced();
+      const problem = catchUp?.problem;
+      const progress = problem === undefined ? this.#progress : `waiting for the target: ${problem}`;
       const isNews =
-        note?.failure?.text !== this.#failure?.text || note?.progress !== this.#progress || note.delay_ms !== delay_ms;
-      if (isAwaited || isNews || Math.abs(now_ms - note.time_ms) >= NOTE_MS)
+        note?.failure?.text !== this.#failure?.text || note?.progress !== progress || note.delay_ms !== delay_ms;
+      // A command that waits for the promotion takes each note as a sign of life.
+      if (catchUp !== undefined || isNews || Math.abs(now_ms - note.time_ms) >= NOTE_MS)
         await standby.note({
           target,
           delay_ms,
           backupTo,
           failure: this.#failure,
-          progress: this.#progress,
+          progress,
           isIdle: this.#emptyLooks > 0,
         });
-      const problem = isAwaited ? await this.#probeTarget() : '';
-      const next = problem === '' ? record : await this.#stopCatchingUp(record, problem);
+      const shortfall = catchUp?.shortfall ?? '';
+      const next = shortfall === '' ? record : await this.#stopCatchingUp(record, shortfall);
       if (next.phase === 'promoting') await standby.completePromotion(next);
     };
-    for (; !signal.aborted; await sleep(WATCH_MS)) {
+    while (!signal.aborted) {
       await look().catch((error: unknown) => this.#options.report(`${failureOf(error).text}; trying again`, 'routine'));
+      const catchUp = this.#catchUp;
+      if (catchUp !== undefined) void this.#probeTarget(catchUp);
+      await sleep(WATCH_MS);
+      catchUp?.slept(WATCH_MS);
     }
   }
 
-  /** Why it has given nothing for the whole timeout; otherwise empty. A probe may wait behind downloads, or fail once. */
-  async #probeTarget(): Promise<string> {
-    const { sleep, target } = this.#options;
-    const before = this.#answers;
-    let problem = `${target} has not answered for ${TARGET_TIMEOUT_MS / 1_000} s`;
-    const probe = async (): Promise<void> => {
+  /** Each request for a promotion begins anew. */
+  #catchUpOf({ phase, promotion }: StandbyRecord): CatchUp | undefined {
+    if (phase !== 'following' || promotion === undefined) this.#catchUp = undefined;
+    else if (this.#catchUp?.promotion.time_ms !== promotion.time_ms)
+      this.#catchUp = new CatchUp(promotion, this.#options.target);
+    return this.#catchUp;
+  }
+
+  /** Shows whether the target answers while a step waits for a large object, or rests between two attempts. */
+  async #probeTarget(catchUp: CatchUp): Promise<void> {
+    try {
       await (await this.#open()).feed.promotion();
-      this.#answers += 1;
-    };
-    for (let waited_ms = 0; this.#answers === before && waited_ms < TARGET_TIMEOUT_MS; waited_ms += WATCH_MS) {
-      probe().catch((error: unknown) => {
-        problem = failureOf(error).text;
-      });
-      await sleep(WATCH_MS);
+      catchUp.succeeded('probe');
+    } catch (error) {
+      catchUp.failed('probe', error);
     }
-    return this.#answers === before ? problem : '';
   }
 
   async #stopCatchingUp(record: StandbyRecord, shortfall: string): Promise<StandbyRecord> {
@@ -140,12 +156,10 @@ export class Follower {
   }
 
   #open(): Promise<Source> {
-    this.#source ??= this.#options
-      .open(() => void this.#answers++)
-      .catch((error: unknown) => {
-        this.#source = undefined;
-        throw error;
-      });
+    this.#source ??= this.#options.open(this.#reads).catch((error: unknown) => {
+      this.#source = undefined;
+      throw error;
+    });
     return this.#source;
   }
 
@@ -177,21 +191,40 @@ export class Follower {
     this.#marked = generation;
   }
 
+  /** Keys that may only read, or a bucket that takes no writes, leave the mark owed. */
+  async #tryToMark(generation: number): Promise<void> {
+    if (this.#marked === generation || this.#isMarking) return;
+    this.#isMarking = true;
+    const marking = this.#mark(generation)
+      .catch(() => undefined)
+      .finally(() => {
+        this.#isMarking = false;
+      });
+    await Promise.race([marking, this.#options.sleep(MARK_TIMEOUT_MS)]);
+  }
+
   async #beginStep(state: StandbyState): Promise<boolean> {
     const { standby, delay_ms, report } = this.#options;
     const { record } = state;
     const { point, promotion, generation } = record;
     const { feed } = await this.#open();
-    // First, so that the last look finds all that the primary has saved. Keys that may only read leave the mark owed.
-    if (promotion?.marks) await this.#mark(nextGeneration(record)).catch(() => undefined);
-    const found = await findStep(feed, state, standby.clusterId, delay_ms);
+    const catchUp = this.#catchUpOf(record);
+    // The mark ends the primary's backup, so a promotion that may be withdrawn catches up once before it.
+    const isFinal = promotion?.marks === true && (!promotion.isAllOrNothing || catchUp?.hasCaughtUp === true);
+    const caughtUp = async (): Promise<void> => {
+      if (catchUp !== undefined) catchUp.hasCaughtUp = true;
+      if (isFinal || !promotion?.marks) await this.#stopCatchingUp(record, '');
+    };
+    // First, so that the last look finds all that the primary has saved.
+    if (isFinal) await this.#tryToMark(nextGeneration(record));
+    const found = await findStep(feed, state, standby.clusterId, delay_ms, isFinal);
     // Only now: a standby that cannot go on must not keep the primary's backups from being deleted.
     const needed = found?.stretch.isCopy ? found.begin.step.to : point;
-    if (needed !== null) await feed.claim(needed.seal);
+    if (needed !== null) void feed.claim(needed.seal);
     if (found === null) {
       const isDue = this.#failure !== null || this.#emptyLooks % LOOKS_PER_MARK === LOOKS_PER_MARK - 1;
-      if (promotion) await this.#stopCatchingUp(record, '');
-      else if (isDue && record.primaryId !== undefined) await checkNotReplaced(feed, generation);
+      if (promotion) await caughtUp();
+      else if (isDue && record.primaryId !== undefined) await checkNotReplaced(feed, generation, standby.clusterId);
       return false;
     }
     const { begin, stretch } = found;
@@ -204,8 +237,7 @@ export class Follower {
     if (isCopy) report(point ? `${copying} anew` : copying, point ? 'warning' : undefined);
     await this.#takeStep(begun, stretch, (begin.step.tablets ? await standby.state() : state).sections);
     // A primary that goes on would never be caught up with.
-    if (promotion && this.#marked < nextGeneration(record) && to.time_ms >= promotion.time_ms)
-      await this.#stopCatchingUp(record, '');
+    if (promotion && this.#marked < nextGeneration(record) && to.time_ms >= promotion.time_ms) await caughtUp();
     return true;
   }
 
@@ -245,7 +277,7 @@ export class Follower {
     const read = (at: number): Promise<Buffer[]> =>
       inBatches(rounds[at] ?? [], async (object) => {
         const piece = await feed.get(object);
-        this.#answers += 1;
+        this.#reads.succeeded(object.name);
         return piece;
       });
     const total = bytesOf(rounds.flat());
@@ -255,13 +287,12 @@ export class Follower {
       if (!(await standby.stage({ step: step.number, round, shares }, data))) return false;
       if (round === rounds.length) return true;
       if (appliesAtOnce) await standby.applyChunks(step);
-      await Promise.all([
-        standby.change({ type: 'progress', steps: step.number, rounds: round }),
-        feed.claim(seals[0]?.name ?? step.to.seal),
-      ]);
+      void feed.claim(seals[0]?.name ?? step.to.seal);
+      await standby.change({ type: 'progress', steps: step.number, rounds: round });
       done += bytesOf(rounds[round - 1] ?? []);
       this.#progress = `${megabytes(done)} of ${megabytes(total)} of keys and rows`;
       this.#failure = null;
+      this.#catchUp?.advanced();
       return true;
     };
     let isOpen = true;
@@ -271,6 +302,11 @@ export class Follower {
     }
     return isOpen;
   }
+}
+
+/** Other errors are verdicts, such as a damaged file or a backup of another cluster, or are the cluster's own and are outlasted. */
+function mayPass(error: unknown): boolean {
+  return error instanceof ErrorAnswer || failureOf(error).code === 'INTERNAL';
 }
 
 function isCatchingUp({ phase, promotion }: StandbyRecord): boolean {

@@ -15,6 +15,10 @@ export interface FeedLimits {
   readonly time_ms: number;
   /** Restore points of an earlier generation are ignored. */
   readonly generation: number;
+  /** A promotion waits for the answer: no search is put off, and a target without any backup is an error. */
+  readonly isForPromotion?: boolean;
+  /** The primary is being replaced, so no seal is held back, even if the target could not be marked. */
+  readonly isFinal?: boolean;
 }
 
 export type { Promotion };
@@ -28,7 +32,7 @@ export interface Feed {
   /** What `next` gave before, from `after` (null for a copy) to `last`. Null when the target no longer has it. */
   again(after: string | null, last: string): Promise<Stretch | null>;
   get(object: ObjectRef): Promise<Buffer>;
-  /** Keeps `--keep` from deleting what follows that seal. Cheap to repeat, and never rejects. */
+  /** Keeps `--keep` from deleting what follows that seal. Cheap to repeat, and never rejects. No step waits for it, since a target may take no writes. */
   claim(seal: string): Promise<void>;
   /** Once it has resolved, the old primary reports no restore point as saved that a later `next` would not find. */
   markPromoted(promotion: Promotion): Promise<void>;

@@ -6,6 +6,7 @@ import { type Change, changed, FIRST_PRIMARY } from '../../cluster/standby/trans
 import { PostgresRole } from '../sql/role.ts';
 import { promote, switchOver } from './promotion.ts';
 import { StandbyLink } from './standby-link.ts';
+import { findStep } from './step-plan.ts';
 
 const PACING = { sleep: async () => {}, report: () => {} };
 const NOTE = { backupTo: 'west', failure: null, time_ms: 0, progress: '' };
@@ -13,7 +14,7 @@ const POINT = { clusterId: 'east', metadataIndex: 1, time_ms: 0 };
 const FOLLOWING = { ...FIRST_PRIMARY, phase: 'following', primaryId: 'east', point: POINT };
 
 function clusterAt(clusterId: string, record: object, isLost = () => false) {
-  const state = { record: record as StandbyRecord, note: NOTE, now_ms: 0, metadataIndex: 1 };
+  const state = { record: record as StandbyRecord, note: NOTE, now_ms: 0, metadataIndex: 1, clusterVersion: 6 };
   const change = (request: Change) => Object.assign(state, { record: changed(state.record, request) }).record;
   const answers: Record<string, (args: never) => unknown> = {
     'standby-state': () => ({ ...state }),
@@ -38,4 +39,31 @@ test('a switch is taken back when the standby loses its SQL in the last step', a
   const west = clusterAt('west', FOLLOWING, () => east.state.record.phase !== 'primary');
   await expect(switchOver(west.link, east.link, PACING)).rejects.toThrow('usable data');
   expect([east.state.record.phase, west.state.record.phase]).toEqual(['primary', 'following']);
+});
+
+const ALL_OR_NOTHING = { catchesUp: true, marks: true, isAllOrNothing: true };
+
+test('without a follower, all or nothing is withdrawn after a minute, and a late copy of its request does nothing', async () => {
+  const west = clusterAt('west', FOLLOWING);
+  const sleep = async (delay_ms: number) => void Object.assign(west.state, { now_ms: west.state.now_ms + delay_ms });
+  await expect(promote(west.link, ALL_OR_NOTHING, { ...PACING, sleep })).rejects.toThrow(
+    /stays a standby.*no follower/,
+  );
+  expect(west.state.now_ms).toBeGreaterThanOrEqual(60_000);
+  await west.link.change({ type: 'request-promotion', steps: 0, request: { ...ALL_OR_NOTHING, time_ms: 0 } });
+  expect(west.state.record).toMatchObject({ phase: 'following', promotion: undefined });
+});
+
+test('all or nothing is refused while a follower of 0.5 could ignore it', async () => {
+  const west = clusterAt('west', FOLLOWING);
+  west.state.clusterVersion = 5;
+  await expect(promote(west.link, ALL_OR_NOTHING, PACING)).rejects.toThrow('needs cluster version 6');
+  expect(west.state.record).toEqual(FOLLOWING);
+});
+
+test('a standby that is held at version 5 takes no restore point of version 6', async () => {
+  const { state } = clusterAt('west', FOLLOWING);
+  const feed = { next: async () => ({ isCopy: false, seals: [{ clusterId: 'east', clusterVersion: 6 }] }) };
+  const step = findStep(feed as never, { ...state, clusterVersion: 5 } as never, 'west', 0, false);
+  await expect(step).rejects.toThrow('the backup is of cluster version 6, and this standby has version 5');
 });

@@ -1,18 +1,19 @@
 /** What `folkmoot standby` does to one cluster or two. Each function resumes when it is run again. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { PromotionRequest, StandbyRecord } from '../../cluster/catalog/standby-record.ts';
+import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import { isFollowing, nextGeneration, successorOf } from '../../cluster/standby/transitions.ts';
 import type { Report } from '../progress.ts';
+import { FAILING_MS_MAX } from './catch-up.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
 
 const POLL_MS = 100;
-/** Long enough for a new leader of the metadata to start one. */
-const FOLLOWER_TIMEOUT_MS = 20_000;
 /** For so long a planned switch may refuse writes before it is taken back. */
 const SWITCH_TIMEOUT_MS = 60_000;
 const POLLS_PER_REPORT = 50;
+const CATCHING_UP = 'applying what is left in the target';
 
 export interface Pacing {
   readonly sleep: Sleep;
@@ -26,6 +27,10 @@ export async function promote(
   { sleep, report }: Pacing,
 ): Promise<StandbyRecord> {
   const first = await standby.state();
+  if (request.isAllOrNothing && (first.clusterVersion ?? 0) < ClusterVersion.v0_6) {
+    const cure = 'Upgrade all nodes of the standby, and run "folkmoot upgrade finish" if the version is held.';
+    throw new FolkmootError('WRONG_VERSION', '--all-or-nothing needs cluster version 6; nothing was changed', cure);
+  }
   if (first.record.phase === 'following') await standby.checkWhole();
   if (!request.marks && first.record.phase === 'following' && first.record.point !== null)
     await standby.checkSubscriptions();
@@ -38,10 +43,17 @@ export async function promote(
     await sleep(POLL_MS);
     const { note, now_ms, ...state } = await standby.state();
     record = state.record;
-    if (now_ms - Math.max(first.now_ms, note?.time_ms ?? 0) > FOLLOWER_TIMEOUT_MS)
+    if (now_ms - Math.max(first.now_ms, note?.time_ms ?? 0) > FAILING_MS_MAX)
       record = await standby.change({ type: 'promoting', steps: record.steps, shortfall: 'no follower is running' });
     else if (polls % POLLS_PER_REPORT === 0)
-      report(`${note?.failure?.text ?? 'applying what is left in the target'}; --restore-point=applied does not wait`);
+      report(`${note?.failure?.text ?? (note?.progress || CATCHING_UP)}; --restore-point=applied does not wait`);
+  }
+  if (record.phase === 'following' && record.withdrawn?.time_ms === first.now_ms) {
+    throw new FolkmootError(
+      'BACKUP_TARGET_UNREACHABLE',
+      `the cluster stays a standby, since the target may have later restore points: ${record.withdrawn.shortfall}`,
+      'Run the command again when that is mended, or without --all-or-nothing to open the cluster with what it has.',
+    );
   }
   if (record.phase === 'promoting') record = await standby.completePromotion(record);
   if (record.phase !== 'primary') throw changedMeanwhile();

@@ -18,6 +18,7 @@ export async function findStep(
   state: StandbyState,
   ownId: string,
   delay_ms: number,
+  isFinal: boolean,
 ): Promise<{ begin: Begin; stretch: Stretch } | null> {
   const { point, promotion, generation, primaryId, isMixed } = state.record;
   // A standby that was given another target has no place in it, and the marks there say which of its backups are outdated.
@@ -25,6 +26,8 @@ export async function findStep(
   const limits = {
     generation: isNew ? ((await feed.promotion())?.generation ?? 0) : generation,
     time_ms: delay_ms === 0 || promotion ? Number.POSITIVE_INFINITY : state.now_ms - delay_ms,
+    isForPromotion: promotion !== undefined,
+    isFinal,
   };
   for (const after of isNew || isMixed || point === null ? [null] : [point.seal, null]) {
     const stretch = await feed.next(after, limits);
@@ -96,9 +99,14 @@ function needsCopy(): FolkmootError {
   return new FolkmootError('BAD_REQUEST', text, 'Restore them into a new cluster.');
 }
 
-export async function checkNotReplaced(feed: Feed, generation: number): Promise<void> {
+export async function checkNotReplaced(feed: Feed, generation: number, ownId: string): Promise<void> {
   const mark = await feed.promotion();
   if (mark === null || mark.generation <= generation) return;
+  if (mark.clusterId === ownId) {
+    const text =
+      "a promotion of this standby has marked the target and was then withdrawn, so the primary's backup has stopped";
+    throw new FolkmootError('BAD_REQUEST', text, 'Run "folkmoot standby promote" again.');
+  }
   throw new FolkmootError(
     'WRONG_CLUSTER',
     `the cluster ${mark.clusterId} has been promoted in place of this standby's primary`,

@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.ts';
 import { describeError, FolkmootError } from '../../base/errors.ts';
 import { sealRefOf } from '../repository/files.ts';
 import { epochOf, inOrder } from '../repository/order.ts';
-import { objectsOf } from '../repository/repository.ts';
+import { noBackup, objectsOf } from '../repository/repository.ts';
 import { inBatches, SEAL_READS_MAX } from '../repository/target.ts';
 import type { ObjectRef, Repository, Seal, SealPart, SealRef, Writers } from '../repository/types.ts';
 import { nullIfDamaged } from '../repository/writer-lease.ts';
@@ -49,8 +49,6 @@ export class TargetFeed implements Feed {
   /** An object that was damaged or missing when it was last read. */
   #damaged: ObjectRef | undefined;
   #nextLook_ms = 0;
-  /** From then on nothing is put off, even if the target could not be marked. */
-  #isPromoting = false;
 
   constructor(repository: Repository, tuning: Partial<FeedTuning> = {}) {
     this.#repository = repository;
@@ -64,7 +62,7 @@ export class TargetFeed implements Feed {
     if (mended !== undefined) return this.#copy(mended, limits, { ...from, isComparable: true });
     const stretch = this.#stretchOf(await this.#tail(from, limits), from);
     if (stretch !== null) this.#copied = [];
-    if (stretch === null && !this.#isPromoting && performance.now() < this.#nextLook_ms) return null;
+    if (stretch === null && !limits.isForPromotion && performance.now() < this.#nextLook_ms) return null;
     const found = stretch ?? (await this.#lookElsewhere(from, limits));
     this.#nextLook_ms = found?.isCopy ? 0 : performance.now() + this.#tuning.silence_ms;
     return found;
@@ -103,7 +101,6 @@ export class TargetFeed implements Feed {
   }
 
   markPromoted(promotion: Promotion): Promise<void> {
-    this.#isPromoting = true;
     return this.#repository.markPromoted(promotion);
   }
 
@@ -156,14 +153,14 @@ export class TargetFeed implements Feed {
     const unreadable = wanted.findIndex(({ name }) => !this.#seals.has(name));
     const path = await this.#path(from, wanted[unreadable - 1] ?? wanted.at(-1) ?? due, [...before, ...wanted]);
     if (path === null || path.some(({ generation = 0 }) => generation < limits.generation)) return null;
-    return { path, settled: this.#settled(path, writers) };
+    return { path, settled: this.#settled(path, writers, limits) };
   }
 
   /** `writers` was listed after the seals. So a writer that it does not show will find them all. */
-  #settled(path: Seal[], { epoch, promotion }: Writers): Seal[] {
+  #settled(path: Seal[], { epoch, promotion }: Writers, limits: FeedLimits): Seal[] {
     const last = path.at(-1);
     if (last === undefined || last.parent === null) return path;
-    const isFinal = this.#isPromoting || (promotion?.generation ?? 0) > (last.generation ?? 0);
+    const isFinal = limits.isFinal || (promotion?.generation ?? 0) > (last.generation ?? 0);
     return isFinal || epochOf(sealRefOf(last.name).place) >= epoch ? path : path.slice(0, -1);
   }
 
@@ -226,7 +223,7 @@ export class TargetFeed implements Feed {
       );
     }
     const [writers, lineage] = await Promise.all([this.#repository.writers(), this.#lineage(last)]);
-    const seals = lineage.slice(0, Math.max(1, dueOf(this.#settled(lineage, writers), limits).length));
+    const seals = lineage.slice(0, Math.max(1, dueOf(this.#settled(lineage, writers, limits), limits).length));
     const end = seals.at(-1);
     assert(end !== undefined, 'a lineage has a full backup');
     const goesBack = last.place > beyond.place && sealRefOf(end.name).place <= beyond.place;
@@ -245,6 +242,8 @@ export class TargetFeed implements Feed {
       return first?.number === 1 ? this.#read(first.name) : null;
     });
     this.#fulls = new Map(found.flatMap((full) => (full === null ? [] : [[full.chain, full]])));
+    // A share that is not mounted reads as empty, which says nothing about what the primary has saved.
+    if (limits.isForPromotion && this.#fulls.size === 0) throw noBackup(this.#repository.location);
     return inOrder([...this.#fulls.values()]).filter(({ generation = 0 }) => generation >= limits.generation);
   }
 

@@ -32,6 +32,14 @@ export const STANDBY_OPTIONS = {
     description:
       'With `standby promote`: `newest` first applies what is left in the target, and `applied` does not. `auto` is `applied` for a standby with a delay, and otherwise `newest`.',
   },
+  'all-or-nothing': {
+    ...COMMAND,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description:
+      'With `standby promote`: open the cluster only with every restore point of the target. If those cannot be had within a minute, it stays a standby and the command exits with 1. Needs cluster version 6.',
+  },
   'keep-primary': {
     ...COMMAND,
     type: 'boolean',

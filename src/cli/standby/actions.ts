@@ -28,6 +28,13 @@ export async function showStandby({ options, print }: CommandContext): Promise<E
 
 export async function promoteStandby(context: CommandContext): Promise<ExitCode> {
   const { options, print, warn } = context;
+  const [which, isAllOrNothing] = [options['restore-point'], options['all-or-nothing']];
+  if (isAllOrNothing && which === 'applied')
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      '--all-or-nothing contradicts --restore-point=applied',
+      'Give only one of them.',
+    );
   const standby = await connect(context, options);
   const { record, note, now_ms } = await standby.state();
   if (record.phase === 'primary' && record.promotion === undefined)
@@ -40,9 +47,9 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
     const risk = "Writes that have not reached the target stay behind, and the old primary's clients must be stopped. ";
     await confirm(options, `${marks && record.phase === 'following' ? risk : ''}Open this cluster for writes?`);
   }
-  const which = options['restore-point'];
-  const catchesUp = which === 'newest' || (which === 'auto' && health.delay_ms === 0);
-  const promoted = await promote(standby, { catchesUp, marks }, { sleep, report: print });
+  const catchesUp = isAllOrNothing || which === 'newest' || (which === 'auto' && health.delay_ms === 0);
+  const request = { catchesUp, marks, ...(isAllOrNothing && { isAllOrNothing }) };
+  const promoted = await promote(standby, request, { sleep, report: print });
   if (promoted.promotion?.shortfall) warn(`the target may have later restore points: ${promoted.promotion.shortfall}`);
   print(promotedLine(promoted));
   return ExitCode.ok;

@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Report } from '../../backup/progress.ts';
 import { openRepository } from '../../backup/repository/repository.ts';
+import type { ReadObserver } from '../../backup/repository/types.ts';
 import { failureOf } from '../../backup/schedule-notes.ts';
 import { PostgresFollower } from '../../backup/sql/follower.ts';
 import { PostgresRole } from '../../backup/sql/role.ts';
@@ -38,12 +39,13 @@ async function follow(target: string, options: OptionValues): Promise<void> {
   const link = await openLink(options, signal);
   const report: Report = (line, kind) =>
     void tellNode({ type: 'log', level: kind === 'routine' ? 'debug' : kind === 'warning' ? 'warn' : 'info', line });
-  const open = async (answered: () => void): Promise<Source> => {
-    const repository = await openRepository(await standbyRepositoryOptionsOf(target, options)).catch(explainEmpty);
+  const open = async (reads: ReadObserver): Promise<Source> => {
+    const { s3, ...others } = await standbyRepositoryOptionsOf(target, options);
+    const repository = await openRepository({ ...others, s3: s3 && { ...s3, reads } }).catch(explainEmpty);
     const feed = new TargetFeed(repository);
     const get: typeof feed.get = async (object) => {
       const piece = await feed.get(object);
-      answered();
+      reads.succeeded(object.name);
       return piece;
     };
     return { feed, sql: new PostgresFollower({ link, repository: { ...repository, get }, report, signal }) };

@@ -64,6 +64,8 @@ export interface PromotionRequest {
   readonly catchesUp: boolean;
   /** The target is marked, which tells the old primary. */
   readonly marks: boolean;
+  /** It is withdrawn unless it can catch up. From cluster version 6. */
+  readonly isAllOrNothing?: boolean;
   readonly time_ms: number;
 }
 
@@ -103,6 +105,8 @@ export interface StandbyRecord {
   readonly primaryId?: string | undefined;
   /** From the request for a promotion until the next demotion. */
   readonly promotion?: PromotionRecord | undefined;
+  /** The last promotion that was withdrawn, by the time of its request. From cluster version 6. */
+  readonly withdrawn?: Pick<PromotionRecord, 'time_ms' | 'shortfall'> | undefined;
   /** It has been promoted, and the target has yet to be marked. */
   readonly owesMark?: boolean | undefined;
 }

@@ -5,7 +5,7 @@
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { malformed, unavailable } from '../backup/messages.ts';
-import type { PromotionRequest, StandbyRecord, Step } from '../catalog/standby-record.ts';
+import type { PromotionRecord, PromotionRequest, StandbyRecord, Step } from '../catalog/standby-record.ts';
 
 type StepPlan = Pick<Step, 'to' | 'isCopy' | 'sections' | 'tablets'>;
 
@@ -113,7 +113,7 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
         phase === 'following' &&
         promotion !== undefined &&
         change.steps >= promotion.since &&
-        promoting({ ...record, promotion: { ...promotion, shortfall: change.shortfall } })
+        caughtUp(record, { ...promotion, shortfall: change.shortfall })
       );
     case 'promoted':
       return isCurrent && phase === 'promoting' && step === null && promoted(record);
@@ -183,11 +183,17 @@ function requested(record: StandbyRecord, request: PromotionRequest): StandbyRec
     );
   }
   if (phase === 'primary') return !request.marks && record.owesMark === true && { ...record, owesMark: false };
-  if (phase === 'promoting') return false;
+  if (phase === 'promoting' || request.time_ms === record.withdrawn?.time_ms) return false;
   // No other cluster has taken over from one that is only demoted.
   const replaces = phase === 'following';
   const next = { ...record, promotion: { ...request, replaces, since: steps, shortfall: '' } };
   return replaces && request.catchesUp ? next : promoting(next);
+}
+
+function caughtUp(record: StandbyRecord, promotion: PromotionRecord): StandbyRecord {
+  const { isAllOrNothing, time_ms, shortfall } = promotion;
+  if (isAllOrNothing && shortfall !== '') return { ...record, promotion: undefined, withdrawn: { time_ms, shortfall } };
+  return promoting({ ...record, promotion });
 }
 
 function promoting(record: StandbyRecord): StandbyRecord {

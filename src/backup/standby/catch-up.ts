@@ -1,0 +1,79 @@
+/**
+ * How long a promotion waits for the restore points that are left in its target (docs/internals/standby.md).
+ *
+ * 1. A target that is silent or gone was probably lost with its region, and is done without after seconds.
+ * 2. A target that answers with errors is still there, as a bucket is in the rush of a disaster. It gets a minute for each read.
+ * 3. A promotion that wants all or nothing gives that minute to a silent target too.
+ *
+ * Time is what the follower has slept, so a follower that was paused does not blame the target for it.
+ */
+import { describeError } from '../../base/errors.ts';
+import type { PromotionRecord } from '../../cluster/catalog/standby-record.ts';
+import { ErrorAnswer } from '../repository/target.ts';
+
+export const SILENCE_MS_MAX = 3_000;
+export const FAILING_MS_MAX = 60_000;
+
+interface FailingRead {
+  readonly since_ms: number;
+  readonly text: string;
+  readonly wasAnswered: boolean;
+}
+
+export class CatchUp {
+  readonly promotion: PromotionRecord;
+  /** It has had all that the target had at one moment. */
+  hasCaughtUp = false;
+  readonly #target: string;
+  readonly #failing = new Map<string, FailingRead>();
+  #now_ms = 0;
+  #succeeded_ms = 0;
+
+  constructor(promotion: PromotionRecord, target: string) {
+    this.promotion = promotion;
+    this.#target = target;
+  }
+
+  /** The last error of the read that has failed for longest. */
+  get problem(): string | undefined {
+    return this.#oldest?.text;
+  }
+
+  /** Why the target is given up; empty while it is waited for. */
+  get shortfall(): string {
+    const oldest = this.#oldest;
+    if (oldest !== undefined && this.#now_ms - oldest.since_ms >= FAILING_MS_MAX) return oldest.text;
+    const isThere = [...this.#failing.values()].some(({ wasAnswered }) => wasAnswered);
+    const silence_ms = isThere || this.promotion.isAllOrNothing ? FAILING_MS_MAX : SILENCE_MS_MAX;
+    if (this.#now_ms - this.#succeeded_ms < silence_ms) return '';
+    return oldest?.text ?? `${this.#target} has not answered for ${silence_ms / 1_000} s`;
+  }
+
+  slept(time_ms: number): void {
+    this.#now_ms += time_ms;
+  }
+
+  /** `read` names what was asked for, so that a later attempt at the same can make up for this one. */
+  failed(read: string, error: unknown): void {
+    const { since_ms = this.#now_ms, wasAnswered = false } = this.#failing.get(read) ?? {};
+    const { text } = describeError(error);
+    this.#failing.set(read, { since_ms, text, wasAnswered: wasAnswered || error instanceof ErrorAnswer });
+  }
+
+  succeeded(read: string): void {
+    this.#failing.delete(read);
+    this.#succeeded_ms = this.#now_ms;
+  }
+
+  /** The follower has all that it needed so far, so no earlier failure counts. */
+  advanced(): void {
+    this.#failing.clear();
+    this.#succeeded_ms = this.#now_ms;
+  }
+
+  /** A map keeps the order in which its keys first came. */
+  get #oldest(): FailingRead | undefined {
+    const [oldest] = this.#failing.values();
+    return oldest;
+  }
+}
