@@ -46,17 +46,18 @@ export class RawClient {
     });
   }
 
-  static open(port: number, parameters: Readonly<Record<string, string>> = {}): Promise<RawClient> {
+  /** `port`: or the path of PostgreSQL's own socket. */
+  static open(port: number | string, parameters: Readonly<Record<string, string>> = {}): Promise<RawClient> {
     return RawClient.openVersion(port, 0, parameters);
   }
 
   /** `minor`: of the version 3 of the protocol. */
   static async openVersion(
-    port: number,
+    port: number | string,
     minor: number,
     parameters: Readonly<Record<string, string>>,
   ): Promise<RawClient> {
-    const socket = connect({ port, host: '127.0.0.1', noDelay: true });
+    const socket = typeof port === 'string' ? connect(port) : connect({ port, host: '127.0.0.1', noDelay: true });
     const client = new RawClient(socket);
     const packet = startup({ user: 'postgres', database: 'postgres', ...parameters });
     packet.writeUInt16BE(minor, 6);

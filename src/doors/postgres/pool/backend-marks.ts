@@ -21,6 +21,8 @@ export const Mark = {
   spoiled: 1 << 7,
   /** A client has kept temporary objects there. Their schema and buffers stay as long as the backend. */
   temporarySchema: 1 << 8,
+  /** Dynamic SQL may have run there, and prepared a statement that the gateway has not seen. */
+  mayHavePrepared: 1 << 9,
 } as const;
 
 /** Commits there may not wait for a standby. */
@@ -39,6 +41,7 @@ export function marksAfter(effects: Effects, kind: PoolKind, ownsRoles: boolean)
     (effects.drawsNumber ? Mark.hasDrawn : 0) |
     (effects.setsOrigin && kind === 'primary' ? Mark.origin : 0) |
     (effects.pin === 'temporary' ? Mark.temporarySchema : 0) |
+    (effects.functions || effects.runsDynamicSql ? Mark.mayHavePrepared : 0) |
     (effects.spoils ? Mark.spoiled : 0)
   );
 }

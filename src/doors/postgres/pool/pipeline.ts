@@ -1,11 +1,15 @@
 /**
  * Where a client's requests stand on its backend, by the rules of PostgreSQL's protocol. It does no I/O.
  *
- * It keeps the answers that are still owed, as far as they are not simply passed on: those of statements that are prepared, described
- * and closed, and the end of each request. They are numbers where there is nothing to remember.
+ * It keeps the answers that are still owed, in order, so it knows which message each answer completes, which one an error is for, and
+ * which ones PostgreSQL passes over. They are numbers where there is nothing to remember.
  */
 import { Status } from '../protocol/codes.ts';
 import type { Described, ServerStatement } from '../session/prepared-statements.ts';
+import type { Insertion } from '../session/start-settings.ts';
+import type { Change } from '../session/statement-names.ts';
+import type { Command } from '../sql/commands.ts';
+import { Ring } from './ring.ts';
 
 export const Expect = {
   /** ReadyForQuery of a Sync. */
@@ -14,28 +18,42 @@ export const Expect = {
   query: 1,
   /** ReadyForQuery that the client does not know of. */
   syncUnseen: 2,
-  /** ReadyForQuery of the gateway's call of `current_user`. */
-  currentUser: 3,
-  /** CloseComplete that the client waits for. */
-  close: 4,
-  /** CloseComplete that the client does not know of. */
-  closeUnseen: 5,
-  /** ParseComplete that the client waits for, of the statement without a name or in a session of its own. */
-  parse: 6,
-  /** ParseComplete that the client does not know of. */
-  parseUnseen: 7,
+  /** ReadyForQuery of a request that the gateway has added, which the client gets in place of its own. */
+  inPlace: 3,
+  /** ParseComplete, BindComplete or CloseComplete that the client waits for. */
+  done: 4,
+  /** One of those that the client does not know of. */
+  doneUnseen: 5,
+  /** The end of an Execute. */
+  execute: 6,
+  /** CommandComplete of a statement that the client does not know of. */
+  tagUnseen: 7,
   /** The description of a statement that the client waits for. */
   description: 8,
+  /** RowDescription or NoData, which ends any Describe. */
+  rows: 9,
   /** No answer: here the client has ended a copy that PostgreSQL has not yet said to have begun. */
-  copyEnd: 9,
+  copyEnd: 10,
 } as const;
 
-/** ParseComplete of a named statement. */
+/** ParseComplete of a statement under one of the gateway's names. */
 export interface ExpectedParse {
   readonly kind: 'parse';
   readonly statement: ServerStatement;
-  /** What the client calls it; null when the client does not know of this one. */
-  readonly name: string | null;
+  /** Null when the client does not know of this one. */
+  readonly change: Change | null;
+}
+
+/** CommandComplete with the command's tag, if it comes before the end of its Execute or query. */
+export interface ExpectedCommand {
+  readonly kind: 'command';
+  readonly command: Command;
+}
+
+/** No answer: the query that ends next has had statements put into its text. */
+export interface ExpectedInsertions {
+  readonly kind: 'insertions';
+  readonly insertions: readonly Insertion[];
 }
 
 /** CloseComplete of a named statement; the client does not know of it. */
@@ -54,7 +72,14 @@ export interface ExpectedDescription {
   readonly use: 'told' | 'kept' | 'awaited';
 }
 
-export type Expected = number | ExpectedParse | ExpectedClose | ExpectedDescription;
+export type Expected =
+  | number
+  | Change
+  | ExpectedParse
+  | ExpectedClose
+  | ExpectedDescription
+  | ExpectedCommand
+  | ExpectedInsertions;
 
 /** How PostgreSQL will take the next message. */
 type Input =
@@ -76,8 +101,10 @@ export class Pipeline {
   hasSent = false;
   /** The server's snapshot from before that (write-watch.ts); null if there is none, or the requests wrote. */
   snapshotBefore: string | null = null;
+  /** The number of the request that is being sent. An error undoes all that follows it within a request, and nothing beyond. */
+  request = 1;
   #input: Input = 'synced';
-  readonly #expected: Expected[] = [];
+  readonly #expected = new Ring<Expected>();
 
   get isUnsynced(): boolean {
     return this.#input !== 'synced' && this.#input !== 'copying';
@@ -102,7 +129,7 @@ export class Pipeline {
   }
 
   get next(): Expected | undefined {
-    return this.#expected[0];
+    return this.#expected.first;
   }
 
   // --- what is sent, in the order of the messages
@@ -123,8 +150,13 @@ export class Pipeline {
   }
 
   sendSync(answer: typeof Expect.sync | typeof Expect.syncUnseen): void {
-    if (this.isCopying) return;
-    this.#input = 'synced';
+    if (!this.isCopying) this.sendQuery(answer);
+  }
+
+  /** A simple query or function call. It ends the request also where that has had no Sync. */
+  sendQuery(answer: number = Expect.query): void {
+    if (!this.isCopying) this.#input = 'synced';
+    this.request += 1;
     this.#expected.push(answer);
   }
 
@@ -136,44 +168,89 @@ export class Pipeline {
 
   // --- what PostgreSQL says
 
-  /** ParseComplete, CloseComplete or ParameterDescription; gives what it answers. */
+  /** ParseComplete, BindComplete or CloseComplete; gives what it answers. */
   answered(): Expected | undefined {
     this.#dropCopyEnds();
-    return isEnd(this.#expected[0]) ? undefined : this.#expected.shift();
+    return isEnd(this.#expected.first) ? undefined : this.#expected.shift();
+  }
+
+  /** ParameterDescription; gives what it answers. */
+  parametersDescribed(): Expected | undefined {
+    const answer = this.answered();
+    this.#expected.unshift(Expect.rows);
+    return answer;
+  }
+
+  /** RowDescription or NoData, which a simple query has too. */
+  rowsDescribed(): void {
+    this.#dropCopyEnds();
+    if (this.#expected.first === Expect.rows) this.#expected.shift();
+  }
+
+  /** CommandComplete, EmptyQueryResponse or PortalSuspended: gives the command that may have completed, or `tagUnseen`. */
+  statementEnded(): ExpectedCommand | typeof Expect.tagUnseen | null {
+    this.#dropCopyEnds();
+    const expected = this.#expected;
+    const next = expected.first;
+    if (next === Expect.execute || next === Expect.tagUnseen) expected.shift();
+    if (next === Expect.tagUnseen) return next;
+    if (typeof next !== 'object' || next.kind !== 'command') return null;
+    if (expected.at(1) === Expect.execute) {
+      expected.shift();
+      expected.shift();
+    }
+    return next;
+  }
+
+  /** The tag was that of this command. */
+  commandCompleted(command: ExpectedCommand): void {
+    if (this.#expected.first === command) this.#expected.shift();
   }
 
   /** CopyInResponse. The client may have sent all of the copy and more before this was known. */
   copyBegun(): void {
+    this.#dropCopyEnds();
     const expected = this.#expected;
-    const endAt = expected[0] === Expect.query ? 1 : 0;
-    while (expected[0] === Expect.sync) {
-      // It was sent behind the COPY and before its end, so PostgreSQL passes over it; another one has to come.
-      expected.shift();
-    }
-    const hasEnded = expected[endAt] === Expect.copyEnd;
-    if (hasEnded) expected.splice(endAt, 1);
-    if (expected.length === 0) this.sendExtended();
+    const ofCopy = expected.shiftWhile((each) => each !== Expect.query && each !== Expect.execute);
+    const end = expected.shift();
+    // It was sent behind the COPY and before its end, so PostgreSQL passes over it; another one has to come.
+    while (expected.first === Expect.sync) expected.shift();
+    const hasEnded = expected.first === Expect.copyEnd;
+    if (hasEnded) expected.shift();
+    if (end === Expect.execute && expected.length === 0) this.sendExtended();
+    if (end !== undefined) expected.unshift(end);
+    for (const each of ofCopy.reverse()) expected.unshift(each);
     if (!hasEnded) this.#input = this.isUnsynced ? 'copyingUnsynced' : 'copying';
   }
 
-  /** ErrorResponse; gives what will not be answered any more. */
+  /** ErrorResponse; gives what will not be answered any more, beginning with what has failed. */
   failed(): Expected[] {
-    const expected = this.#expected;
-    const end = expected.findIndex(isEnd);
+    const lost = this.#expected.shiftWhile((each) => !isEnd(each));
     this.#endCopy();
-    if (end < 0 && this.isUnsynced) this.#input = 'skipping';
-    return expected.splice(0, end < 0 ? expected.length : end);
+    if (this.#expected.length === 0 && this.isUnsynced) this.#input = 'skipping';
+    return lost;
+  }
+
+  /** Before `requestEnded`: gives what a simple query was expected to answer beside its end, and has not. */
+  takeLeftOver(): Expected | undefined {
+    this.#dropCopyEnds();
+    const next = this.#expected.first;
+    const isOfQuery =
+      next === Expect.tagUnseen ||
+      (typeof next === 'object' && (next.kind === 'command' || next.kind === 'insertions'));
+    return isOfQuery ? this.#expected.shift() : undefined;
   }
 
   /** ReadyForQuery; gives the end that it answers, or null when none was owed. */
   requestEnded(status: number): number | null {
     const expected = this.#expected;
     this.#dropCopyEnds();
-    if (!isEnd(expected[0])) return null;
+    if (!isEnd(expected.first)) return null;
     const answer = expected.shift() as number;
     this.status = status;
-    if (expected.length > 0 && !this.isUnsynced && expected.every((each) => each === Expect.copyEnd))
-      expected.length = 0;
+    let copyEnds = 0;
+    while (expected.at(copyEnds) === Expect.copyEnd) copyEnds += 1;
+    if (copyEnds === expected.length && !this.isUnsynced) this.#dropCopyEnds();
     return answer;
   }
 
@@ -189,17 +266,11 @@ export class Pipeline {
 
   /** Ends of copies that were none, because what should have begun them has not. */
   #dropCopyEnds(): void {
-    while (this.#expected[0] === Expect.copyEnd) this.#expected.shift();
+    while (this.#expected.first === Expect.copyEnd) this.#expected.shift();
   }
 }
 
 /** Whether it is the end of a request. */
 function isEnd(answer: Expected | undefined): boolean {
-  return typeof answer === 'number' && answer <= Expect.currentUser;
-}
-
-/** For a ParseComplete or CloseComplete: whether the client does not know of it. */
-export function isUnseenAnswer(answer: Expected | undefined): boolean {
-  if (typeof answer === 'object') return answer.kind !== 'parse' || answer.name === null;
-  return answer === Expect.closeUnseen || answer === Expect.parseUnseen;
+  return typeof answer === 'number' && answer <= Expect.inPlace;
 }

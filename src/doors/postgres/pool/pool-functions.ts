@@ -40,6 +40,10 @@ export class PoolFunctions implements Findings {
     return this.#survey.findingsFor(this.#kind).blindSetters;
   }
 
+  get runGivenText(): boolean {
+    return this.#survey.findingsFor(this.#kind).runGivenText;
+  }
+
   get dblinkSchema(): string | null {
     return this.#survey.findingsFor(this.#kind).dblinkSchema;
   }

@@ -255,7 +255,7 @@ export class Pool implements ConnectionOwner {
     else {
       connection.work('DISCARD ALL', (error) => {
         if (error !== null) return connection.destroy();
-        connection.discarded();
+        connection.discarded(null);
         this.giveBack(connection);
       });
     }

@@ -26,7 +26,7 @@ import {
   startup,
   textAt,
 } from '../protocol/messages.ts';
-import { MAKE_CLEAN, readCommitted, SessionSettings, UNLOCK_ALL } from '../session/settings.ts';
+import { FIND_PREPARED, MAKE_CLEAN, readCommitted, SessionSettings, UNLOCK_ALL } from '../session/settings.ts';
 import { Mark, OUTLAST_CLEANING } from './backend-marks.ts';
 import { isCommittedAlone, mayReportCommit, reportsWrite } from './commit-reports.ts';
 import { setHiddenValue } from './hidden-value.ts';
@@ -265,21 +265,28 @@ export class ServerConnection {
     });
   }
 
-  /** Nothing of a client is left in it afterwards but prepared statements, and it has these settings. */
+  /** Nothing of a client is left in it afterwards but the gateway's prepared statements, and it has these settings. */
   makeClean(settings: SessionSettings, done: (error: Buffer | null) => void): void {
     assert(!this.has(Mark.origin), 'a backend with a replication origin is not cleaned but closed');
     const unlock = this.has(Mark.noLocks) ? '' : UNLOCK_ALL;
-    this.work(readCommitted(`${MAKE_CLEAN}; ${unlock}; ${settings.changeFrom(SessionSettings.none)}`), (error) => {
+    const find = this.has(Mark.mayHavePrepared) ? FIND_PREPARED : '';
+    const cleaned = (error: Buffer | null): void => {
       if (error === null) this.#madeClean(settings);
       done(error);
+    };
+    const sql = `${MAKE_CLEAN}; ${unlock}; ${find}; ${settings.changeFrom(SessionSettings.none)}`;
+    this.work(readCommitted(sql), (error, rows) => {
+      if (error !== null || rows.every((row) => row.length > 0)) return cleaned(error);
+      this.statements.allGone();
+      this.work('DEALLOCATE ALL', cleaned);
     });
   }
 
-  /** DISCARD ALL has run here. */
-  discarded(): void {
+  /** DISCARD ALL has run here. `usedBy`: the client that goes on using it, if any. */
+  discarded(usedBy: ClientIdentity | null): void {
     this.statements.allGone();
-    this.unnamed = null;
     this.#madeClean(SessionSettings.none);
+    this.usedBy = usedBy;
   }
 
   /** Takes a ParameterStatus, and returns its name. */

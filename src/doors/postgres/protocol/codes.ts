@@ -27,6 +27,8 @@ export const Server = {
   dataRow: 0x44, // D
   error: 0x45, // E
   copyInResponse: 0x47, // G
+  emptyQueryResponse: 0x49, // I
+  portalSuspended: 0x73, // s
   rowDescription: 0x54, // T
   functionCallResponse: 0x56, // V
   noData: 0x6e, // n

@@ -13,7 +13,7 @@ export const ANSWER_TLS = Buffer.from('S');
 export const ANSWER_PLAIN = Buffer.from('N');
 export const FLUSH = message(Client.flush);
 /** Closes a statement that nobody has. */
-export const CLOSE_NOTHING = message(Client.close, text('S_folkmoot_nothing'));
+export const CLOSE_NOTHING = closeMessage('S_folkmoot_nothing');
 
 export function message(type: number, ...parts: readonly Buffer[]): Buffer {
   let length = HEADER_BYTES;
@@ -67,6 +67,19 @@ export function errorResponse(failure: Failure): Buffer {
     severity === 'WARNING' || severity === 'NOTICE' ? Server.notice : Server.error,
     Buffer.from(`${fields}\0`),
   );
+}
+
+/** In a Parse: the end of the text, and no types of parameters. */
+export const NO_TEXT = Buffer.alloc(3);
+
+/** `body`: the text and the types of its parameters. */
+export function parseMessage(name: string, body: Buffer): Buffer {
+  return message(Client.parse, text(name), body);
+}
+
+/** Closes a prepared statement. */
+export function closeMessage(name: string): Buffer {
+  return message(Client.close, text(`S${name}`));
 }
 
 export function query(sql: string): Buffer {

@@ -5,7 +5,10 @@
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects } from '../sql/statement-effects.ts';
 
-/** What a session has to see to, as the bits of one number. The lowest bits are `Leaves`: what its functions may have left. */
+/**
+ * What a session has to see to, as the bits of one number. The lowest bits are `Leaves`: what its functions may have left.
+ * Each bit is a reason to ask or to tell, and is harmless if its statement never ran, so the bits need no order.
+ */
 export const Due = {
   /** A statement may have changed its settings. */
   settings: 1 << 4,
@@ -19,23 +22,19 @@ export const Due = {
   renewal: 1 << 9,
   /** The backend may listen to channels. */
   channels: 1 << 10,
-  /** DISCARD ALL has been sent. */
-  discard: 1 << 11,
-  /** DEALLOCATE has been sent. */
-  deallocation: 1 << 12,
   /** The running request was cancelled under unknown settings, so PostgreSQL may not tell what that did to its commit. */
-  hiddenCancel: 1 << 13,
+  hiddenCancel: 1 << 11,
   /** The client has not been told that its transaction has ended. */
-  reply: 1 << 14,
-  survey: 1 << 15,
+  reply: 1 << 12,
+  survey: 1 << 13,
   /** A transaction has run since the backend was last asked whether the pin is needed. */
-  pinInDoubt: 1 << 16,
+  pinInDoubt: 1 << 14,
   /** The backend is being asked that. */
-  pinCheck: 1 << 17,
+  pinCheck: 1 << 15,
 } as const;
 
 /** The bits that stand for something of the client that only its backend knows. */
-export const IN_BACKEND = Leaves.settings | Leaves.unmovable | Due.settings | Due.channels | Due.discard;
+export const IN_BACKEND = Leaves.settings | Leaves.unmovable | Due.settings | Due.channels;
 
 /** The steps in their order, each with the bits that it settles. */
 export const STEPS = {
@@ -45,7 +44,6 @@ export const STEPS = {
   renewPools: Due.renewal,
   moveChannels: Due.channels,
   reply: Due.reply,
-  discard: Due.discard | Due.settings,
   awaitCancel: 0,
   survey: Due.survey,
   checkState: Leaves.unmovable | Due.roleSwitch | Due.pinCheck,
@@ -72,7 +70,6 @@ export function afterTransaction({ due, keepsBackend, isCancelUnderWay }: Facts,
   if (due & Due.renewal) return 'renewPools';
   if (due & Due.channels) return isCancelUnderWay ? 'awaitCancel' : 'moveChannels';
   if (due & Due.reply) return 'reply';
-  if (due & Due.discard) return 'discard';
   // A cancel request may arrive after the end of its statement, and must not hit another one.
   if (isCancelUnderWay) return 'awaitCancel';
   // What functions have left in a backend that is kept anyway matters only when that is to go back.
@@ -97,8 +94,6 @@ export function dueAfter(effects: Effects): number {
     (effects.revokes ? Due.revocation : 0) |
     (effects.roles ? Due.roles : 0) |
     (effects.renews ? Due.renewal : 0) |
-    (effects.listen.length > 0 ? Due.channels : 0) |
-    (effects.discardAll ? Due.discard : 0) |
-    (effects.deallocate.length > 0 ? Due.deallocation : 0)
+    (effects.commands.some(({ kind }) => kind === 'listen') ? Due.channels : 0)
   );
 }

@@ -14,7 +14,6 @@ import { Burst } from '../protocol/burst.ts';
 import { Client } from '../protocol/codes.ts';
 import { CONTINUATION, FrameError, FrameReader, frameSizes } from '../protocol/frame-reader.ts';
 import { READY_IDLE } from '../protocol/messages.ts';
-import type { Prepared } from './prepared-statements.ts';
 import type { SessionContext } from './session-context.ts';
 import { Taken, type TranslatedSession, Translator } from './translator.ts';
 
@@ -55,11 +54,6 @@ export interface SendingSession extends TranslatedSession {
   say(bytes: Buffer): void;
   /** The client has said that it leaves. */
   leave(): void;
-}
-
-/** Behind an error PostgreSQL would take no notice of these, so nothing may be noted of them either. */
-function isPassedOver(type: number): boolean {
-  return type !== Client.sync && type !== Client.query && type !== Client.functionCall;
 }
 
 export class ClientInput {
@@ -159,13 +153,18 @@ export class ClientInput {
     this.resume();
   }
 
+  /** A message that was held until more is known may be tried again. */
+  answersCame(): void {
+    this.#translator.answersCame();
+  }
+
   /** Including the one that is being read. */
   get chunksTaken(): number {
     return this.chunksArrived - this.#pending.length;
   }
 
   get bufferedBytes(): number {
-    return this.#pendingBytes + this.#reader.heldBytes + this.#translator.keptBytes;
+    return this.#pendingBytes + this.#reader.heldBytes;
   }
 
   /** Something has come that has not been taken. */
@@ -219,21 +218,10 @@ export class ClientInput {
     this.#isServerFull = false;
   }
 
-  /** A named statement could not be prepared. */
-  forget(name: string, prepared: Prepared): void {
-    this.#translator.forget(name, prepared);
-  }
-
-  /** The session has no prepared statements any more. */
-  forgetAll(): void {
-    this.#translator.forgetAll();
-  }
-
   /** Nothing more is taken. */
   end(): void {
     this.#isEnded = true;
     this.#pending = [];
-    this.#translator.forgetAll();
   }
 
   #isOpen(): boolean {
@@ -278,7 +266,8 @@ export class ClientInput {
         return;
       default:
     }
-    this.#dropRest = this.#isSkipping || (session.connection?.pipeline.isSkipping === true && isPassedOver(type));
+    // Behind an error PostgreSQL would take no notice of it, so nothing may be noted of it either.
+    this.#dropRest = this.#isSkipping || (session.connection?.pipeline.isSkipping === true && type !== Client.sync);
     if (this.#dropRest) return;
     const { rest } = this.#reader;
     const connection = session.connectionToSend(this.#reader);

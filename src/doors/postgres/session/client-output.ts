@@ -6,7 +6,7 @@
  */
 import type { Writable } from 'node:stream';
 import { Burst } from '../protocol/burst.ts';
-import { parameterStatus } from '../protocol/messages.ts';
+import { channelOf, parameterStatus } from '../protocol/messages.ts';
 import type { GatewayStatistics } from '../statistics.ts';
 import { SessionSettings } from './settings.ts';
 
@@ -22,7 +22,8 @@ export class ClientOutput {
   readonly #reads: boolean;
   readonly #burst = new Burst();
   /** Notifications that came within a transaction. */
-  readonly #notifications: Buffer[] = [];
+  #notifications: Buffer[] = [];
+  #secured = 0;
 
   constructor(socket: Writable, statistics: GatewayStatistics, reads: boolean) {
     this.#socket = socket;
@@ -70,8 +71,21 @@ export class ClientOutput {
     return this.#notifications.push(bytes);
   }
 
+  /** Those that are kept now are told whatever the transaction does. */
+  secureNotifications(): void {
+    this.#secured = this.#notifications.length;
+  }
+
+  /** As in PostgreSQL, what has come during a transaction is not told if that has left its channel. */
+  dropNotifications(channels: ReadonlySet<string>): void {
+    this.#notifications = this.#notifications.filter(
+      (bytes, at) => at < this.#secured || !channels.has(channelOf(bytes)),
+    );
+  }
+
   addNotifications(): void {
     if (this.#notifications.length === 0) return;
+    this.#secured = 0;
     for (const bytes of this.#notifications.splice(0)) this.#burst.addWhole(bytes);
   }
 

@@ -40,6 +40,7 @@ import { Due } from './after-transaction.ts';
 import { BackendClaim } from './backend-claim.ts';
 import { ClientInput, type SendingSession } from './client-input.ts';
 import { ClientOutput } from './client-output.ts';
+import { CommandTracker } from './command-tracker.ts';
 import { ConnectionWait, type WaitingSession } from './connection-wait.ts';
 import { errorClassOf } from './error-class.ts';
 import { idleFailure } from './idle-limits.ts';
@@ -53,6 +54,7 @@ import { Pin, pinFor, SessionMachine } from './session-machine.ts';
 import type { SessionSettings } from './settings.ts';
 import { SettingsReader } from './settings-reader.ts';
 import { Settling, type SettlingSession } from './settling.ts';
+import { StatementNames } from './statement-names.ts';
 import type { Welcomed } from './welcome.ts';
 
 /** For so long after its last statement a session can ask for the last value of a sequence, also while others wait. */
@@ -81,6 +83,8 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   /** What the shared listener hears for it. */
   readonly channels = new Set<string>();
   readonly lastStatement = new LastStatement();
+  readonly statements: StatementNames;
+  readonly commands: CommandTracker;
   readonly input: ClientInput;
   readonly output: ClientOutput;
   readonly notices: Notices;
@@ -108,11 +112,13 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     this.identity = { processId: start.processId, knowsBackendId: false };
     this.key = start.key;
     this.mode = start.mode;
+    this.statements = new StatementNames(host.prepared);
+    this.commands = new CommandTracker(this);
     this.input = new ClientInput(this, host, socket);
     this.output = new ClientOutput(socket, host.statistics, pool.kind === 'read');
     this.output.reported = start.reported;
     this.notices = new Notices(host, this.output, pool, () => this.endOfBurst());
-    this.listening = new SessionChannels(this, host);
+    this.listening = new SessionChannels(this, host, this.output);
     this.reader = new SettingsReader(start.settings, pool);
     this.#wait = new ConnectionWait(this, host, start.causalReads);
     this.#answers = new ServerAnswers(this, host);
@@ -161,7 +167,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   }
 
   get bufferedBytes(): number {
-    return this.input.bufferedBytes + this.#socket.writableLength;
+    return this.input.bufferedBytes + this.statements.keptBytes + this.#socket.writableLength;
   }
 
   /** From now on what the client sends is the session's. `first`: what has come already. `connection`: that of its log-in. */
@@ -353,6 +359,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   endOfBurst(): void {
     if (!(this.machine.due & Due.reply)) this.flush();
+    this.input.answersCame();
     this.resume();
   }
 
@@ -361,7 +368,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   }
 
   requestsEnd(): void {
-    this.machine.requestsAnswered();
+    this.machine.outcomeKnown();
     this.#endRequest();
     this.notices.requestsEnd(this.settings);
   }
@@ -390,9 +397,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   settled(connection: ServerConnection): void {
     this.output.reported = connection.reported;
-    // DISCARD ALL may have made it nobody's.
-    if (this.machine.keepsBackend) connection.usedBy = this.identity;
-    else {
+    if (!this.machine.keepsBackend) {
       this.input.detached();
       this.#letGo(connection);
       this.#claim.begin(connection);
@@ -585,6 +590,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     this.pool.sessions -= 1;
     this.#wait.end();
     this.input.end();
+    this.statements.end();
     this.listening.unlistenAll();
     this.#claim.suspend();
     this.#host.closed(this);

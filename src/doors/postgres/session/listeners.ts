@@ -61,10 +61,9 @@ export class Listeners {
     else done();
   }
 
-  /** '*': nothing any more. */
-  unlisten(session: ListeningSession, channel: string): void {
+  unlisten(session: ListeningSession, channels: ReadonlySet<string>): void {
     const listener = this.#databases.get(session.database);
-    for (const each of channel === '*' ? [...session.channels] : [channel]) listener?.remove(session, each);
+    for (const channel of channels) listener?.remove(session, channel);
     if (listener?.isUnused === true) this.#end(session.database);
   }
 

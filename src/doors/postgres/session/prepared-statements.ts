@@ -69,6 +69,8 @@ export interface ServerStatement {
   readonly settings: SessionSettings | null;
   /** Who may use it. */
   of: Prepared | Meaning;
+  /** The request that has its Parse, until PostgreSQL has completed that; 0 afterwards. */
+  pendingIn: number;
 }
 
 let made = 0;
@@ -81,7 +83,7 @@ export function statementsMade(): number {
 /** `asOf`: of its server, which may be a standby. */
 export function newServerStatement(maker: Prepared, settings: SessionSettings | null, asOf: number): ServerStatement {
   made += 1;
-  return { name: `S_folkmoot_${made}`, asOf: Math.min(asOf, made), maker, settings, of: maker };
+  return { name: `S_folkmoot_${made}`, asOf: Math.min(asOf, made), maker, settings, of: maker, pendingIn: 0 };
 }
 
 export class PreparedStatements {

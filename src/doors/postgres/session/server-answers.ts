@@ -1,11 +1,11 @@
 /**
  * The way from PostgreSQL to a client. Whatever the backend says is passed on in order, except answers to what the client does not
- * know of (pool/pipeline.ts).
+ * know of (pool/pipeline.ts). Here each change of the session's statements, and each of its commands, begins to count.
  */
 import { diskFull, type Failure, shapeChanged } from '../errors.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import { isCommittedAlone } from '../pool/commit-reports.ts';
-import { Expect, type ExpectedDescription, isUnseenAnswer } from '../pool/pipeline.ts';
+import { Expect, type Expected, type ExpectedDescription } from '../pool/pipeline.ts';
 import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import { Server, Status } from '../protocol/codes.ts';
@@ -14,12 +14,16 @@ import { errorResponse, fieldOf, functionCall, shapeOf, textAt } from '../protoc
 import { Due } from './after-transaction.ts';
 import type { ClientInput } from './client-input.ts';
 import type { ClientOutput } from './client-output.ts';
+import type { CommandTracker } from './command-tracker.ts';
 import { errorClassOf } from './error-class.ts';
 import type { Notices } from './notices.ts';
 import { learn } from './prepared-statements.ts';
 import type { SessionChannels } from './session-channels.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionMachine } from './session-machine.ts';
+import type { SessionSettings } from './settings.ts';
+import { withOwnPosition } from './start-settings.ts';
+import type { StatementNames } from './statement-names.ts';
 import { CHANGED_NAME, REFUSED_NAME } from './translator.ts';
 
 const READ_ONLY_TRANSACTION = '25006';
@@ -40,6 +44,8 @@ export interface AnsweredSession {
   readonly output: ClientOutput;
   readonly notices: Notices;
   readonly listening: SessionChannels;
+  readonly statements: StatementNames;
+  readonly commands: CommandTracker;
   /** The last ReadyForQuery that is owed is passed next. */
   requestsEnd(): void;
   /** Nothing is owed and no transaction is open. */
@@ -57,6 +63,12 @@ export class ServerAnswers {
   /** Its parameters have been told; its rows are next. */
   #describing: ExpectedDescription | null = null;
   #types: Buffer = NO_ROWS;
+  /** Of a RESET, until the statements that were put behind it have run: PostgreSQL commits before the last tag of a query. */
+  #heldTag: Buffer | null = null;
+  /** What the client was last told, while reports are kept from it. */
+  #reportedBefore: SessionSettings | null = null;
+  /** `CURRENT_USER` has been sent, and is not sent again if it fails. */
+  #asksForUser = false;
 
   constructor(session: AnsweredSession, host: SessionContext) {
     this.#session = session;
@@ -65,7 +77,11 @@ export class ServerAnswers {
   }
 
   take(from: ServerConnection, { type, chunk, start, end }: FrameReader): void {
-    const { notices, listening, machine } = this.#session;
+    const { notices, commands } = this.#session;
+    if (commands.isRepairing && type !== Server.readyForQuery && type !== Server.parameterStatus) {
+      if (type === Server.error) from.destroy();
+      return;
+    }
     switch (type) {
       case Server.readyForQuery:
         this.#requestEnded(from, chunk, start, end);
@@ -75,15 +91,22 @@ export class ServerAnswers {
         break;
       case Server.commandComplete:
         if (chunk[start + 5] === INSERT) from.marks |= Mark.hasDrawn;
-        if (listening.followsTags) listening.noteTag(textAt(chunk, start + 5, end) ?? '');
+        if (!this.#statementEnded(from, chunk, start, end)) return;
+        break;
+      case Server.emptyQueryResponse:
+      case Server.portalSuspended:
+        this.#statementEnded(from, chunk, start, end);
         break;
       case Server.rowDescription:
       case Server.noData:
+        from.pipeline.rowsDescribed();
+        if (from.pipeline.next === Expect.tagUnseen) return;
         if (this.#describing !== null && !this.#rowsDescribed(from, this.#describing, chunk, start)) return;
         break;
       case Server.parseComplete:
+      case Server.bindComplete:
       case Server.closeComplete:
-        if (isUnseenAnswer(from.pipeline.answered())) return;
+        if (!this.#completed(from.pipeline.answered())) return;
         break;
       case Server.parameterDescription:
         if (!this.#parametersDescribed(from, chunk.subarray(start + 5, end))) return;
@@ -93,14 +116,13 @@ export class ServerAnswers {
         return;
       case Server.notice:
         if (isCommittedAlone(chunk, start, end)) this.#session.committedAlone();
-        else notices.pass(chunk, start, end);
+        else if (from.pipeline.next !== Expect.tagUnseen) notices.pass(chunk, start, end);
         return;
       case Server.parameterStatus:
-        this.#output.passReported(chunk, start, end, from.noteReported(chunk, start, end));
-        machine.owe(Due.settings);
+        this.#reported(from, chunk, start, end);
         return;
       case Server.functionCallResponse:
-        if (from.pipeline.next !== Expect.currentUser) break;
+        if (from.pipeline.next !== Expect.inPlace) break;
         notices.sendSignals(chunk.toString('utf8', start + RESULT_AT, end));
         return;
       case Server.copyInResponse:
@@ -111,20 +133,77 @@ export class ServerAnswers {
     this.#output.pass(chunk, start, end);
   }
 
+  /** Between DISCARD ALL and its repair the backend has values that the client never wanted, so only the result is told. */
+  #reported(from: ServerConnection, chunk: Buffer, start: number, end: number): void {
+    if (this.#session.commands.isDiscarding) this.#reportedBefore ??= from.reported;
+    const name = from.noteReported(chunk, start, end);
+    if (this.#reportedBefore !== null) return;
+    this.#output.passReported(chunk, start, end, name);
+    this.#session.machine.owe(Due.settings);
+  }
+
+  /** Of a Parse, Bind or Close. Whether the client is told. */
+  #completed(answer: Expected | undefined): boolean {
+    if (typeof answer !== 'object') return answer !== Expect.doneUnseen;
+    if (answer.kind === 'parse') answer.statement.pendingIn = 0;
+    const change = answer.kind === 'parse' ? answer.change : answer;
+    if (change?.kind !== 'change') return false;
+    this.#session.statements.completed(change);
+    return change.isSeen;
+  }
+
+  /** Whether the client is told. */
+  #statementEnded(from: ServerConnection, chunk: Buffer, start: number, end: number): boolean {
+    const { commands, listening } = this.#session;
+    const { pipeline } = from;
+    const answer = pipeline.statementEnded();
+    if (answer === Expect.tagUnseen) {
+      if (this.#heldTag !== null && pipeline.next !== Expect.tagUnseen) {
+        this.#output.pass(this.#heldTag, 0, this.#heldTag.length);
+        this.#heldTag = null;
+      }
+      return false;
+    }
+    if (answer === null && !listening.awaitsCommit) return true;
+    const tag = textAt(chunk, start + 5, end) ?? '';
+    if (answer?.command.tag === tag) {
+      pipeline.commandCompleted(answer);
+      commands.completed(from, answer.command);
+    } else {
+      if (answer !== null && pipeline.next !== answer) commands.passedOver(answer.command);
+      listening.noteTag(tag);
+    }
+    // Without a Sync, no ReadyForQuery comes before the client's next message.
+    commands.repair(from, Expect.syncUnseen);
+    if (pipeline.next === Expect.tagUnseen) this.#heldTag = Buffer.from(chunk.subarray(start, end));
+    return this.#heldTag === null;
+  }
+
   #requestEnded(from: ServerConnection, chunk: Buffer, start: number, end: number): void {
     const session = this.#session;
     const { pipeline } = from;
+    for (let left = pipeline.takeLeftOver(); left !== undefined; left = pipeline.takeLeftOver())
+      this.#passedOver(from, left, false);
     const answer = pipeline.requestEnded(chunk[start + 5] as number);
     if (answer === null) from.destroy();
+    session.commands.requestEnded();
+    if (this.#reportedBefore !== null && !session.commands.isDiscarding) {
+      this.#output.reported = this.#reportedBefore;
+      this.#output.addReported(from.reported);
+      this.#reportedBefore = null;
+    }
     if (answer === null || answer === Expect.syncUnseen) return;
+    session.listening.requestEnded(pipeline.status, !pipeline.isBusy);
+    if (session.commands.repair(from, Expect.inPlace)) return;
     if (pipeline.isBusy) {
+      if (pipeline.status === Status.idle) this.#output.addNotifications();
       this.#output.pass(chunk, start, end);
       return;
     }
-    const needsUser = session.notices.holdsSignals && answer !== Expect.currentUser;
-    if (needsUser && !session.input.isCut && pipeline.status !== Status.failed) {
-      // The client gets the ReadyForQuery of this call in place of its own.
-      pipeline.expect(Expect.currentUser);
+    const needsUser = session.notices.holdsSignals && !this.#asksForUser;
+    this.#asksForUser = needsUser && !session.input.isCut && pipeline.status !== Status.failed;
+    if (this.#asksForUser) {
+      pipeline.expect(Expect.inPlace);
       from.stream.write(CURRENT_USER);
       return;
     }
@@ -136,7 +215,7 @@ export class ServerAnswers {
 
   /** Whether the client is told. */
   #parametersDescribed(from: ServerConnection, types: Buffer): boolean {
-    const answer = from.pipeline.answered();
+    const answer = from.pipeline.parametersDescribed();
     if (typeof answer !== 'object' || answer.kind !== 'description') return true;
     this.#describing = answer;
     this.#types = Buffer.from(types);
@@ -160,15 +239,13 @@ export class ServerAnswers {
     const { input, machine, notices, listening } = this.#session;
     let isAwaited = this.#describing?.use === 'awaited';
     this.#describing = null;
-    for (const answer of from.pipeline.failed()) {
-      from.unnamed = UNKNOWN;
+    this.#heldTag = null;
+    let error = chunk.subarray(start, end);
+    for (const [at, answer] of from.pipeline.failed().entries()) {
+      this.#passedOver(from, answer, at === 0);
       if (typeof answer !== 'object') continue;
-      if (answer.kind === 'close') from.statements.setAside(answer.statement);
-      else if (answer.kind === 'description') isAwaited ||= answer.use === 'awaited';
-      else {
-        from.statements.gone(answer.statement);
-        if (answer.name !== null) input.forget(answer.name, answer.statement.maker);
-      }
+      if (answer.kind === 'description') isAwaited ||= answer.use === 'awaited';
+      else if (answer.kind === 'insertions') error = withOwnPosition(error, answer.insertions);
     }
     const words = fieldOf(chunk, start, end, 'M') ?? '';
     const sqlState = fieldOf(chunk, start, end, 'C') ?? '';
@@ -176,12 +253,28 @@ export class ServerAnswers {
     this.#host.statistics.monitor.failed(errorClassOf(failure?.code ?? sqlState));
     notices.noteError();
     listening.noteError();
-    // A function, too, can deallocate the gateway's statements.
-    if (machine.statementFailed() || /"S_folkmoot_\d+" does not exist/.test(words)) from.marks |= Mark.spoiled;
+    machine.outcomeKnown();
+    // A function can deallocate the gateway's statements.
+    if (/"S_folkmoot_\d+" does not exist/.test(words)) from.marks |= Mark.spoiled;
     if (fieldOf(chunk, start, end, 'V') !== 'ERROR') this.hasLastWords = true;
-    const told = failure === null ? chunk.subarray(start, end) : errorResponse(failure);
+    const told = failure === null ? error : errorResponse(failure);
     this.#output.pass(told, 0, told.length);
     if (isAwaited) input.described(false);
+  }
+
+  /** The answer will not come. `hasFailed`: its own message is the one that has failed. */
+  #passedOver(from: ServerConnection, answer: Expected, hasFailed: boolean): void {
+    const { statements, commands } = this.#session;
+    if (typeof answer !== 'object') return;
+    if (answer.kind === 'command') commands.passedOver(answer.command);
+    else if (answer.kind === 'close') from.statements.setAside(answer.statement);
+    else if (answer.kind === 'parse') {
+      from.statements.gone(answer.statement);
+      if (answer.change !== null) statements.passedOver(answer.change, hasFailed);
+    } else if (answer.kind === 'change') {
+      if (answer.name === '' && from.unnamed === answer.statement) from.unnamed = UNKNOWN;
+      statements.passedOver(answer, hasFailed);
+    }
   }
 
   /** What the client is told in place of an error of PostgreSQL; null for that error itself. */

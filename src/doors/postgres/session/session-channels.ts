@@ -1,61 +1,97 @@
 /** The channels of one session: how LISTEN and UNLISTEN get from its backend to the shared listener (listeners.ts). */
 import type { ServerConnection } from '../pool/server-connection.ts';
-import type { Effects } from '../sql/statement-effects.ts';
+import { Status } from '../protocol/codes.ts';
+import { ALL, type Command } from '../sql/commands.ts';
 import { ChannelHandover } from './channel-handover.ts';
+import type { ClientOutput } from './client-output.ts';
 import type { ListeningSession } from './listeners.ts';
 import type { SessionContext } from './session-context.ts';
 import { readCommitted } from './settings.ts';
 
-const NONE: readonly string[] = [];
-
 export class SessionChannels {
   /** Null but while both connections listen. */
   handover: ChannelHandover | null = null;
+  /** An UNLISTEN has been sent that may yet be undone, so savepoints and rollbacks are commands too. */
+  followsTransaction = false;
   readonly #session: ListeningSession;
   readonly #host: SessionContext;
-  /** Channels of UNLISTEN: sent, run in the open transaction, and committed. */
-  readonly #sent: string[] = [];
-  readonly #run: string[] = [];
-  readonly #committed: string[] = [];
+  readonly #output: ClientOutput;
+  /** The commands that have completed in the open transaction, from its first UNLISTEN on. */
+  readonly #uncommitted: Command[] = [];
+  #hasFailed = false;
 
-  constructor(session: ListeningSession, host: SessionContext) {
+  constructor(session: ListeningSession, host: SessionContext, output: ClientOutput) {
     this.#session = session;
     this.#host = host;
+    this.#output = output;
   }
 
-  note({ unlisten }: Effects): void {
-    for (const channel of unlisten) this.#sent.push(channel);
+  /** The backend sees to its own channels. Only those of the shared listener have to be followed. */
+  get isShared(): boolean {
+    return this.#session.channels.size > 0;
   }
 
   /** `noteTag` is to be called. */
-  get followsTags(): boolean {
-    return this.#sent.length + this.#run.length > 0;
+  get awaitsCommit(): boolean {
+    return this.#uncommitted.length > 0;
   }
 
-  /** Of a CommandComplete. Going back to a savepoint counts as a rollback: to hear too much is the lesser harm. */
+  /** Before the session leaves channels: `done` is called when it has all that was notified until now, which may be at once. */
+  catchUp(done: () => void): void {
+    this.#host.listeners.flush(this.#session.database, () => {
+      this.#output.secureNotifications();
+      done();
+    });
+  }
+
+  completed(command: Command): void {
+    const { kind, name } = command;
+    const uncommitted = this.#uncommitted;
+    if (kind === 'release' || kind === 'rollback') {
+      // A savepoint that is not here is older than all that is.
+      const at = uncommitted.findLastIndex((each) => each.kind === 'savepoint' && each.name === name);
+      const later = uncommitted.splice(kind === 'rollback' ? at + 1 : Math.max(at, 0));
+      if (kind === 'release') for (const each of later) if (each.kind !== 'savepoint') uncommitted.push(each);
+    } else if (kind === 'unlisten' ? this.isShared : this.awaitsCommit) uncommitted.push(command);
+  }
+
+  /** Of a CommandComplete that is no command's. The COMMIT of a failed transaction has the tag ROLLBACK. */
   noteTag(tag: string): void {
-    if (tag === 'UNLISTEN') this.#run.push(...this.#sent.splice(0, 1));
-    else if (tag === 'COMMIT') for (const channel of this.#run.splice(0)) this.#committed.push(channel);
-    else if (tag === 'ROLLBACK') this.#run.length = 0;
+    if (tag === 'COMMIT') this.#commit();
+    else if (tag === 'ROLLBACK') this.#uncommitted.length = 0;
   }
 
-  /** PostgreSQL passes over the rest of the request, so the next tag may be that of another UNLISTEN. */
   noteError(): void {
-    this.#sent.length = 0;
-    this.#run.length = 0;
+    this.#hasFailed = true;
   }
 
-  /** `renewed`: a later LISTEN has named them, so they are heard without a break. */
-  transactionEnded(renewed = NONE): void {
-    if (!this.followsTags && this.#committed.length === 0) return;
-    this.#sent.length = 0;
-    const named = [...this.#committed.splice(0), ...this.#run.splice(0)];
-    for (const channel of named.includes('*') ? [...this.#session.channels] : named)
-      if (!renewed.includes(channel)) this.#host.listeners.unlisten(this.#session, channel);
+  /** At each ReadyForQuery. A transaction without BEGIN ends here, and has no tag for that. */
+  requestEnded(status: number, isLast: boolean): void {
+    const hasFailed = this.#hasFailed;
+    this.#hasFailed = false;
+    if (status !== Status.idle) return;
+    if (isLast) this.followsTransaction = false;
+    if (hasFailed) this.#uncommitted.length = 0;
+    else if (this.awaitsCommit) this.#commit();
+  }
+
+  /** A channel that a later LISTEN has named again is heard without a break. */
+  #commit(): void {
+    const left = new Set<string>();
+    for (const { kind, name } of this.#uncommitted.splice(0)) {
+      if (kind === 'listen') left.delete(name);
+      else if (kind === 'unlisten') for (const each of name === ALL ? this.#session.channels : [name]) left.add(each);
+    }
+    this.#leave(left);
   }
 
   unlistenAll(): void {
-    this.#host.listeners.unlisten(this.#session, '*');
+    if (this.isShared) this.#leave(new Set(this.#session.channels));
+  }
+
+  #leave(channels: ReadonlySet<string>): void {
+    this.#host.listeners.unlisten(this.#session, channels);
+    this.#output.dropNotifications(channels);
   }
 
   /** What the backend listens to is heard for the session when `done` gets true, and the backend listens to nothing. */
@@ -64,7 +100,6 @@ export class SessionChannels {
     connection.work(readCommitted('SELECT pg_catalog.pg_listening_channels()'), (error, rows) => {
       if (error !== null) return done(false);
       const channels = rows.map(([channel]) => channel ?? '');
-      this.transactionEnded(channels);
       const added = channels.filter((channel) => !session.channels.has(channel));
       if (channels.length === 0) return done(true);
       if (added.length === 0) return this.#stopListeningOn(connection, done);

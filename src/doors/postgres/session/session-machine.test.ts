@@ -16,7 +16,7 @@ const STATEMENTS: Record<string, { due?: number; pin?: Pin; trace?: string }> = 
   commit: {},
   error: {},
   unlock: {},
-  discard: { due: Due.discard },
+  discard: {},
   set: { due: Due.settings, trace: 'readSettings' },
   setInFunction: { due: Leaves.customSettings, trace: 'readSettings' },
   lock: { pin: Pin.whileNeeded, trace: 'lock' },
@@ -31,7 +31,7 @@ const STATEMENTS: Record<string, { due?: number; pin?: Pin; trace?: string }> = 
 };
 const KINDS = [...Object.keys(STATEMENTS), 'commit', 'commit', 'unlock', 'select'];
 const BEFORE_REPLY = ['announceRevocation', 'announceRoles', 'announceFunctions', 'renewPools'];
-const AT_ONCE: Step[] = ['reply', 'discard', 'announceFunctions', 'renewPools'];
+const AT_ONCE: Step[] = ['reply', 'announceFunctions', 'renewPools'];
 
 type Message = { type: 'query' | 'parse' | 'execute' | 'sync'; kind: string };
 
@@ -39,7 +39,7 @@ class Backend {
   readonly pipeline = new Pipeline();
   readonly inbox: Message[] = [];
   /** `ready` comes with the status. */
-  readonly outbox: ('parsed' | 'error' | { ready: number })[] = [];
+  readonly outbox: ('parsed' | 'completed' | 'discarded' | 'error' | { ready: number })[] = [];
   readonly traces = new Set<string>();
   status: number = Status.idle;
   isSkipping = false;
@@ -63,6 +63,7 @@ class Backend {
   }
 
   #execute(kind: string): void {
+    const answerAt = this.outbox.length;
     const isRefused =
       this.status === Status.failed ? kind !== 'commit' : kind === 'discard' && this.status !== Status.idle;
     if (kind === 'error' || isRefused || this.isCancelled) {
@@ -75,6 +76,7 @@ class Backend {
     else if (kind === 'discard')
       for (const trace of ['lock', 'readSettings', 'moveChannels']) this.traces.delete(trace);
     else if (STATEMENTS[kind]?.trace) this.traces.add(STATEMENTS[kind].trace);
+    if (!this.outbox.includes('error', answerAt)) this.outbox.push(kind === 'discard' ? 'discarded' : 'completed');
     this.isCancelled = false;
   }
 }
@@ -87,6 +89,8 @@ class World {
   backend: Backend | null = null;
   step: Step | null = null;
   cancels = 0;
+  /** As the command tracker does, it holds all statements behind DISCARD ALL. */
+  isDiscarding = false;
   phase: Phase = 'idle';
 
   constructor(seed: number, seen: Set<string>) {
@@ -107,6 +111,8 @@ class World {
   sendMessage(hasFaults: boolean): void {
     const { machine, prng } = this;
     if (this.unsent.length === 0 || !machine.takesMessages) return;
+    this.isDiscarding &&= this.backend?.pipeline.next !== undefined;
+    if (this.isDiscarding && this.unsent[0]?.type !== 'sync') return;
     const action = machine.message(!hasFaults || prng.chance(0.9));
     if (action !== 'send') return;
     if (hasFaults && prng.chance(0.1)) machine.awaitReplay();
@@ -117,10 +123,12 @@ class World {
     const { pipeline, inbox } = this.backend as Backend;
     if (pipeline.isSkipping && type !== 'sync') return;
     if (type === 'sync') pipeline.sendSync(Expect.sync);
-    else if (type === 'query') pipeline.expect(Expect.query);
+    else if (type === 'query') pipeline.sendQuery();
     else pipeline.sendExtended();
-    if (type === 'parse') pipeline.expect(Expect.parse);
+    if (type === 'parse') pipeline.expect(Expect.done);
     else if (type !== 'sync') {
+      if (type === 'execute') pipeline.expect(Expect.execute);
+      this.isDiscarding = kind === 'discard';
       this.machine.owe(STATEMENTS[kind]?.due ?? 0);
       this.machine.pin(STATEMENTS[kind]?.pin ?? Pin.none);
     }
@@ -128,9 +136,14 @@ class World {
   }
 
   request(): void {
-    const kind = KINDS[this.prng.below(KINDS.length)] as string;
-    const types = this.prng.chance(0.5) ? (['query'] as const) : (['parse', 'execute', 'sync'] as const);
-    if (this.unsent.length < 4) for (const type of types) this.unsent.push({ type, kind });
+    const { prng, unsent } = this;
+    if (unsent.length >= 4) return;
+    const kinds = Array.from({ length: 1 + prng.below(3) }, () => KINDS[prng.below(KINDS.length)] as string);
+    if (prng.chance(0.5)) unsent.push({ type: 'query', kind: kinds[0] as string });
+    else {
+      for (const kind of kinds) unsent.push({ type: 'parse', kind }, { type: 'execute', kind });
+      unsent.push({ type: 'sync', kind: '' });
+    }
   }
 
   endWait(): void {
@@ -154,13 +167,16 @@ class World {
     const answer = this.backend?.outbox.shift();
     if (answer === undefined) return;
     const { pipeline } = this.backend as Backend;
-    if (answer === 'parsed') assert(pipeline.answered() === Expect.parse, 'each answer finds its request');
-    else if (answer === 'error') {
+    if (answer === 'parsed') assert(pipeline.answered() === Expect.done, 'each answer finds its request');
+    else if (answer === 'completed' || answer === 'discarded') {
+      pipeline.statementEnded();
+      if (answer === 'discarded') this.machine.discarded();
+    } else if (answer === 'error') {
       pipeline.failed();
-      this.machine.statementFailed();
+      this.machine.outcomeKnown();
     } else {
       assert(pipeline.requestEnded(answer.ready) !== null, 'each end finds its request');
-      if (!pipeline.isBusy) this.machine.requestsAnswered();
+      if (!pipeline.isBusy) this.machine.outcomeKnown();
       if (!pipeline.isQuiet) return;
       this.machine.transactionEnded();
       this.settle();

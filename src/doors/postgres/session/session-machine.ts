@@ -95,9 +95,7 @@ export class SessionMachine implements Facts {
     const backend = this.#backend;
     if (backend === null || this.#phase !== 'attached') return this.#phase === 'idle';
     // The cancel of a statement that has ended meanwhile must not hit the next one.
-    if (this.#isCancelUnderWay && !backend.isBusy) return false;
-    // DISCARD ALL ends what came before it, so nothing may be noted of what comes after it until then.
-    return (this.#due & Due.discard) === 0 || backend.isUnsynced;
+    return !this.#isCancelUnderWay || backend.isBusy;
   }
 
   // --- from the client
@@ -194,17 +192,15 @@ export class SessionMachine implements Facts {
     this.#enter('settling');
   }
 
-  /** True when the gateway cannot know any more which prepared statements the backend has. */
-  statementFailed(): boolean {
-    const due = this.#due;
-    this.#due &= ~(Due.discard | Due.deallocation | Due.hiddenCancel);
-    // Whether DISCARD ALL was done before the error is not known.
-    if (due & Due.discard) this.#due |= Due.settings;
-    return (due & (Due.discard | Due.deallocation)) !== 0;
+  /** DISCARD ALL has completed, and no statement has been sent behind it. */
+  discarded(): void {
+    this.#due &= ~(IN_BACKEND | Due.roleSwitch);
+    if (this.#pin !== Pin.always) this.#pin = Pin.none;
   }
 
-  requestsAnswered(): void {
-    this.#due &= ~(Due.deallocation | Due.hiddenCancel);
+  /** A statement has failed, or all requests have been answered. */
+  outcomeKnown(): void {
+    this.#due &= ~Due.hiddenCancel;
   }
 
   /** True when the session goes on, since the backend had nothing of it. Otherwise it has to be closed. */
@@ -250,7 +246,6 @@ export class SessionMachine implements Facts {
     const step = afterTransaction(this, hasItsSettings);
     this.#step = step;
     if (step === 'detach') this.#detach();
-    else if (step === 'discard' && this.#pin !== Pin.always) this.#pin = Pin.none;
     else if (step === 'keep') {
       this.#step = null;
       this.#due &= Due.pinInDoubt;

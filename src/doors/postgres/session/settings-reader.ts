@@ -19,29 +19,27 @@ type Done = (isRead: boolean) => void;
 export class SettingsReader {
   /** As they were last read. */
   settings: SessionSettings;
-  readonly #atStart: SessionSettings;
+  /** What the client has wanted when it connected. */
+  readonly atStart: SessionSettings;
   readonly #pool: Pool;
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
-  /** There was a RESET. */
-  #hasReset = false;
 
   constructor(atStart: SessionSettings, pool: Pool) {
     this.settings = atStart;
-    this.#atStart = atStart;
+    this.atStart = atStart;
     this.#pool = pool;
     this.#custom = new Set(atStart.customNames);
   }
 
-  note({ resets, custom }: Effects): void {
-    if (resets) this.#hasReset = true;
+  note({ custom }: Effects): void {
     for (const name of custom) this.#custom.add(name);
   }
 
   /** After a DISCARD ALL. */
   discard(): void {
-    this.settings = this.#atStart;
-    this.#custom = new Set(this.#atStart.customNames);
+    this.settings = this.atStart;
+    this.#custom = new Set(this.atStart.customNames);
   }
 
   /** `leaves`: bits of `Leaves`, for the settings that may have changed. */
@@ -73,10 +71,8 @@ export class SettingsReader {
     if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
     if (this.#pool.kind === 'read') values.delete(READ_ONLY_DEFAULT);
     if (timeout !== null) values.set('statement_timeout', timeout);
-    // What was reset is again as the client has wanted it when it connected. Placeholders are blank then, instead of gone.
-    for (const name of this.#hasReset ? this.#custom : []) if (values.get(name) === BLANK) values.delete(name);
-    this.#hasReset = false;
-    this.settings = SessionSettings.of(values).with(this.#atStart);
+    // A function may have reset what the client has wanted when it connected.
+    this.settings = SessionSettings.of(values).with(this.atStart);
   }
 
   /** The gateway's questions take longer than the client wants its statements to. */

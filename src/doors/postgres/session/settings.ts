@@ -110,7 +110,7 @@ function setBlank(name: string): string {
 }
 
 /** Settings that are lists of names: SET takes a text for one name, where `set_config` takes it for all. */
-const LISTS_OF_NAMES = new Set([
+export const LISTS_OF_NAMES = new Set([
   'local_preload_libraries',
   'search_path',
   'session_preload_libraries',
@@ -138,6 +138,8 @@ export function quoted(name: string): string {
 export const MAKE_CLEAN =
   'RESET ALL; SET SESSION AUTHORIZATION DEFAULT; CLOSE ALL; UNLISTEN *; DISCARD TEMP; DISCARD SEQUENCES';
 export const UNLOCK_ALL = 'SELECT pg_catalog.pg_advisory_unlock_all()';
+/** Its row is the only one without a column among those of a cleaning. */
+export const FIND_PREPARED = 'SELECT FROM pg_catalog.pg_prepared_statement() WHERE from_sql LIMIT 1';
 /** It needs a right that few roles have, so it is asked only where an origin may have been set up. */
 export const HAS_ORIGIN = 'SET LOCAL role TO DEFAULT; SELECT pg_catalog.pg_replication_origin_session_is_setup()';
 
@@ -222,7 +224,7 @@ export function literal(value: string): string {
   return quoted.includes('\\') ? ` E'${quoted.replaceAll('\\', '\\\\')}'` : `'${quoted}'`;
 }
 
-function isAscii(value: string): boolean {
+export function isAscii(value: string): boolean {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: these are the ones that are meant
   return /^[\x00-\x7f]*$/.test(value);
 }

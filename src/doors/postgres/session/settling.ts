@@ -9,7 +9,6 @@ import type { CallGraph } from '../sql/call-graph.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects, PinReason } from '../sql/statement-effects.ts';
 import { Due, dueAfter, isSetAsAnother, type Step } from './after-transaction.ts';
-import type { ClientInput } from './client-input.ts';
 import type { ClientOutput } from './client-output.ts';
 import type { SessionChannels } from './session-channels.ts';
 import type { SessionContext } from './session-context.ts';
@@ -20,7 +19,6 @@ import type { SettingsReader } from './settings-reader.ts';
 export interface SettlingSession {
   readonly pool: Pool;
   readonly machine: SessionMachine;
-  readonly input: ClientInput;
   readonly output: ClientOutput;
   readonly listening: SessionChannels;
   readonly reader: SettingsReader;
@@ -43,10 +41,9 @@ export class Settling {
 
   /** Called for each statement that does something beside its transaction, before it is sent. */
   note(effects: Effects): void {
-    const { machine, reader, listening, pool } = this.#session;
+    const { machine, reader, pool } = this.#session;
     machine.owe(dueAfter(effects));
     reader.note(effects);
-    listening.note(effects);
     if (effects.runsDynamicSql) this.noteCalls(pool.functions.calls.byAnyFunction, null);
     // What a block composes may be a function that changes roles.
     if (effects.functions || (effects.runsDynamicSql && !this.#host.ownsRoles)) this.#noteDefinition();
@@ -80,12 +77,11 @@ export class Settling {
     const session = this.#session;
     switch (step) {
       case 'reply':
-        session.listening.transactionEnded();
         session.output.addNotifications();
         session.flush();
         return true;
       case 'survey':
-        this.#oweForFunctions();
+        this.#oweForFunctions(connection);
         if (!session.pool.functions.isDue) return true;
         break;
       case 'detach':
@@ -98,9 +94,6 @@ export class Settling {
         return true;
       case 'renewPools':
         this.#host.renewConnections();
-        return true;
-      case 'discard':
-        this.#discard(connection);
         return true;
       case 'awaitCancel':
         return false;
@@ -134,7 +127,7 @@ export class Settling {
         else end(true, () => this.#session.pin('listen'));
         break;
       case 'survey':
-        pool.functions.refresh(connection, () => end(true, () => this.#oweForFunctions()));
+        pool.functions.refresh(connection, () => end(true, () => this.#oweForFunctions(connection)));
         break;
       case 'checkState':
         connection.work(this.#stateQuery(connection), (error, rows) =>
@@ -151,10 +144,11 @@ export class Settling {
   }
 
   /** Names that were looked up in an older survey prove nothing, and none are kept while a session is pinned. */
-  #oweForFunctions(): void {
+  #oweForFunctions(connection: ServerConnection): void {
     const { machine, reader, pool } = this.#session;
     const { calls } = pool.functions;
     const { settings } = reader;
+    if (pool.functions.runGivenText) connection.marks |= Mark.mayHavePrepared;
     const areNamesKnown = (this.#namedBy ?? calls) === calls && !machine.keepsBackend;
     machine.owe(areNamesKnown ? calls.byAttached : calls.byAnyFunction);
     if (machine.due & Due.settings && settings.get(ROLE) !== undefined) machine.owe(Due.roleSwitch);
@@ -177,23 +171,9 @@ export class Settling {
     connection.marks &= ~Mark.origin;
     machine.foundNothing();
   }
-
-  /** The session is as a new one of its client. */
-  #discard(connection: ServerConnection): void {
-    const { machine, reader, listening, input, pool } = this.#session;
-    connection.discarded();
-    if (pool.functions.mayHaveLinks) connection.marks |= Mark.spoiled;
-    if (connection.has(Mark.origin) || pool.mayHaveOrigins) machine.owe(Leaves.unmovable);
-    reader.discard();
-    listening.unlistenAll();
-    input.forgetAll();
-  }
 }
 
-type SlowStep = Exclude<
-  Step,
-  'reply' | 'detach' | 'keep' | 'announceFunctions' | 'renewPools' | 'discard' | 'awaitCancel'
->;
+type SlowStep = Exclude<Step, 'reply' | 'detach' | 'keep' | 'announceFunctions' | 'renewPools' | 'awaitCancel'>;
 
 /** What the listener hears is in UTF-8. A client that reads something else has to hear it on a connection of its own. */
 function readsUtf8({ reportedValues }: ServerConnection): boolean {

@@ -5,6 +5,8 @@
  * PostgreSQL is asked what it has found at each Parse of a named statement. On another connection the statement is made with these types
  * of parameters, and where the client was told of rows it is used only when they still have that shape: the client's message waits for
  * that. Where they have another one, PostgreSQL is made to refuse the message in its place, as it does on the connection of the Parse.
+ *
+ * A message is held while what it has to become depends on an answer that has not come (statement-names.ts, command-tracker.ts).
  */
 import type { Failure } from '../errors.ts';
 import { tooManyStatements } from '../errors.ts';
@@ -15,17 +17,29 @@ import type { Pool } from '../pool/pool.ts';
 import type { ServerConnection } from '../pool/server-connection.ts';
 import type { Burst } from '../protocol/burst.ts';
 import { Client, Status } from '../protocol/codes.ts';
-import { CLOSE_NOTHING, FLUSH, message, query, SYNC } from '../protocol/messages.ts';
+import {
+  CLOSE_NOTHING,
+  closeMessage,
+  FLUSH,
+  message,
+  NO_TEXT,
+  parseMessage,
+  query,
+  SYNC,
+} from '../protocol/messages.ts';
+import { type Command, commandsIn } from '../sql/commands.ts';
 import { effectsOnceRaised } from '../sql/effects.ts';
 import { keepReadOnly } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
-import { type Effects, forgets, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import { type Effects, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import type { CommandTracker } from './command-tracker.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { raisedBind } from './raised-bind.ts';
 import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
+import { type Change, type StatementNames, typesIfNoRows, type Unnamed } from './statement-names.ts';
 
 /** A statement that nobody has. To name it makes an error where it stands, which is told as that of a changed shape. */
 export const CHANGED_NAME = 'S_folkmoot_changed';
@@ -33,9 +47,8 @@ export const CHANGED_NAME = 'S_folkmoot_changed';
 export const REFUSED_NAME = 'S_folkmoot_refused';
 const HEADER_BYTES = 5;
 const STATEMENT = 0x53; // S
-/** In a Parse: the end of the text, and no types of parameters. */
-const NO_TEXT = Buffer.alloc(3);
-const CLOSE_UNNAMED = message(Client.close, Buffer.from('S\0'));
+const END_OF_TEXT = Buffer.alloc(1);
+const CLOSE_UNNAMED = closeMessage('');
 const DESCRIBE_UNNAMED = message(Client.describe, Buffer.from('S\0'));
 /** In a Bind: no name, and neither formats nor values. */
 const UNNAMED_WITHOUT_VALUES = Buffer.alloc(7);
@@ -61,6 +74,8 @@ export interface TranslatedSession {
   readonly mode: PoolMode;
   readonly processId: number;
   readonly lastStatement: LastStatement;
+  readonly statements: StatementNames;
+  readonly commands: CommandTracker;
   /** What it has set; null while it may have other settings than are known. */
   readonly knownSettings: SessionSettings | null;
   /** What a statement does beside its transaction. */
@@ -72,13 +87,6 @@ export interface TranslatedSession {
   fail(failure: Failure): void;
 }
 
-/** The statement without a name that a session has made last. */
-interface Unnamed extends Described {
-  message: Buffer;
-  isCopied: boolean;
-  readonly effects: Effects | null;
-}
-
 /** One that is too long to be kept: it is there as long as PostgreSQL has it. */
 const UNSEEN: Unnamed = { message: CLOSE_UNNAMED, isCopied: true, effects: withUnseen(null), types: null, shape: null };
 
@@ -87,13 +95,14 @@ export class Translator {
   readonly #host: SessionContext;
   readonly #out: Burst;
   readonly #goOn: () => void;
-  /** By the client's name, a character for each of its bytes. */
-  readonly #prepared = new Map<string, Prepared>();
-  /** The effects of named statements that PostgreSQL has under the client's own names, where they have any. */
-  readonly #effectsByName = new Map<string, Effects>();
-  /** By portal: effects that wait for its Execute. */
-  readonly #bound = new Map<string, Effects>();
-  #unnamed: Unnamed | null = null;
+  readonly #names: StatementNames;
+  readonly #commands: CommandTracker;
+  /** By portal: commands that wait for its Execute. */
+  readonly #bound = new Map<string, Command>();
+  /** The message that was not taken waits for any answer. */
+  #isHeld = false;
+  /** PostgreSQL has been asked to send what it has, and has got nothing since. */
+  #isFlushed = false;
   /** The statement without a name is `UNSEEN`, and has not run yet. */
   #awaitsBind = false;
   /** The session has made a statement with `boundSettings`. */
@@ -115,25 +124,22 @@ export class Translator {
     this.#session = session;
     this.#host = host;
     this.#out = out;
+    this.#names = session.statements;
+    this.#commands = session.commands;
   }
 
-  /** Nothing is taken until PostgreSQL has described a statement. */
+  /** Nothing is taken until PostgreSQL or others have answered. */
   get isWaiting(): boolean {
-    return this.#awaited !== null || this.#isChecking;
-  }
-
-  /** This session's share of the texts of prepared statements, each of which is also its own key. */
-  get keptBytes(): number {
-    let bytes = this.#unnamed?.message.length ?? 0;
-    for (const { text } of this.#prepared.values()) bytes += (2 * text.body.length) / text.sessions;
-    return Math.round(bytes);
+    return this.#awaited !== null || this.#isChecking || this.#isHeld;
   }
 
   /** A statement cannot be made again on another connection. */
   get needsConnection(): boolean {
-    if (this.#unnamed === UNSEEN && this.#awaitsBind) return true;
-    for (const { text } of this.#prepared.values()) if (text.isOfItsTime) return true;
-    return false;
+    return (this.#names.unnamed === UNSEEN && this.#awaitsBind) || this.#names.hasOneOfItsTime;
+  }
+
+  answersCame(): void {
+    this.#isHeld = false;
   }
 
   /** PostgreSQL has described it, or an error has come before that. */
@@ -144,43 +150,63 @@ export class Translator {
 
   /** `rest`: bytes of the message that come later. */
   take(to: ServerConnection, type: number, chunk: Buffer, start: number, end: number, rest: number): Taken {
-    if (to.pipeline.status === Status.idle) to.pipeline.mayHaveCommitted = true;
+    const taken = this.#mustWait(to, type) ? this.#hold() : this.#take(to, type, chunk, start, end, rest);
+    if (taken !== Taken.not) this.#isFlushed = false;
+    return taken;
+  }
+
+  /**
+   * Behind messages without a Sync, PostgreSQL passes over a simple query if one of them fails, and otherwise ends the request with it.
+   * In a copy nothing waits, since the server waits for the client.
+   */
+  #mustWait({ pipeline }: ServerConnection, type: number): boolean {
+    if (this.#commands.holdsMessages) return !isContinuation(type) && !pipeline.isCopying;
+    if (type !== Client.query && type !== Client.functionCall) return false;
+    return pipeline.next !== undefined && pipeline.isUnsynced && !pipeline.isCopying;
+  }
+
+  #hold(): Taken {
+    this.#isHeld = true;
+    if (!this.#isFlushed) this.#out.addWhole(FLUSH);
+    this.#isFlushed = true;
+    return Taken.not;
+  }
+
+  #take(to: ServerConnection, type: number, chunk: Buffer, start: number, end: number, rest: number): Taken {
+    const { pipeline } = to;
+    if (pipeline.status === Status.idle) pipeline.mayHaveCommitted = true;
     // Portals end with their transaction.
     if (this.#bound.size > 0 && to.isQuiet) this.#bound.clear();
     switch (type) {
       case Client.query:
         return this.#query(to, chunk, start, end, rest);
       case Client.parse:
-        to.pipeline.sendExtended();
+        pipeline.sendExtended();
         return this.#parse(to, chunk, start, end, rest);
       case Client.bind:
-        to.pipeline.sendExtended();
+        pipeline.sendExtended();
         return this.#bind(to, chunk, start, end, rest);
       case Client.describe:
-        to.pipeline.sendExtended();
+        pipeline.sendExtended();
         return this.#describe(to, chunk, start, end);
       case Client.close:
-        to.pipeline.sendExtended();
-        this.#close(to, chunk, start, end);
-        return Taken.whole;
+        pipeline.sendExtended();
+        return this.#close(to, chunk, start, end);
       case Client.execute:
-        to.pipeline.sendExtended();
-        to.marks |= Mark.hasRun;
-        if (this.#bound.size > 0) this.#executes(to, portalAt(chunk, start + HEADER_BYTES));
-        break;
+        pipeline.sendExtended();
+        return this.#execute(to, chunk, start, end);
       case Client.sync:
-        to.pipeline.sendSync(Expect.sync);
+        pipeline.sendSync(Expect.sync);
         break;
       case Client.copyDone:
       case Client.copyFail:
-        to.pipeline.sendCopyEnd();
+        pipeline.sendCopyEnd();
         break;
       case Client.functionCall:
         // Only the server knows what its number stands for.
         to.marks |= Mark.hasRun | Mark.weakCommits;
         this.#session.noteCalls(this.#session.pool.functions.calls.byAnyFunction, null);
-        this.#syncUnseen(to);
-        to.pipeline.expect(Expect.query);
+        pipeline.sendQuery();
         break;
       default:
     }
@@ -192,8 +218,11 @@ export class Translator {
   fail(to: ServerConnection, type: number): void {
     if (type === Client.query || type === Client.functionCall) {
       to.unnamed = null;
-      this.#syncUnseen(to);
-      to.pipeline.expect(Expect.query);
+      if (to.pipeline.isUnsynced && !to.pipeline.isCopying) {
+        to.pipeline.sendSync(Expect.syncUnseen);
+        this.#out.addWhole(SYNC);
+      }
+      to.pipeline.sendQuery();
       this.#out.addWhole(QUERY_REFUSED);
     } else {
       // Before the error is back, or the next message of the request would wait again.
@@ -204,29 +233,13 @@ export class Translator {
 
   /** The session leaves its connection. */
   detached(): void {
+    this.#isHeld = false;
     this.#changed = null;
-    const unnamed = this.#unnamed;
+    const { unnamed } = this.#names;
     if (unnamed === null || unnamed.isCopied) return;
     // The chunk that it lies in may be much larger.
     unnamed.message = Buffer.from(unnamed.message);
     unnamed.isCopied = true;
-  }
-
-  forget(name: string, prepared: Prepared): void {
-    if (this.#prepared.get(name) !== prepared) return;
-    this.#prepared.delete(name);
-    this.#host.prepared.drop(prepared);
-  }
-
-  forgetAll(): void {
-    this.#forgetNamed();
-    this.#unnamed = null;
-  }
-
-  #forgetNamed(): void {
-    for (const prepared of this.#prepared.values()) this.#host.prepared.drop(prepared);
-    this.#prepared.clear();
-    this.#effectsByName.clear();
   }
 
   #renames(): boolean {
@@ -236,35 +249,43 @@ export class Translator {
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
     const effects = this.#effectsOf(to, chunk, start + HEADER_BYTES, end - 1);
+    if (effects !== null && this.#commands.mustWait(to, effects.commands)) return this.#hold();
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
     this.#noteCalls(to, effects, chunk, start + HEADER_BYTES, end);
     // PostgreSQL drops the statement without a name at a simple query.
-    this.#unnamed = null;
+    this.#names.dropUnnamed();
     to.unnamed = null;
-    this.#syncUnseen(to);
     to.marks |= Mark.hasRun;
     const other = effects === null || rest > 0 ? null : this.#replacement(effects, to);
-    if (rest > 0) this.#runs(withUnseen(effects), to);
-    else if (effects !== null && other === null) this.#runs(effects, to);
-    this.#syncUnseen(to);
-    to.pipeline.expect(Expect.query);
+    if (rest > 0) this.#session.note(withUnseen(effects), to);
+    else if (effects !== null && other === null) this.#session.note(effects, to);
     if (other !== null) this.#out.addWhole(query(other));
-    else this.#out.add(chunk, start, end);
+    else if (this.#hasCommands(effects)) {
+      const text = chunk.subarray(start + HEADER_BYTES, end - 1);
+      const longer = this.#commands.beforeQuery(to, this.#out, text, commandsIn(text, hasEscapes(to)), rest === 0);
+      if (longer === null) this.#out.add(chunk, start, end);
+      else this.#out.addWhole(longer);
+    } else this.#out.add(chunk, start, end);
+    to.pipeline.sendQuery();
     return Taken.whole;
+  }
+
+  #hasCommands(effects: Effects | null): boolean {
+    return this.#commands.followsTransaction || (effects !== null && effects.commands.length > 0);
   }
 
   /** What a text asks for and must not have is overwritten first. */
   #effectsOf(to: ServerConnection, bytes: Buffer, start: number, end: number): Effects | null {
-    const hasEscapes = to.reportedValues.get('standard_conforming_strings') === 'off';
-    if (this.#session.pool.kind === 'read') keepReadOnly(bytes, start, end, hasEscapes);
+    const escapes = hasEscapes(to);
+    if (this.#session.pool.kind === 'read') keepReadOnly(bytes, start, end, escapes);
     else if (this.#host.routes.refusesWrites) {
       const asked = Buffer.from(bytes.subarray(start, end));
-      keepReadOnly(bytes, start, end, hasEscapes);
+      keepReadOnly(bytes, start, end, escapes);
       this.#session.wasKeptReadOnly ||= !asked.equals(bytes.subarray(start, end));
     }
-    return effectsOnceRaised(bytes, start, end, hasEscapes);
+    return effectsOnceRaised(bytes, start, end, escapes);
   }
 
   #noteCalls(to: ServerConnection, effects: Effects | null, bytes: Buffer, start: number, end = bytes.length): void {
@@ -306,16 +327,6 @@ export class Translator {
     return true;
   }
 
-  /**
-   * A simple query behind messages of the extended protocol without a Sync between, which no known client sends: after an error in those
-   * PostgreSQL would pass over the query, too, and whose end came then could not be told.
-   */
-  #syncUnseen(to: ServerConnection): void {
-    if (!to.pipeline.isUnsynced || to.pipeline.isCopying) return;
-    to.pipeline.sendSync(Expect.syncUnseen);
-    this.#out.addWhole(SYNC);
-  }
-
   /** The text that fails in the place of a statement that must not run; null for all others. */
   #replacement(effects: Effects, to: ServerConnection): string | null {
     const refused = this.#refused(effects, to);
@@ -333,42 +344,39 @@ export class Translator {
     return demotesSelf && to.user === 'postgres' ? OWN_ROLE : refused;
   }
 
-  /** Most effects count from the Bind on, since FETCH can run a portal without an Execute. `start`: of the Bind. */
-  #binds(effects: Effects, to: ServerConnection, chunk: Buffer, start: number): void {
+  /**
+   * Effects count from the Bind on, since FETCH can run a portal without an Execute; never from a Parse, which may be a request of its
+   * own, on another connection. `parsed` has the statement's text at `textAt`, and `start` is that of the Bind.
+   */
+  #binds(
+    to: ServerConnection,
+    effects: Effects | null,
+    parsed: Buffer,
+    textAt: number,
+    chunk: Buffer,
+    start: number,
+  ): void {
+    if (effects !== null) {
+      this.#areClientsRevealed = false;
+      this.#session.note(effects, to);
+    }
+    if (!this.#hasCommands(effects)) return;
+    const [first] = commandsIn(parsed.subarray(textAt, parsed.indexOf(0, textAt)), hasEscapes(to));
+    if (first === undefined) return;
     const { statements_max } = this.#host.limits;
-    this.#areClientsRevealed = false;
-    if (!forgets(effects)) this.#runs(effects, to);
-    else if (this.#bound.size < statements_max) this.#bound.set(portalAt(chunk, start + HEADER_BYTES), effects);
+    if (this.#bound.size < statements_max) this.#bound.set(portalAt(chunk, start + HEADER_BYTES), first.command);
     else this.#session.fail(tooManyStatements(statements_max));
   }
 
-  #executes(to: ServerConnection, portal: string): void {
-    const effects = this.#bound.get(portal);
-    this.#bound.delete(portal);
-    if (effects !== undefined) this.#runs(effects, to);
-  }
-
-  /** Never at a Parse: that may be a request of its own, on another connection. */
-  #runs(effects: Effects, to: ServerConnection): void {
-    this.#session.note(effects, to);
-    for (const name of effects.deallocate) this.#deallocate(to, name);
-  }
-
-  /** The client's text stays as it is. PostgreSQL gets an empty statement of that name to deallocate. */
-  #deallocate(to: ServerConnection, name: string): void {
-    if (name === '') {
-      to.statements.allGone();
-      this.#forgetNamed();
-      return;
-    }
-    const key = Buffer.from(name).toString('latin1');
-    const prepared = this.#prepared.get(key);
-    this.#effectsByName.delete(key);
-    if (prepared === undefined) return;
-    this.forget(key, prepared);
-    to.pipeline.sendExtended();
-    to.pipeline.expect(Expect.parseUnseen);
-    this.#out.addWhole(parseMessage(name, NO_TEXT));
+  #execute(to: ServerConnection, chunk: Buffer, start: number, end: number): Taken {
+    const command = this.#bound.size > 0 ? this.#bound.get(portalAt(chunk, start + HEADER_BYTES)) : undefined;
+    to.marks |= Mark.hasRun;
+    if (command === undefined) {
+      to.pipeline.expect(Expect.execute);
+      this.#out.add(chunk, start, end);
+    } else if (this.#commands.mustWait(to, [command])) return this.#hold();
+    else this.#commands.execute(to, this.#out, command, chunk.subarray(start, end));
+    return Taken.whole;
   }
 
   #parse(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
@@ -377,14 +385,14 @@ export class Translator {
     if (rest > 0) this.#session.pin('unseen');
     if (rest > 0 || nameEnd < 0 || nameEnd >= end) {
       if (nameEnd === nameStart) {
-        this.#unnamed = UNSEEN;
         this.#awaitsBind = true;
-        to.unnamed = UNSEEN;
-      }
-      to.pipeline.expect(Expect.parse);
+        this.#changeUnnamed(to, UNSEEN, true);
+      } else to.pipeline.expect(Expect.done);
       this.#out.add(chunk, start, end);
       return Taken.whole;
     }
+    const name = nameEnd === nameStart ? '' : chunk.latin1Slice(nameStart, nameEnd);
+    if (name !== '' && this.#mustWaitToParse(to, name)) return this.#hold();
     this.#session.lastStatement.set(chunk, nameEnd + 1);
     const textEnd = chunk.indexOf(0, nameEnd + 1);
     const effects = textEnd < 0 ? null : this.#effectsOf(to, chunk, nameEnd + 1, Math.min(textEnd, end));
@@ -394,62 +402,72 @@ export class Translator {
     this.#pinForSetters(chunk, nameEnd + 1, end);
     if (other !== null) {
       const refused = message(Client.parse, chunk.subarray(nameStart, nameEnd + 1), Buffer.from(other), NO_TEXT);
-      this.#parseChecked(to, null, refused, 0, nameEnd - start, refused.length);
-    } else this.#parseChecked(to, effects, chunk, start, nameEnd, end);
+      this.#parseChecked(to, name, null, refused, 0, nameEnd - start, refused.length);
+    } else this.#parseChecked(to, name, effects, chunk, start, nameEnd, end);
     return Taken.whole;
+  }
+
+  /** At the limit, a Close that is under way may make room. */
+  #mustWaitToParse({ pipeline }: ServerConnection, name: string): boolean {
+    const isFull = this.#names.size >= this.#host.limits.statements_max;
+    return (
+      this.#names.isInDoubt(name, pipeline.request) || (isFull && pipeline.next !== undefined && !pipeline.isCopying)
+    );
   }
 
   #parseChecked(
     to: ServerConnection,
+    name: string,
     effects: Effects | null,
     chunk: Buffer,
     start: number,
     nameEnd: number,
     end: number,
   ): void {
-    const name = nameEnd === start + HEADER_BYTES ? '' : chunk.latin1Slice(start + HEADER_BYTES, nameEnd);
+    const before = name === '' ? null : this.#names.get(name);
+    const { statements_max } = this.#host.limits;
     if (name === '') {
-      this.#unnamed = { message: chunk.subarray(start, end), isCopied: false, effects, types: null, shape: null };
-      to.unnamed = this.#unnamed;
-    } else if (this.#renames()) {
-      this.#parseNamed(to, name, this.#host.prepared.take(chunk, nameEnd + 1, end, effects));
+      const unnamed = { message: chunk.subarray(start, end), isCopied: false, effects, types: null, shape: null };
+      this.#changeUnnamed(to, unnamed, true);
+    } else if (!this.#renames() && (effects === null || before !== null)) to.pipeline.expect(Expect.done);
+    else if (before !== null) {
+      // PostgreSQL refuses the second one of a name; it has to be there for that.
+      const taken = this.#prepareNothing(to, before, NO_TEXT);
+      to.pipeline.expect(Expect.done);
+      this.#out.addWhole(parseMessage(taken.name, chunk.subarray(nameEnd + 1, end)));
       return;
-    } else if (effects === null) this.#effectsByName.delete(name);
-    else if (this.#effectsByName.size < this.#host.limits.statements_max) this.#effectsByName.set(name, effects);
-    else this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
-    to.pipeline.expect(Expect.parse);
+    } else if (this.#names.size >= statements_max) {
+      this.#session.fail(tooManyStatements(statements_max));
+      return;
+    } else {
+      const prepared = this.#host.prepared.take(chunk, nameEnd + 1, end, effects);
+      const change = this.#names.change(name, prepared, to.pipeline.request);
+      if (this.#renames()) {
+        if (prepared.text.isOfItsTime) this.#session.pin('prepare');
+        this.#prepare(to, prepared, change);
+        return;
+      }
+      to.pipeline.expect(change);
+    }
     this.#out.add(chunk, start, end);
   }
 
-  #parseNamed(to: ServerConnection, name: string, prepared: Prepared): void {
-    const before = this.#prepared.get(name);
-    if (before !== undefined) {
-      // PostgreSQL refuses the second one of a name; it has to be there for that.
-      this.#host.prepared.drop(prepared);
-      const { name: taken } = to.statements.find(before) ?? this.#prepareNothing(to, before);
-      to.pipeline.expect(Expect.parse);
-      this.#out.addWhole(parseMessage(taken, prepared.text.body));
-      return;
-    }
-    if (this.#prepared.size >= this.#host.limits.statements_max) {
-      this.#host.prepared.drop(prepared);
-      this.#session.fail(tooManyStatements(this.#host.limits.statements_max));
-      return;
-    }
-    this.#prepared.set(name, prepared);
-    if (prepared.text.isOfItsTime) this.#session.pin('prepare');
-    this.#prepare(to, prepared, name);
+  /** For a Parse or Close of the statement without a name that is sent next. */
+  #changeUnnamed(to: ServerConnection, unnamed: Unnamed | null, isSeen: boolean): void {
+    to.unnamed = unnamed;
+    to.pipeline.expect(this.#names.changeUnnamed(unnamed, to.pipeline.request, isSeen));
   }
 
-  /** `name`: the client's, when the client waits for the answer. Null when its next message has to wait, too. */
-  #prepare(to: ServerConnection, prepared: Prepared, name: string | null): ServerStatement | null {
+  /** `change`: the client's, when the client waits for the answer. Null when its next message has to wait, too. */
+  #prepare(to: ServerConnection, prepared: Prepared, change: Change | null): ServerStatement | null {
     for (const statement of to.statements.takeSurplus()) this.#closeUnseen(to, statement);
     const { text, types, shape } = prepared;
     const isSure = !(text.readsSettings && to.has(Mark.hasRun));
     const settings = isSure ? (this.#session.knownSettings?.ofStatements ?? null) : null;
     const statement = newServerStatement(prepared, settings, to.asOf);
     to.statements.add(statement);
-    to.pipeline.expect({ kind: 'parse', statement, name });
+    statement.pendingIn = to.pipeline.request;
+    to.pipeline.expect({ kind: 'parse', statement, change });
     const body = types === null ? text.body : Buffer.concat([text.body.subarray(0, text.textBytes), types]);
     this.#out.addWhole(parseMessage(statement.name, body));
     if (shape?.length === 0) {
@@ -471,15 +489,15 @@ export class Translator {
 
   #closeUnseen(to: ServerConnection, statement: ServerStatement): void {
     to.pipeline.expect({ kind: 'close', statement });
-    this.#out.addWhole(message(Client.close, Buffer.from(`S${statement.name}\0`)));
+    this.#out.addWhole(closeMessage(statement.name));
   }
 
-  /** Only a name has to be there. */
-  #prepareNothing(to: ServerConnection, prepared: Prepared): ServerStatement {
+  /** Only a name has to be there. Unlike any other, an empty statement can be made in a failed transaction. */
+  #prepareNothing(to: ServerConnection, prepared: Prepared, body: Buffer): ServerStatement {
     const statement = newServerStatement(prepared, null, 0);
     to.statements.setAside(statement);
-    to.pipeline.expect(Expect.parseUnseen);
-    this.#out.addWhole(parseMessage(statement.name, NO_TEXT));
+    to.pipeline.expect(Expect.doneUnseen);
+    this.#out.addWhole(parseMessage(statement.name, body));
     return statement;
   }
 
@@ -487,35 +505,34 @@ export class Translator {
     const portalEnd = chunk.indexOf(0, start + HEADER_BYTES);
     const nameEnd = portalEnd < 0 ? -1 : chunk.indexOf(0, portalEnd + 1);
     const isCut = nameEnd < 0 || nameEnd >= end;
+    const name = isCut || nameEnd === portalEnd + 1 ? '' : chunk.latin1Slice(portalEnd + 1, nameEnd);
+    if (!isCut && this.#names.isInDoubt(name, to.pipeline.request)) return this.#hold();
+    const prepared = name === '' ? null : this.#names.get(name);
+    const unnamed = name === '' ? this.#names.unnamed : null;
     if (this.#bindsSettings && !isCut && rest === 0) {
-      const settings = this.#effectsOfStatement(chunk.latin1Slice(portalEnd + 1, nameEnd))?.boundSettings;
+      const settings = (unnamed ?? prepared?.text)?.effects?.boundSettings;
       const raised = settings?.length ? raisedBind(chunk.subarray(start, end), nameEnd - start, settings) : null;
       if (raised !== null) return this.#bind(to, raised, 0, raised.length, 0);
     }
     if (this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES));
-    if (!isCut && nameEnd === portalEnd + 1) {
-      const taken = this.#admit(this.#unnamed?.effects, to, chunk, start) ?? this.#useUnnamed(to);
+    if (!isCut && name === '') {
+      const taken = this.#admit(unnamed?.effects, to, chunk, start) ?? this.#useUnnamed(to);
       if (taken !== Taken.whole) return taken;
       this.#awaitsBind = false;
-      if (this.#unnamed !== UNSEEN) this.#session.lastStatement.set(this.#unnamed?.message ?? null, HEADER_BYTES + 1);
-      if (this.#unnamed !== null) this.#noteCalls(to, this.#unnamed.effects, this.#unnamed.message, HEADER_BYTES);
-      if (this.#unnamed?.effects) this.#binds(this.#unnamed.effects, to, chunk, start);
-    } else if (!isCut && this.#effectsByName.size > 0) {
-      const effects = this.#effectsByName.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
-      const taken = this.#admit(effects, to, chunk, start);
+      if (unnamed !== UNSEEN) this.#session.lastStatement.set(unnamed?.message ?? null, HEADER_BYTES + 1);
+      if (unnamed !== null) {
+        this.#noteCalls(to, unnamed.effects, unnamed.message, HEADER_BYTES);
+        this.#binds(to, unnamed.effects, unnamed.message, HEADER_BYTES + 1, chunk, start);
+      }
+    } else if (prepared !== null) {
+      if (this.#renames()) return this.#bindNamed(to, prepared, chunk, start, portalEnd, nameEnd, end, rest);
+      const taken = this.#admit(prepared.text.effects, to, chunk, start);
       if (taken !== null) return taken;
-      if (effects !== undefined) this.#binds(effects, to, chunk, start);
-    } else if (!isCut && this.#renames()) {
-      const prepared = this.#prepared.get(chunk.latin1Slice(portalEnd + 1, nameEnd));
-      if (prepared !== undefined) return this.#bindNamed(to, prepared, chunk, start, portalEnd, nameEnd, end, rest);
+      this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start);
     }
+    to.pipeline.expect(Expect.done);
     this.#out.add(chunk, start, end);
     return Taken.whole;
-  }
-
-  #effectsOfStatement(name: string): Effects | null | undefined {
-    if (name === '') return this.#unnamed?.effects;
-    return this.#effectsByName.get(name) ?? this.#prepared.get(name)?.text.effects;
   }
 
   /**
@@ -531,9 +548,10 @@ export class Translator {
     const parse = parseMessage('', Buffer.concat([Buffer.from(other), NO_TEXT]));
     // No session has it, so the next use makes the session's own again.
     to.unnamed = { ...UNSEEN };
-    to.pipeline.expect(Expect.parseUnseen);
+    to.pipeline.expect(Expect.doneUnseen);
     this.#out.addWhole(parse);
     const portal = chunk.subarray(start + HEADER_BYTES, chunk.indexOf(0, start + HEADER_BYTES) + 1);
+    to.pipeline.expect(Expect.done);
     this.#out.addWhole(message(Client.bind, portal, UNNAMED_WITHOUT_VALUES));
     return Taken.refused;
   }
@@ -552,7 +570,8 @@ export class Translator {
     const used = this.#admit(prepared.text.effects, to, chunk, start) ?? this.#use(to, prepared);
     if (typeof used === 'number') return used;
     this.#noteCalls(to, prepared.text.effects, prepared.text.body, 0);
-    if (prepared.text.effects !== null) this.#binds(prepared.text.effects, to, chunk, start);
+    this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start);
+    to.pipeline.expect(Expect.done);
     const { name } = used;
     const headLength = portalEnd + 1 - start + name.length;
     const head = Buffer.allocUnsafe(headLength);
@@ -565,19 +584,15 @@ export class Translator {
   }
 
   #describe(to: ServerConnection, chunk: Buffer, start: number, end: number): Taken {
-    const nameStart = start + HEADER_BYTES + 1;
-    const isStatement = chunk[nameStart - 1] === STATEMENT;
-    if (isStatement && nameStart >= end - 1) {
-      const taken = this.#useUnnamed(to);
+    const name = statementAt(chunk, start, end);
+    if (name === null) to.pipeline.expect(Expect.rows);
+    else if (this.#names.isInDoubt(name, to.pipeline.request)) return this.#hold();
+    else if (name === '') {
+      const taken = this.#describeUnnamed(to);
       if (taken !== Taken.whole) return taken;
-      const unnamed = this.#unnamed;
-      const isKept = unnamed !== null && unnamed !== UNSEEN;
-      to.pipeline.expect(
-        isKept ? { kind: 'description', of: unnamed, statement: null, use: 'told' } : Expect.description,
-      );
-    } else if (isStatement) {
-      const prepared = this.#renames() ? this.#prepared.get(chunk.latin1Slice(nameStart, end - 1)) : undefined;
-      const used = prepared === undefined ? null : this.#use(to, prepared);
+    } else {
+      const prepared = this.#renames() ? this.#names.get(name) : null;
+      const used = prepared === null ? null : this.#useToDescribe(to, prepared);
       if (typeof used === 'number') return used;
       to.pipeline.expect(Expect.description);
       if (used !== null) {
@@ -589,49 +604,69 @@ export class Translator {
     return Taken.whole;
   }
 
-  #close(to: ServerConnection, chunk: Buffer, start: number, end: number): void {
-    const nameStart = start + HEADER_BYTES + 1;
-    const isStatement = chunk[nameStart - 1] === STATEMENT;
-    to.pipeline.expect(Expect.close);
-    if (!isStatement && this.#bound.size > 0) this.#bound.delete(portalAt(chunk, nameStart));
-    if (isStatement && nameStart >= end - 1) {
-      this.#unnamed = null;
-      to.unnamed = null;
-    } else if (isStatement) {
-      const name = chunk.latin1Slice(nameStart, end - 1);
-      this.#effectsByName.delete(name);
-      const prepared = this.#prepared.get(name);
-      if (prepared !== undefined) {
+  #describeUnnamed(to: ServerConnection): Taken {
+    const { unnamed } = this.#names;
+    const isKept = unnamed !== null && unnamed !== UNSEEN;
+    const types = isKept && to.unnamed !== unnamed ? typesIfNoRows(unnamed) : null;
+    if (types !== null) {
+      // As in `#useToDescribe`.
+      to.unnamed = { ...UNSEEN };
+      to.pipeline.expect(Expect.doneUnseen);
+      this.#out.addWhole(parseMessage('', Buffer.concat([END_OF_TEXT, types])));
+    }
+    const taken = types === null ? this.#useUnnamed(to) : Taken.whole;
+    if (taken === Taken.whole)
+      to.pipeline.expect(
+        isKept ? { kind: 'description', of: unnamed, statement: null, use: 'told' } : Expect.description,
+      );
+    return taken;
+  }
+
+  /** PostgreSQL describes a statement without rows also in a failed transaction, where it could not be made again. */
+  #useToDescribe(to: ServerConnection, prepared: Prepared): ServerStatement | Taken {
+    const { types, shape } = prepared;
+    if (types === null || shape?.length !== 0 || to.statements.find(prepared) !== null) return this.#use(to, prepared);
+    return this.#prepareNothing(to, prepared, Buffer.concat([END_OF_TEXT, types]));
+  }
+
+  #close(to: ServerConnection, chunk: Buffer, start: number, end: number): Taken {
+    const name = statementAt(chunk, start, end);
+    const { request } = to.pipeline;
+    if (name === null && this.#bound.size > 0) this.#bound.delete(portalAt(chunk, start + HEADER_BYTES + 1));
+    if (name === '') this.#changeUnnamed(to, null, true);
+    else if (name !== null && this.#names.isInDoubt(name, request)) return this.#hold();
+    else if (name === null || this.#names.get(name) === null) to.pipeline.expect(Expect.done);
+    else {
+      to.pipeline.expect(this.#names.change(name, null, request));
+      if (this.#renames()) {
         // It is closed there, and on other connections, when there is something else to be prepared.
-        this.forget(name, prepared);
         this.#out.addWhole(CLOSE_NOTHING);
-        return;
+        return Taken.whole;
       }
     }
     this.#out.add(chunk, start, end);
+    return Taken.whole;
   }
 
   /** The one on the connection that is the session's; it is made where there is none. Else what becomes of the client's message. */
   #use(to: ServerConnection, prepared: Prepared): ServerStatement | Taken {
-    if (this.#changed === prepared) return this.#refuseChanged();
+    if (this.#changed === prepared) return this.#refuseChanged(to);
     const found = to.statements.find(prepared);
-    if (found !== null) return found;
+    if (found !== null) return found.pendingIn === 0 || found.pendingIn === to.pipeline.request ? found : this.#hold();
     this.#host.statistics.preparedAgain += 1;
     return this.#prepare(to, prepared, null) ?? Taken.not;
   }
 
   /** Makes the session's statement without a name be that of the connection; none when it has none. */
   #useUnnamed(to: ServerConnection): Taken {
-    const unnamed = this.#unnamed;
-    if (unnamed !== null && this.#changed === unnamed) return this.#refuseChanged();
+    const { unnamed } = this.#names;
+    if (unnamed !== null && this.#changed === unnamed) return this.#refuseChanged(to);
     if (to.unnamed === unnamed) return Taken.whole;
-    to.unnamed = unnamed;
+    this.#changeUnnamed(to, unnamed, false);
     if (unnamed === null || unnamed === UNSEEN) {
-      to.pipeline.expect(Expect.closeUnseen);
       this.#out.addWhole(CLOSE_UNNAMED);
       return Taken.whole;
     }
-    to.pipeline.expect(Expect.parseUnseen);
     const { message: parsed, types, shape } = unnamed;
     const textEnd = parsed.indexOf(0, HEADER_BYTES + 1) + 1;
     this.#out.addWhole(types === null ? parsed : message(Client.parse, parsed.subarray(HEADER_BYTES, textEnd), types));
@@ -642,15 +677,34 @@ export class Translator {
     return Taken.not;
   }
 
-  #refuseChanged(): Taken {
+  #refuseChanged(to: ServerConnection): Taken {
     this.#changed = null;
+    to.pipeline.expect(Expect.done);
     this.#out.addWhole(BIND_CHANGED);
     return Taken.refused;
   }
 }
 
-function parseMessage(name: string, body: Buffer): Buffer {
-  return message(Client.parse, Buffer.from(`${name}\0`), body);
+function hasEscapes({ reportedValues }: ServerConnection): boolean {
+  return reportedValues.get('standard_conforming_strings') === 'off';
+}
+
+/** Whether it goes on with what the messages before it have begun, and so is never held. */
+function isContinuation(type: number): boolean {
+  return (
+    type === Client.sync ||
+    type === Client.flush ||
+    type === Client.copyData ||
+    type === Client.copyDone ||
+    type === Client.copyFail
+  );
+}
+
+/** The statement that a Describe or Close names; null for a portal. */
+function statementAt(chunk: Buffer, start: number, end: number): string | null {
+  const nameStart = start + HEADER_BYTES + 1;
+  if (chunk[nameStart - 1] !== STATEMENT) return null;
+  return nameStart >= end - 1 ? '' : chunk.latin1Slice(nameStart, end - 1);
 }
 
 function portalAt(chunk: Buffer, start: number): string {

@@ -2,6 +2,7 @@
 import { truncatedName } from '../../../postgres-rules/names.ts';
 import { statementsOf, type Token, wordAt } from '../../../postgres-rules/tokens.ts';
 import { auditTextOf, isDefinition } from './audit-text.ts';
+import { nameAt, sessionCommandsOf, settingAt } from './commands.ts';
 import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
@@ -31,6 +32,7 @@ export function analyse(sql: string): Effects | null {
   const effects = noEffects();
   const statements = statementsOf(sql);
   for (const tokens of statements) analyseStatement(tokens, effects);
+  effects.commands = sessionCommandsOf(statements);
   if (effects.boundSettings.length > 0) effects.boundSettings = usedOnce(effects.boundSettings, statements.flat());
   const isSomething = Object.values(effects).some((value) =>
     Array.isArray(value) ? value.length > 0 : Boolean(value),
@@ -49,14 +51,12 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
   if (NAMES_DATABASES.test(wordAt(tokens, 0))) effects.databases.push(...databasesNamedIn(tokens));
   // A view or a default does it in other sessions, as a function would.
   if (effects.mayLowerCommits && /^(create|alter)$/.test(wordAt(tokens, 0))) effects.functions = true;
-  const second = tokens[1];
   switch (wordAt(tokens, 0)) {
     case 'set':
       analyseSet(tokens, effects);
       return;
     case 'reset':
       effects.settings = true;
-      effects.resets = true;
       return;
     case 'commit':
     case 'end':
@@ -102,20 +102,6 @@ function analyseStatement(tokens: readonly Token[], effects: MutableEffects): vo
     case 'load':
       spoil(effects, 'load');
       return;
-    case 'deallocate': {
-      const name = wordAt(tokens, 1) === 'prepare' ? tokens[2] : second;
-      if (name !== undefined) effects.deallocate.push(isWord(name, 'all') ? '' : name.value);
-      return;
-    }
-    case 'discard':
-      if (wordAt(tokens, 1) === 'all') effects.discardAll = true;
-      return;
-    case 'listen':
-      if (second !== undefined) effects.listen.push(second.value);
-      return;
-    case 'unlisten':
-      if (second !== undefined) effects.unlisten.push(second.value);
-      return;
     default:
   }
 }
@@ -144,8 +130,7 @@ function analyseSet(tokens: readonly Token[], effects: MutableEffects): void {
   const { name, end } = settingAt(tokens, first);
   if (name === MESSAGE_LEVEL && hidesWarnings(nameAt(tokens, end + 1))) effects.mayLowerCommits = true;
   const isReset = wordAt(tokens, end + 1) === 'default';
-  if (isReset) effects.resets = true;
-  else if (ROLE_SETTINGS.has(name)) effects.switchesRole = true;
+  if (!isReset && ROLE_SETTINGS.has(name)) effects.switchesRole = true;
   if (tokens.some(namesTemporarySchema)) pin(effects, 'temporary');
   // It outlasts the transaction, and the server does not show it, so it cannot be taken to another connection.
   if (name === 'seed') spoil(effects, 'setting');
@@ -302,20 +287,4 @@ function isWord(token: Token | undefined, word: string): boolean {
 
 function isSetOrReset(token: Token): boolean {
   return isWord(token, 'set') || isWord(token, 'reset');
-}
-
-/** The name of a setting from there on, and where it ends; with a dot it is an extension's or the user's own. */
-function settingAt(tokens: readonly Token[], start: number): { readonly name: string; readonly end: number } {
-  let name = nameAt(tokens, start);
-  let end = start + 1;
-  while (tokens[end]?.value === '.' && tokens[end + 1] !== undefined) {
-    name += `.${nameAt(tokens, end + 1)}`;
-    end += 2;
-  }
-  return { name, end };
-}
-
-/** The name of a setting: names are not told apart by their case. */
-function nameAt(tokens: readonly Token[], index: number): string {
-  return tokens[index]?.value.toLowerCase() ?? '';
 }

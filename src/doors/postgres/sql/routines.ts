@@ -24,6 +24,8 @@ export interface Findings {
   readonly customSettings: readonly string[];
   /** Finds the names of functions that compute the name of a setting; null when there are none. */
   readonly blindSetters: RegExp | null;
+  /** Some function executes text that it composes or is given, which may be a PREPARE. */
+  readonly runGivenText: boolean;
   /** Where the extension is; null without it. */
   readonly dblinkSchema: string | null;
 }
@@ -104,6 +106,7 @@ export function findingsOf(routines: readonly Routine[], mayWrite: boolean): Fin
     calls: new CallGraph(mayWrite ? routines : routines.map((routine) => ({ ...routine, isFired: false }))),
     customSettings: [...new Set(names)],
     blindSetters: words.length === 0 ? null : new RegExp(`(?<!\\w)(?:${words.join('|')})"?\\s*\\(`, 'i'),
+    runGivenText: routines.some(({ isDynamic }) => isDynamic),
     dblinkSchema: routines.findLast(({ dblinkSchema }) => dblinkSchema !== null)?.dblinkSchema ?? null,
   };
 }

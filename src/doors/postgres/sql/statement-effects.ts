@@ -1,3 +1,4 @@
+import type { Command } from './commands.ts';
 import type { BoundSetting } from './commit-level.ts';
 
 /** Why a session keeps its connection until it ends. */
@@ -28,15 +29,11 @@ export interface Effects {
   readonly mayCommit: boolean;
   /** Settings of the session may be others afterwards. */
   readonly settings: boolean;
-  /** Some of them as at the start of the session. */
-  readonly resets: boolean;
   readonly pin: PinReason | null;
   /** Settings of its own making (`app.user`), which PostgreSQL has in no table. */
   readonly custom: readonly string[];
   /** The setting that it would change and must not, or one of the names above; '' for none. */
   readonly refused: string;
-  /** The statements that DEALLOCATE names; '' for all. */
-  readonly deallocate: readonly string[];
   /** It takes the log-in or the superuser's rights from the role that runs it. */
   readonly demotesSelf: boolean;
   /** It may change `current_user`, if only for its transaction. */
@@ -64,7 +61,6 @@ export interface Effects {
   readonly setsOrigin: boolean;
   /** It leaves what nothing takes out of a backend: a library, or the seed of `random()`. */
   readonly spoils: boolean;
-  readonly discardAll: boolean;
   /** New sessions of a role or in a database begin with other settings. */
   readonly renews: boolean;
   /** Roles may be others afterwards. */
@@ -84,9 +80,8 @@ export interface Effects {
   readonly tablespace: string | null;
   /** For the audit log: how its statements on schemas, roles and rights begin, without their texts in quotes. */
   readonly definitions: readonly string[];
-  readonly listen: readonly string[];
-  /** '*' for all. */
-  readonly unlisten: readonly string[];
+  /** In the order of its statements. Unlike all else here, they count only once PostgreSQL has completed them. */
+  readonly commands: readonly Command[];
 }
 
 /** While a statement is looked at. */
@@ -98,11 +93,9 @@ export function noEffects(): MutableEffects {
   return {
     mayCommit: false,
     settings: false,
-    resets: false,
     pin: null,
     custom: [],
     refused: '',
-    deallocate: [],
     demotesSelf: false,
     switchesRole: false,
     unlogged: false,
@@ -117,7 +110,6 @@ export function noEffects(): MutableEffects {
     showsBackendId: false,
     setsOrigin: false,
     spoils: false,
-    discardAll: false,
     renews: false,
     roles: false,
     definesRoles: false,
@@ -128,8 +120,7 @@ export function noEffects(): MutableEffects {
     newDatabases: [],
     tablespace: null,
     definitions: [],
-    listen: [],
-    unlisten: [],
+    commands: [],
   };
 }
 
@@ -140,9 +131,4 @@ export function withUnseen(seen: Effects | null): Effects {
   const effects = seen ?? COMMITS;
   const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
   return { ...effects, mayCommit: true, mayLowerCommits: true, settings: true, pin };
-}
-
-/** Whether the gateway forgets something for it, which is right only if the statement is really executed. */
-export function forgets({ deallocate, discardAll, unlisten }: Effects): boolean {
-  return discardAll || deallocate.length + unlisten.length > 0;
 }
