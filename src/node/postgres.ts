@@ -10,7 +10,6 @@ import { isLoopback } from '../base/loopback.ts';
 import { FIRST_GROUP, type GroupId, inGroup } from '../pg/group/group-record.ts';
 import type { LocalOptions } from '../pg/group/local-member.ts';
 import { type Binaries, findBinaries, versionOfData } from '../pg/server/binaries.ts';
-import { isThere } from '../pg/server/folders.ts';
 import type { Row } from '../pg/server/local-server.ts';
 import { PostgresServer, type PostgresServerOptions } from '../pg/server/postgres-server.ts';
 import {
@@ -20,6 +19,7 @@ import {
   SHARED_ACCOUNT,
   type SystemUser,
 } from '../pg/server/system-user.ts';
+import { isThere } from '../storage/absence.ts';
 import { isStderrCongested } from './logger.ts';
 import type { NodeOptions } from './node-api.ts';
 

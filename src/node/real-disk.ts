@@ -21,6 +21,7 @@ import { promisify } from 'node:util';
 import { assert } from '../base/assert.ts';
 import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
 import { bytesIn } from '../base/insertions.ts';
+import { unlessAbsent } from '../storage/absence.ts';
 import { freeSpace, noSpace } from '../storage/free-space.ts';
 import { type PageCache, pageCache } from './page-cache.ts';
 
@@ -118,7 +119,13 @@ export class RealDisk implements Disk {
   }
 
   async readFile(path: string): Promise<Buffer> {
-    return await fs.promises.readFile(path);
+    const contents = await unlessAbsent(path, () => fs.promises.readFile(path));
+    if (contents !== null) return contents;
+    throw Object.assign(new Error(`ENOENT: no such file or directory, open '${path}'`), {
+      code: 'ENOENT',
+      syscall: 'open',
+      path,
+    });
   }
 
   async replaceFile(path: string, contents: Uint8Array): Promise<void> {

@@ -7,6 +7,7 @@ import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import type { SecretSource } from '../../cluster/membership/secret-watch.ts';
 import { SECRET_LENGTH_MIN } from '../../cluster/transport/cluster-secret.ts';
+import { unlessAbsent } from '../../storage/absence.ts';
 
 export const SECRET_FILE = 'peer-secret';
 const PRIVATE = 0o600;
@@ -23,10 +24,11 @@ export class SecretFile implements SecretSource {
   /** Null when there is none. Rejects when it cannot be used. */
   async read(): Promise<string | null> {
     try {
-      if (((await stat(this.path)).mode & OF_OTHERS) !== 0) await chmod(this.path, PRIVATE);
+      const found = await unlessAbsent(this.path, () => stat(this.path));
+      if (found === null) return null;
+      if ((found.mode & OF_OTHERS) !== 0) await chmod(this.path, PRIVATE);
       return checkedSecret(decodeText(await readFile(this.path)), this.path);
     } catch (error) {
-      if (errnoOf(error) === 'ENOENT') return null;
       if (errnoOf(error) !== 'EACCES' && errnoOf(error) !== 'EPERM') throw error;
       throw new FolkmootError(
         'FOLDER_UNUSABLE',

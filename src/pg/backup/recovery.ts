@@ -7,16 +7,10 @@ import { constants } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
+import { isThere } from '../../storage/absence.ts';
 import { Unpacker } from '../server/base-backup.ts';
 import { Configuration, replaceFile } from '../server/configuration.ts';
-import {
-  isThere,
-  makePrivate,
-  prepareFolders,
-  removeRecovery,
-  type ServerFolders,
-  syncTree,
-} from '../server/folders.ts';
+import { makePrivate, prepareFolders, removeRecovery, type ServerFolders, syncTree } from '../server/folders.ts';
 import { Guardian } from '../server/guardian.ts';
 import { segmentFileName } from '../server/log-spool.ts';
 import { untilSome } from '../server/operations.ts';

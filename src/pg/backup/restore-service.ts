@@ -1,9 +1,10 @@
 /** Answers the calls of `folkmoot restore` about SQL, on the node that recovers the data. */
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
+import { isThere } from '../../storage/absence.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
-import { isThere, removeRecovery } from '../server/folders.ts';
+import { removeRecovery } from '../server/folders.ts';
 import type { PostgresServer, RecoveryPlace } from '../server/postgres-server.ts';
 import { POLL_MS, type RecoveryPlan, type SqlHandlers } from './calls.ts';
 import { within } from './patience.ts';

@@ -17,6 +17,7 @@ import { type GroupRecord, hasNode, membersOf, readersOf } from '../group/group-
 import { answerOf, type LocalOptions, type MemberParts } from '../group/local-member.ts';
 import { MemberSettings } from '../group/member-settings.ts';
 import { mayJoin } from '../group/next-step.ts';
+import { RefusedStarts } from '../group/standbys/refused-starts.ts';
 import { StandbySocket } from '../group/standbys/standby-socket.ts';
 import type { LocalServer } from '../server/local-server.ts';
 import { END_CONFLICTS } from '../server/replay.ts';
@@ -68,6 +69,7 @@ export class FedMember {
   #notBefore_ms = 0;
   /** Starts since it was last up. */
   #starts = 0;
+  readonly #refused = new RefusedStarts();
   #wantsCopy = false;
   #lostBase = 0;
   /** When the replay last moved, or had nothing to do. */
@@ -276,7 +278,13 @@ export class FedMember {
     this.#socket.lead(this.#link.self);
     const fence = (): void => void this.#server.fence().catch(() => undefined);
     signal.addEventListener('abort', fence);
-    await this.#server.startStandby({ applicationName: 'folkmoot standby', socketFolder: this.#socket.folder });
+    try {
+      await this.#server.startStandby({ applicationName: 'folkmoot standby', socketFolder: this.#socket.folder });
+      this.#refused.forget();
+    } catch (error) {
+      if (this.#refused.mayPass(error, this.#link.clock.monotonic_ms())) this.#starts -= 1;
+      throw error;
+    }
   }
 
   async #follow(point: GroupPoint): Promise<void> {

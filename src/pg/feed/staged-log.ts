@@ -6,7 +6,7 @@ import { constants } from 'node:fs';
 import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { assert } from '../../base/assert.ts';
-import { errnoOf } from '../../base/errors.ts';
+import { unlessAbsent } from '../../storage/absence.ts';
 import { segmentStart } from '../backup/log-layout.ts';
 import { syncFolder } from '../server/folders.ts';
 
@@ -20,9 +20,8 @@ export class StagedLog {
 
   static async open(folder: string): Promise<StagedLog> {
     const log = new StagedLog(folder);
-    const range = await readFile(join(folder, 'range')).catch((error: unknown) => {
-      if (errnoOf(error) !== 'ENOENT') throw error;
-    });
+    const path = join(folder, 'range');
+    const range = await unlessAbsent(path, () => readFile(path));
     if (range?.length === RANGE_BYTES) [log.#start, log.#end] = [range.readBigUInt64BE(0), range.readBigUInt64BE(8)];
     return log;
   }

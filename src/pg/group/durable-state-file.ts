@@ -7,11 +7,12 @@
  * Version log: 1, JSON alone. 2, slots.
  */
 import { constants } from 'node:fs';
-import { type FileHandle, open, readFile, rename } from 'node:fs/promises';
+import { type FileHandle, open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { assert } from '../../base/assert.ts';
-import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import { textIfThere } from '../../storage/absence.ts';
 import { type DurableState, NEW_MEMBER } from './durable-state.ts';
 
 const VERSION = 2;
@@ -31,10 +32,7 @@ export class DurableStateFile {
   #state: DurableState;
 
   static async open(path: string): Promise<DurableStateFile> {
-    const text = await readFile(path, 'latin1').catch((error: unknown) => {
-      if (errnoOf(error) === 'ENOENT') return '';
-      throw error;
-    });
+    const text = await textIfThere(path, 'latin1');
     const isNew = text === '' || text.startsWith('{');
     const stored = isNew ? readFirstVersion(text) : readSlots(text, path);
     if (isNew) await create(path, stored);

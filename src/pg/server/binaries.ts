@@ -1,7 +1,8 @@
 /** Finds PostgreSQL's programs on this machine, and tells in one sentence what is missing. */
 import { execFile } from 'node:child_process';
-import { access, constants, readdir, readFile, realpath } from 'node:fs/promises';
+import { access, constants, readdir, realpath } from 'node:fs/promises';
 import { delimiter, dirname, join } from 'node:path';
+import { textIfThere } from '../../storage/absence.ts';
 import { findEmbeddedPackage } from './embedded-package.ts';
 import { asUser, type SystemUser } from './system-user.ts';
 
@@ -68,7 +69,7 @@ export async function findBinaries(wishes: BinaryWishes): Promise<BinarySearch> 
 
 /** The major version whose data is in a folder; null when there is none. */
 export async function versionOfData(folder: string): Promise<number | null> {
-  const version = Number.parseInt(await readFile(join(folder, 'PG_VERSION'), 'utf8').catch(() => ''), 10);
+  const version = Number.parseInt(await textIfThere(join(folder, 'PG_VERSION')), 10);
   return Number.isNaN(version) ? null : version;
 }
 

@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
@@ -62,4 +62,12 @@ test.each([
   Object.defineProperty(process, 'platform', { value });
   await open();
   expect((await readFile(join(folders.conf, 'defaults.conf'), 'utf8')).match(/^wal_sync_method.*/gm)).toEqual(lines);
+});
+
+test('a file that cannot be read is not taken for an empty one, and replaced', async () => {
+  await open();
+  const path = join(folders.conf, 'synchronous.conf');
+  await rm(path);
+  await symlink(path, path);
+  await expect(open()).rejects.toMatchObject({ code: 'ELOOP' });
 });

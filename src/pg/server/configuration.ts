@@ -19,9 +19,10 @@
 import { open, readFile, rename, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
+import { isThere, textIfThere } from '../../storage/absence.ts';
 import { type Binaries, findLibraries, POSTGRES_VERSION_MIN } from './binaries.ts';
 import { readOrderedValues } from './control-file.ts';
-import { isThere, type ServerFolders, syncFolder } from './folders.ts';
+import { type ServerFolders, syncFolder } from './folders.ts';
 import type { Follow } from './local-server.ts';
 import { type OrderedValues, orderedValuesIn, SettingsOrder } from './required-settings.ts';
 import { type Setting, type SettingContext, settingLine, settingsOn, settingValue } from './settings.ts';
@@ -211,7 +212,7 @@ export class Configuration {
   }
 
   async #clean(path: string): Promise<void> {
-    const text = await readFile(path, 'utf8').catch(() => '');
+    const text = await textIfThere(path);
     const kept = await withoutRefused(text, this.#libraries);
     if (kept !== text) await replaceFile(path, kept, this.#user);
   }
@@ -241,7 +242,7 @@ export class Configuration {
   }
 
   async #read(file: string, name: string): Promise<string> {
-    return lineValue(await readFile(this.#path(file), 'utf8').catch(() => ''), name);
+    return lineValue(await textIfThere(this.#path(file)), name);
   }
 
   async #writeFollowing(): Promise<void> {

@@ -5,7 +5,8 @@
 import { open } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
-import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { FolkmootError } from '../../base/errors.ts';
+import { unlessAbsent } from '../../storage/absence.ts';
 import { ORDERED_SETTINGS, type OrderedValues } from './required-settings.ts';
 
 /** PostgreSQL writes no more than this, so that a crash leaves the old file or the new one. */
@@ -99,17 +100,14 @@ function checkpointEnd(bytes: Buffer, dataFolder: string): number {
 
 /** Null when there is no file of that length. */
 async function readControl(dataFolder: string, length: number): Promise<Buffer | null> {
+  const path = join(dataFolder, 'global', 'pg_control');
+  const file = await unlessAbsent(path, () => open(path, 'r'));
+  if (file === null) return null;
   try {
-    const file = await open(join(dataFolder, 'global', 'pg_control'), 'r');
-    try {
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, 0);
-      return bytesRead < length ? null : buffer;
-    } finally {
-      await file.close();
-    }
-  } catch (error) {
-    if (errnoOf(error) === 'ENOENT' || errnoOf(error) === 'ENOTDIR') return null;
-    throw error;
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, 0);
+    return bytesRead < length ? null : buffer;
+  } finally {
+    await file.close();
   }
 }
 

@@ -1,4 +1,4 @@
-import { chmod, mkdir, mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, rm, stat, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -55,6 +55,15 @@ test('a database that a rewind left half done is none, until a new one takes its
   await makeDatabase(folders.part);
   await replaceData(folders);
   expect(await isComplete(folders)).toBe(true);
+});
+
+test.each([
+  { answer: 'an error', target: 'data' },
+  { answer: 'ENOENT for what is listed', target: 'away' },
+])('a database is not taken for absent while the disk answers with $answer', async ({ target }) => {
+  const folders = await open();
+  await symlink(target, folders.data);
+  await expect(isComplete(folders)).rejects.toThrow();
 });
 
 test('nothing is left of what is removed', async () => {

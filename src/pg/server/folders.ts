@@ -23,6 +23,7 @@ import { chmod, lstat, mkdir, open, readdir, realpath, rename, rm, stat } from '
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { FolkmootError, folderError } from '../../base/errors.ts';
+import { isThere } from '../../storage/absence.ts';
 import { trustsSyncfs } from './syncfs.ts';
 import { giveTo, type SystemUser } from './system-user.ts';
 
@@ -123,13 +124,6 @@ export async function treeBytes(path: string): Promise<number> {
   const names = await readdir(path).catch(() => []);
   const sizes = await Promise.all(names.map((name) => treeBytes(join(path, name))));
   return sizes.reduce((sum, size) => sum + size, 0);
-}
-
-export async function isThere(path: string): Promise<boolean> {
-  return lstat(path).then(
-    () => true,
-    () => false,
-  );
 }
 
 /** Makes what was renamed or made in a folder durable. */

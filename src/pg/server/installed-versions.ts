@@ -1,5 +1,6 @@
 /** The major versions of PostgreSQL on this machine. A server's data changes its version by an upgrade or a clone. */
 import { join } from 'node:path';
+import { isThere } from '../../storage/absence.ts';
 import {
   type Binaries,
   type BinaryWishes,
@@ -8,7 +9,6 @@ import {
   POSTGRES_VERSION_MIN,
   versionOfData,
 } from './binaries.ts';
-import { isThere } from './folders.ts';
 
 export class InstalledVersions {
   readonly #first: Binaries;

@@ -3,12 +3,12 @@ import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { isThere } from '../../storage/absence.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import { volumeSpace } from '../../storage/volume-space.ts';
 import { receiveBackup } from './base-backup.ts';
 import {
   deleteData,
-  isThere,
   logBytes,
   removeData,
   removeOthers,

@@ -13,11 +13,12 @@ import { chmod, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
+import { isThere } from '../../storage/absence.ts';
 import type { Binaries } from './binaries.ts';
 import { untilCaughtUp } from './catch-up.ts';
 import type { Configuration } from './configuration.ts';
 import { type LogPlace, readReplayed, wasPrimary } from './control-file.ts';
-import { isComplete, isThere, makePrivate, removeOthers, type ServerFolders, SOCKET_NAME } from './folders.ts';
+import { isComplete, makePrivate, removeOthers, type ServerFolders, SOCKET_NAME } from './folders.ts';
 import { completeForkSegments } from './fork-segments.ts';
 import { Guardian } from './guardian.ts';
 import type { InstalledVersions } from './installed-versions.ts';
@@ -179,7 +180,8 @@ export class ServerLife {
     // The server is gone without it, and who waits for that need not wait for a shell.
     if (guardian !== null) this.#releasing = guardian.release();
     this.#running = null;
-    const state = (await this.exists()) ? 'stopped' : 'absent';
+    // The server has ended whatever the disk says, and who acts on its data asks again.
+    const state = (await this.exists().catch(() => true)) ? 'stopped' : 'absent';
     this.become(this.#failure === '' ? state : 'failed');
   }
 

@@ -1,7 +1,10 @@
 /** What users may set of PostgreSQL: everything that neither is the cluster's own nor leads to code that is not PostgreSQL's. */
+
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { LIBRARY_LISTS } from '../../postgres-rules/settings.ts';
+import { unlessAbsent } from '../../storage/absence.ts';
+import { isFileFault, isShortage } from '../../storage/failed-reads.ts';
 import { isManaged } from './settings.ts';
 
 const NAME = /^[A-Za-z_][\w$]*(\.[A-Za-z_][\w$]*)?$/;
@@ -53,11 +56,13 @@ async function refusalOfLibraries(name: string, value: string, folder: string | 
 
 async function isLibrary(folder: string, name: string): Promise<boolean> {
   for (const suffix of SUFFIXES) {
-    const isThere = await access(join(folder, `${name}.${suffix}`)).then(
-      () => true,
-      () => false,
-    );
-    if (isThere) return true;
+    const path = join(folder, `${name}.${suffix}`);
+    // A setting that is refused is taken out of its file, so a failing disk must not pass for a missing library.
+    const found = await unlessAbsent(path, () => access(path)).catch((error: unknown) => {
+      if (isFileFault(error) || isShortage(error)) throw error;
+      return null;
+    });
+    if (found !== null) return true;
   }
   return false;
 }

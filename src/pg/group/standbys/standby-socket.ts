@@ -13,7 +13,8 @@ import type { Duplex } from 'node:stream';
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { isThere, SOCKET_NAME } from '../../server/folders.ts';
+import { isThere } from '../../../storage/absence.ts';
+import { SOCKET_NAME } from '../../server/folders.ts';
 
 export interface StandbySocketOptions {
   /** Made for it; short enough for the path of a socket. */

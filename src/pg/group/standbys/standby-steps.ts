@@ -5,8 +5,9 @@ import type { MemberSettings } from '../member-settings.ts';
 import type { ServerView } from '../member-view.ts';
 import { CUTTING } from '../next-step.ts';
 import type { StepRunnerOptions } from '../step-runner-options.ts';
+import { RefusedStarts } from './refused-starts.ts';
 
-type Options = Pick<StepRunnerOptions, 'server' | 'self' | 'socketFolder' | 'hasFollowed' | 'logger'>;
+type Options = Pick<StepRunnerOptions, 'server' | 'self' | 'socketFolder' | 'hasFollowed' | 'logger' | 'clock'>;
 type StandbyView = Pick<ServerView, 'follows' | 'failures' | 'isPartial' | 'isRefused' | 'retryLoops'>;
 
 const NO_LOOPS = { epoch: 0, count: 0 };
@@ -16,6 +17,7 @@ export class StandbySteps {
   readonly #settings: MemberSettings;
   #follows = '';
   #failures = 0;
+  readonly #refused = new RefusedStarts();
   #isPartial = false;
   #isRefused = false;
   #retryLoops = NO_LOOPS;
@@ -119,9 +121,11 @@ export class StandbySteps {
       // It may have started without some, of which it takes those that need no restart.
       if (this.#failures > 0) this.#settings.forget();
       this.#failures = 0;
+      this.#refused.forget();
       this.#isPartial = false;
       this.#follows = as;
     } catch (error) {
+      if (this.#refused.mayPass(error, this.#options.clock.monotonic_ms())) throw error;
       this.#failures++;
       if (error instanceof LogMissing) this.#isPartial = true;
       else await this.#settings.leaveOutBad();
