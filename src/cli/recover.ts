@@ -14,7 +14,7 @@ import { withStoppedFolder } from './stopped-folder.ts';
 export const recoverCommand: Command = {
   name: 'recover',
   summary: 'restart from the surviving nodes after a majority is lost for good',
-  details: `This is the last resort when a majority of the nodes will never come back. Acknowledged writes that only those nodes had are lost. Stop the surviving nodes and run this command on the data folder of each, naming all survivors every time. It reports what may be missing, and asks before it changes anything. Then start the survivors. Each tablet continues from its most complete surviving replica, and the lost nodes are rejected from then on.
+  details: `This is the last resort when a majority of the nodes will never come back. Acknowledged writes that only those nodes had are lost. Stop the surviving nodes and run this command on the data folder of each, naming all survivors every time. It reports what may be missing, and asks before it changes anything. Then start the survivors. Each tablet continues from its most complete surviving replica, and the lost nodes are rejected from then on. It also takes replicas that were given up as damaged, if they read well now; then all nodes may be survivors.
 
   folkmoot recover db-1 db-4 --data=/var/lib/folkmoot`,
   argument: { name: 'node', description: 'id, name or host of every surviving node', isMany: true },
@@ -43,7 +43,7 @@ async function recover(folder: string, { options, words, print }: CommandContext
     print(`${folder} is prepared for these survivors already: ${next}`);
     return ExitCode.ok;
   }
-  if (!options.force && pending === undefined && members.every((node) => survivors.includes(node))) {
+  if (!options.force && pending === undefined && !survey.hasLost && members.every((node) => survivors.includes(node))) {
     print('these are all nodes that this folder knows, so there is nothing to recover: start them');
     print('if nodes that joined later are lost, or a survivor has asked for it, give --force');
     return ExitCode.ok;

@@ -24,7 +24,7 @@ export function recoveryReport(
   const share = (some: number): string => `${some} of ${tablets.length} tablets`;
   return [
     `Survivors: ${names(survivors)}`,
-    `Given up for good: ${names([...metadata.nodes.keys()].filter((id) => !survivors.includes(id)))}`,
+    `Given up for good: ${names([...metadata.nodes.keys()].filter((id) => !survivors.includes(id))) || 'none'}`,
     `As far as the folder of ${names([self])} knows:`,
     ...(whole > 0 ? [`  ${share(whole)} keep every acknowledged write.`] : []),
     ...(stale.length > 0

@@ -7,12 +7,15 @@ import type { NodeId } from '../cluster/view.ts';
 import { readGroups } from '../pg/databases/directory.ts';
 import { GROUP_SECTION, type GroupId, type GroupRecord } from '../pg/group/group-record.ts';
 import { recoverLog } from '../storage/wal/recovery.ts';
+import { readMetas } from '../tablet/tablet-meta.ts';
 import { openStore, SPARE_FOLDER } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';
 import { RealDisk } from './real-disk.ts';
 
 export interface FolderSurvey extends Omit<Survey, 'metadataReplica'> {
   readonly postgres: readonly [GroupId, GroupRecord][];
+  /** Some replica is marked as lost, and will not run again without a rebuild or a recovery. */
+  readonly hasLost: boolean;
 }
 
 export async function surveyFolder(folder: string, node: NodeId): Promise<FolderSurvey> {
@@ -30,7 +33,13 @@ export async function surveyFolder(folder: string, node: NodeId): Promise<Folder
       node,
     );
     const inventory = { ...survey.inventory, lastGroup: await lastGroupIn(folder) };
-    return { ...survey, inventory, postgres: readGroups(new TransactionRecords(metadataReplica.state, GROUP_SECTION)) };
+    const hasLost = [...readMetas(store).metas.values()].some((meta) => meta?.damaged);
+    return {
+      ...survey,
+      inventory,
+      hasLost,
+      postgres: readGroups(new TransactionRecords(metadataReplica.state, GROUP_SECTION)),
+    };
   } finally {
     await spares.close();
     await store.close();

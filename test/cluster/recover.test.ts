@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
 import type { Cluster, ClusterNode, ClusterOptions } from 'folkmoot/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { silentLogger } from '../../src/base/log.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { openStore } from '../../src/node/open-store.ts';
+import { encodeLostMeta, metaKey, readMetas } from '../../src/tablet/tablet-meta.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
@@ -55,6 +58,31 @@ async function cql({ host, ports }: ClusterNode, ...statements: string[]): Promi
 const recover = (node: ClusterNode, ...args: string[]) => folkmoot('recover', ...args, `--data=${node.dataFolder}`);
 const ask = ({ host, ports }: ClusterNode, ...args: string[]) => folkmoot(...args, `--host=${host}:${ports.admin}`);
 const identityFile = (node: ClusterNode): string => join(node.dataFolder, 'node.json');
+
+/** As release 0.5 leaves a folder after a failed read of its metadata. */
+async function markAllLost({ dataFolder }: ClusterNode): Promise<void> {
+  const { store } = await openStore(join(dataFolder, 'store'), false, silentLogger);
+  const marks = [...readMetas(store).metas].map(([id, meta]) => [metaKey(id), encodeLostMeta(meta)] as const);
+  await store.write([], [], marks).finally(() => store.close());
+}
+
+describe('with marks', () => {
+  test('three folders whose replicas are all marked as lost, and read well, serve their data again', LONG, async () => {
+    const [cluster, first] = await clusterOf({ nodes: 3, tablets: 2 });
+    const { nodes } = cluster;
+    await set(first, 'key', 'before');
+    await Promise.all(nodes.map((node) => cluster.kill(node)));
+    for (const node of nodes) {
+      await markAllLost(node);
+      expect(await recover(node, ...nodes.map(({ name }) => name), '--yes')).toMatchObject({
+        code: 0,
+        stdout: expect.stringContaining('2 of 2 tablets keep every acknowledged write'),
+      });
+    }
+    await Promise.all(nodes.map((node) => cluster.start(node)));
+    for (const node of nodes) await expect.poll(() => redis(node, 'GET', 'key'), POLL).toBe('before');
+  });
+});
 
 describe('with SQL', () => {
   test.skipIf(!hasPostgres)(

@@ -111,7 +111,7 @@ export function unrecoverable(text: string): FolkmootError {
   return new FolkmootError(
     'UNRECOVERABLE',
     text,
-    'Nothing was removed. Start the nodes whose data is undamaged, then this one; if there are not enough of them, restore a backup. If several folders are older copies, run "folkmoot clone" on all folders to go on with the newest data among them.',
+    'Nothing was removed. Start the nodes whose data is undamaged, then this one; if there are not enough of them, run "folkmoot recover", which takes what still reads well, or restore a backup. If several folders are older copies, run "folkmoot clone" on all folders to go on with the newest data among them.',
   );
 }
 

@@ -1,11 +1,11 @@
 import { expect, test } from 'vitest';
 import { MemoryDisk } from '../../storage/memory-disk.test-support.ts';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
+import { recoverLog } from '../../storage/wal/recovery.ts';
 import { openWal } from '../../storage/wal/wal.test-support.ts';
+import { put, Rig, TABLET } from '../host-rig.test-support.ts';
 import { replicaId } from '../replica-id.ts';
 import { OfflineReplica, ReplicaRewriter } from './offline-replicas.ts';
-
-const TABLET = 2;
 
 test('a replica whose removal was cut short does not pass for a sound one', async () => {
   const disk = new MemoryDisk();
@@ -32,4 +32,25 @@ test('a replica whose removal was cut short does not pass for a sound one', asyn
   await expect(removal).rejects.toThrow('cut short');
   await wal.close();
   expect(read()).toBeUndefined();
+});
+
+test('a replica that is marked as lost is read with what its store did not have yet, and never runs again', async () => {
+  const rig = new Rig(3, { flushInterval_ms: 60_000 });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  await rig.run(leader, put('key', 'applied'));
+  await rig.pass(300);
+  const { host, store, disk } = leader;
+  host.loseAll('a read has failed');
+  void host.recordLost();
+  await rig.pass(100);
+  rig.crash(1);
+  expect(store.entries.has('key')).toBe(false);
+
+  const { replay, damage, tornTail, nextSequence } = await recoverLog(disk, '/wal');
+  const recovery = { groups: replay.groups, damage, tornTail };
+  const replica = OfflineReplica.readAll({ store, recovery, lastBatch: nextSequence - 1 }).get(TABLET);
+  expect(replica?.state.get('key')?.toString()).toBe('applied');
+  await rig.start(leader);
+  expect(leader.host.lost.get(TABLET)?.reason).toBe('it was found damaged before');
 });

@@ -2,7 +2,7 @@
  * Replicas in a log and a store that no TabletHost drives: read with all of their log applied, and made the beginning
  * of a new group. For a cluster that has lost its majority (docs/internals/copies.md).
  */
-import { EntryType, type ReplicaId } from '../../raft/types.ts';
+import { type Entry, EntryType, type ReplicaId } from '../../raft/types.ts';
 import {
   type KeyRange,
   type OrderedStore,
@@ -11,15 +11,15 @@ import {
   storeChange,
 } from '../../storage/ordered-store.ts';
 import { Overlay } from '../../storage/overlay/overlay.ts';
-import type { WalRecovery } from '../../storage/wal/types.ts';
+import type { RecoveredGroup, WalRecovery } from '../../storage/wal/types.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import { EMPTY_CONF_STATE, encodeConfState } from '../conf-state-codec.ts';
 import { LongWork } from '../long-work.ts';
 import type { Transaction } from '../operation.ts';
-import { encodeTabletMeta, metaKey, readMetas, SOUND } from '../tablet-meta.ts';
+import { encodeTabletMeta, metaKey, readMetas, SOUND, type TabletMeta } from '../tablet-meta.ts';
 import { AppliedTransaction, LeaderTransaction } from '../tablet-transaction.ts';
 import { lostReplicas } from './damage.ts';
-import { recoveredState } from './recovered-state.ts';
+import { isInLog, recoveredState } from './recovered-state.ts';
 
 export interface OfflineStorage {
   readonly store: OrderedStore;
@@ -35,19 +35,23 @@ export class OfflineReplica {
 
   /**
    * Null unless the replica is sound and whole. Entries that it does not know to be committed are applied too: their
-   * leader may have acknowledged them, and if not, their outcome was unknown.
+   * leader may have acknowledged them, and if not, their outcome was unknown. The mark of a lost replica does not count, since it
+   * forbids votes, and none is given under these ids again. Whatever else is wrong with that replica still does.
    */
   static readAll({ store, recovery, lastBatch }: OfflineStorage): Map<number, OfflineReplica | null> {
     const stored = readMetas(store);
-    const lost = lostReplicas({ ...stored, recovery, lastBatch });
+    const metas = new Map([...stored.metas].map(([id, meta]) => [id, meta && { ...meta, damaged: false }]));
+    const lost = lostReplicas({ ...stored, metas, recovery, lastBatch });
     const replicas = new Map<number, OfflineReplica | null>([...lost.keys()].map((id) => [id, null]));
     for (const [id, meta] of stored.metas) {
       if (meta === null || meta.retired || lost.has(id)) continue;
-      const { snapshot, entries } = recoveredState(meta, recovery.groups.get(id));
+      const group = recovery.groups.get(id);
+      const { snapshot, entries } = recoveredState(meta, group);
       const last = entries.at(-1) ?? snapshot;
       const isWhole = !meta.installing && snapshot.index > 0 && last.index >= meta.consistentIndex;
-      const replica = isWhole ? new OfflineReplica(store, snapshot.index, last.term) : null;
-      for (const { type, data, index } of entries) {
+      const unflushed = meta.damaged ? appliedInLog(meta, group) : [];
+      const replica = isWhole ? new OfflineReplica(store, snapshot.index - unflushed.length, last.term) : null;
+      for (const { type, data, index } of [...unflushed, ...entries]) {
         if (type === EntryType.confChange || data.length === 0) replica?.overlay.applyNothing(index);
         else replica?.overlay.applyEncoded(data, index);
       }
@@ -84,6 +88,15 @@ export class OfflineReplica {
     transaction.batch.seal();
     this.overlay.commit(transaction.batch, this.overlay.appliedIndex + 1);
   }
+}
+
+/**
+ * A mark says what the replica had applied in memory, and its store may lack any of that which the log has not let go of. Entries only
+ * put and delete, so those that the store has do no harm when they are applied again in order.
+ */
+function appliedInLog({ appliedIndex, appliedTerm }: TabletMeta, group: RecoveredGroup | undefined): Entry[] {
+  if (group === undefined || !isInLog(group, appliedIndex, appliedTerm)) return [];
+  return group.entries.filter(({ index }) => index > group.releasedThrough && index <= appliedIndex);
 }
 
 /** Writes what `source` has in these ranges into another store. */
