@@ -167,6 +167,7 @@ export class Cluster implements Router, Tunnels {
       balancer,
       hasUsers: () => keepsPeopleOut({ authentication: this.access.isRequired, roles: this.access.roles.values() }),
       isDamaged: () => this.#replicas.rebuild.isDamaged,
+      readsWell: () => this.#replicas.unread.readsWell,
       heardDamaged: (peer) => this.#replicas.rebuild.heardDamaged(peer),
       rankHeirs: (group, heirs) => this.#replicas.leaders.rank(group, heirs),
       enter: () => this.#enter(),
@@ -214,7 +215,6 @@ export class Cluster implements Router, Tunnels {
     await membership.listen(self);
     this.#viewChanged();
     await membership.establish();
-    node.storage = await node.options.openStorage(membership.addresses.others().length > 0);
     if (node.id !== 0) await this.#enter();
     else membership.joining.lookForCluster();
   }

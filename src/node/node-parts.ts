@@ -212,13 +212,13 @@ function makeCluster(ground: Ground, life: LifeCallbacks): Cluster {
     prng: prng.fork(),
     logger,
     liveness,
-    openStorage: (canRebuild, isChecked = false) =>
+    openStorage: (canRebuild, { isChecked = false, givesUpUnread = false } = {}) =>
       openStorage(
         options,
         new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms),
         prng.fork(),
         canRebuild,
-        { isChecked, hasThread: true, failed: life.failed },
+        { isChecked, givesUpUnread, hasThread: true, failed: life.failed },
       ),
     recoverSections,
     divideOffline,
@@ -274,6 +274,9 @@ function makeGroups(
   });
 }
 
+/** The nodes whose log ended in a torn write at an attempt that failed. Closing the log mends its end, and the next attempt still has to know. */
+const tornLogs = new WeakSet<NodeOptions>();
+
 async function openStorage(
   options: NodeOptions,
   disk: WatchedDisk,
@@ -288,11 +291,13 @@ async function openStorage(
     logger,
     prng,
     segmentBytes: walSegment_bytes,
+    givesUpUnread: opening.givesUpUnread,
   });
   try {
     const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, opening);
-    return { wal, recovery, ...store };
+    return { wal, recovery: { ...recovery, tornTail: recovery.tornTail || tornLogs.has(options) }, ...store };
   } catch (error) {
+    if (recovery.tornTail) tornLogs.add(options);
     await wal.close();
     throw error;
   }

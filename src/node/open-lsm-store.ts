@@ -23,6 +23,7 @@ const SIZES: StoreSizes = { ...STORE_SIZES, largeStoreBytes: Math.min(PROCESS_ME
 
 export interface LsmOpening {
   readonly checkedBytesMax?: number;
+  readonly isCheckFinal?: boolean;
   /** Without it, everything is written by the caller's thread. */
   readonly threadCode?: StoreThreadCode;
   readonly sizes?: StoreSizes;
@@ -49,6 +50,7 @@ export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<
     indexBytesMax: INDEX_BYTES_MAX,
     descriptorsMax: DESCRIPTORS_MAX,
     checkedBytesMax,
+    isCheckFinal: opening.isCheckFinal === true,
     isReadOnly,
   });
 }

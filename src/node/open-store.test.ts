@@ -42,16 +42,20 @@ async function openAt(version: number, folder: string, canRebuild = false, faile
   return store;
 }
 
-it('a store with an unreadable sector is put aside if there are peers to rebuild it from', async () => {
+it('a store with an unreadable sector is put aside only when it is given up, and there are peers to rebuild it from', async () => {
   const folder = join(newFolder(), 'store');
   const first = await openAt(4, folder);
   await first.write([], [], [['key', Buffer.from('value')]]);
   await first.close();
 
   failNextRead();
-  await expect(openAt(4, folder)).rejects.toMatchObject({ code: 'UNRECOVERABLE' });
+  await expect(openAt(4, folder, true)).rejects.toMatchObject({ code: 'STORE_OPEN_FAILED' });
+  const giveUp = (canRebuild: boolean) => openStore(folder, canRebuild, silentLogger, { givesUpUnread: true });
   failNextRead();
-  const store = await openAt(4, folder, true);
+  await expect(giveUp(false)).rejects.toMatchObject({ code: 'UNRECOVERABLE' });
+  failNextRead();
+  const { store, format } = await giveUp(true);
+  await format.useVersion(4);
   expect([store.get('key'), existsSync(`${folder}.damaged/data.mdb`)]).toEqual([undefined, true]);
   expect(readdirSync(folder)).toEqual(['data.mdb', 'lock.mdb']);
   await store.close();

@@ -3,7 +3,6 @@
  * may be needed, if the same has happened to the other nodes.
  */
 
-import { existsSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -13,7 +12,9 @@ import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { OpenedStorage, StoreFormat } from '../cluster/membership/cluster-options.ts';
 import { type MigrationRoom, NOTHING_TO_MIGRATE } from '../cluster/membership/migration-room.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
+import { isThere } from '../storage/absence.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
+import { isFileFault } from '../storage/failed-reads.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';
 import { VersionedStore } from '../storage/migration/versioned-store.ts';
 import { volumeOf } from '../storage/volume-space.ts';
@@ -39,7 +40,7 @@ export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, SPARE_FOLDER);
   return {
     open: async (mayCreate, clusterVersion) => {
-      if (!mayCreate && !existsSync(folder)) return null;
+      if (!mayCreate && !(await isThere(folder))) return null;
       const { store, format } = await openStore(folder, false, logger, { isChecked: true });
       await format.useVersion(clusterVersion);
       return store;
@@ -51,6 +52,8 @@ export function sparesIn(dataFolder: string, logger: Logger): Spares {
 export interface StoreOpening extends Opening {
   /** Told when a migration finds that the node must end. Otherwise the next write or start finds the same. */
   readonly failed?: (error: Error) => void;
+  /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
+  readonly givesUpUnread?: boolean;
 }
 
 /** Where there is no store, `format.useVersion` makes one. */
@@ -72,8 +75,10 @@ export async function openStore(
   try {
     return await openAsItIs();
   } catch (error) {
-    if (!(error instanceof StoreOpenError && error.cause instanceof DamagedError)) throw error;
-    const what = `the store ${error.path} is damaged: ${error.cause.message}`;
+    if (!(error instanceof StoreOpenError)) throw error;
+    const { cause } = error;
+    if (!(cause instanceof DamagedError || (opening.givesUpUnread && isFileFault(cause)))) throw error;
+    const what = `the store ${error.path} is damaged: ${(cause as Error).message}`;
     if (!canRebuild) {
       throw new FolkmootError(
         'UNRECOVERABLE',
@@ -84,7 +89,7 @@ export async function openStore(
     }
     logger.error({ path: error.path, aside }, `${what}; it is put aside and this node is rebuilt from its peers`);
     // The first one that was put aside has more in it than what was rebuilt since.
-    if (existsSync(aside)) await rm(folder, { recursive: true, force: true });
+    if (await isThere(aside)) await rm(folder, { recursive: true, force: true });
     else await rename(folder, aside);
     return await openAsItIs();
   }

@@ -2,6 +2,7 @@
 import { readdir } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Logger } from '../base/log.ts';
+import { unlessAbsent } from '../storage/absence.ts';
 import { isLsmFolder } from '../storage/lsm/store-state.ts';
 import type { StoreFolder } from '../storage/migration/versioned-store.ts';
 import { COPY_NAME, FILE_NAME, LOCK_NAME, STARTS_NAME } from '../storage/store/file-names.ts';
@@ -33,10 +34,7 @@ export function storeFolder(path: string, logger: Logger, opening: Opening): Sto
   return {
     path,
     look: async () => {
-      const names = await readdir(path).catch((error: NodeJS.ErrnoException): string[] => {
-        if (error.code === 'ENOENT') return [];
-        throw error;
-      });
+      const names = (await unlessAbsent(path, () => readdir(path))) ?? [];
       return { hasOld: names.includes(FILE_NAME), hasSorted: isLsmFolder(names) };
     },
     openOld: async (mayWrite) => {
@@ -48,7 +46,7 @@ export function storeFolder(path: string, logger: Logger, opening: Opening): Sto
       const disk = new RealDisk();
       for (const name of [COPY_NAME, STARTS_NAME, LOCK_NAME, FILE_NAME]) await disk.remove(`${path}/${name}`);
     },
-    openSorted: () => openLsmStore(path, { ...common, ...sortedThread }),
+    openSorted: () => openLsmStore(path, { ...common, ...sortedThread, isCheckFinal: isChecked === true }),
   };
 }
 

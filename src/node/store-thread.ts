@@ -4,7 +4,7 @@
  */
 import { Worker } from 'node:worker_threads';
 import { threshold } from '../base/thresholds.ts';
-import { StoreDamagedError } from '../storage/errors.ts';
+import { StoreDamagedError, StoreReadError } from '../storage/errors.ts';
 import { sizeOf } from '../storage/lsm/changes.ts';
 import type { FlushJob, JobRunner, MergeJob } from '../storage/lsm/jobs.ts';
 import type { Amount, StoredFile } from '../storage/lsm/layout.ts';
@@ -182,6 +182,8 @@ class RunningThread {
     }
     if ('files' in answer) return answer.files;
     const { message, code, damage } = answer.failure;
+    if (damage !== undefined && code === 'STORE_READ_FAILED')
+      throw new StoreReadError(damage.path, damage.lo, damage.hi, 'a merge could not read it');
     if (damage !== undefined) throw new StoreDamagedError(damage.path, damage.lo, damage.hi, 'found by a merge');
     throw Object.assign(new Error(message), { code });
   }

@@ -1,7 +1,7 @@
 /** The store thread (store-thread.ts). A flush and a merge take turns on it, step by step. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type MessagePort, parentPort } from 'node:worker_threads';
-import { StoreDamagedError } from '../storage/errors.ts';
+import { hidesKeys } from '../storage/errors.ts';
 import { ascending } from '../storage/lsm/changes.ts';
 import { type FlushJob, type Pause, runFlush, runMerge } from '../storage/lsm/jobs.ts';
 import { setOf } from '../storage/lsm/key-ranges.ts';
@@ -37,9 +37,7 @@ function changesOf({ deleted }: FlushJob, { memory, places }: SharedTables): Tab
 
 function failureOf(error: Error): JobFailure {
   const failure = { message: error.message, code: (error as NodeJS.ErrnoException).code };
-  return error instanceof StoreDamagedError
-    ? { ...failure, damage: { path: error.path, lo: error.lo, hi: error.hi } }
-    : failure;
+  return hidesKeys(error) ? { ...failure, damage: { path: error.path, lo: error.lo, hi: error.hi } } : failure;
 }
 
 port.on('message', (message: ToWorker) => {

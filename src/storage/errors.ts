@@ -30,6 +30,35 @@ export class StoreDamagedError extends DamagedError {
   }
 }
 
+/** A read of the store has failed. That says nothing about the bytes, and the next read may succeed. */
+export class StoreReadError extends Error {
+  override readonly name = 'StoreReadError';
+  readonly code = 'STORE_READ_FAILED';
+  readonly path: string;
+  /** The keys that were wanted, as in `StoreDamagedError`. */
+  readonly lo: string;
+  readonly hi: string;
+
+  constructor(path: string, lo: string, hi: string, cause: unknown) {
+    super(`reading ${path} failed: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
+    this.path = path;
+    this.lo = lo;
+    this.hi = hi;
+  }
+}
+
+/** Some keys cannot be had now, for either reason. No lasting conclusion may rest on this test. */
+export function hidesKeys(error: unknown): error is StoreDamagedError | StoreReadError {
+  return error instanceof StoreDamagedError || error instanceof StoreReadError;
+}
+
+/** What an operation lets through to its tablet, which decides what becomes of the replica. */
+export type StateFault = DamagedError | StoreReadError;
+
+export function isStateFault(error: unknown): error is StateFault {
+  return error instanceof DamagedError || error instanceof StoreReadError;
+}
+
 /** The node's store cannot be opened at all. */
 export class StoreOpenError extends Error {
   override readonly name = 'StoreOpenError';

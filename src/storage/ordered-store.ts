@@ -66,7 +66,7 @@ export interface OrderedStore extends KeyFinder {
   readonly keyWalker?: KeyWalker | undefined;
   /** Set when reads need not wait for the disk. */
   readonly coldReads?: ColdReads | undefined;
-  /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. */
+  /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. All reads may throw `StoreReadError`. */
   get(key: ByteKey): Buffer | undefined;
   /** Visits the entries with lo <= key < hi, ascending, or descending from hi when `reverse`. Throws `DamagedError`. */
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void;
@@ -121,6 +121,8 @@ export interface ScrubbedPart {
   readonly bytes: number;
   /** Where a checksum is wrong. */
   readonly damaged: readonly KeyRange[];
+  /** Where a read has failed, which may pass. */
+  readonly unread?: readonly KeyRange[];
 }
 
 /** Asked between the parts of a large `write`, with the changes written so far: whether it may pause for the sake of clients. */

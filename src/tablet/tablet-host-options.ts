@@ -75,8 +75,8 @@ export interface TabletHostEvents {
   /** Entries were applied. */
   applied(tablet: Tablet): void;
   /**
-   * Reading the replica's state found damage, while it leads: another node is to lead before it is given up. Called again at
-   * every tick until it does not lead any more.
+   * Reading the replica's state has failed or found damage, while it leads: another node is to lead. Called again and again
+   * until it does not lead any more.
    */
   handOver(tablet: Tablet): void;
   /** The disk of this node has become full, or has room again: `TabletHost.isFull`. */

@@ -20,7 +20,7 @@ import type { Logger } from '../base/log.ts';
 import type { Slab } from '../base/slab.ts';
 import { newMessage } from '../raft/messages.ts';
 import { type Message, MessageType, type ReplicaId } from '../raft/types.ts';
-import { type DamagedError, isNoRoom } from '../storage/errors.ts';
+import { isNoRoom, type StateFault, StoreReadError } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
 import { encodeConfState } from './conf-state-codec.ts';
 import { StoreFlusher } from './flush/store-flusher.ts';
@@ -36,6 +36,7 @@ import { PeerOutbox } from './peers/peer-outbox.ts';
 import { readRaftFrame } from './peers/raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './replicas/damage.ts';
+import { FailedReads } from './replicas/failed-reads.ts';
 import { LostReplicas } from './replicas/lost-replicas.ts';
 import { type LoggedReplica, logNewReplica } from './replicas/new-replica.ts';
 import { isInLog, type RaftState, recoveredState, withAppliedEntries } from './replicas/recovered-state.ts';
@@ -61,6 +62,7 @@ export class TabletHost {
   readonly clock: Clock;
   readonly work: LongWork;
   readonly succession: Succession;
+  readonly failedReads: FailedReads;
   readonly counters: HostCounters = {
     turns: 0,
     proposals: 0,
@@ -112,7 +114,9 @@ export class TabletHost {
     this.#log = logger;
     const work = new LongWork(options.workListener);
     this.work = work;
-    const damaged = (tablet: Tablet, error: DamagedError): void => this.#lost.found(tablet, error);
+    const damaged = (tablet: Tablet, error: StateFault): void =>
+      error instanceof StoreReadError ? this.failedReads.found(tablet, error) : this.#lost.found(tablet, error);
+    this.failedReads = new FailedReads({ ...options, tablets, damaged, markDirty: (tablet) => this.markDirty(tablet) });
     const reportSnapshot = (tablet: Tablet, replica: ReplicaId, complete: boolean): void => {
       if (complete) counters.snapshotsSent += 1;
       tablet.raft.reportSnapshot(replica, complete);
@@ -167,7 +171,14 @@ export class TabletHost {
       failed: (error) => events.failed(error),
     });
     const flusher = this.#flusher;
-    this.#scrubber = new StoreScrubber({ ...options, queue, tablets, counters, damaged });
+    this.#scrubber = new StoreScrubber({
+      ...options,
+      queue,
+      tablets,
+      counters,
+      damaged,
+      failedReads: this.failedReads,
+    });
     this.#factory = new ReplicaFactory({ ...options, support: this.#ticker }, turns, this.#retention);
     const syncLog = (): Promise<void> => this.#syncLog();
     const sweeper = new ReplicaSweeper({ wal, store, queue, tablets, syncLog });
@@ -260,6 +271,7 @@ export class TabletHost {
   /** Ends ticking, writes what is applied into the store, and tells what is still open that its outcome is unknown. */
   async stop(): Promise<void> {
     this.#turns.stop();
+    this.failedReads.stop();
     for (const timer of this.#timers) timer.cancel();
     for (const tablet of this.#tablets.values()) tablet.abandon();
     this.#turns.runCompletions();

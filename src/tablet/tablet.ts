@@ -27,7 +27,7 @@ import { decodeConfChange } from '../raft/conf-change.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { Ready } from '../raft/ready.ts';
 import { type ConfChange, type ConfState, type Entry, EntryType, type ReplicaId, Role } from '../raft/types.ts';
-import { DamagedError } from '../storage/errors.ts';
+import { isStateFault, type StateFault } from '../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { isLarge } from './flush/write-pace.ts';
@@ -74,8 +74,8 @@ export interface TabletHostLink {
   leadershipChanged(tablet: Tablet): void;
   /** Entries were applied. */
   applied(tablet: Tablet): void;
-  /** Reading the state found that it is not what was written: the replica has to be given up. */
-  damaged(tablet: Tablet, error: DamagedError): void;
+  /** Reading the state has failed, or found that it is not what was written: the replica is to serve nothing. */
+  damaged(tablet: Tablet, error: StateFault): void;
 }
 
 interface Proposal {
@@ -108,6 +108,8 @@ export class Tablet {
   installing = false;
   /** The state is not what was written: nothing of it is served any more. */
   damaged = false;
+  /** A read of the state has failed: nothing is served until that succeeds. It still votes and applies, which reads nothing (failed-reads.ts). */
+  isUnreadable = false;
   /** Until this monotonic time a promise that Raft has forgotten may hold; see `Raft.votesWithheld`. */
   votesWithheldUntil_ms = 0;
   /** Where the log ended that was found when the node started. */
@@ -215,7 +217,11 @@ export class Tablet {
 
   /** Whether operations submitted now are evaluated here. */
   get serving(): boolean {
-    return this.#serving && !this.#poisoned && !this.#isFrozen && !this.damaged && this.transferee === 0;
+    return this.#serving && !this.#poisoned && !this.#isFrozen && this.#isSound && this.transferee === 0;
+  }
+
+  get #isSound(): boolean {
+    return !this.damaged && !this.isUnreadable;
   }
 
   /** To whom the tablet is being handed over; 0 for nobody. */
@@ -266,9 +272,10 @@ export class Tablet {
   /**
    * Whether everything is applied that an earlier life of this replica can have applied. After a restart the state may have gone
    * back, as far as the store lags behind; what was committed then is in the log that was found, or below the first entry of
-   * a later term (leader completeness, thesis 3.6.3).
+   * a later term (leader completeness, thesis 3.6.3). What a node has read of an unreadable replica may be older than what is applied.
    */
   get isCurrent(): boolean {
+    if (this.isUnreadable) return false;
     return this.raft.appliedIndex >= this.earlierLog.index || this.appliedTerm > this.earlierLog.term;
   }
 
@@ -333,6 +340,8 @@ export class Tablet {
         return;
       }
       this.#foundDamage(error);
+      // It may have been cut short in a write, or in a change of what its door derives from the state.
+      if (!this.damaged) this.#dropOpenBatch();
       operation.complete(Outcome.notLeader);
       return;
     }
@@ -417,7 +426,7 @@ export class Tablet {
 
   /** Runs `read` on what is applied here; false when this replica's state is not fit to be read. */
   readLocal(read: (transaction: Transaction) => void): boolean {
-    if (this.installing || this.damaged || this.raft.appliedIndex < this.consistentIndex) return false;
+    if (this.installing || !this.#isSound || this.raft.appliedIndex < this.consistentIndex) return false;
     this.#appliedTransaction.now_ms = Math.floor(this.#host.clock.wall_ms());
     const { disk } = this.#appliedTransaction;
     const { coldReads } = this.overlay;
@@ -731,9 +740,9 @@ export class Tablet {
     this.#quorumReads.failAll();
   }
 
-  /** Rethrows what is not damage. */
+  /** Rethrows what is neither damage nor a failed read. */
   #foundDamage(error: unknown): void {
-    if (!(error instanceof DamagedError)) throw error;
+    if (!isStateFault(error)) throw error;
     this.#host.damaged(this, error);
   }
 

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../base/clock.ts';
 import type { Raft } from '../raft/raft.ts';
 import type { AppendTicket, Ready } from '../raft/ready.ts';
 import { type Message, MessageType } from '../raft/types.ts';
-import type { DamagedError } from '../storage/errors.ts';
+import type { StateFault } from '../storage/errors.ts';
 import type { Wal } from '../storage/wal/wal.ts';
 import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
@@ -44,7 +44,7 @@ export interface TurnDriverOptions {
   readonly counters: HostCounters;
   /** The tablet has appended entries to its log, or applied some. */
   readonly advanced: (tablet: Tablet) => void;
-  readonly damaged: (tablet: Tablet, error: DamagedError) => void;
+  readonly damaged: (tablet: Tablet, error: StateFault) => void;
   /** A tablet that sleeps has got dirty. */
   readonly stir: (tablet: Tablet) => void;
 }
@@ -61,7 +61,7 @@ export class TurnDriver implements TabletHostLink {
   readonly #counters: HostCounters;
   readonly #advanced: (tablet: Tablet) => void;
   readonly #commitNews: CommitNews;
-  readonly #damaged: (tablet: Tablet, error: DamagedError) => void;
+  readonly #damaged: (tablet: Tablet, error: StateFault) => void;
   readonly #stir: (tablet: Tablet) => void;
   #dirty: Tablet[] = [];
   /** Dirty tablets whose open batch waits for the disk. The end of its write begins the turn that takes them. */
@@ -140,7 +140,7 @@ export class TurnDriver implements TabletHostLink {
     this.#events.applied(tablet);
   }
 
-  damaged(tablet: Tablet, error: DamagedError): void {
+  damaged(tablet: Tablet, error: StateFault): void {
     this.#damaged(tablet, error);
   }
 

@@ -1,5 +1,6 @@
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -210,3 +211,39 @@ describe('with sorted files, a node is rebuilt, and nothing is lost, when', () =
     expect(await rebuild(cluster, third, writes, /works without the lost replica/)).toBe(0);
   });
 });
+
+test.skipIf(process.platform !== 'linux')(
+  'two seconds of failed reads on all nodes cost no replica and no key',
+  SLOW,
+  async () => {
+    const writes = (await written(cluster)).filter(({ outcome }) => outcome === 'acknowledged');
+    const flag = join(nodes()[0].dataFolder, '..', 'reads-fail');
+    const launcher = [
+      'env',
+      `NODE_OPTIONS=--require=${join(import.meta.dirname, 'failing-reads.cjs')}`,
+      `FAILING_READS=${flag}`,
+    ];
+    // After a clean stop the keys are in the files, and in no cache.
+    await Promise.all(nodes().map((node) => cluster.stop(node)));
+    await Promise.all(nodes().map((node) => cluster.start(node, { launcher })));
+    await untilReplicated(cluster);
+    const client = connectRedis({ host: nodes()[0].host, port: nodes()[0].ports.redisSingle }, 60_000);
+    const some = writes.slice(0, 20);
+    writeFileSync(flag, '');
+    const answers = Promise.all(some.map(({ key }) => client.send('GET', key)));
+    await sleep(2_000);
+    rmSync(flag);
+    for (const [at, answer] of (await answers).entries()) {
+      if (answer instanceof RespError) expect(answer.text).toMatch(/^(TRYAGAIN|CLUSTERDOWN)/);
+      else expect(answer).toBe(some[at]?.value);
+    }
+    client.close();
+    expect(await Promise.all(nodes().map((node) => count(node, 'lost')))).toEqual([0, 0, 0]);
+    expect(
+      nodes()
+        .map((node) => node.logTail())
+        .join(),
+    ).toContain('a replica can be read again');
+    for (const node of nodes()) await checkReplicas(node, writes);
+  },
+);

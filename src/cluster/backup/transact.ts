@@ -1,6 +1,6 @@
 /** One transaction on a tablet that this node leads, as a promise. */
 import { FolkmootError } from '../../base/errors.ts';
-import { DamagedError } from '../../storage/errors.ts';
+import { isStateFault } from '../../storage/errors.ts';
 import { Outcome, RefusedError, type Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletId } from '../view.ts';
@@ -24,7 +24,7 @@ export function transact<T>(tablet: Tablet, work: (transaction: Transaction) => 
         try {
           result = work(transaction);
         } catch (error) {
-          if (error instanceof DamagedError || error instanceof RefusedError) throw error;
+          if (isStateFault(error) || error instanceof RefusedError) throw error;
           failure = error;
           throw new RefusedError('the request has failed');
         }

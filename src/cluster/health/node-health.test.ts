@@ -22,6 +22,7 @@ function rig(liveness: object = {}, options: Partial<NodeHealthOptions> = {}) {
     nameOf: String,
     isConnected: () => true,
     probe: () => Promise.resolve(true),
+    readsFailedFor_ms: () => 0,
     isDeaf: () => undefined,
     ...options,
   });

@@ -27,6 +27,9 @@ const PROBATION_MS_MIN = 2_000;
 const PROBATION_MS_MAX = 300_000;
 const RELAPSE_WITHIN_MS = 600_000;
 const LARGE_PACKETS = 'large packets are lost; check the MTU';
+const FAILED_READS = 'reads of its store fail';
+/** An error that passes sooner moves only the tablets that have met it. */
+const FAILED_READS_MS = 3_000;
 
 export interface NodeHealthOptions {
   readonly clock: Clock;
@@ -41,6 +44,8 @@ export interface NodeHealthOptions {
   readonly probe: (node: NodeId) => Promise<boolean>;
   /** The peer is alive, and has not heard this node for a while: calls to it will not be answered. */
   readonly isDeaf: (node: NodeId) => void;
+  /** For how long a read of this node's store has been failing. */
+  readonly readsFailedFor_ms: () => number;
 }
 
 export class NodeHealth {
@@ -78,7 +83,7 @@ export class NodeHealth {
   /** The symptom for which a node is to lead nothing, as it last said or its peers see it; empty while it is well. */
   sicknessOf(node: NodeId): string {
     const { self, nameOf } = this.#options;
-    if (node === self()) return this.#sickness;
+    if (node === self()) return this.#verdict;
     const witnesses = this.lossyPeers.get(node);
     if (witnesses !== undefined) return `packet loss to ${witnesses.map(nameOf).join(', ')}`;
     return this.#reports.get(node)?.sickness ?? '';
@@ -129,7 +134,12 @@ export class NodeHealth {
     // Without a report to compare with, a sick node shows no symptom; that is no recovery.
     if (fresh.size === 0 && this.#sickness !== '') this.#symptomAt_ms = now_ms;
     else this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
-    this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#sickness }, now_ms);
+    this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#verdict }, now_ms);
+  }
+
+  /** Failed reads need no witness and no probation: they are tried again all the time. */
+  get #verdict(): string {
+    return this.#sickness || (this.#options.readsFailedFor_ms() > FAILED_READS_MS ? FAILED_READS : '');
   }
 
   /** Twice in a row, since support is also missing for a moment after this node's own stall. */

@@ -104,6 +104,8 @@ export interface AdministrationOptions {
   readonly balancer: Pick<Balancer, 'grant' | 'record'>;
   /** This node has lost its replica of the metadata group and has no other one yet. */
   readonly isDamaged: () => boolean;
+  /** As `ClusterReply.readsWell`. */
+  readonly readsWell: () => boolean;
   /** Another node says that of itself. */
   readonly heardDamaged: (node: NodeId) => void;
   readonly vote: (request: VoteRequest) => Promise<ClusterReply>;
@@ -296,7 +298,7 @@ export class Administration {
     if (request.node !== undefined && state.removed.has(request.node)) {
       return { ...errorReply(removedError(state, request.node)), clusterId, node };
     }
-    return reply({ clusterId, node, damaged, seeds: this.#options.seeds() });
+    return reply({ clusterId, node, damaged, readsWell: this.#options.readsWell(), seeds: this.#options.seeds() });
   }
 
   /** Carries out a change of the metadata on its leader. */

@@ -21,6 +21,7 @@ import type { LocalNode } from './local-node.ts';
 import { MemberAddresses } from './member-addresses.ts';
 import { MemberLinks } from './member-links.ts';
 import { NOTHING_TO_MIGRATE } from './migration-room.ts';
+import { openWhenReadable } from './open-storage.ts';
 import { finishRecovery } from './recovery/recovery-start.ts';
 import { SpareKeeper } from './recovery/spare-keeper.ts';
 import { RemovalWatch } from './removal-watch.ts';
@@ -28,7 +29,8 @@ import { SecretWatch } from './secret-watch.ts';
 import { UpgradeFinish } from './upgrade-finish.ts';
 import { VersionWatch } from './version-watch.ts';
 
-export interface MembershipOptions extends Pick<AdministrationOptions, 'hasUsers' | 'isDamaged' | 'heardDamaged'> {
+export interface MembershipOptions
+  extends Pick<AdministrationOptions, 'hasUsers' | 'isDamaged' | 'readsWell' | 'heardDamaged'> {
   readonly rankHeirs: RankHeirs;
   readonly node: LocalNode;
   readonly peers: Peers;
@@ -176,7 +178,7 @@ export class ClusterMembership {
     await node.identity.beginLife(self.token);
   }
 
-  /** Rejects when the node is not who its folder says, or lacks the cluster's secret. Finishes a recovery. */
+  /** Rejects when the node is not who its folder says, or lacks the cluster's secret. Finishes a recovery, and opens the storage. */
   async establish(): Promise<void> {
     const { node, peers } = this.#options;
     const { options, identity } = node;
@@ -186,7 +188,11 @@ export class ClusterMembership {
     await this.copies.checkIdentity(this.addresses.others());
     const { place, ask } = this;
     const others = this.addresses.others();
-    await finishRecovery({ ...options, identity, place, others, ask, isStopped: () => node.isStopped });
+    const common = { ...options, ask, isStopped: () => node.isStopped };
+    await finishRecovery({ ...common, identity, place, others });
+    const { clusterId, seeds } = identity.current;
+    const members = seeds.map((seed) => seed.node).filter((member) => member !== node.id);
+    node.storage = await openWhenReadable({ ...common, clusterId, members, others: this.addresses.others() });
   }
 
   metadataChanged(state: Metadata): void {

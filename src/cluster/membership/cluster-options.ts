@@ -33,9 +33,12 @@ export interface ClusterOptions {
   readonly secretSource?: SecretSource | undefined;
   /**
    * `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. `isChecked`: all its damage
-   * is found at once, however large it is.
+   * is found at once, however large it is. `givesUpUnread`: a log or a store that cannot be read counts as damaged.
    */
-  readonly openStorage: (canRebuild: boolean, isChecked?: boolean) => Promise<OpenedStorage>;
+  readonly openStorage: (
+    canRebuild: boolean,
+    how?: { readonly isChecked?: boolean; readonly givesUpUnread?: boolean },
+  ) => Promise<OpenedStorage>;
   readonly recoverSections?: RecoverSections;
   readonly divideOffline?: DivideOffline;
   readonly spares?: Spares;

@@ -4,7 +4,7 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { DamagedError } from '../../storage/errors.ts';
+import { isStateFault } from '../../storage/errors.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
@@ -101,7 +101,7 @@ class MetadataChange<T> implements TabletOperation {
       this.#result = { value: this.#change(transaction) };
     } catch (error) {
       // These are the tablet's: it gives the replica up, or takes back the half of the change that is written.
-      if (error instanceof DamagedError || error instanceof RefusedError) throw error;
+      if (isStateFault(error) || error instanceof RefusedError) throw error;
       this.#error = error;
     }
   }

@@ -23,6 +23,7 @@ import { Rebuild, refuseAlone, refuseStrangers } from './rebuild.ts';
 import type { SizeSurvey } from './size-survey.ts';
 import { TabletDuties } from './tablet-duties.ts';
 import { TabletMembers } from './tablet-members.ts';
+import { UnreadReplicas } from './unread-replicas.ts';
 
 /** More than a jumbo frame. */
 const PROBE_BYTES = 10_000;
@@ -52,6 +53,7 @@ export class NodeReplicas {
   readonly leaders: TabletLeaders;
   readonly drain: TabletDrain;
   readonly rebuild: Rebuild;
+  readonly unread: UnreadReplicas;
   readonly #options: NodeReplicasOptions;
   readonly #local: LocalReplicas;
   readonly #duties: TabletDuties;
@@ -70,6 +72,7 @@ export class NodeReplicas {
       peers: () => peers.ids(),
       nameOf: (peer) => parts.metadata.state.nodes.get(peer)?.name ?? `node ${peer}`,
       isConnected: (peer) => transport.connected(peer),
+      readsFailedFor_ms: () => node.host?.failedReads.lasted_ms ?? 0,
       isDeaf: (peer) => peers.calls.peerSilent(peer),
       probe: async (peer) => {
         const place = transport.triedPlace(peer);
@@ -86,6 +89,7 @@ export class NodeReplicas {
     this.leaders = leaders;
     this.drain = new TabletDrain({ ...own, leaders, news: routing.news });
     this.#duties = new TabletDuties({ ...own, leaders, members });
+    this.unread = new UnreadReplicas(own);
     this.rebuild = new Rebuild({
       ...common,
       identity: () => node.identity.current,
@@ -176,6 +180,7 @@ export class NodeReplicas {
     this.health.step();
     this.#duties.step();
     this.leaders.reviewSupport();
+    this.unread.step();
     this.rebuild.step();
   }
 

@@ -56,6 +56,7 @@ class Member {
         grant: () => Promise.reject(new Error('not asked')),
         record: () => Promise.reject(new Error('not asked')),
       },
+      readsWell: () => true,
       isDamaged: () => this.rebuild.isDamaged,
       heardDamaged: (other) => this.rebuild.heardDamaged(other),
       calls: new PeerCalls(this.#station.transport, logger),

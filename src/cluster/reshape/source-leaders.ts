@@ -97,18 +97,20 @@ export class SourceLeaders {
     }
     tablet.limitWrites(record.slotFirst, record.slotLast);
     const attempt = this.#markOf(tablet, record);
-    tablet.setFrozen(attempt !== 0 && !isAborted(metadata, record, attempt));
+    tablet.setFrozen(attempt === null || (attempt !== 0 && !isAborted(metadata, record, attempt)));
   }
 
-  #markOf(tablet: Tablet, { id, slotFirst }: TabletRecord): number {
+  /** Null while it cannot be read. */
+  #markOf(tablet: Tablet, { id, slotFirst }: TabletRecord): number | null {
     const { term } = tablet.raft;
     const known = this.#marks.get(tablet);
     if (known?.term === term) return known.attempt;
     let attempt = 0;
-    tablet.readLocal((transaction) => {
+    const isRead = tablet.readLocal((transaction) => {
       const mark = transaction.get(slotKey(FREEZE_SPACE, slotFirst));
       if (mark?.readUInt32BE(0) === id) attempt = mark.readUInt32BE(4);
     });
+    if (!isRead) return null;
     this.#marks.set(tablet, { term, attempt });
     return attempt;
   }

@@ -3,7 +3,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Job } from '../../base/scheduler.ts';
 import type { Router, TabletId } from '../../cluster/view.ts';
-import { DamagedError } from '../../storage/errors.ts';
+import { isStateFault } from '../../storage/errors.ts';
 import { Outcome, RefusedError, type TabletOperation, type Transaction } from '../../tablet/operation.ts';
 import { Budget } from './budget.ts';
 import { type PrefetchingSweep, SweepPrefetch } from './sweep-prefetch.ts';
@@ -132,7 +132,7 @@ export class SweepJob implements Job {
       this.#executedAt_ms = now_ms;
       this.#puts = transaction.puts ?? 0;
     } catch (error) {
-      if (error instanceof DamagedError || error instanceof RefusedError) throw error;
+      if (isStateFault(error) || error instanceof RefusedError) throw error;
       // Whoever leads the tablet next would meet the same: the node goes on.
       const text = 'the background has met a defect of Folkmoot and leaves a part of its work undone';
       if (!this.#hasMetDefect) logger.error({ err: error, tablet: this.#tablet.id, job: this.name }, text);

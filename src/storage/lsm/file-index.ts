@@ -29,6 +29,8 @@ export interface PageSource {
   readonly load: BlockLoader;
   /** Throws: a page is damaged. */
   fail(): never;
+  /** The page that has just been unreadable has wrong bytes. Otherwise its read has failed. */
+  isDamage(): boolean;
 }
 
 const bound = new KeyBytes();
@@ -73,7 +75,7 @@ export class FileIndex {
     if (this.#isFilterDamaged) return true;
     const line = lineOf(this.#filterBytes, hash);
     const start = this.pages.open(this.#rowPages + Math.floor(line / FILTER_PAGE_BYTES));
-    if (start === UNREADABLE) this.#isFilterDamaged = true;
+    if (start === UNREADABLE) this.#isFilterDamaged = this.#source.isDamage();
     return start === UNREADABLE || mayContain(this.#cache.bytes, start + (line % FILTER_PAGE_BYTES), hash);
   }
 

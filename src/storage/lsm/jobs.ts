@@ -4,7 +4,7 @@
  */
 import type { Disk } from '../../base/disk.ts';
 import { viewOf } from '../../base/view-of.ts';
-import { StoreDamagedError } from '../errors.ts';
+import { hidesKeys } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, type MayRest, type StoreChange } from '../ordered-store.ts';
 import { COMPRESSED_BYTES_MAX } from './block.ts';
 import { BufferedFile } from './buffered-file.ts';
@@ -75,7 +75,7 @@ function partOf(source: Uint8Array, from: number, to: number): Buffer {
   return viewOf(source.buffer, source.byteOffset + from, to - from);
 }
 
-/** Rejects with `StoreDamagedError` when an input is damaged where nothing hides it. */
+/** Rejects with `StoreDamagedError` when an input is damaged where nothing hides it, and with `StoreReadError`. */
 export async function runMerge(disk: Disk, job: MergeJob, pause: Pause): Promise<StoredFile[]> {
   const { folder, inputs } = job;
   const files = new OpenFiles({
@@ -129,7 +129,7 @@ function weightLeft(files: OpenFiles, { runs, hi }: MergeInput, lo: ByteKey): nu
       if (left !== null) bytes += weightOf(index?.totalsOf(...index.blocksOf(left)) ?? run);
     } catch (error) {
       // The merge may never need that page of the index.
-      if (!(error instanceof StoreDamagedError)) throw error;
+      if (!hidesKeys(error)) throw error;
     }
   }
   return bytes;

@@ -557,6 +557,19 @@ describe('damage', () => {
     expect(tablet(0).flatMap((range) => scanned(store, range))).toHaveLength(2);
   });
 
+  test('reads that fail are no damage: not at the start, not to the scrub, and not to a reader', async () => {
+    const rig = await loaded(200);
+    await rig.store.close();
+    rig.disk.failReads = '.run';
+    const { store } = await rig.open();
+    const all = { lo: '', hi: RECORDS_FIRST };
+    expect([store.damaged, store.isUnchecked]).toEqual([[], true]);
+    expect(await store.scrub('', 1e9)).toMatchObject({ damaged: [], unread: [expect.anything()] });
+    expect(() => scanned(store, all)).toThrow(expect.objectContaining({ code: 'STORE_READ_FAILED' }));
+    rig.disk.failReads = null;
+    expect(scanned(store, all)).toHaveLength(200);
+  });
+
   test('a run that a merge could not read once is tried again', async () => {
     const rig = await loaded(200);
     rig.disk.failReads = rig.runFiles[0] as string;

@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
 import { withoutStalls } from '../cold-reads.ts';
 import { isDiskFull, StorageVersionError, StoreFullError, StoreOpenError } from '../errors.ts';
+import { READ_PATIENCE_MS } from '../failed-reads.ts';
 import {
   type ByteKey,
   type KeyRange,
@@ -22,7 +23,6 @@ import {
 import { TableChanges } from '../overlay/table-changes.ts';
 import { sizeOf } from './changes.ts';
 import { ColdQueue } from './cold-queue.ts';
-import { descriptorRetry, type Retry } from './descriptor-retry.ts';
 import type { JobRunner } from './jobs.ts';
 import { clipped, setOf } from './key-ranges.ts';
 import { RECORDS_FIRST, type StoredFile, type Stripe, withFlushed, withoutCovered, worthDeleting } from './layout.ts';
@@ -31,6 +31,7 @@ import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
 import { ReadBackError, readBack } from './read-back.ts';
 import { Reserve } from './reserve.ts';
+import { type Retry, retryWith } from './retry.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
 import { estimateBytes } from './store-size.ts';
@@ -48,6 +49,7 @@ const DELETION_HEADER_BYTES = 4;
 /** So many deletions are looked up in a turn of the event loop. */
 const LOOKUPS_A_TURN = 500;
 const CHECK_PART_BYTES = 1024 * 1024;
+const CHECK_RETRY_MS = 200;
 
 export interface LsmStoreOptions {
   readonly disk: Disk;
@@ -63,6 +65,8 @@ export interface LsmStoreOptions {
   readonly descriptorsMax: number;
   /** A larger store is not checked when it is opened. */
   readonly checkedBytesMax: number;
+  /** No scrub follows, so the check waits for reads that fail, and in the end takes them for damage. */
+  readonly isCheckFinal?: boolean;
   /** Nothing on the disk changes: there is no merge, what a crash has left stays, and nobody may write. */
   readonly isReadOnly?: boolean;
 }
@@ -80,7 +84,7 @@ type Trailer = Parameters<OrderedStore['write']>[2];
 
 export class LsmStore implements OrderedStore {
   damaged: readonly KeyRange[] = [];
-  readonly isUnchecked: boolean;
+  isUnchecked: boolean;
   readonly deletesRanges = true;
   readonly coldReads: ColdQueue;
   readonly #options: LsmStoreOptions;
@@ -111,7 +115,7 @@ export class LsmStore implements OrderedStore {
   static async open(options: LsmStoreOptions): Promise<LsmStore> {
     const { disk, folder, clock } = options;
     const files = new OpenFiles(options);
-    const retry = descriptorRetry(clock, () => files.close());
+    const retry = retryWith(clock, () => files.close());
     try {
       if (!options.isReadOnly) await StoreState.prepare(disk, folder);
       const state = await StoreState.read({ disk, folder, files, retry }, clock.monotonic_ms());
@@ -129,9 +133,20 @@ export class LsmStore implements OrderedStore {
 
   async #check(): Promise<void> {
     for (let from: ByteKey | null = ''; from !== null; ) {
-      const { next, damaged }: ScrubbedPart = await this.scrub(from, CHECK_PART_BYTES);
-      this.damaged = this.damaged.concat(damaged);
+      const { next, damaged, unread = [] }: ScrubbedPart = await this.#checkPart(from);
+      this.damaged = this.damaged.concat(damaged, this.#options.isCheckFinal ? unread : []);
+      this.isUnchecked ||= unread.length > 0;
       from = next;
+    }
+  }
+
+  async #checkPart(from: ByteKey): Promise<ScrubbedPart> {
+    const { clock, isCheckFinal } = this.#options;
+    const until_ms = clock.monotonic_ms() + (isCheckFinal ? READ_PATIENCE_MS : 0);
+    for (;;) {
+      const part = await this.scrub(from, CHECK_PART_BYTES);
+      if (part.unread === undefined || clock.monotonic_ms() >= until_ms) return part;
+      await new Promise<void>((resolve) => clock.after(CHECK_RETRY_MS, resolve));
     }
   }
 

@@ -2,9 +2,8 @@
 import { AssertionError } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { isDiskFull, StoreDamagedError } from '../errors.ts';
+import { hidesKeys, isDiskFull, type StoreDamagedError, StoreReadError } from '../errors.ts';
 import type { KeyRange } from '../ordered-store.ts';
-import { isOutOfDescriptors } from './descriptor-retry.ts';
 import type { JobRunner } from './jobs.ts';
 import { overlapping } from './key-ranges.ts';
 import { filesOf, type MergeInput, type Run, type Stripe, withCuts, withJoined, withMerged } from './layout.ts';
@@ -12,6 +11,7 @@ import { depthOf, extraRuns, isCompact, type MergeFacts, planMerge, wantsMerge, 
 import { mergedRuns } from './new-runs.ts';
 import type { OpenFiles } from './open-files.ts';
 import type { Reserve, Room } from './reserve.ts';
+import { mayPass } from './retry.ts';
 import { damagedFrom } from './sorted-file.ts';
 import type { StoreState } from './store-state.ts';
 
@@ -57,14 +57,12 @@ export class Merger {
   /** Of the last so many milliseconds it is not known yet which stripes were written. */
   writeLag_ms = 0;
   readonly #options: MergerOptions;
-  /** When a merge could not read the run. The error may pass, or a deleted range hide the damage, so it is tried again later. */
-  #damagedAt_ms: WeakMap<Run, number> | null = null;
+  /** Runs that a merge could not read. The error may pass, or a deleted range hide the damage, so each is tried again after a rest. */
+  #unread: WeakMap<Run, { readonly at_ms: number; readonly rest_ms: number }> | null = null;
   readonly #damaged = {
     has: (run: Run): boolean => {
-      const at_ms = this.#damagedAt_ms?.get(run);
-      if (at_ms === undefined) return false;
-      const { clock, sizes } = this.#options;
-      return clock.monotonic_ms() - at_ms < DAMAGED_QUIETS * sizes.quiet_ms;
+      const unread = this.#unread?.get(run);
+      return unread !== undefined && this.#options.clock.monotonic_ms() - unread.at_ms < unread.rest_ms;
     },
   };
   readonly #failures = new WeakMap<Run, number>();
@@ -137,7 +135,7 @@ export class Merger {
     try {
       // A turn that is under way was planned without them.
       await this.#turn;
-      this.#damagedAt_ms = null;
+      this.#unread = null;
       for (let stripes = left((run) => before.has(run)); stripes.length > 0; stripes = left((run) => before.has(run))) {
         for (const { runs } of stripes) this.#wanted.add(runs.at(-1) as Run);
         const hasMerged = (await this.wake()) || (await this.wake());
@@ -156,8 +154,8 @@ export class Merger {
     if (stripes.some(({ runs }) => runs.some((run) => this.#damaged.has(run))))
       return new FolkmootError(
         'DATA_DAMAGED',
-        'a file of the store is damaged',
-        'Restart the node: it checks the store, and is rebuilt from its peers.',
+        'a file of the store is damaged, or cannot be read now',
+        'Try again later: the node checks the file, and rebuilds what is damaged from its peers.',
       );
     return new FolkmootError(
       'CONFLICT',
@@ -200,7 +198,7 @@ export class Merger {
     const { state, clock, sizes } = this.#options;
     const facts = this.#facts(ENDLESS);
     const isWantedBy = (quietBefore_ms: number): boolean => wantsMerge(state.stripes, { ...facts, quietBefore_ms });
-    const hasDamage = this.#damagedAt_ms !== null && state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
+    const hasDamage = this.#unread !== null && state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
     if (!hasDamage && !isWantedBy(Number.POSITIVE_INFINITY)) return;
     this.#timer = clock.after(isWantedBy(facts.quietBefore_ms) ? RETRY_MS : sizes.quiet_ms / 2, () => void this.wake());
   }
@@ -254,9 +252,9 @@ export class Merger {
       return true;
     } catch (error) {
       if (error instanceof AssertionError) throw error;
-      if (error instanceof StoreDamagedError && this.#markDamaged(inputs, error)) return true;
+      if (hidesKeys(error) && this.#markDamaged(inputs, error)) return true;
       if (isDiskFull(error)) this.#countFailure(inputs, usableBytes);
-      else if (!this.#isStopped && !isOutOfDescriptors(error)) state.fail(error);
+      else if (!this.#isStopped && !mayPass(error)) state.fail(error);
       return false;
     }
   }
@@ -287,13 +285,21 @@ export class Merger {
   }
 
   /** False when the damage is in no input: a file that has just been written cannot be read. */
-  #markDamaged(inputs: readonly MergeInput[], error: StoreDamagedError): boolean {
+  #markDamaged(inputs: readonly MergeInput[], error: StoreDamagedError | StoreReadError): boolean {
     const key = damagedFrom(error);
     const isHit = (run: Run): boolean =>
       this.#options.files.pathOf(run.file) === error.path && run.lo <= key && key < run.hi;
     const hit = inputs.flatMap(({ runs }) => runs).filter(isHit);
-    this.#damagedAt_ms ??= new WeakMap();
-    for (const run of hit) this.#damagedAt_ms.set(run, this.#options.clock.monotonic_ms());
+    const { clock, sizes } = this.#options;
+    this.#unread ??= new WeakMap();
+    for (const run of hit) {
+      const doubled_ms = Math.max(RETRY_MS, 2 * (this.#unread.get(run)?.rest_ms ?? 0));
+      const rest_ms = Math.min(
+        error instanceof StoreReadError ? doubled_ms : Infinity,
+        DAMAGED_QUIETS * sizes.quiet_ms,
+      );
+      this.#unread.set(run, { at_ms: clock.monotonic_ms(), rest_ms });
+    }
     this.#depth = null;
     // Not for a file that a deleted range has removed meanwhile.
     for (const { lo, hi, runs } of this.#options.state.stripes) if (runs.some(isHit)) this.#onDamage({ lo, hi });

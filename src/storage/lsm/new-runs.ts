@@ -1,7 +1,7 @@
 /** The runs that a new file gives to stripes. */
 
 import { unlessCold } from '../cold-reads.ts';
-import { StoreDamagedError } from '../errors.ts';
+import { hidesKeys } from '../errors.ts';
 import type { ByteKey, KeyRange } from '../ordered-store.ts';
 import type { FileIndex } from './file-index.ts';
 import { clipped, hullOf } from './key-ranges.ts';
@@ -73,7 +73,7 @@ function bytesWithin(files: OpenFiles, run: Run, ranges: readonly KeyRange[]): n
     const bytes = index.pages.count <= FEW_PAGES ? count() : unlessCold(files, 0, count);
     return Math.min(run.bytes, bytes ?? within.reduce((sum, range) => sum + index.roughBytesOf(range), 0));
   } catch (error) {
-    if (!(error instanceof StoreDamagedError)) throw error;
+    if (!hidesKeys(error)) throw error;
     return run.bytes;
   }
 }

@@ -1,5 +1,6 @@
 /** The indexes, descriptors and blocks of the files that are read. All are bounded, and come back when they are needed again. */
 import type { Disk, ReadOnlyFile } from '../../base/disk.ts';
+import { isSystemError } from '../failed-reads.ts';
 import type { KeyRange } from '../ordered-store.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockTable } from './block-table.ts';
@@ -50,6 +51,7 @@ export class OpenFiles implements FileSource {
   misses = 0;
   stalls = 0;
   lastMiss: Miss | undefined;
+  failure: unknown = null;
   #interruption: Error | null = null;
   readonly #options: OpenFilesOptions;
   /** Both by name, and oldest first. */
@@ -71,7 +73,7 @@ export class OpenFiles implements FileSource {
     return loaded.file;
   }
 
-  /** Throws `StoreDamagedError` for the `wanted` keys. */
+  /** Throws `StoreDamagedError` or `StoreReadError` for the `wanted` keys. */
   open(stored: StoredFile, wanted: KeyRange): SortedFile {
     const file = this.loaded(stored) ?? this.#load(stored, wanted);
     file.wanted = wanted;
@@ -115,6 +117,7 @@ export class OpenFiles implements FileSource {
   }
 
   read(file: StoredFile, position: number, into: Buffer, readahead_bytes: number): boolean {
+    this.failure = null;
     try {
       const descriptor = this.#descriptorOf(file);
       const isCached = descriptor.readCached?.(position, into);
@@ -123,8 +126,11 @@ export class OpenFiles implements FileSource {
         this.#missed(descriptor, widened(file, position, position + into.length, readahead_bytes));
       if (isCached !== false || this.#interruption === null) return descriptor.readNow(position, into) === into.length;
     } catch (error) {
-      if (isUnreadable(error)) return false;
-      throw error;
+      if (!isSystemError(error)) throw error;
+      this.failure = error;
+      // A stale descriptor would fail for ever.
+      this.#closeDescriptor(file.name);
+      return false;
     }
     throw this.#interruption;
   }
@@ -147,8 +153,13 @@ export class OpenFiles implements FileSource {
   /** By its two ends, and false when in doubt. It opens nothing, since the file may be gone. */
   isCached({ file, from, to }: Miss): boolean {
     const descriptor = this.#descriptors.get(file.name);
-    if (descriptor?.readCached?.(from, probe.subarray(0, to - from)) !== true) return false;
-    return to - from <= probe.length || descriptor.readCached(to - 1, probe.subarray(0, 1)) === true;
+    try {
+      if (descriptor?.readCached?.(from, probe.subarray(0, to - from)) !== true) return false;
+      return to - from <= probe.length || descriptor.readCached(to - 1, probe.subarray(0, 1)) === true;
+    } catch (error) {
+      if (isSystemError(error)) return false;
+      throw error;
+    }
   }
 
   /** Brings this part into the kernel's cache. */
@@ -183,8 +194,13 @@ export class OpenFiles implements FileSource {
   }
 
   #closeDescriptor(name: string): void {
-    this.#descriptors.get(name)?.close();
+    const descriptor = this.#descriptors.get(name);
     this.#descriptors.delete(name);
+    try {
+      descriptor?.close();
+    } catch {
+      // It is released all the same, and nothing was written through it.
+    }
   }
 
   /** The file is to be removed. An open descriptor would keep its space. */
@@ -204,13 +220,4 @@ function widened(file: StoredFile, from: number, to: number, readahead_bytes: nu
   const more = Math.min(Math.abs(readahead_bytes), READAHEAD_BYTES_MAX);
   if (readahead_bytes < 0) return { file, from: Math.max(0, from - more), to };
   return { file, from, to: Math.min(file.bytes, to + more) };
-}
-
-/** EBADMSG and EUCLEAN, by which Linux's file systems report their own damage. Node.js has no names for them. */
-const BAD_METADATA = [74, 117];
-
-/** The error is the file's own. Others, such as a lack of memory, say nothing about what is stored. */
-export function isUnreadable(error: unknown): boolean {
-  const { code, errno = 0 } = error as NodeJS.ErrnoException;
-  return code === 'ENOENT' || code === 'EIO' || BAD_METADATA.includes(-errno);
 }

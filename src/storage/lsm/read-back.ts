@@ -1,6 +1,6 @@
 /** Reads new files as a later reader would, and compares them with what they were made from, before a manifest names them. */
 import { threshold } from '../../base/thresholds.ts';
-import { StoreDamagedError } from '../errors.ts';
+import { hidesKeys } from '../errors.ts';
 import type { ByteKey, KeyRange, StoreChange } from '../ordered-store.ts';
 import { type IndexPages, UNREADABLE } from './index-pages.ts';
 import { type StoredFile, type Stripe, stripeOf, withFlushed } from './layout.ts';
@@ -35,7 +35,7 @@ export async function readBack(
     const reader = new StoreReader({ stripes, records: new Map() }, files, () => undefined);
     await compare(reader, (stripes.at(-1) as Stripe).hi, puts, options.nextTurn);
   } catch (error) {
-    throw error instanceof StoreDamagedError ? new ReadBackError('a copy cannot be read', { cause: error }) : error;
+    throw hidesKeys(error) ? new ReadBackError('a copy cannot be read', { cause: error }) : error;
   } finally {
     files.close();
   }

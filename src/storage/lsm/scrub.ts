@@ -1,6 +1,8 @@
 /** Checks the files against their checksums, part by part in the order of keys. It reads them anew, and never on the caller's thread. */
 import { unreachable } from '../../base/assert.ts';
 import type { Disk } from '../../base/disk.ts';
+import { errnoOf } from '../../base/errors.ts';
+import { isFileFault } from '../failed-reads.ts';
 import { type ByteKey, common, type KeyRange, type ScrubbedPart } from '../ordered-store.ts';
 import { gapsOf, type RangeSet } from '../overlay/range-set.ts';
 import { checkedBody, openBlock, saltOf } from './block.ts';
@@ -8,18 +10,27 @@ import { BlockCache, stage } from './block-cache.ts';
 import { FileIndex } from './file-index.ts';
 import { clipped, firstAfter, setOf } from './key-ranges.ts';
 import { bytesOf, extentsOf, filesOf, RECORDS_FIRST, type Run, type StoredFile, type Stripe } from './layout.ts';
-import { isUnreadable } from './open-files.ts';
+import { MANIFEST_NAME } from './manifest.ts';
 import type { StoreState } from './store-state.ts';
 
 const PAGES_BYTES = 64 * 1024;
+
+/** Why there are no bytes to go by: they are wrong or gone, or their read has failed. */
+type Fault = 'damaged' | 'unread';
+type Indexes = ReadonlyMap<StoredFile, FileIndex | Fault>;
+
+/** One call of `part`. */
+interface Check {
+  readonly indexes: Map<StoredFile, FileIndex | Fault>;
+  bytes: number;
+}
 
 export class Scrub {
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #state: StoreState;
-  /** Those of the stripe that is being checked; null for one that is damaged. */
-  #indexes = new Map<StoredFile, FileIndex | null>();
-  #bytes = 0;
+  /** Where the last part has ended within its stripe, and the indexes of that. A part that begins elsewhere reads them anew. */
+  #last: { readonly end: ByteKey; readonly indexes: Indexes } | null = null;
 
   constructor(disk: Disk, folder: string, state: StoreState) {
     this.#disk = disk;
@@ -27,25 +38,33 @@ export class Scrub {
     this.#state = state;
   }
 
-  /** One call at a time. What deleted ranges hide is no damage. */
+  /** What deleted ranges hide is no damage. */
   async part(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
     const stripe = this.#state.stripes[firstAfter(this.#state.stripes, from)] as Stripe;
-    this.#bytes = 0;
-    const known = from === stripe.lo ? new Map<StoredFile, FileIndex | null>() : this.#indexes;
-    this.#indexes = new Map();
-    for (const { file } of stripe.runs) this.#indexes.set(file, known.get(file) ?? (await this.#readIndex(file)));
-    const range = { lo: from, hi: this.#endOfPart(stripe, from, bytes) };
-    const damaged: KeyRange[] = [];
+    const known = this.#last?.end === from ? this.#last.indexes : undefined;
+    const check: Check = { indexes: new Map(), bytes: 0 };
+    const { indexes } = check;
+    for (const { file } of stripe.runs) {
+      const index = known?.get(file);
+      indexes.set(file, index instanceof FileIndex ? index : await this.#readIndex(check, file));
+    }
+    const range = { lo: from, hi: endOfPart(stripe, indexes, from, bytes) };
+    const found: Record<Fault, KeyRange[]> = { damaged: [], unread: [] };
     const hidden: RangeSet[] = [];
     for (const run of stripe.runs) {
-      for (const { lo, hi } of await this.#damageOf(run, range))
-        for (const gap of gapsOf(hidden, lo, hi)) damaged.push(gap);
-      hidden.push(setOf(clipped(this.#indexes.get(run.file)?.deleted ?? [], run)));
+      for (const [fault, { lo, hi }] of await this.#faultsOf(check, run, range))
+        for (const gap of gapsOf(hidden, lo, hi)) found[fault].push(gap);
+      const index = indexes.get(run.file);
+      hidden.push(setOf(clipped(index instanceof FileIndex ? index.deleted : [], run)));
+      // It is not known what this run hides of the older ones.
+      if (index === 'unread') hidden.push(setOf(clipped(extentsOf(run), run)));
     }
-    if (damaged.length > 0 && !this.#isCurrent(stripe)) return { next: from, bytes: this.#bytes, damaged: [] };
-    const isLast = range.hi === RECORDS_FIRST;
-    if (isLast) this.#indexes.clear();
-    return { next: isLast ? null : range.hi, bytes: this.#bytes, damaged: setOf(damaged).toArray() };
+    const [damaged, unread] = [setOf(found.damaged).toArray(), setOf(found.unread).toArray()];
+    if (damaged.length + unread.length > 0 && !this.#isCurrent(stripe))
+      return { next: from, bytes: check.bytes, damaged: [] };
+    this.#last = range.hi === stripe.hi ? null : { end: range.hi, indexes };
+    const next = range.hi === RECORDS_FIRST ? null : range.hi;
+    return { next, bytes: check.bytes, damaged, ...(unread.length > 0 && { unread }) };
   }
 
   /** Meanwhile a file may have been merged and removed, or its keys deleted. */
@@ -56,54 +75,60 @@ export class Scrub {
     return stripe.runs.every(({ file }) => used.has(file)) && now.runs[0] === stripe.runs[0];
   }
 
-  #endOfPart({ runs, hi }: Stripe, lo: ByteKey, bytes: number): ByteKey {
-    const largest = runs.reduce<Run | undefined>(
-      (most, run) => (run.bytes > (most?.bytes ?? 0) ? run : most),
-      undefined,
-    );
-    const index = largest && this.#indexes.get(largest.file);
-    if (largest === undefined || !index) return hi;
-    const [first, end] = index.blocksOf({ lo, hi });
-    const next = index.blockAfter(first, end, 'bytes', (bytes * largest.bytes) / bytesOf(runs)) + 1;
-    return next < end ? index.firstKey(next) : hi;
-  }
-
-  async #damageOf(run: Run, range: KeyRange): Promise<KeyRange[]> {
+  async #faultsOf(check: Check, run: Run, range: KeyRange): Promise<[Fault, KeyRange][]> {
     const within = common(run, range);
-    const index = this.#indexes.get(run.file);
+    const index = check.indexes.get(run.file) as FileIndex | Fault;
     if (within === null) return [];
-    if (!index) return clipped(extentsOf(run), within);
+    if (typeof index === 'string') return clipped(extentsOf(run), within).map((extent) => [index, extent]);
     const [first, end] = index.blocksOf(within);
     const start = index.positionOf(first);
-    const stored = await this.#read(run.file, start, index.positionOf(end));
+    const stored = await this.#read(check, run.file, start, index.positionOf(end));
     const salt = saltOf(run.file.name);
-    const damaged: KeyRange[] = [];
+    const faults: [Fault, KeyRange][] = [];
     for (let block = first; block < end; block += 1) {
       const [from, to] = [index.positionOf(block), index.endOf(block)];
       // One bad sector fails the read of all blocks.
-      const bytes = stored?.subarray(from - start, to - start) ?? (await this.#read(run.file, from, to));
-      if (bytes === null || checkedBody(bytes, salt, from) === null)
-        damaged.push(common(index.rangeOf(block), within) as KeyRange);
+      const bytes =
+        typeof stored === 'string'
+          ? await this.#read(check, run.file, from, to)
+          : stored.subarray(from - start, to - start);
+      if (typeof bytes === 'string' || checkedBody(bytes, salt, from) === null)
+        faults.push([bytes === 'unread' ? bytes : 'damaged', common(index.rangeOf(block), within) as KeyRange]);
     }
-    return damaged;
+    return faults;
   }
 
-  async #readIndex(file: StoredFile): Promise<FileIndex | null> {
-    const stored = await this.#read(file, file.indexAt, file.bytes);
-    return stored && checkedIndex(file, stored);
+  async #readIndex(check: Check, file: StoredFile): Promise<FileIndex | Fault> {
+    const stored = await this.#read(check, file, file.indexAt, file.bytes);
+    return typeof stored === 'string' ? stored : (checkedIndex(file, stored) ?? 'damaged');
   }
 
-  async #read({ name }: StoredFile, from: number, to: number): Promise<Buffer | null> {
-    this.#bytes += to - from;
+  async #read(check: Check, { name }: StoredFile, from: number, to: number): Promise<Buffer | Fault> {
+    check.bytes += to - from;
     try {
       const file = this.#disk.openToRead(`${this.#folder}/${name}`);
       const bytes = await file.read(from, to - from).finally(() => file.close());
-      return bytes.length === to - from ? bytes : null;
+      return bytes.length === to - from ? bytes : 'damaged';
     } catch (error) {
-      if (isUnreadable(error)) return null;
-      throw error;
+      if (!isFileFault(error)) throw error;
+      return errnoOf(error) === 'ENOENT' && (await this.#isGone(name)) ? 'damaged' : 'unread';
     }
   }
+
+  /** By a listing that has succeeded, and is that of a store. */
+  async #isGone(name: string): Promise<boolean> {
+    const names = await this.#disk.list(this.#folder).catch((): string[] => []);
+    return names.includes(MANIFEST_NAME) && !names.includes(name);
+  }
+}
+
+function endOfPart({ runs, hi }: Stripe, indexes: Indexes, lo: ByteKey, bytes: number): ByteKey {
+  const largest = runs.reduce<Run | undefined>((most, run) => (run.bytes > (most?.bytes ?? 0) ? run : most), undefined);
+  const index = largest && indexes.get(largest.file);
+  if (largest === undefined || !(index instanceof FileIndex)) return hi;
+  const [first, end] = index.blocksOf({ lo, hi });
+  const next = index.blockAfter(first, end, 'bytes', (bytes * largest.bytes) / bytesOf(runs)) + 1;
+  return next < end ? index.firstKey(next) : hi;
 }
 
 /** `stored` is the file from `indexAt` on. Null when the root or any page is damaged. */
@@ -117,6 +142,7 @@ export function checkedIndex({ name, indexAt, rootAt, bytes }: StoredFile, store
     cache: new BlockCache(PAGES_BYTES),
     load: (cache, from, to) => cache.add(stage(to - from).fill(between(from, to)), salt, from),
     fail: () => unreachable('all pages have been checked'),
+    isDamage: () => true,
   });
   const { pages } = index;
   for (let page = 0; page < pages.count; page += 1) {

@@ -1,6 +1,6 @@
 /** Reads one file. Every block is checked as it is read, and one that is wrong is an error for the keys that the index gives it. */
 import { unpooled } from '../../base/slab.ts';
-import { StoreDamagedError } from '../errors.ts';
+import { hidesKeys, StoreDamagedError, StoreReadError } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, rangeOfKey } from '../ordered-store.ts';
 import type { RangeSet } from '../overlay/range-set.ts';
 import { checkedBody, openBlock, saltOf } from './block.ts';
@@ -18,9 +18,11 @@ export interface FileSource {
   readonly probed: BlockCache;
   readonly indexes: BlockCache;
   readonly scannedAt: BlockTable;
+  /** What the system has refused the last `read` with; null when it has not. */
+  readonly failure: unknown;
   pathOf(file: StoredFile): string;
   /**
-   * Fills `into`. False when the file is gone or shorter, or the disk cannot read it. If the disk has to be asked, it is asked for
+   * Fills `into`. False when the file is shorter, or after a `failure`. If the disk has to be asked, it is asked for
    * `readahead_bytes` more: those before the position when negative.
    */
   read(file: StoredFile, position: number, into: Buffer, readahead_bytes: number): boolean;
@@ -63,6 +65,7 @@ export class SortedFile {
       cache: source.indexes,
       load: (cache, from, to, readahead_bytes) => this.#load(cache, from, to, readahead_bytes),
       fail,
+      isDamage: () => source.failure === null,
     });
     this.#firstBlock = source.scannedAt.number(this.index.blocks);
   }
@@ -109,7 +112,7 @@ export class SortedFile {
     try {
       return this.index.blockFrom(key);
     } catch (error) {
-      if (!(error instanceof StoreDamagedError)) throw error;
+      if (!hidesKeys(error)) throw error;
       if (!touches(this.#file.extents, rangeOfKey(text))) return this.index.blocks;
       throw this.#damaged(rangeOfKey(text), INDEX_DAMAGED);
     }
@@ -173,13 +176,17 @@ export class SortedFile {
     throw this.#damaged(common(this.index.rangeOf(block), wanted) ?? wanted, 'a block cannot be read');
   }
 
-  #damaged({ lo, hi }: KeyRange, detail: string): StoreDamagedError {
+  /** Right after the read that gave nothing. */
+  #damaged({ lo, hi }: KeyRange, detail: string): StoreDamagedError | StoreReadError {
     const hex = (key: ByteKey): string => Buffer.from(key, 'latin1').toString('hex');
-    return new StoreDamagedError(this.#source.pathOf(this.#file), hex(lo), hex(hi), detail);
+    const path = this.#source.pathOf(this.#file);
+    const { failure } = this.#source;
+    if (failure !== null) return new StoreReadError(path, hex(lo), hex(hi), failure);
+    return new StoreDamagedError(path, hex(lo), hex(hi), detail);
   }
 }
 
 /** The first key that the error is about. */
-export function damagedFrom({ lo }: StoreDamagedError): ByteKey {
+export function damagedFrom({ lo }: StoreDamagedError | StoreReadError): ByteKey {
   return Buffer.from(lo, 'hex').latin1Slice();
 }

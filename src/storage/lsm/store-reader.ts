@@ -1,7 +1,7 @@
 /** Answers reads from the store's state as it is at that moment. Nothing here waits, so no file is removed under a read. */
 import { AssertionError } from '../../base/assert.ts';
 import { threshold } from '../../base/thresholds.ts';
-import { StoreDamagedError } from '../errors.ts';
+import { hidesKeys } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, type KeyWalker, rangeOfKey, SKIPPED_MAX } from '../ordered-store.ts';
 import { RangeSet } from '../overlay/range-set.ts';
 import { KeyBytes } from './key-bytes.ts';
@@ -154,7 +154,7 @@ export class StoreReader implements KeyWalker {
       this.walk(lo, hi, false, take, FIRST_KEY_PASSED_MAX);
       return first;
     } catch (error) {
-      if (!(error instanceof StoreDamagedError)) throw error;
+      if (!hidesKeys(error)) throw error;
       const damaged = damagedFrom(error);
       return this.firstKey(lo, damaged) ?? damaged;
     }

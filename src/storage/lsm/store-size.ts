@@ -1,5 +1,5 @@
 /** About the bytes of the keys and values in some ranges. Runs hold dead versions too, so a sample tells the share that counts. */
-import { StoreDamagedError } from '../errors.ts';
+import { hidesKeys } from '../errors.ts';
 import { type ByteKey, common, type KeyRange } from '../ordered-store.ts';
 import { KeyBytes } from './key-bytes.ts';
 import { overlapping } from './key-ranges.ts';
@@ -102,7 +102,7 @@ function unlessUnread<T>(files: OpenFiles, read: () => T, otherwise: T): T {
   try {
     return read();
   } catch (error) {
-    if (error instanceof StoreDamagedError || files.isInterruption(error)) return otherwise;
+    if (hidesKeys(error) || files.isInterruption(error)) return otherwise;
     throw error;
   }
 }

@@ -10,9 +10,8 @@
  */
 import { assert } from '../../base/assert.ts';
 import type { Disk } from '../../base/disk.ts';
-import { DamagedError, isDiskFull, StoreWriteError } from '../errors.ts';
+import { DamagedError, isDiskFull, StoreReadError, StoreWriteError } from '../errors.ts';
 import type { ByteKey } from '../ordered-store.ts';
-import type { Retry } from './descriptor-retry.ts';
 import { isFileOf } from './jobs.ts';
 import {
   assertFile,
@@ -26,6 +25,7 @@ import {
 } from './layout.ts';
 import { decodeManifest, MANIFEST_NAME, type Manifest, ManifestEncoder } from './manifest.ts';
 import type { OpenFiles } from './open-files.ts';
+import type { Retry } from './retry.ts';
 
 const RUN_NAME = /^\d+-\d+\.run$/;
 
@@ -195,7 +195,7 @@ export class StoreState {
     try {
       await this.#retry(() => this.#disk.replaceFile(path, stored));
     } catch (error) {
-      const found = isDiskFull(error) ? await this.#retry(() => this.#disk.readFile(path)).catch(() => null) : null;
+      const found = isDiskFull(error) ? await this.#read(() => this.#disk.readFile(path)).catch(() => null) : null;
       throw found?.equals(this.#stored) ? error : this.fail(error);
     } finally {
       this.#isCommitting = false;
@@ -203,8 +203,12 @@ export class StoreState {
   }
 
   async #removeFilesOf(jobs: readonly number[]): Promise<void> {
-    for (const name of await this.#retry(() => this.#disk.list(this.#folder)))
+    for (const name of await this.#read(() => this.#disk.list(this.#folder)))
       if (jobs.some((job) => isFileOf(job, name))) await this.#remove(name);
+  }
+
+  #read<T>(read: () => Promise<T>): Promise<T> {
+    return this.#retry(() => read().catch((cause) => Promise.reject(new StoreReadError(this.#folder, '', '', cause))));
   }
 
   #remove(name: string): Promise<void> {

@@ -17,6 +17,7 @@ import { threshold } from '../../base/thresholds.ts';
 import {
   DamagedError,
   isDiskFull,
+  isStateFault,
   StoreDamagedError,
   StoreFullError,
   StoreOpenError,
@@ -119,7 +120,7 @@ export class VersionedStore implements OrderedStore, Required<Omit<OrderedStore,
       } catch (error) {
         await sorted.close();
         await old?.close();
-        throw error instanceof DamagedError ? new StoreOpenError(folder.path, error) : error;
+        throw isStateFault(error) ? new StoreOpenError(folder.path, error) : error;
       }
       if (!hasOld || sorted.firstKey('', END) !== undefined) return new VersionedStore(options, sorted, null);
       await sorted.close();

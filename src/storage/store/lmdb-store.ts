@@ -13,9 +13,11 @@
  * LMDB's thread 8-10 us of CPU in all in flushes of 1,000 to 10,000, 27-36 us in flushes of 64.
  */
 
-import { chmodSync, closeSync, mkdirSync, openSync, readSync, statSync } from 'node:fs';
+import { chmodSync, closeSync, mkdirSync, openSync, readdirSync, readSync, statSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { AssertionError, assert } from '../../base/assert.ts';
 import { DamagedError, StoreDamagedError, StoreFullError, StoreOpenError, StoreWriteError } from '../errors.ts';
+import { isFileFault } from '../failed-reads.ts';
 import { freeSpace, isPretendedFull } from '../free-space.ts';
 import type { MayRest } from '../ordered-store.ts';
 import {
@@ -70,7 +72,6 @@ export interface LmdbStoreOptions {
   readonly threadCode?: StoreThreadCode;
 }
 
-const EIO = 5;
 /** ENOMEM, ENFILE and EMFILE, which lmdb-js gives as numbers. */
 const OUT_OF_RESOURCES: readonly unknown[] = [12, 23, 24];
 /** Where LMDB's meta pages (data format 2) keep what is checked before the file is opened. */
@@ -165,8 +166,7 @@ export class LmdbStore implements OrderedStore {
         throw error;
       }
     } catch (error) {
-      const isDamage = isLmdbDamage(error) || isUnreadable(error);
-      throw new StoreOpenError(`${options.path}/${FILE_NAME}`, isDamage ? asDamage(error) : error);
+      throw new StoreOpenError(`${options.path}/${FILE_NAME}`, isLmdbDamage(error) ? asDamage(error) : error);
     }
   }
 
@@ -356,9 +356,9 @@ export class LmdbStore implements OrderedStore {
     try {
       return await check;
     } catch (error) {
-      if (!(error instanceof DamagedError) && !isUnreadable(error)) throw error;
-      this.#suspectDamage();
-      throw asDamage(error);
+      // The next start then reads all of the file, and decides about a sector that still fails.
+      if (error instanceof DamagedError || isFileFault(error)) this.#suspectDamage();
+      throw error;
     }
   }
 
@@ -416,12 +416,6 @@ function isLmdbDamage(error: unknown): boolean {
   return /MDB_(CORRUPTED|PAGE_NOTFOUND|INVALID|BAD_TXN|PANIC)/.test(messageOf(error));
 }
 
-/** A bad sector gives an error, not wrong bytes. Node.js names it, lmdb-js gives its number. */
-function isUnreadable(error: unknown): boolean {
-  const { code } = error as { code?: unknown };
-  return code === 'EIO' || code === EIO;
-}
-
 function asDamage(error: unknown): DamagedError {
   return error instanceof DamagedError ? error : new DamagedError(messageOf(error), { cause: error });
 }
@@ -435,7 +429,8 @@ function messageOf(error: unknown): string {
  * shorter than they say. That much can be looked at before. Returns the bytes that LMDB has used of it, 0 when there is nothing in it yet.
  */
 function checkFile(path: string): number {
-  const size = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  // By the listing, since ENOENT may pass, and the file would be opened unchecked.
+  const size = readdirSync(dirname(path)).includes(FILE_NAME) ? statSync(path).size : 0;
   // None, or one whose creation was cut off: LMDB makes it anew.
   if (size === 0) return 0;
   const file = openSync(path, 'r');

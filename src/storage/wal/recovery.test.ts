@@ -313,7 +313,8 @@ describe('recovery of the write-ahead log', () => {
     for (const at of [0, 1, 2]) {
       const unreadable = base.clone();
       unreadable.failReads = segmentName(segments[at] ?? 0);
-      const { recovery, wal, durable } = await openWal(unreadable);
+      await expect(openWal(unreadable)).rejects.toMatchObject({ code: 'EIO' });
+      const { recovery, wal, durable } = await openWal(unreadable, 1, undefined, undefined, true);
       expect(recovery.damage[0]).toMatchObject({ path: path(at) });
       if (at > 0) expect(recovery.groups.get(1)?.damaged).toBe(true);
       unreadable.failReads = null;

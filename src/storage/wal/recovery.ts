@@ -19,6 +19,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { Disk, DiskFile } from '../../base/disk.ts';
+import { isFileFault } from '../failed-reads.ts';
 import {
   BATCH_HEADER_BYTES,
   type BatchHeader,
@@ -60,8 +61,8 @@ export interface RecoveredLog {
   readonly previousCrc: number;
 }
 
-/** Reads everything; changes nothing on disk. */
-export async function recoverLog(disk: Disk, folder: string): Promise<RecoveredLog> {
+/** Reads everything; changes nothing on disk. A read that fails rejects, or with `givesUpUnread` is damage to that segment. */
+export async function recoverLog(disk: Disk, folder: string, givesUpUnread = false): Promise<RecoveredLog> {
   const names = await disk.list(folder);
   const numbers: number[] = [];
   const spares: string[] = [];
@@ -71,8 +72,13 @@ export async function recoverLog(disk: Disk, folder: string): Promise<RecoveredL
     else if (isSpareName(name)) spares.push(name);
   }
   numbers.sort((a, b) => a - b);
-  const reader = new LogReader(disk, folder);
-  return await reader.read(numbers, spares);
+  const reader = new LogReader(disk, folder, givesUpUnread);
+  try {
+    return await reader.read(numbers, spares);
+  } catch (error) {
+    await Promise.allSettled(reader.files.map((file) => file.close()));
+    throw error;
+  }
 }
 
 interface OpenedSegment {
@@ -83,9 +89,13 @@ interface OpenedSegment {
   readonly readable: boolean;
 }
 
+type Read = (file: DiskFile, position: number, length: number) => Promise<Buffer | null>;
+
 class LogReader {
+  readonly files: DiskFile[] = [];
   readonly #disk: Disk;
   readonly #folder: string;
+  readonly #givesUpUnread: boolean;
   readonly #replay = new WalReplay();
   readonly #damage: WalDamage[] = [];
   /** 0 before the first segment. */
@@ -94,7 +104,18 @@ class LogReader {
   #tornTail = false;
   #tailOffset = 0;
 
-  constructor(disk: Disk, folder: string) {
+  /** Null when the disk cannot read it, and that counts as damage. */
+  readonly #readOrNull: Read = async (file, position, length) => {
+    try {
+      return await file.read(position, length);
+    } catch (error) {
+      if (this.#givesUpUnread && isFileFault(error)) return null;
+      throw error;
+    }
+  };
+
+  constructor(disk: Disk, folder: string, givesUpUnread: boolean) {
+    this.#givesUpUnread = givesUpUnread;
     this.#disk = disk;
     this.#folder = folder;
   }
@@ -103,7 +124,8 @@ class LogReader {
     const opened: OpenedSegment[] = [];
     for (const number of numbers) {
       const file = await this.#disk.open(this.#path(number));
-      const head = await readOrNull(file, 0, CHECKPOINT_AT);
+      this.files.push(file);
+      const head = await this.#readOrNull(file, 0, CHECKPOINT_AT);
       const header = head === null ? null : getSegmentHeader(head);
       opened.push({ number, file, header: header?.number === number ? header : null, readable: head !== null });
     }
@@ -112,7 +134,7 @@ class LogReader {
     let begunAt = 0;
     // Files after the last one that was begun are prepared ones; one in the middle without a header is damage.
     for (let last = opened.pop(); last !== undefined; last = opened.pop()) {
-      if (!last.readable || (last.header !== null && (await hasBatch(last.file, last.header)))) {
+      if (!last.readable || (last.header !== null && (await hasBatch(last.file, last.header, this.#readOrNull)))) {
         opened.push(last);
         break;
       }
@@ -125,7 +147,7 @@ class LogReader {
       for (const { number, file } of prepared.splice(0)) opened.push({ number, file, header: null, readable: true });
     }
     const segments: RecoveredSegment[] = [];
-    this.#replay.stored = await releasedIn(opened.at(-1));
+    this.#replay.stored = await releasedIn(opened.at(-1), this.#readOrNull);
     for (const [at, segment] of opened.entries()) {
       // Here a group may have begun anew since the checkpoint, under the same number.
       if (at + 1 === opened.length) this.#replay.stored = new Map();
@@ -169,7 +191,7 @@ class LogReader {
     lastIndexes: Map<number, number>,
   ): Promise<void> {
     const { number, file, header } = segment;
-    const bytes = header === null ? null : await readOrNull(file, 0, file.size);
+    const bytes = header === null ? null : await this.#readOrNull(file, 0, file.size);
     if (header === null || bytes === null) {
       const readable = segment.readable && header === null;
       this.#hole(number, 0, readable ? 'the header is damaged' : 'the file cannot be read');
@@ -270,7 +292,7 @@ class LogReader {
 }
 
 /** The released index of each group in the segment's checkpoint; none when that cannot be read. */
-async function releasedIn(segment: OpenedSegment | undefined): Promise<Map<number, number>> {
+async function releasedIn(segment: OpenedSegment | undefined, readOrNull: Read): Promise<Map<number, number>> {
   const released = new Map<number, number>();
   if (!segment?.header) return released;
   const checkpoint = await readOrNull(segment.file, CHECKPOINT_AT, segment.header.checkpointLength);
@@ -285,7 +307,7 @@ async function releasedIn(segment: OpenedSegment | undefined): Promise<Map<numbe
  * True when the first write of the segment has ended: it holds a later batch, or the whole of that write, the checkpoint included.
  * A write that was cut off may have left the batch and not the checkpoint.
  */
-async function hasBatch(file: DiskFile, header: SegmentHeader): Promise<boolean> {
+async function hasBatch(file: DiskFile, header: SegmentHeader, readOrNull: Read): Promise<boolean> {
   const from = CHECKPOINT_AT + padded(header.checkpointLength);
   const bytes = await readOrNull(file, 0, file.size);
   // Unreadable: it has a header, so it was begun; reading it again reports the damage.
@@ -308,14 +330,4 @@ function isTornBatch(bytes: Buffer, at: number, expected: number, previousCrc: n
     start.readUInt32LE(12) === previousCrc ||
     start.readUInt32LE(36) === salt
   );
-}
-
-/** Null when the disk cannot read it: that is damage to this part, not a reason not to start. */
-async function readOrNull(file: DiskFile, position: number, length: number): Promise<Buffer | null> {
-  try {
-    return await file.read(position, length);
-  } catch (error) {
-    if ((error as { code?: unknown }).code === 'EIO') return null;
-    throw error;
-  }
 }

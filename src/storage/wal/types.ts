@@ -15,6 +15,8 @@ export interface WalOptions {
   readonly segmentBytes?: number;
   /** The least that the disk writes at once; a divisor of `BLOCK_BYTES`, which is the default. */
   readonly blockBytes?: number;
+  /** A segment that cannot be read counts as damaged. Otherwise opening fails, and may be tried again. */
+  readonly givesUpUnread?: boolean | undefined;
 }
 
 export interface LogBase {

@@ -22,6 +22,7 @@ export async function openWal(
   seed = 1,
   segmentBytes = SMALL_SEGMENT,
   blockBytes = SECTOR_BYTES,
+  givesUpUnread = false,
 ): Promise<OpenedWal> {
   const { wal, recovery } = await Wal.open({
     disk,
@@ -30,6 +31,7 @@ export async function openWal(
     prng: new Prng(seed),
     segmentBytes,
     blockBytes,
+    givesUpUnread,
   });
   const errors: Error[] = [];
   let waiting: { number: number; resolve: () => void }[] = [];

@@ -85,7 +85,7 @@ export class Wal {
       'segments are whole pages, 64 KiB or more',
     );
     await disk.makeFolder(folder);
-    const log = await recoverLog(disk, folder);
+    const log = await recoverLog(disk, folder, options.givesUpUnread);
 
     let prepared = null;
     const last = log.segments[log.segments.length - 1];

@@ -1,7 +1,8 @@
 /**
  * Has the store checked in the background, at a pace: after a start that did not check it, and once a day. A replica with a damaged
  * value is given up, and so rebuilt from its peers. That waits until they are all there: until then it is a vote that may be needed,
- * and a read of that value is refused anyway.
+ * and a read of that value is refused anyway. A part that cannot be read is tried again, and after the patience its owners are watched
+ * (failed-reads.ts).
  *
  * What a merge could not read is checked ahead of its turn. Damage to sorted files also covers keys of no replica, which no rebuild
  * would ever remove. They are deleted here.
@@ -12,6 +13,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Job, Scheduler } from '../../base/scheduler.ts';
 import { DamagedError, isNoRoom } from '../../storage/errors.ts';
+import { isFileFault, READ_PATIENCE_MS } from '../../storage/failed-reads.ts';
 import {
   type ByteKey,
   commonKey,
@@ -22,6 +24,7 @@ import {
 import { gapsOf, RangeSet } from '../../storage/overlay/range-set.ts';
 import type { SupportSource } from '../peers/peer-link.ts';
 import { nodeOf } from '../replica-id.ts';
+import type { FailedReads } from '../replicas/failed-reads.ts';
 import type { Tablet } from '../tablet.ts';
 import type { HostCounters, TabletHostEvents, TabletHostOptions } from '../tablet-host-options.ts';
 import { META_HI, readMetas } from '../tablet-meta.ts';
@@ -45,6 +48,7 @@ export interface StoreScrubberOptions {
   readonly counters: HostCounters;
   readonly events: Pick<TabletHostEvents, 'failed'>;
   readonly damaged: (tablet: Tablet, error: DamagedError) => void;
+  readonly failedReads: Pick<FailedReads, 'watch'>;
 }
 
 export class StoreScrubber {
@@ -60,6 +64,8 @@ export class StoreScrubber {
   readonly #unhealed: KeyRange[] = [];
   /** Where the pass goes on. */
   #from: ByteKey = '';
+  /** The attempts in a row in which a read has failed. */
+  #failures = 0;
   #isInPass = false;
   #isChecking = false;
   readonly #pass: Job = { name: 'scrub', run: () => this.#beginPass() };
@@ -112,13 +118,25 @@ export class StoreScrubber {
     const part = await this.#checkPart(suspect?.lo ?? this.#from).catch((error: unknown) => error as Error);
     this.#isChecking = false;
     if (this.#isStopped || part === undefined) return;
+    const hasFailed = part instanceof Error ? isFileFault(part) : part.unread !== undefined;
+    this.#failures = hasFailed ? this.#failures + 1 : 0;
+    const isLasting = this.#failures * RETRY_MS > READ_PATIENCE_MS;
     if (part instanceof DamagedError) {
       const cure = 'Start the node again: it puts the store aside and is rebuilt from its peers.';
       events.failed(new FolkmootError('DATA_DAMAGED', `the store is damaged: ${part.message}`, cure, { cause: part }));
-    } else if (part instanceof Error) {
-      logger.warn({ error: String(part) }, 'the store could not be scrubbed; trying again');
+    } else if (part instanceof Error && isLasting && this.#hasPeersOfAll()) {
+      // LMDB cannot say whose keys a page holds, and a client's read of it would end the process without a word.
+      const cure = 'Start the node again: if the error lasts, it puts the store aside and is rebuilt from its peers.';
+      events.failed(
+        new FolkmootError('DATA_DAMAGED', `the store cannot be read: ${part.message}`, cure, { cause: part }),
+      );
+    } else if (part instanceof Error || (hasFailed && !isLasting)) {
+      const error = part instanceof Error ? String(part) : 'a read has failed';
+      logger.warn({ error }, 'the store could not be scrubbed; trying again');
       this.#plan(RETRY_MS);
     } else {
+      this.#failures = 0;
+      for (const range of part.unread ?? []) this.#noteUnread(range);
       counters.scrubbedBytes += part.bytes;
       this.#giveUpReplicas();
       this.#advance(suspect, part.next);
@@ -160,6 +178,16 @@ export class StoreScrubber {
       this.#found.set(tablet, key);
     }
     if (!hasOwner) report(range.lo);
+    this.#planHealing(range);
+  }
+
+  #noteUnread(range: KeyRange): void {
+    const { store, tablets, logger, failedReads } = this.#options;
+    logger.error({ from: hexOf(range.lo), to: hexOf(range.hi) }, 'reads of some stored keys keep failing');
+    for (const tablet of tablets.values()) {
+      const key = commonKey([range], tablet.ranges(store) ?? []);
+      if (key !== undefined) failedReads.watch(tablet, key);
+    }
     this.#planHealing(range);
   }
 
@@ -214,6 +242,10 @@ export class StoreScrubber {
       if (isHere) damaged(tablet, new DamagedError(`the value of key ${hexOf(key)} is damaged`));
     }
     if (this.#found.size > 0) scheduler.plan(this.#repair, RETRY_MS);
+  }
+
+  #hasPeersOfAll(): boolean {
+    return [...this.#options.tablets.values()].every((tablet) => this.#hasAllPeers(tablet));
   }
 
   /** The others are a majority without this replica, and all there. */

@@ -10,7 +10,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Message } from '../../raft/types.ts';
 import { unlessCold } from '../../storage/cold-reads.ts';
-import { DamagedError } from '../../storage/errors.ts';
+import { isStateFault, type StateFault } from '../../storage/errors.ts';
 import { SnapshotReader } from '../../storage/snapshot.ts';
 import type { PeerLink, SnapshotPace, SnapshotStream, SupportSource } from '../peers/peer-link.ts';
 import { RaftFrameWriter } from '../peers/raft-frame.ts';
@@ -44,7 +44,7 @@ export interface SnapshotSenderOptions {
   readonly logger: Logger;
   readonly counters: HostCounters;
   readonly report: (tablet: Tablet, replica: number, complete: boolean) => void;
-  readonly damaged: (tablet: Tablet, error: DamagedError) => void;
+  readonly damaged: (tablet: Tablet, error: StateFault) => void;
 }
 
 export class SnapshotSender {
@@ -194,7 +194,7 @@ export class SnapshotSender {
       try {
         chunk = unlessCold(coldReads, waits, () => reader.next(tablet.consistentIndex));
       } catch (error) {
-        if (!(error instanceof DamagedError)) throw error;
+        if (!isStateFault(error)) throw error;
         this.#options.damaged(tablet, error);
         stream.abort();
         return;

@@ -86,7 +86,7 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
 
 /** Checked whole, as by the survey that the plan rests on. */
 async function openChecked({ openStorage, identity }: RecoveryStartOptions): Promise<OpenedStorage> {
-  const storage = await openStorage(false, true);
+  const storage = await openStorage(false, { isChecked: true });
   await storage.format?.useVersion(identity.storedVersion);
   return storage;
 }

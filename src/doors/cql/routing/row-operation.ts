@@ -5,7 +5,7 @@
 
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { DamagedError } from '../../../storage/errors.ts';
+import { isStateFault } from '../../../storage/errors.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import {
   COLD_READ,
@@ -231,7 +231,7 @@ export class RowOperation implements ForwardableOperation, BatchDone, ViewWaiter
       if (deferred?.hasDeferred) this.#noteDeferral(keys, slotFirst, queues);
       if (queuing !== null) this.#queued = queuing.finish();
     } catch (error) {
-      if (error === COLD_READ || error instanceof DamagedError) throw error;
+      if (error === COLD_READ || isStateFault(error)) throw error;
       if (!(error instanceof CqlError)) this.#takeBack(error);
       this.error = error;
     }

@@ -5,7 +5,7 @@ import type { Logger } from '../../../base/log.ts';
 import type { Prng } from '../../../base/prng.ts';
 import { type ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
 import type { Router } from '../../../cluster/view.ts';
-import { DamagedError } from '../../../storage/errors.ts';
+import { isStateFault } from '../../../storage/errors.ts';
 import { RefusedError, type Transaction } from '../../../tablet/operation.ts';
 import type { Blocking } from '../blocking/blocking.ts';
 import { MemoryMeter } from '../eviction/memory-meter.ts';
@@ -219,7 +219,7 @@ export class Evaluator {
    * tablet's leader. A read has written nothing, and may run on a replica that leads nothing.
    */
   #failureText(operation: Evaluation, error: unknown): string {
-    if (error instanceof DamagedError || error instanceof RefusedError) throw error;
+    if (isStateFault(error) || error instanceof RefusedError) throw error;
     const { fullName, isReadOnly } = operation.command;
     let text: string = ErrorText.tooLargeToReply;
     if (error instanceof AbandonedError) text = error.message;
