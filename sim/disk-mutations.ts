@@ -1,5 +1,6 @@
-/** Mistakes that make a full disk a dead end. */
+/** Mistakes that make a full disk, or one whose reads fail for a while, a dead end. */
 import type { Mutation } from './mutation.ts';
+import { READ_ERRORS_SEED_FIRST } from './swarm.ts';
 
 export const DISK_MUTATIONS: readonly Mutation[] = [
   {
@@ -34,5 +35,15 @@ export const DISK_MUTATIONS: readonly Mutation[] = [
     name: 'stuck-tail-holds-the-wal',
     focus: 'filling',
     edits: [{ file: 'src/tablet/tablet-host.ts', find: 'this.#tails.tick();', replace: '' }],
+  },
+  {
+    name: 'failed-read-is-damage',
+    firstSeed: READ_ERRORS_SEED_FIRST,
+    edits: [{ file: 'src/storage/lsm/sorted-file.ts', find: 'if (failure !== null)', replace: 'if (failure === 0)' }],
+  },
+  {
+    name: 'unread-replica-counts-no-majority',
+    lasting: 'reads that keep failing',
+    edits: [{ file: 'src/cluster/replicas/unread-replicas.ts', find: 'answers.every(Boolean) && ', replace: '' }],
   },
 ];

@@ -6,6 +6,7 @@ import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
 import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
 import { Service, SLOT_COUNT } from '../src/cluster/view.ts';
+import { READ_PATIENCE_MS } from '../src/storage/failed-reads.ts';
 import { STORE_SIZES } from '../src/storage/lsm/lsm-store.ts';
 import { Outcome } from '../src/tablet/operation.ts';
 import { nodeOf } from '../src/tablet/replica-id.ts';
@@ -14,6 +15,7 @@ import type { Machine, NodeProcess } from './cluster/machine.ts';
 import { SimWorld } from './cluster/sim-world.ts';
 import { ClientAttempt } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
+import { whyNotConverged } from './oracles/convergence.ts';
 import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
 import { EventKind } from './world/scheduler.ts';
 
@@ -653,3 +655,67 @@ test('a node that was away while its tablet was moved and split keeps no key of 
   }, shape);
   expect(hasKeys).toEqual({ before: true, after: false });
 });
+
+/** Every read of a key goes to a file. */
+const UNCACHED: Partial<Swarm> = { coldShare: 0.05, flushInterval_ms: 200 };
+
+/** The files that the machine has read until its first failure stay unreadable. Those that it makes later are sound. */
+function spoilFiles(machine: Machine, pattern: RegExp): void {
+  const numberOf = (path: string): number => Number(/(\d+)[^/]*$/.exec(path)?.[1]);
+  const paths = [...machine.store.snapshot().keys(), ...machine.disk.files.keys()].filter((path) => pattern.test(path));
+  const last = Math.max(...paths.map(numberOf));
+  machine.wasDamaged = true;
+  machine.failReads((path) => (pattern.test(path) && numberOf(path) <= last ? 'EIO' : null));
+}
+
+/** Writes for so long, and says how many replicas each machine has given up. */
+function lostAfter(world: SimWorld, for_ms: number): number[] {
+  for (const end_ms = world.scheduler.now_ms + for_ms; world.scheduler.now_ms < end_ms; ) {
+    writeGap_ms(world);
+    world.run(world.scheduler.now_ms + 1_000);
+  }
+  return world.machines.map(({ process }) => process?.cluster.host?.counters.replicasLost ?? 0);
+}
+
+test.each([
+  { files: 'sorted files', pattern: /\.run$/, restarts: false },
+  { files: 'sorted files after a restart', pattern: /\.run$/, restarts: true },
+  { files: 'log after a restart', pattern: /\/wal\//, restarts: true },
+])(
+  'reads that keep failing in the $files of one node have it rebuilt, after the patience',
+  async ({ pattern, restarts }) => {
+    await play(({ world, leader }) => {
+      lostAfter(world, 2_000);
+      if (restarts) leader.crash(false);
+      spoilFiles(leader, pattern);
+      leader.start();
+      expect(lostAfter(world, READ_PATIENCE_MS - 5_000)).toEqual([0, 0, 0]);
+      expect(writeGap_ms(world)).toBeLessThan(1_500);
+      expect(lostAfter(world, 25_000).map(Boolean)).toEqual(world.machines.map((machine) => machine === leader));
+      expect(whyNotConverged(world)).toBeNull();
+    }, UNCACHED);
+  },
+);
+
+test.each([
+  { nodes: 2, restarts: false },
+  { nodes: 3, restarts: false },
+  { nodes: 2, restarts: true },
+])(
+  'reads that keep failing on $nodes nodes of three cost no replica (restarts: $restarts)',
+  async ({ nodes, restarts }) => {
+    await play(({ world, leader }) => {
+      lostAfter(world, 2_000);
+      const struck = [leader, ...world.machines.filter((other) => other !== leader)].slice(0, nodes);
+      for (const machine of struck) {
+        if (restarts) machine.crash(false);
+        machine.failReads(() => 'EIO');
+        machine.start();
+      }
+      expect(lostAfter(world, READ_PATIENCE_MS + 10_000)).toEqual([0, 0, 0]);
+      for (const machine of struck) machine.failReads(null);
+      expect(lostAfter(world, 5_000)).toEqual([0, 0, 0]);
+      expect(writeGap_ms(world)).toBeLessThan(1_500);
+    }, UNCACHED);
+  },
+);

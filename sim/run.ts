@@ -10,7 +10,7 @@ import { SimWorld } from './cluster/sim-world.ts';
 import type { Fault } from './faults/fault.ts';
 import { Filling } from './faults/filling.ts';
 import { Injector } from './faults/injector.ts';
-import { describeFault, drawSchedule } from './faults/schedule.ts';
+import { describeFault, drawReadErrors, drawSchedule } from './faults/schedule.ts';
 import { focusOf } from './focus.ts';
 import { BackupLoad, hasBackup } from './load/backup-load.ts';
 import { Client } from './load/client.ts';
@@ -18,7 +18,15 @@ import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
 import { StandbyLoad } from './standby/standby-load.ts';
-import { applySizes, drawStoreSizes, drawSwarm, LSM_SEED_FIRST, type Swarm } from './swarm.ts';
+import {
+  applySizes,
+  drawStoreSizes,
+  drawSwarm,
+  LSM_SEED_FIRST,
+  READ_ERRORS_SEED_FIRST,
+  STANDBY_SEED_FIRST,
+  type Swarm,
+} from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
 import { EventKind } from './world/scheduler.ts';
 import { withSeededCrypto } from './world/seeded-crypto.ts';
@@ -98,6 +106,8 @@ class Run {
     const coldShare = storeSizes === null ? 0 : new Prng(options.seed + 1).pick([0, 0.05, 0.3]);
     const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, ...focus.shape(random) }));
     const drawn = drawSchedule(prng.fork(), swarm, focus);
+    if (options.seed >= READ_ERRORS_SEED_FIRST && options.seed < STANDBY_SEED_FIRST)
+      drawn.push(...drawReadErrors(new Prng(options.seed + 2), swarm));
     applySizes(swarm);
     this.#schedule = options.schedule ?? drawn;
     this.#prng = prng.fork();

@@ -56,7 +56,7 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   ),
   inTests(
     'lack of descriptors',
-    mistake('store-fails-without-descriptors', 'descriptor-retry.ts', 'attempts === ATTEMPTS_MAX', 'attempts === 1'),
+    mistake('store-fails-without-descriptors', 'retry.ts', 'attempts === ATTEMPTS_MAX', 'attempts === 1'),
     'src/storage/lsm/lsm-store.property.test.ts',
   ),
   inTests('without a free byte', mistake('reserve-is-not-held', 'reserve.ts', '? 0 : bytes;', '? 0 : 0;')),

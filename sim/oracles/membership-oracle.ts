@@ -18,7 +18,7 @@ export function checkRemovals({ metadata, host }: Cluster): void {
   throw new Violation('removed-voter', `node ${nodeOf(voter)} has been removed, and the metadata counts on its vote`);
 }
 
-/** For a node that starts on sound disks. A rebuild would hide that a mere crash has cost it a replica. */
+/** For a node that starts on sound disks, or whose reads have failed for a while. A rebuild would hide that this has cost it a replica. */
 export function checkNothingLost({ host, identity }: Cluster, log: DurableLog): void {
   for (const [tablet, { reason }] of host?.lost ?? []) {
     // What a crash in the middle of its removal leaves, also at the starts after the first.

@@ -25,6 +25,9 @@ export interface DiskObserver {
   torn(path: string, position: number, length: number, contents: Buffer): void;
 }
 
+/** The code with which a read of this file fails now, or null. */
+export type ReadFault = (path: string) => string | null;
+
 interface SimFile {
   data: Buffer;
   writing: { readonly position: number; readonly data: Buffer; readonly event: SimEvent } | null;
@@ -51,6 +54,7 @@ export class SimDisk {
   failWrites = 0;
   /** A fault of this disk was met by a process; the process may end by it. */
   failed = false;
+  readFault: ReadFault | null = null;
   stalledUntil_ms = 0;
   slowness = 1;
   /** A call that has met a stall waits to its end, also when the fault is undone before. */
@@ -286,9 +290,12 @@ export class SimDisk {
 
   /** Without a lane it is for oracles, which only read at once. */
   reader(lane: Lane | null, path: string): ReadOnlyFile {
+    if (lane !== null) this.#mayFail(path);
     const file = this.#file(path);
-    const read = (position: number, length: number): Buffer =>
-      Buffer.from(file.data.subarray(position, position + length));
+    const read = (position: number, length: number): Buffer => {
+      if (lane !== null) this.#mayFail(path);
+      return Buffer.from(file.data.subarray(position, position + length));
+    };
     return {
       readNow: (position, into) => read(position, into.length).copy(into),
       read: (position, length) => this.#read(lane as Lane, () => read(position, length)),
@@ -296,11 +303,20 @@ export class SimDisk {
     };
   }
 
+  #mayFail(path: string): void {
+    const code = this.readFault?.(path) ?? null;
+    if (code !== null) throw failure(code);
+  }
+
   #handle(lane: Lane, path: string): DiskFile {
     const file = this.#file(path);
     return {
       size: file.data.length,
-      read: (position, length) => this.#read(lane, () => Buffer.from(file.data.subarray(position, position + length))),
+      read: (position, length) =>
+        this.#read(lane, () => {
+          this.#mayFail(path);
+          return Buffer.from(file.data.subarray(position, position + length));
+        }),
       writeDurably: (position, pieces, done) => this.write(lane, path, file, position, pieces, done),
       close: () => Promise.resolve(),
     };

@@ -14,7 +14,7 @@ import type { ByteKey, OrderedStore } from '../../src/storage/ordered-store.ts';
 import { withColdReads } from '../../src/storage/page-cache.test-support.ts';
 import { addColdKeys } from './cold-keys.ts';
 import type { Lane, Scheduler } from './scheduler.ts';
-import { type DiskShape, SimDisk } from './sim-disk.ts';
+import { type DiskShape, type ReadFault, SimDisk } from './sim-disk.ts';
 import type { MachineStore } from './sim-store.ts';
 
 const COLD_READS_MS = [0, 0, 0.2, 1, 5];
@@ -56,6 +56,10 @@ export class SimLsmStore implements MachineStore {
 
   set stalledUntil_ms(until_ms: number) {
     this.#disk.stalledUntil_ms = until_ms;
+  }
+
+  set readFault(fault: ReadFault | null) {
+    this.#disk.readFault = fault;
   }
 
   get isRotten(): boolean {
