@@ -6,13 +6,13 @@
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { isThere } from '../base/absence.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import type { OpenedStorage, StoreFormat } from '../cluster/membership/cluster-options.ts';
 import { type MigrationRoom, NOTHING_TO_MIGRATE } from '../cluster/membership/migration-room.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
-import { isThere } from '../storage/absence.ts';
 import { DamagedError, StoreOpenError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';

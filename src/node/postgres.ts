@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isThere } from '../base/absence.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
@@ -19,7 +20,6 @@ import {
   SHARED_ACCOUNT,
   type SystemUser,
 } from '../pg/server/system-user.ts';
-import { isThere } from '../storage/absence.ts';
 import { isStderrCongested } from './logger.ts';
 import type { NodeOptions } from './node-api.ts';
 

@@ -1,8 +1,8 @@
 /** The files of a store on the real disk. LMDB is loaded only for a folder that has its file, or is to get one. */
 import { readdir } from 'node:fs/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { unlessAbsent } from '../base/absence.ts';
 import type { Logger } from '../base/log.ts';
-import { unlessAbsent } from '../storage/absence.ts';
 import { isLsmFolder } from '../storage/lsm/store-state.ts';
 import type { StoreFolder } from '../storage/migration/versioned-store.ts';
 import { COPY_NAME, FILE_NAME, LOCK_NAME, STARTS_NAME } from '../storage/store/file-names.ts';

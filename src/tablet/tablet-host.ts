@@ -177,7 +177,7 @@ export class TabletHost {
       tablets,
       counters,
       damaged,
-      failedReads: this.failedReads,
+      unread: (tablet, key) => this.failedReads.watch(tablet, key),
     });
     this.#factory = new ReplicaFactory({ ...options, support: this.#ticker }, turns, this.#retention);
     const syncLog = (): Promise<void> => this.#syncLog();

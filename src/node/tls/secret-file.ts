@@ -3,11 +3,11 @@
 import { randomBytes } from 'node:crypto';
 import { chmod, open, readFile, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { unlessAbsent } from '../../base/absence.ts';
 import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import type { SecretSource } from '../../cluster/membership/secret-watch.ts';
 import { SECRET_LENGTH_MIN } from '../../cluster/transport/cluster-secret.ts';
-import { unlessAbsent } from '../../storage/absence.ts';
 
 export const SECRET_FILE = 'peer-secret';
 const PRIVATE = 0o600;

@@ -1,7 +1,7 @@
 /** Answers the calls of `folkmoot restore` about SQL, on the node that recovers the data. */
 import { join } from 'node:path';
+import { isThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { isThere } from '../../storage/absence.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { removeRecovery } from '../server/folders.ts';

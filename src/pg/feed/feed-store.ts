@@ -8,9 +8,9 @@
  */
 import { mkdir, readdir, rename, rm, symlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { unavailable } from '../../cluster/backup/messages.ts';
-import { isThere } from '../../storage/absence.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import { type Content, PIECE_BYTES } from '../backup/calls.ts';
 import { segmentStart, timelineAt } from '../backup/log-layout.ts';

@@ -5,8 +5,8 @@
 import { constants } from 'node:fs';
 import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { unlessAbsent } from '../../base/absence.ts';
 import { assert } from '../../base/assert.ts';
-import { unlessAbsent } from '../../storage/absence.ts';
 import { segmentStart } from '../backup/log-layout.ts';
 import { syncFolder } from '../server/folders.ts';
 

@@ -10,9 +10,9 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, rename } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { crc32 } from 'node:zlib';
+import { textIfThere } from '../../base/absence.ts';
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { textIfThere } from '../../storage/absence.ts';
 import { type DurableState, NEW_MEMBER } from './durable-state.ts';
 
 const VERSION = 2;

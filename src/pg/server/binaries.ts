@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { access, constants, readdir, realpath } from 'node:fs/promises';
 import { delimiter, dirname, join } from 'node:path';
-import { textIfThere } from '../../storage/absence.ts';
+import { textIfThere } from '../../base/absence.ts';
 import { findEmbeddedPackage } from './embedded-package.ts';
 import { asUser, type SystemUser } from './system-user.ts';
 

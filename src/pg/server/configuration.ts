@@ -18,8 +18,8 @@
  */
 import { open, readFile, rename, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isThere, textIfThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { isThere, textIfThere } from '../../storage/absence.ts';
 import { type Binaries, findLibraries, POSTGRES_VERSION_MIN } from './binaries.ts';
 import { readOrderedValues } from './control-file.ts';
 import { type ServerFolders, syncFolder } from './folders.ts';

@@ -5,8 +5,8 @@
 import { open } from 'node:fs/promises';
 import { endianness } from 'node:os';
 import { join } from 'node:path';
+import { unlessAbsent } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { unlessAbsent } from '../../storage/absence.ts';
 import { ORDERED_SETTINGS, type OrderedValues } from './required-settings.ts';
 
 /** PostgreSQL writes no more than this, so that a crash leaves the old file or the new one. */

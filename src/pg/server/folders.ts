@@ -22,8 +22,8 @@ import { createHash } from 'node:crypto';
 import { chmod, lstat, mkdir, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { isThere } from '../../base/absence.ts';
 import { FolkmootError, folderError } from '../../base/errors.ts';
-import { isThere } from '../../storage/absence.ts';
 import { trustsSyncfs } from './syncfs.ts';
 import { giveTo, type SystemUser } from './system-user.ts';
 

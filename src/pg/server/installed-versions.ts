@@ -1,6 +1,6 @@
 /** The major versions of PostgreSQL on this machine. A server's data changes its version by an upgrade or a clone. */
 import { join } from 'node:path';
-import { isThere } from '../../storage/absence.ts';
+import { isThere } from '../../base/absence.ts';
 import {
   type Binaries,
   type BinaryWishes,

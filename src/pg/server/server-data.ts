@@ -2,8 +2,8 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { isThere } from '../../base/absence.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
-import { isThere } from '../../storage/absence.ts';
 import { freeSpace } from '../../storage/free-space.ts';
 import { volumeSpace } from '../../storage/volume-space.ts';
 import { receiveBackup } from './base-backup.ts';

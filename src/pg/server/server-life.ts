@@ -11,9 +11,9 @@
  */
 import { chmod, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
-import { isThere } from '../../storage/absence.ts';
 import type { Binaries } from './binaries.ts';
 import { untilCaughtUp } from './catch-up.ts';
 import type { Configuration } from './configuration.ts';

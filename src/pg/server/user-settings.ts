@@ -2,8 +2,8 @@
 
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
+import { unlessAbsent } from '../../base/absence.ts';
 import { LIBRARY_LISTS } from '../../postgres-rules/settings.ts';
-import { unlessAbsent } from '../../storage/absence.ts';
 import { isFileFault, isShortage } from '../../storage/failed-reads.ts';
 import { isManaged } from './settings.ts';
 

@@ -24,7 +24,6 @@ import {
 import { gapsOf, RangeSet } from '../../storage/overlay/range-set.ts';
 import type { SupportSource } from '../peers/peer-link.ts';
 import { nodeOf } from '../replica-id.ts';
-import type { FailedReads } from '../replicas/failed-reads.ts';
 import type { Tablet } from '../tablet.ts';
 import type { HostCounters, TabletHostEvents, TabletHostOptions } from '../tablet-host-options.ts';
 import { META_HI, readMetas } from '../tablet-meta.ts';
@@ -48,7 +47,8 @@ export interface StoreScrubberOptions {
   readonly counters: HostCounters;
   readonly events: Pick<TabletHostEvents, 'failed'>;
   readonly damaged: (tablet: Tablet, error: DamagedError) => void;
-  readonly failedReads: Pick<FailedReads, 'watch'>;
+  /** Reads of this key of the replica have failed for all of the patience. */
+  readonly unread: (tablet: Tablet, key: ByteKey) => void;
 }
 
 export class StoreScrubber {
@@ -182,11 +182,11 @@ export class StoreScrubber {
   }
 
   #noteUnread(range: KeyRange): void {
-    const { store, tablets, logger, failedReads } = this.#options;
+    const { store, tablets, logger, unread } = this.#options;
     logger.error({ from: hexOf(range.lo), to: hexOf(range.hi) }, 'reads of some stored keys keep failing');
     for (const tablet of tablets.values()) {
       const key = commonKey([range], tablet.ranges(store) ?? []);
-      if (key !== undefined) failedReads.watch(tablet, key);
+      if (key !== undefined) unread(tablet, key);
     }
     this.#planHealing(range);
   }

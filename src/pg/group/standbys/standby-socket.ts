@@ -10,10 +10,10 @@ import { chmod, chown, mkdir, rm } from 'node:fs/promises';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join as joinPath } from 'node:path';
 import type { Duplex } from 'node:stream';
+import { isThere } from '../../../base/absence.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { isThere } from '../../../storage/absence.ts';
 import { SOCKET_NAME } from '../../server/folders.ts';
 
 export interface StandbySocketOptions {

@@ -4,7 +4,7 @@
  */
 import { lstat, readdir, readFile } from 'node:fs/promises';
 import { basename, dirname, resolve } from 'node:path';
-import { errnoOf } from '../base/errors.ts';
+import { errnoOf } from './errors.ts';
 
 /** Rejects when that cannot be found out now. */
 export async function isThere(path: string): Promise<boolean> {
