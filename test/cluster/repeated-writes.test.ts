@@ -2,12 +2,15 @@
  * Counts the increments that unmodified clients repeat while the cluster is disturbed, and compares with docs/retries.md.
  * `REPEAT_ROUNDS=6` disturbs it that often in each way, and prints the counts.
  */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import { createCalmCluster } from '../support/calm.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { CLIENTS, cqlClient, python } from '../support/incrementing-clients.ts';
+import { CLIENTS, cqlClient, hasCurrentRedisPy, plainRedisPy, python } from '../support/incrementing-clients.ts';
 import { untilReplicated } from '../support/load.ts';
 import { needs } from '../support/programs.ts';
 
@@ -68,6 +71,47 @@ async function readCounters(): Promise<Map<string, number>> {
     await cql.shutdown();
   }
 }
+
+/** An address of the single-endpoint port that closes the connection in the place of the first reply to a command with `key`. */
+async function losingReplyTo(key: string): Promise<string> {
+  const { host, ports } = cluster.nodes[0] as ClusterNode;
+  let hasLost = false;
+  const server = createServer((client) => {
+    const node = connect(ports.redisSingle, host);
+    let isDoomed = false;
+    client.on('data', (bytes) => {
+      if (!hasLost && bytes.includes(`${key}\r\n`)) [hasLost, isDoomed] = [true, true];
+      node.write(bytes);
+    });
+    node.on('data', (bytes) => (isDoomed ? client.destroy() : client.write(bytes)));
+    client.on('error', () => undefined).on('close', () => node.destroy());
+    node.on('error', () => undefined).on('close', () => client.destroy());
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test.skipIf(!hasCurrentRedisPy).each([
+  { settings: 'default', count: 2 },
+  { settings: 'once', count: 1 },
+] as const)(
+  `today's redis-py repeats a write whose reply was lost, unless it has the manual's setting: $settings${needs(hasCurrentRedisPy, 'what .ci/run installs')}`,
+  async ({ settings, count }) => {
+    const prefix = `lost-reply/${settings}`;
+    const address = await losingReplyTo(`${prefix}:0`);
+    const load = await plainRedisPy(settings, prefix, address);
+    try {
+      await vi.waitUntil(() => load.hasEnded(0), PATIENTLY);
+    } finally {
+      await load.stop();
+    }
+    expect((await readCounters()).get(`${prefix}:0`)).toBe(count);
+    expect(readFileSync(new URL('../../docs/retries.md', import.meta.url), 'utf8')).toContain(
+      '`retry=Retry(NoBackoff(), 0)`',
+    );
+  },
+);
 
 test.skipIf(python === undefined).each([
   { what: 'handovers', disturb: moveLeaders, losesConnections: false },

@@ -6,7 +6,7 @@ import cassandra from 'cassandra-driver';
 import type { Cluster } from 'folkmoot/testing';
 import { Cluster as RedisCluster } from 'ioredis';
 import { createCluster as createRedisCluster } from 'redis';
-import { pythonWith } from './probes.ts';
+import { pythonWith, SEARCH_LIBRARIES } from './probes.ts';
 import { Program } from './programs.ts';
 
 export interface Load {
@@ -31,6 +31,10 @@ const AFTER_FAILURE_MS = 50;
 
 export const python = pythonWith('cassandra, redis.cluster');
 
+/** The libraries for search come with the redis-py that pip installs today. Debian's is older. */
+export const hasCurrentRedisPy = SEARCH_LIBRARIES !== undefined;
+const CURRENT_PYTHON = ['env', `PYTHONPATH=${SEARCH_LIBRARIES}`, 'python3'];
+
 export const CLIENTS: readonly IncrementingClient[] = [
   { name: 'ioredis', repeatsAfterLostConnection: true, start: ioredis({}) },
   {
@@ -43,6 +47,15 @@ export const CLIENTS: readonly IncrementingClient[] = [
   { name: 'CQL for Node.js', repeatsAfterLostConnection: false, start: nodeCql },
   { name: 'CQL for Python', repeatsAfterLostConnection: true, start: inPython('cql', 'default') },
   { name: 'CQL for Python, FallthroughRetryPolicy', repeatsAfterLostConnection: false, start: inPython('cql', 'once') },
+  ...(hasCurrentRedisPy
+    ? [
+        {
+          name: 'redis-py 8, no retries',
+          repeatsAfterLostConnection: false,
+          start: inPython('redis', 'once', CURRENT_PYTHON),
+        },
+      ]
+    : []),
 ];
 
 export function cqlClient({ nodes }: Cluster): cassandra.Client {
@@ -88,18 +101,33 @@ async function nodeCql(cluster: Cluster, prefix: string): Promise<Load> {
   );
 }
 
-function inPython(door: 'redis' | 'cql', settings: 'default' | 'once'): Start {
-  return async ({ nodes }, prefix) => {
-    const addresses = nodes.map(({ host, ports }) => `${host}:${ports[door]}`);
-    const program = new Program(python ?? '', ['-W', 'ignore', PROGRAM, door, settings, prefix, ...addresses]);
-    await program.printed(/done/);
-    return {
-      done: () => [...program.stdout.matchAll(/^(\d+) done$/gm)].map((match) => Number(match[1])),
-      stop: async () => {
-        program.process.stdin?.end();
-        await program.ended;
-      },
-    };
+export interface PythonLoad extends Load {
+  /** Whether that call has returned, with success or not. */
+  hasEnded(number: number): boolean;
+}
+
+type Settings = 'default' | 'once';
+
+function inPython(door: 'redis' | 'cql', settings: Settings, command = [python ?? '']): Start {
+  return ({ nodes }, prefix) =>
+    runPython(command, [door, settings, prefix, ...nodes.map(({ host, ports }) => `${host}:${ports[door]}`)]);
+}
+
+/** The plain `Redis` client of today's redis-py. */
+export function plainRedisPy(settings: Settings, prefix: string, address: string): Promise<PythonLoad> {
+  return runPython(CURRENT_PYTHON, ['redisSingle', settings, prefix, address]);
+}
+
+async function runPython([command = '', ...before]: readonly string[], args: readonly string[]): Promise<PythonLoad> {
+  const program = new Program(command, [...before, '-W', 'ignore', PROGRAM, ...args]);
+  await program.printed(/done/);
+  return {
+    done: () => [...program.stdout.matchAll(/^(\d+) done$/gm)].map((match) => Number(match[1])),
+    hasEnded: (number) => new RegExp(`^${number} `, 'm').test(program.stdout),
+    stop: async () => {
+      program.process.stdin?.end();
+      await program.ended;
+    },
   };
 }
 

@@ -1,6 +1,6 @@
 """Increments a new counter with every call until its input ends; see incrementing-clients.ts.
 
-Arguments: redis|cql, default|once, a prefix for the counters, then HOST:PORT of the nodes.
+Arguments: redis|redisSingle|cql, default|once, a prefix for the counters, then HOST:PORT of the nodes.
 Prints "NUMBER done" or "NUMBER failed" for each call.
 """
 import itertools
@@ -16,9 +16,15 @@ nodes = [(host, int(port)) for host, port in (address.rsplit(":", 1) for address
 
 
 def redis_increment():
+    from redis import Redis
+    from redis.backoff import NoBackoff
     from redis.cluster import ClusterNode, RedisCluster
+    from redis.retry import Retry
 
-    return RedisCluster(startup_nodes=[ClusterNode(*node) for node in nodes]).incr
+    options = {"retry": Retry(NoBackoff(), 0)} if settings == "once" else {}
+    if door == "redisSingle":
+        return Redis(*nodes[0], **options).incr
+    return RedisCluster(startup_nodes=[ClusterNode(*node) for node in nodes], **options).incr
 
 
 def cql_increment():
@@ -45,7 +51,7 @@ def work():
             time.sleep(0.05)
 
 
-increment = redis_increment() if door == "redis" else cql_increment()
+increment = cql_increment() if door == "cql" else redis_increment()
 numbers = itertools.count()
 for _ in range(8):
     threading.Thread(target=work, daemon=True).start()
