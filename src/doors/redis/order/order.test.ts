@@ -448,11 +448,12 @@ describe.each([1, 2])('prepared messages for a subscriber on node %i', (node) =>
     };
     const connection = subscriber();
     const first = prepare('one');
-    listener.write(Buffer.concat([encode(['PING', 'early']), encode(['SUBSCRIBE', 'd']), encode(['PING', 'late'])]));
+    listener.write(Buffer.concat([encode(['PING', 'early']), encode(['SUBSCRIBE', 'd'])]));
     await expect.poll(() => connection?.inFlightCount).toBe(3);
     const second = prepare('two');
     first.commit(1);
     expect(await heard(3)).toEqual(['one', 'early', 2]);
+    listener.write(encode(['PING', 'late']));
     await expect.poll(() => connection?.lastCommand).toBe('ping');
     prepare('three');
     second.commit(1);
