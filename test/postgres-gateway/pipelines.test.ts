@@ -222,6 +222,11 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
       await (await openBoth(mode, NORTH)).compare(Buffer.concat(packet), name);
     });
 
+    test('nothing is put into a string that only seems to have a RESET', async () => {
+      const packet = [query('SET standard_conforming_strings = off'), query("SELECT 'a\\'; RESET ALL; --'")];
+      await (await openBoth(mode, NORTH)).compare(Buffer.concat(packet), 'the string');
+    });
+
     test('RESET brings back a setting that needs a right, and does not fail for a role without it', async () => {
       const { compare } = await openBoth(mode, { session_replication_role: 'replica' });
       const show = query('SHOW session_replication_role');
@@ -249,6 +254,7 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
     ['an UNLISTEN between notifications', [query("NOTIFY a, '1'"), query("UNLISTEN a; NOTIFY a, '2'")]],
     ['a Close that is passed over', [run('SELECT 1 / 0'), closeStatement('s'), sync]],
     ['a DEALLOCATE that is passed over', [query('SELECT 1 / 0; DEALLOCATE s')]],
+    ['a DEALLOCATE without a Sync before it', [run('UNLISTEN a'), query('DEALLOCATE s; SELECT 1 / 0'), sync]],
     ['a DISCARD ALL behind an error', [query('SELECT 1 / 0'), query('DISCARD ALL')]],
   ])('channels and statements are as in PostgreSQL after %s', async (name, packet) => {
     const { compare, compareHeard } = await openBoth('transaction', {});

@@ -107,12 +107,15 @@ export class CommandTracker {
   ): Buffer | null {
     const { pipeline } = to;
     for (const { command } of commands) this.#makeStandIn(to, out, command);
-    if (this.#standIns.size > 0) {
-      // Otherwise an error in those would make PostgreSQL pass over the query, and never end its request.
+    // After a cancel in those, PostgreSQL would pass over the query. But a Sync must not commit what the client has left open.
+    if (this.#standIns.size > 0 && !pipeline.isUnsynced) {
       pipeline.sendSync(Expect.syncUnseen);
       out.addWhole(SYNC);
     }
     const isUtf8 = to.reportedValues.get('client_encoding') === 'UTF8';
+    // In some encodings, the byte of a backslash can be part of another character, and a string then seems to end elsewhere.
+    const isReadSurely = isWhole && (isUtf8 || !text.includes('\\'));
+    const { reader } = this.#session;
     const insertions: Insertion[] = [];
     for (const { command, end, isAlone } of commands) {
       this.#expect(to, command);
@@ -121,7 +124,11 @@ export class CommandTracker {
         this.#awaited.push(command);
         return null;
       }
-      const statements = isWhole ? statementsBehind(command, this.#session.reader.atStart) : [];
+      const statements = statementsBehind(command, reader.atStart);
+      if (statements.length > 0 && !isReadSurely) {
+        reader.mayHaveLostStart();
+        continue;
+      }
       for (const _ of statements) pipeline.expect(Expect.tagUnseen);
       if (statements.length > 0) insertions.push(insertionAt(text, end, statements, isUtf8));
     }
@@ -158,8 +165,11 @@ export class CommandTracker {
     if (kind !== 'deallocate' || mode === 'session' || this.#standIns.has(name)) return;
     if (statements.get(keyOf(name)) === null) return;
     this.#standIns.add(name);
-    to.pipeline.expect(Expect.doneUnseen);
-    out.addWhole(parseMessage(name, NO_TEXT));
+    // SQL's PREPARE may have taken the name.
+    for (const each of [closeMessage(name), parseMessage(name, NO_TEXT)]) {
+      to.pipeline.expect(Expect.doneUnseen);
+      out.addWhole(each);
+    }
   }
 
   // --- what PostgreSQL says

@@ -24,6 +24,7 @@ export class SettingsReader {
   readonly #pool: Pool;
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
+  #mayHaveLostStart = false;
 
   constructor(atStart: SessionSettings, pool: Pool) {
     this.settings = atStart;
@@ -34,6 +35,11 @@ export class SettingsReader {
 
   note({ custom }: Effects): void {
     for (const name of custom) this.#custom.add(name);
+  }
+
+  /** A RESET is sent behind which the client's first settings cannot be set again at once (start-settings.ts). */
+  mayHaveLostStart(): void {
+    this.#mayHaveLostStart = true;
   }
 
   /** After a DISCARD ALL. */
@@ -71,7 +77,10 @@ export class SettingsReader {
     if (!keepsCommitsSafe(values.get('synchronous_commit') ?? '')) values.delete('synchronous_commit');
     if (this.#pool.kind === 'read') values.delete(READ_ONLY_DEFAULT);
     if (timeout !== null) values.set('statement_timeout', timeout);
-    // A function may have reset what the client has wanted when it connected.
+    // What is still reset is again as the client has wanted it when it connected. Placeholders are blank then, instead of gone.
+    for (const name of this.#mayHaveLostStart ? this.atStart.customNames : [])
+      if (values.get(name) === BLANK) values.delete(name);
+    this.#mayHaveLostStart = false;
     this.settings = SessionSettings.of(values).with(this.atStart);
   }
 

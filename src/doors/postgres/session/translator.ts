@@ -249,7 +249,7 @@ export class Translator {
   #query(to: ServerConnection, chunk: Buffer, start: number, end: number, rest: number): Taken {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
     const effects = this.#effectsOf(to, chunk, start + HEADER_BYTES, end - 1);
-    if (effects !== null && this.#commands.mustWait(to, effects.commands)) return this.#hold();
+    if (effects !== null && this.#mustWaitToRun(to, effects.commands, chunk, start, end)) return this.#hold();
     if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
     this.#areClientsRevealed = false;
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
@@ -270,6 +270,22 @@ export class Translator {
     } else this.#out.add(chunk, start, end);
     to.pipeline.sendQuery();
     return Taken.whole;
+  }
+
+  /** Where a string with a backslash ends depends on a setting, which an earlier request may have changed. */
+  #mustWaitToRun(
+    to: ServerConnection,
+    commands: readonly Command[],
+    chunk: Buffer,
+    start: number,
+    end: number,
+  ): boolean {
+    if (commands.length === 0) return false;
+    const isBehindOthers = to.pipeline.next !== undefined && !to.pipeline.isCopying;
+    return (
+      (isBehindOthers && chunk.subarray(start + HEADER_BYTES, end).includes('\\')) ||
+      this.#commands.mustWait(to, commands)
+    );
   }
 
   #hasCommands(effects: Effects | null): boolean {
