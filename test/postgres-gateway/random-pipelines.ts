@@ -82,7 +82,9 @@ export class RandomPipelines {
     if (prng.chance(0.05)) return [this.#query(`ROLLBACK; NOTIFY ${this.#oneOf(['a', 'b'])}, 'own'`)];
     if (prng.chance(0.4)) return [this.#query()];
     const parts = this.#several(4, () => this.#extended());
-    return [...parts, ...(prng.chance(0.05) ? [this.#query()] : []), ['Sync', sync]];
+    // After a query of one statement in this place, PostgreSQL 18 itself fails with an internal error.
+    if (prng.chance(0.05)) parts.push(this.#query(`${this.#statement() || STATE}; ${this.#statement() || STATE}`));
+    return [...parts, ['Sync', sync]];
   }
 
   #query(sql = this.#several(this.#oneOf([1, 3]), () => this.#statement()).join('; ')): Part {

@@ -22,7 +22,7 @@ export const NEEDS_RIGHT = new RegExp(
     'commit_delay|compute_query_id|deadlock_timeout|dynamic_library_path|event_triggers|extension_(?:control_path|destdir)',
     'ignore_checksum_failure|lc_messages|lo_compat_privileges|max_stack_depth|session_(?:preload_libraries|replication_role)',
     'temp_file_limit|update_process_title|wal_(?:compression|consistency_checking|init_zero|recycle)|zero_damaged_pages',
-    '(?:auto_explain|pgaudit|pg_stat_statements)\\.\\w+|plpgsql\\.variable_conflict',
+    'output_plugin_libraries|(?:auto_explain|pgaudit|pg_stat_statements)\\.\\w+|plpgsql\\.variable_conflict',
   ].join('|')})$`,
 );
 /** They belong to a transaction, and RESET ALL leaves them alone. */
