@@ -107,7 +107,7 @@ export class LsmStore implements OrderedStore {
     this.#merger = new Merger({ ...options, state, files, reserve: this.#reserve });
     this.#reader = new StoreReader(state, files, (stripe) => this.#merger.wantClean(stripe));
     this.coldReads = new ColdQueue(files, this.#reader, options.clock);
-    this.#scrub = new Scrub(options.disk, options.folder, state);
+    this.#scrub = new Scrub(options.disk, options.folder, state, files.gone);
     this.isUnchecked = state.bytes > options.checkedBytesMax;
   }
 

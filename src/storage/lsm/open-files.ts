@@ -1,5 +1,6 @@
 /** The indexes, descriptors and blocks of the files that are read. All are bounded, and come back when they are needed again. */
 import type { Disk, ReadOnlyFile } from '../../base/disk.ts';
+import { errnoOf } from '../../base/errors.ts';
 import { isSystemError } from '../failed-reads.ts';
 import type { KeyRange } from '../ordered-store.ts';
 import { BlockCache } from './block-cache.ts';
@@ -52,6 +53,8 @@ export class OpenFiles implements FileSource {
   stalls = 0;
   lastMiss: Miss | undefined;
   failure: unknown = null;
+  /** Those that a listing has lacked. That they cannot be opened is damage. */
+  readonly gone = new WeakSet<StoredFile>();
   #interruption: Error | null = null;
   readonly #options: OpenFilesOptions;
   /** Both by name, and oldest first. */
@@ -127,7 +130,7 @@ export class OpenFiles implements FileSource {
       if (isCached !== false || this.#interruption === null) return descriptor.readNow(position, into) === into.length;
     } catch (error) {
       if (!isSystemError(error)) throw error;
-      this.failure = error;
+      if (errnoOf(error) !== 'ENOENT' || !this.gone.has(file)) this.failure = error;
       // A stale descriptor would fail for ever.
       this.#closeDescriptor(file.name);
       return false;

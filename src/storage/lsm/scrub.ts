@@ -29,10 +29,12 @@ export class Scrub {
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #state: StoreState;
+  readonly #gone: WeakSet<StoredFile>;
   /** Where the last part has ended within its stripe, and the indexes of that. A part that begins elsewhere reads them anew. */
   #last: { readonly end: ByteKey; readonly indexes: Indexes } | null = null;
 
-  constructor(disk: Disk, folder: string, state: StoreState) {
+  constructor(disk: Disk, folder: string, state: StoreState, gone: WeakSet<StoredFile>) {
+    this.#gone = gone;
     this.#disk = disk;
     this.#folder = folder;
     this.#state = state;
@@ -103,15 +105,17 @@ export class Scrub {
     return typeof stored === 'string' ? stored : (checkedIndex(file, stored) ?? 'damaged');
   }
 
-  async #read(check: Check, { name }: StoredFile, from: number, to: number): Promise<Buffer | Fault> {
+  async #read(check: Check, stored: StoredFile, from: number, to: number): Promise<Buffer | Fault> {
     check.bytes += to - from;
     try {
-      const file = this.#disk.openToRead(`${this.#folder}/${name}`);
+      const file = this.#disk.openToRead(`${this.#folder}/${stored.name}`);
       const bytes = await file.read(from, to - from).finally(() => file.close());
       return bytes.length === to - from ? bytes : 'damaged';
     } catch (error) {
       if (!isFileFault(error)) throw error;
-      return errnoOf(error) === 'ENOENT' && (await this.#isGone(name)) ? 'damaged' : 'unread';
+      if (errnoOf(error) !== 'ENOENT' || !(await this.#isGone(stored.name))) return 'unread';
+      this.#gone.add(stored);
+      return 'damaged';
     }
   }
 
