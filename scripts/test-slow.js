@@ -11,7 +11,8 @@ const files = [...allTestFiles().filter((file) => tierOf(file) === 'always'), ..
 const began_ms = performance.now();
 const results = [
   stepEnded(`${files.length} test files`, runFiles(files, { env: inMemory() }).isPassed, began_ms),
-  await runScript('sim --pinned --from=3000000020 --seeds=100'),
+  // In these seeds, reads may also fail for a while.
+  await runScript('sim --pinned --from=4100000000 --seeds=100'),
   await runScript('torture --minutes=1 --seed=3'),
 ];
 process.exitCode = results.every(Boolean) ? 0 : 1;

@@ -1,7 +1,6 @@
 import { fileURLToPath } from 'node:url';
-import type { Cluster } from 'folkmoot/testing';
+import { type Cluster, createCluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createCalmCluster } from '../support/calm.ts';
 import { untilBalanced } from '../support/load.ts';
 import { pythonWith } from '../support/probes.ts';
 import { needs, Program } from '../support/programs.ts';
@@ -13,7 +12,8 @@ const python = pythonWith('redis.cluster');
 let cluster: Cluster;
 
 beforeAll(async () => {
-  cluster = await createCalmCluster({ nodes: 3 });
+  // Not calm: the client's own retries have to outlast the failover.
+  cluster = await createCluster({ nodes: 3 });
 });
 
 afterAll(() => cluster.close());
