@@ -9,6 +9,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { failureOf } from '../schedule-notes.ts';
 import { parseCredentials } from './s3-keys.ts';
 import { S3Requests } from './s3-requests.ts';
+import { ErrorAnswer } from './target.ts';
 
 const ini = (key: string) => `[default]\naws_access_key_id = ${key}\naws_secret_access_key = s\n`;
 
@@ -79,7 +80,10 @@ test('a role is assumed once, and again with the newest token before expiry and 
 test('a token that is refused is not repeated in the failure', async () => {
   const { save, usedKey } = await rig('role');
   save('hush');
-  const failure = JSON.stringify(await usedKey().catch(failureOf));
+  const error: unknown = await usedKey().catch((thrown) => thrown);
+  // A promotion waits a minute for such errors.
+  expect(error).toBeInstanceOf(ErrorAnswer);
+  const failure = JSON.stringify(failureOf(error));
   expect(failure).toContain('400 ExpiredToken');
   expect(failure).not.toContain('hush');
 });

@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { exchange, textOf } from './s3-http.ts';
+import { ErrorAnswer } from './target.ts';
 import type { S3Keys, S3Options, WebIdentity } from './types.ts';
 
 const STS_IDLE_MS = 10_000;
@@ -116,7 +117,7 @@ class AssumedRole implements KeySource {
     const xml = String(body);
     const keys = keysOf(['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => textOf(xml, name)?.trim()));
     if (status !== 200 || keys === null)
-      throw this.#failure(`answers ${status} ${/<Code>(\w+)</.exec(xml)?.[1] ?? 'without keys'}`);
+      throw this.#failure(`answers ${status} ${/<Code>(\w+)</.exec(xml)?.[1] ?? 'without keys'}`, ErrorAnswer);
     // Keys that seem to have run out already show only that the clocks differ.
     const stated_ms = Date.parse(textOf(xml, 'Expiration') ?? '') - Date.now();
     const life_ms = stated_ms > 0 ? Math.min(stated_ms, SESSION_MS) : SESSION_MS;
@@ -124,8 +125,8 @@ class AssumedRole implements KeySource {
     return keys;
   }
 
-  #failure(what: string): FolkmootError {
-    return new FolkmootError(
+  #failure(what: string, Failure = FolkmootError): FolkmootError {
+    return new Failure(
       'BACKUP_TARGET_UNREACHABLE',
       `there are no keys for the bucket: ${this.#identity.stsEndpoint} ${what}`,
       'Check --s3-sts-endpoint, --s3-role-arn, and that the role trusts the token.',

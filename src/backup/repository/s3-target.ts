@@ -2,7 +2,7 @@
 import { FolkmootError } from '../../base/errors.ts';
 import { textOf } from './s3-http.ts';
 import { S3Requests } from './s3-requests.ts';
-import type { Target } from './target.ts';
+import { ErrorAnswer, type Target } from './target.ts';
 import type { S3Options } from './types.ts';
 
 const PAGE_KEYS_MAX = 1_000;
@@ -92,6 +92,6 @@ export class S3Target implements Target {
 
   #noBucket(): FolkmootError {
     const cure = 'Create the bucket first, and check --s3-endpoint.';
-    return new FolkmootError('BACKUP_TARGET_REFUSED', `${this.location} does not answer as a bucket does`, cure);
+    return new ErrorAnswer('BACKUP_TARGET_REFUSED', `${this.location} does not answer as a bucket does`, cure);
   }
 }

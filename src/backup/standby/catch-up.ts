@@ -4,6 +4,7 @@
  * 1. A target that is silent or gone was probably lost with its region, and is done without after seconds.
  * 2. A target that answers with errors is still there, as a bucket is in the rush of a disaster. It gets a minute for each read.
  * 3. A promotion that wants all or nothing gives that minute to a silent target too.
+ * 4. A verdict, such as that a file is missing, counts only when it is repeated, since it may rest on one wrong answer.
  *
  * Time is what the follower has slept, so a follower that was paused does not blame the target for it.
  */
@@ -13,6 +14,7 @@ import { ErrorAnswer } from '../repository/target.ts';
 
 export const SILENCE_MS_MAX = 3_000;
 export const FAILING_MS_MAX = 60_000;
+const VERDICTS_MAX = 4;
 
 interface FailingRead {
   readonly since_ms: number;
@@ -28,6 +30,7 @@ export class CatchUp {
   readonly #failing = new Map<string, FailingRead>();
   #now_ms = 0;
   #succeeded_ms = 0;
+  #verdicts = 0;
 
   constructor(promotion: PromotionRecord, target: string) {
     this.promotion = promotion;
@@ -65,9 +68,16 @@ export class CatchUp {
     this.#succeeded_ms = this.#now_ms;
   }
 
+  /** An attempt has ended with a verdict. True when that is final. */
+  judged(): boolean {
+    this.#verdicts += 1;
+    return this.#verdicts >= VERDICTS_MAX;
+  }
+
   /** The follower has all that it needed so far, so no earlier failure counts. */
   advanced(): void {
     this.#failing.clear();
+    this.#verdicts = 0;
     this.#succeeded_ms = this.#now_ms;
   }
 

@@ -88,7 +88,7 @@ export class Follower {
         if (failure.text !== this.#failure?.text) report(`${failure.text}; trying again. ${failure.cure}`, 'warning');
         this.#failure = failure;
         if (mayPass(error)) this.#reads.failed('step', error);
-        else if (state !== undefined && !isRetriable(error))
+        else if (state !== undefined && !isRetriable(error) && this.#catchUp?.judged())
           await this.#stopCatchingUp(state.record, failure.text).catch(() => undefined);
         await sleep(failure.isLasting && this.#catchUp === undefined ? RETRY_MS.lasting : RETRY_MS.passing);
       }

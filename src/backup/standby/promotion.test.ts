@@ -3,7 +3,9 @@ import { expect, test } from 'vitest';
 import type { Asker } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { type Change, changed, FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
+import { damaged } from '../repository/envelope.ts';
 import { PostgresRole } from '../sql/role.ts';
+import { Follower } from './follower.ts';
 import { promote, switchOver } from './promotion.ts';
 import { StandbyLink } from './standby-link.ts';
 import { findStep } from './step-plan.ts';
@@ -66,4 +68,37 @@ test('a standby that is held at version 5 takes no restore point of version 6', 
   const feed = { next: async () => ({ isCopy: false, seals: [{ clusterId: 'east', clusterVersion: 6 }] }) };
   const step = findStep(feed as never, { ...state, clusterVersion: 5 } as never, 'west', 0, false);
   await expect(step).rejects.toThrow('the backup is of cluster version 6, and this standby has version 5');
+});
+
+test.each([
+  [1, ''],
+  [Number.POSITIVE_INFINITY, expect.stringContaining('is missing')],
+])('a file that is missing %d times ends a promotion with the shortfall %j', async (times, shortfall) => {
+  const west = clusterAt('west', FOLLOWING);
+  await west.link.change({
+    type: 'request-promotion',
+    steps: 0,
+    request: { catchesUp: true, marks: false, time_ms: 0 },
+  });
+  let attempts = 0;
+  const feed = {
+    next: async () => (++attempts > times ? null : Promise.reject(damaged('a seal', 'is missing'))),
+    promotion: async () => null,
+    claim: async () => {},
+  };
+  const stop = new AbortController();
+  await new Follower({
+    ...PACING,
+    target: 'east',
+    delay_ms: 0,
+    backupTo: null,
+    standby: west.link,
+    open: async () => ({ feed: feed as never }),
+    sleep: () =>
+      new Promise((woken) => setImmediate(woken)).then(
+        () => void (west.state.record.phase !== 'following' && stop.abort()),
+      ),
+    signal: stop.signal,
+  }).run();
+  expect(west.state.record.promotion).toMatchObject({ shortfall });
 });

@@ -168,3 +168,20 @@ test('a copy that is tried again reads no seal twice', async () => {
   await next(null);
   expect(reads.mock.calls.filter(([name]) => name.startsWith('seals/'))).toEqual([]);
 });
+
+test('a promotion hears of a later full backup whose bridge will never come', async () => {
+  const { seal, next } = await rig();
+  const old = await seal(null);
+  await seal(null, { previousChain: old.chain });
+  expect([await next(old), await next(old, { isForPromotion: true, isFinal: true })]).toEqual([null, 'copy 2']);
+});
+
+test('a promotion hears of a later chain whose first seal is damaged, and not of an earlier one', async () => {
+  const { target, seal, next } = await rig();
+  const [earlier, own] = [await seal(null), await seal(null)];
+  await target.write(earlier.name, Buffer.alloc(100));
+  expect(await next(own, { isForPromotion: true })).toBeNull();
+  await target.write((await seal(null)).name, Buffer.alloc(100));
+  expect(await next(own)).toBeNull();
+  await expect(next(own, { isForPromotion: true })).rejects.toThrow('is damaged');
+});

@@ -8,6 +8,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { describeError, FolkmootError } from '../../base/errors.ts';
+import { damaged } from '../repository/envelope.ts';
 import { sealRefOf } from '../repository/files.ts';
 import { epochOf, inOrder } from '../repository/order.ts';
 import { noBackup, objectsOf } from '../repository/repository.ts';
@@ -44,6 +45,8 @@ export class TargetFeed implements Feed {
   readonly #seals = new Map<string, Seal>();
   /** The first seal of each chain. */
   #fulls = new Map<string, Seal>();
+  /** The first seals that were listed and could not be read, when the chains were last looked at. */
+  #unreadFulls: readonly SealRef[] = [];
   /** Of the copy that is under way, which may be tried many times. */
   #copied: readonly Seal[] = [];
   /** An object that was damaged or missing when it was last read. */
@@ -64,6 +67,8 @@ export class TargetFeed implements Feed {
     if (stretch !== null) this.#copied = [];
     if (stretch === null && !limits.isForPromotion && performance.now() < this.#nextLook_ms) return null;
     const found = stretch ?? (await this.#lookElsewhere(from, limits));
+    const unread = this.#unreadFulls.find(({ place }) => place > from.place);
+    if (found === null && limits.isForPromotion && unread !== undefined) throw damaged(unread.name, 'is damaged');
     this.#nextLook_ms = found?.isCopy ? 0 : performance.now() + this.#tuning.silence_ms;
     return found;
   }
@@ -195,7 +200,9 @@ export class TargetFeed implements Feed {
     const full = (own < 0 ? fulls : dueOf(fulls.slice(own), limits)).at(-1);
     if (full === undefined) return null;
     // The second seal decides whether there is a bridge. It is looked for first, so that the tail below has seen it too.
+    // A promotion cannot count on a bridge that is yet to come, so it has to hear of a later moment.
     const mayBeBridged =
+      !(limits.isForPromotion && full.time_ms > from.time_ms) &&
       full.chain !== from.chain &&
       full.previousChain !== undefined &&
       dueOf(await this.#list(full.chain, 2), limits).length === 0;
@@ -235,12 +242,16 @@ export class TargetFeed implements Feed {
 
   /** Oldest first. */
   async #fullBackups(limits: FeedLimits): Promise<Seal[]> {
+    const unread: SealRef[] = [];
     const found = await inBatches(await this.#repository.chains(), async (chain) => {
       const known = this.#fulls.get(chain);
       if (known !== undefined) return known;
       const [first] = await this.#repository.sealsFrom(chain, 1, 1);
-      return first?.number === 1 ? this.#read(first.name) : null;
+      const full = first?.number === 1 ? await this.#read(first.name) : null;
+      if (first !== undefined && full === null) unread.push(first);
+      return full;
     });
+    this.#unreadFulls = unread;
     this.#fulls = new Map(found.flatMap((full) => (full === null ? [] : [[full.chain, full]])));
     // A share that is not mounted reads as empty, which says nothing about what the primary has saved.
     if (limits.isForPromotion && this.#fulls.size === 0) throw noBackup(this.#repository.location);
