@@ -58,6 +58,7 @@ function* piecesInDatabase(context: CommandContext, request: SearchRequest, rank
 
 /** A whole search within a transaction or script. */
 export function searchInDatabase(context: CommandContext, request: SearchRequest): Results {
+  request.checkBoosts();
   const ranking = new Ranking(request);
   let matches = 0;
   for (const piece of piecesInDatabase(context, request, ranking)) {
@@ -69,6 +70,7 @@ export function searchInDatabase(context: CommandContext, request: SearchRequest
 
 /** As `allMatches` (execution/search-run.ts). */
 export function* allMatchesInDatabase(context: CommandContext, request: SearchRequest): Generator<readonly Hit[]> {
+  if (request.hasScores) request.checkBoosts();
   if (request.query.nearest !== undefined) yield searchInDatabase(context, request.unlimited()).hits;
   else for (const { hits } of piecesInDatabase(context, request.unlimited())) yield hits;
 }

@@ -3,6 +3,7 @@
  * other, and all sections side by side. Scores take a round before that, which counts the words of the query.
  */
 import { threshold } from '../../../base/thresholds.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
 import { type SlotRange, slotOfDatabase } from '../keys/databases.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -115,6 +116,9 @@ class SearchRun {
 
   async countWords(): Promise<void> {
     const { query, isScored, schema } = this.#request;
+    this.#request.checkBoosts();
+    if (isScored && query.boosts.hasTag)
+      requireUpgraded(this.#door.router, '~ or $weight on a tag', ClusterVersion.v0_6);
     if (!isScored || !this.#isUpgraded) return;
     const range = rangeOfDatabase(schema.definition.database);
     this.#corpus = corpusOf(query, query.words.length === 0 ? [] : await this.#tallies(range));

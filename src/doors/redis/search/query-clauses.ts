@@ -151,13 +151,6 @@ export function attributes(text: QueryText): Attributes {
   return found;
 }
 
-/** From the attributes behind KNN or VECTOR_RANGE. */
-export function distanceName(text: QueryText): string | undefined {
-  const found = attributes(text);
-  if (found.weight !== undefined) throw unsupported('$weight on a vector');
-  return found.distanceName;
-}
-
 function weight(text: QueryText): number {
   const value = text.number();
   if (value < 0 || value === INFINITY) throw replyError('ERR a $weight is a finite number, not negative');

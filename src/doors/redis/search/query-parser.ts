@@ -82,6 +82,7 @@ class QueryParser {
   #scope: readonly Field[];
   #size = 0;
   #depth = 0;
+  #weighsVector = false;
   #distance: Query['distance'];
   #newFeature: NewFeature | undefined;
   readonly #queryWords: QueryWord[] = [];
@@ -101,7 +102,7 @@ class QueryParser {
     const boosts = boostsOf(condition);
     return {
       condition: boosts.hasTag ? withScoredTags(condition, (form) => this.#scoredTag(form)) : condition,
-      boosts,
+      boosts: this.#weighsVector ? { ...boosts, isIdle: true } : boosts,
       nearest,
       size: this.#size,
       distance: this.#distance,
@@ -319,7 +320,7 @@ class QueryParser {
     if (radius < 0) throw replyError('ERR Error parsing vector similarity query: negative radius');
     const measure = clauses.measure(text, field);
     text.expect(']');
-    const name = clauses.distanceName(text);
+    const name = this.#distanceName(text);
     if (name !== undefined) this.#yield(measure, name);
     return { kind: 'near', measure, radius };
   }
@@ -336,8 +337,15 @@ class QueryParser {
     const measure = clauses.measure(text, field);
     let name = `__${field.name}_score`;
     while (!text.skipBlanks().accept(']')) name = clauses.vectorAttribute(text, text.word() ?? text.fail()) ?? name;
-    this.#yield(measure, clauses.distanceName(text) ?? name);
+    this.#yield(measure, this.#distanceName(text) ?? name);
     return count;
+  }
+
+  /** From the attributes behind KNN or VECTOR_RANGE. */
+  #distanceName(text: QueryText): string | undefined {
+    const { distanceName, weight } = clauses.attributes(text);
+    this.#weighsVector ||= weight !== undefined;
+    return distanceName;
   }
 
   #yield(measure: Measure, name: string): void {

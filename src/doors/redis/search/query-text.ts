@@ -11,6 +11,8 @@ const SPACES = /(?:[\x00-\x20\x7f.,/&+#^`?!<>]|=(?!>)|@(?=\s)|\$(?!\w))*/y;
 const BLANKS = /[\x00-\x20]*/y;
 const NEXT_WORD = new RegExp(WORD.source, 'y');
 const ESCAPES_AND_QUOTES = /\\.|'/gs;
+/** An apostrophe, as in John's. Redis pairs two of them into a phrase, across any operators between them. */
+const APOSTROPHE = /(?<=[\w\x80-\xff])'/y;
 const PARAMETER = /\$\w+/y;
 const NUMBER = /[-+]?(?:inf(?:inity)?|(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?)/iy;
 
@@ -20,7 +22,7 @@ export const PARAMETER_BYTES_MAX = 4 * 1_048_576;
 export class QueryText {
   readonly #text: string;
   readonly #parameters: ReadonlyMap<string, string>;
-  /** A single quote before this place opens a phrase. Any other is punctuation. */
+  /** A single quote before this place opens a phrase, unless it is an apostrophe. Any other is punctuation. */
   readonly #lastQuote: number;
   #at = 0;
   #parameterBytes = 0;
@@ -44,7 +46,7 @@ export class QueryText {
 
   /** Whether a phrase begins here. */
   seesQuote(): boolean {
-    return this.next === '"' || (this.next === "'" && this.#at < this.#lastQuote);
+    return this.next === '"' || (this.next === "'" && this.#at < this.#lastQuote && !this.sees(APOSTROPHE));
   }
 
   /** At a quote: what stands between it and its partner. Escapes stay. */

@@ -78,9 +78,13 @@ export class SearchRequest {
     const { nearest, words, boosts } = this.query;
     this.isByScore = this.sortBy === undefined && nearest === undefined && (words.length > 0 || boosts.isIdle);
     this.isScored = this.count > 0 && (this.isByScore || this.hasScores);
-    if (this.isScored && boosts.isIdle) throw unsupported('~ or $weight on a condition without words or tags');
-    if (this.isScored && boosts.hasTag) this.newFeature = { name: '~ or $weight on a tag', since: ClusterVersion.v0_6 };
     this.newFeature = newer(this.query.newFeature, this.newFeature);
+  }
+
+  /** For those who use the scores, which an aggregation does only with ADDSCORES. Throws `ReplyError`. */
+  checkBoosts(): void {
+    if (this.isScored && this.query.boosts.isIdle)
+      throw unsupported('~ or $weight on a condition without words or tags');
   }
 
   /** Later options win. */

@@ -323,6 +323,28 @@ describe('boosts and quotes', () => {
     expect(await search(query, 'DIALECT 2')).toContain(reason);
   });
 
+  test.for([ClusterVersion.v0_5, undefined])('apostrophes separate words, with an upgrade from %s', async (from) => {
+    doors.cluster.upgrade = from && { from, waitsFor: ['node-2'] };
+    doors.cluster.version += 1;
+    await client.call('HSET', 'd', 't', "John's dog isn't here", 'kind', "it's");
+    for (const query of ["isn't John's", "John's | Mary's", `@t:(John's) @kind:{"it's"}`])
+      expect(await search(query, 'NOCONTENT DIALECT 2'), query).toEqual([1, 'd']);
+  });
+
+  test('a boost is no obstacle where nothing is scored', async () => {
+    doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
+    doors.cluster.version += 1;
+    for (const query of ['red ~@n:[2 2]', 'red ~@offer:{yes}']) {
+      const reply = await client.call('FT.AGGREGATE', 'i', query, ...'GROUPBY 0 REDUCE COUNT 0 AS all'.split(' '));
+      expect.soft(reply, query).toEqual([1, ['all', '3']]);
+    }
+    await client.line('FT.CREATE v PREFIX 1 v: SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2');
+    await client.call('HSET', 'v:1', 'v', blobOf([1]));
+    const nearest = ['FT.SEARCH', 'v', '*=>[KNN 1 @v $b]=>{$weight:2}', 'PARAMS', 2, 'b', blobOf([1]), 'DIALECT', 2];
+    expect.soft(await client.call(...nearest, 'NOCONTENT')).toEqual([1, 'v:1']);
+    expect(await client.call(...nearest, 'WITHSCORES')).toContain('$weight');
+  });
+
   test('what leaders of 0.5 would read in another way waits for the upgrade', async () => {
     doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
     doors.cluster.version += 1;
