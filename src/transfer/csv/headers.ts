@@ -11,18 +11,20 @@ import { columnNamed, folded, isSkipped } from './layout.ts';
 const TITLE_LINES_MAX = 10;
 
 /**
- * How much a line is like a header. Rows name a column now and then, so below the top of the file only `header` counts.
+ * How much a line is like a header. Rows name a column now and then, so the further down a line is, the more it takes to refuse it.
  *
+ *   exact      it names the whole key, and each of its fields names another column
  *   header     it names the whole key, and more columns than it misspells
  *   likely     it names the whole key; or it has no digit, and most of its fields name columns
  *   possible   it has no digit, and half of its fields name columns
  */
-type Likeness = 'header' | 'likely' | 'possible' | 'row';
+type Likeness = 'exact' | 'header' | 'likely' | 'possible' | 'row';
 
 export class Headers {
   readonly #to: Destination;
   readonly #names: ReadonlySet<string>;
   #count = 0;
+  #headerLine: number | undefined;
   /** Every line so far could be a part of a title. */
   #isAtTop = true;
   /** The first line that may be a header and was taken as a row. */
@@ -42,6 +44,7 @@ export class Headers {
   take(record: FileRecord): boolean {
     const isHeader = this.#count === 0 ? this.#takeFirst(record) : this.#takeLater(record);
     this.#count += 1;
+    if (isHeader) this.#headerLine = record.line;
     this.#isAtTop &&= this.#count <= TITLE_LINES_MAX && record.fields.filter((field) => field !== null).length === 1;
     return isHeader;
   }
@@ -53,7 +56,7 @@ export class Headers {
   #takeFirst(record: FileRecord): boolean {
     const { hasHeader } = this.#to.options;
     const likeness = this.#likenessOf(record);
-    if (hasHeader ?? likeness === 'header') return true;
+    if (hasHeader ?? (likeness === 'exact' || likeness === 'header')) return true;
     if (hasHeader === undefined && likeness === 'likely')
       throw new Misread(
         record.line,
@@ -68,12 +71,21 @@ export class Headers {
     const { line, fields } = record;
     const { hasHeader } = this.#to.options;
     const likeness = this.#likenessOf(record);
-    if (hasHeader !== false && (likeness === 'header' || (likeness === 'likely' && this.#isAtTop))) {
-      const advice = `remove it, or ${adding(`skip-lines=${line - 1}`)} if the table begins here; with ?header=false it is taken as a row`;
+    if (likeness === 'row') return false;
+    if (hasHeader !== false && this.#isMisplacedHeader(likeness)) {
+      const asRow = this.#headerLine === undefined ? '?header=false' : `?header=false&skip-lines=${this.#headerLine}`;
+      const advice = `remove it, or ${adding(`skip-lines=${line - 1}`)} if the table begins here; with ${asRow} it is taken as a row, and the columns in the order of SELECT *`;
       throw new Misread(line, undefined, `this looks like a header; ${advice}`);
     }
-    if (likeness === 'header' || (likeness !== 'row' && (this.#isAtTop || fields.length === 1))) this.#passed ??= line;
+    if (likeness === 'exact' || likeness === 'header' || this.#isAtTop || fields.length === 1) this.#passed ??= line;
     return false;
+  }
+
+  /** Files that were joined repeat their header exactly. Only a line that may be below a title is refused for less. */
+  #isMisplacedHeader(likeness: Likeness): boolean {
+    if (likeness === 'exact') return true;
+    if (this.#headerLine !== undefined || this.#count > TITLE_LINES_MAX) return false;
+    return likeness === 'header' || (likeness === 'likely' && this.#isAtTop);
   }
 
   #likenessOf({ fields }: FileRecord): Likeness {
@@ -84,10 +96,15 @@ export class Headers {
       (field, at) => (field !== null || at < columns.length) && !isSkipped(field, at, options),
     );
     const names = kept.flatMap((field) => columnNamed(columns, field)?.name ?? []);
-    const isMost = 2 * names.length > kept.length && kept.length > 1;
-    if (columns.every(({ name }) => !isKey(kinds, name) || names.includes(name))) return isMost ? 'header' : 'likely';
+    // A first line that names a column twice is refused as a header. Further down it is a row, such as of a dictionary.
+    const named = this.#count === 0 ? names.length : new Set(names).size;
+    const isMost = 2 * named > kept.length && kept.length > 1;
+    if (columns.every(({ name }) => !isKey(kinds, name) || names.includes(name))) {
+      if (!isMost) return 'likely';
+      return new Set(names).size === kept.filter((field) => field?.trim()).length ? 'exact' : 'header';
+    }
     if (kept.some((field) => field !== null && /\d/.test(field) && !this.#names.has(folded(field)))) return 'row';
     if (isMost) return 'likely';
-    return 2 * names.length === kept.length ? 'possible' : 'row';
+    return 2 * named === kept.length ? 'possible' : 'row';
   }
 }

@@ -206,6 +206,7 @@ test.each<[string, string, RegExp]>([
   ['ISBN,title,author\nb1,Emma,Austen', '', /line 1: this may be a header or a row/],
   ['k,title,author\nb1,Emma,Austen\n\ufeffk,title,author\nb2,Kim,Kipling', '', /line 3: this looks like a header/],
   ['k,title\nb1,Emma\ntitle,k\nKim,b2', 'header=true', /line 3: this looks like a header/],
+  ['k,title,\nb1,Emma,\nk,title,\nb2,Kim,', '', /line 3: this looks like a header/],
   ['Stock,,,\nk,note,title,author\nb1,x,Emma,Austen', 'skip-columns=2', /line 2: this looks like a header/],
 ])('no header becomes a row: %j %s', async (text, options, error) => {
   await expect(load(BOOKS, text, options)).rejects.toThrow(error);
@@ -227,4 +228,20 @@ test.each<[string, string, number, RegExp]>([
 ])('a doubtful row is imported with a warning, and no other: %j %s', async (text, options, count, expected) => {
   const { rows, printed } = await load(BOOKS, text, options);
   expect([rows.length, printed]).toEqual([count, expect.stringMatching(expected)]);
+});
+
+test.each<[string, string, string]>([
+  ['k text PRIMARY KEY, en text, de text', 'k,en,de\nopen,Open,Auf\nk,K,Ka', ''],
+  ['k text PRIMARY KEY, en text, de text', 'k,Ka,K\nopen,Auf,Open', 'header=false'],
+  [BOOKS, 'k,title,author\nb1,Emma,Austen\nk,Title,Kafka', ''],
+  [BOOKS, 'k,title,author\nb1,Emma,Austen\nk,Title,Kafka', 'header=true'],
+  ['k text PRIMARY KEY', 'k\nj\nk', 'header=true'],
+])('a row that names columns is imported: %s %j %s', async (columns, text, options) => {
+  expect((await load(columns, text, options)).rows).toHaveLength(2);
+});
+
+test('the refusal of a second header says how to import it as a row', async () => {
+  const text = 'k,author,title\nb1,Austen,Emma\nk,author,title';
+  await expect(load(BOOKS, text, 'header=true')).rejects.toThrow('header=false&skip-lines=1');
+  expect((await load(BOOKS, text, 'header=false&skip-lines=1')).rows).toHaveLength(2);
 });
