@@ -17,7 +17,7 @@ import { runScript, stepEnded } from './tests/steps.js';
 import { AREAS, allTestFiles, areaOf, MODELS, tierOf } from './tests/suite.js';
 
 /** More rounds than CI has the time for. */
-const THOROUGH = { FAILOVER_ROUNDS: '10', DIFFERENTIAL_COMMANDS: '70000' };
+const THOROUGH = { FAILOVER_ROUNDS: '10', DIFFERENTIAL_COMMANDS: '70000', PIPELINE_SESSIONS: '5000' };
 
 /**
  * @typedef {object} Part

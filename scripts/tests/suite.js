@@ -43,8 +43,8 @@ const ALWAYS = inFolders({
   'test/cql': 'node random retries',
   'test/operations': 'operations-pages',
   'test/package': 'embedding-life package',
-  'test/postgres-gateway': `as-plain clients consumers failover functions hand-over hostile lost-standby pooling session-state sharing
-    statements subscription-guard users weak-commits`,
+  'test/postgres-gateway': `as-plain clients consumers failover functions hand-over hostile lost-standby pipelines pooling
+    session-state sharing statements subscription-guard users weak-commits`,
   'test/postgres-servers': 'failover kills',
   'test/redis': 'clients-node collections json order scripts search',
   'test/security': 'security',
