@@ -1,8 +1,9 @@
-import type { Cluster } from 'folkmoot/testing';
+import { type Cluster, createCluster } from 'folkmoot/testing';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { createClient, createCluster as createRedisCluster } from 'redis';
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createCalmCluster } from '../support/calm.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { busiest, tagIn, untilBalanced, untilKnown, untilReplicated } from '../support/load.ts';
 
 let cluster: Cluster;
@@ -25,20 +26,28 @@ function keys(prefix: string, count: number): string[] {
 }
 
 /** A key of the node that leads most, and that node. */
-async function keyOfBusiest(name: string): Promise<{ key: string; node: Cluster['nodes'][number] }> {
+async function keyOfBusiest(cluster: Cluster, name: string): Promise<{ key: string; node: Cluster['nodes'][number] }> {
   const { node, tablets } = await busiest(cluster);
   const tablet = (await cluster.status()).tablets.find(({ id }) => id === tablets[0]);
   if (tablet === undefined) throw new Error(`${node.name} leads nothing`);
   return { key: `{${tagIn(tablet)}}:${name}`, node };
 }
 
+/** Not calm: the clients' own retries have to outlast a failover of the default length. */
+async function ownCluster(): Promise<Cluster> {
+  const own = await createCluster({ nodes: 3, options: { postgres: 'off' }, startTimeout_ms: DEADLINE_MS });
+  onTestFinished(() => own.close());
+  return own;
+}
+
 /** Kills the leader of a key while a client writes to it; the client has to go on by itself. */
 async function goesOn(
+  cluster: Cluster,
   name: string,
   write: (key: string, value: string) => Promise<unknown>,
   read: (key: string) => Promise<string | null>,
 ): Promise<void> {
-  const { key, node } = await keyOfBusiest(name);
+  const { key, node } = await keyOfBusiest(cluster, name);
   const others = keys(name, 50);
   await Promise.all(others.map((other) => write(other, 'before')));
   await write(key, 'before');
@@ -60,11 +69,12 @@ async function goesOn(
 }
 
 describe('ioredis Cluster', () => {
+  const open = ({ nodes }: Cluster): RedisCluster =>
+    new RedisCluster(nodes.map(({ host, ports }) => ({ host, port: ports.redis }))).on('error', () => undefined);
   let redis: RedisCluster;
 
   beforeAll(() => {
-    redis = new RedisCluster(cluster.nodes.map(({ host, ports }) => ({ host, port: ports.redis })));
-    redis.on('error', () => undefined);
+    redis = open(cluster);
   });
 
   afterAll(() => redis.disconnect());
@@ -110,12 +120,17 @@ describe('ioredis Cluster', () => {
     expect([...found].sort()).toEqual([...names].sort());
   });
 
-  test('goes on by itself when a leader is killed', () =>
-    goesOn(
+  test('goes on by itself when a leader is killed', async () => {
+    const own = await ownCluster();
+    const client = open(own);
+    onTestFinished(() => client.disconnect());
+    await goesOn(
+      own,
       'ioredis-cluster-kill',
-      (key, value) => redis.set(key, value),
-      (key) => redis.get(key),
-    ));
+      (key, value) => client.set(key, value),
+      (key) => client.get(key),
+    );
+  });
 });
 
 describe('ioredis with one endpoint', () => {
@@ -177,9 +192,9 @@ describe('ioredis with one endpoint', () => {
 });
 
 describe('node-redis cluster', () => {
-  const open = () => {
+  const open = ({ nodes }: Cluster) => {
     const redis = createRedisCluster({
-      rootNodes: cluster.nodes.map(({ host, ports }) => ({ url: `redis://${host}:${ports.redis}` })),
+      rootNodes: nodes.map(({ host, ports }) => ({ url: `redis://${host}:${ports.redis}` })),
       // Left alone it looks for the new leader after 5 s, and gives a command up after 5 s.
       topologyRefreshOnReconnectionAttemptStrategy: 250,
     });
@@ -189,7 +204,7 @@ describe('node-redis cluster', () => {
   let redis: ReturnType<typeof open>;
 
   beforeAll(async () => {
-    redis = open();
+    redis = open(cluster);
     await redis.connect();
   });
 
@@ -230,10 +245,14 @@ describe('node-redis cluster', () => {
         return command();
       }
     };
+    const own = await ownCluster();
+    const client = await open(own).connect();
+    onTestFinished(() => client.destroy());
     await goesOn(
+      own,
       'node-redis-cluster-kill',
-      (key, value) => twice(() => redis.set(key, value)),
-      (key) => twice(() => redis.get(key)),
+      (key, value) => twice(() => client.set(key, value)),
+      (key) => twice(() => client.get(key)),
     );
   });
 });

@@ -23,7 +23,11 @@ test('ioredis: a command of its own goes on, and its script is never unknown', a
   const { tag, node } = await leader();
   const redis = new RedisCluster(
     cluster.nodes.map(({ host, ports }) => ({ host, port: ports.redis })),
-    { scripts: { add: { numberOfKeys: 1, lua: "return redis.call('incrby', KEYS[1], ARGV[1])" } } },
+    // By default it gives up before a calm cluster has failed over.
+    {
+      maxRedirections: 1_000,
+      scripts: { add: { numberOfKeys: 1, lua: "return redis.call('incrby', KEYS[1], ARGV[1])" } },
+    },
   );
   redis.on('error', () => undefined);
   const add = (amount: number): Promise<number> =>
