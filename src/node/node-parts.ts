@@ -274,9 +274,6 @@ function makeGroups(
   });
 }
 
-/** The nodes whose log ended in a torn write at an attempt that failed. Closing the log mends its end, and the next attempt still has to know. */
-const tornLogs = new WeakSet<NodeOptions>();
-
 async function openStorage(
   options: NodeOptions,
   disk: WatchedDisk,
@@ -295,10 +292,9 @@ async function openStorage(
   });
   try {
     const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, opening);
-    return { wal, recovery: { ...recovery, tornTail: recovery.tornTail || tornLogs.has(options) }, ...store };
+    return { wal, recovery, ...store };
   } catch (error) {
-    if (recovery.tornTail) tornLogs.add(options);
-    await wal.close();
+    await wal.closeUnwritten();
     throw error;
   }
 }

@@ -1,12 +1,16 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { silentLogger } from '../base/log.ts';
 import { NO_PORTS } from '../base/ports.ts';
+import { Prng } from '../base/prng.ts';
 import { ClusterCatalog } from '../cluster/catalog/catalog.ts';
 import { Readiness } from '../cluster/readiness.ts';
+import { Wal } from '../storage/wal/wal.ts';
 import { Node } from './node.ts';
 import { completeNodeOptions } from './options.ts';
+import { RealDisk } from './real-disk.ts';
 import { WorkerLiveness } from './worker-liveness.ts';
 
 test('a node that is stopped while it catches up with the users ends its start', { timeout: 60_000 }, async () => {
@@ -30,3 +34,24 @@ test('a node that is stopped while it catches up with the users ends its start',
   await node.stop();
   expect(await started).toMatchObject({ code: 'DRAINING' });
 });
+
+test('a node that waits for its store leaves its log as it is, so that a lost end still shows', async () => {
+  const dataFolder = await mkdtemp(join(tmpdir(), 'folkmoot-node-'));
+  const node = new Node(completeNodeOptions({ dataFolder, ports: NO_PORTS, tablets: 1 }));
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await rm(dataFolder, { recursive: true, force: true });
+  });
+  const log = { disk: new RealDisk(), folder: join(dataFolder, 'wal'), logger: silentLogger, prng: new Prng(1) };
+  const { wal } = await Wal.open({ ...log, segmentBytes: 64 * 1024 });
+  wal.appendHardState(1, { term: 1, vote: 0, commit: 0 });
+  await wal.close();
+  await symlink('away', join(dataFolder, 'store'));
+
+  const open = vi.spyOn(Wal, 'open');
+  const started = node.start().catch((error: unknown) => error);
+  await vi.waitFor(() => expect(open.mock.settledResults[1]?.type).toBe('fulfilled'), 50_000);
+  await node.stop();
+  await started;
+  expect(open.mock.settledResults[1]?.value.wal.durableBatch).toBe(wal.durableBatch);
+}, 60_000);

@@ -165,6 +165,8 @@ describe('recovery of the write-ahead log', () => {
     expect(first.recovery.damage).toEqual([]);
     expect(first.recovery.tornTail).toBe(true);
     expect(indexes(first.recovery, 1)).toBe('1.1 2.1 3.1');
+    await first.wal.closeUnwritten();
+    expect((await openWal(crashed)).recovery.tornTail).toBe(true);
 
     const closed = await logOf(3);
     const second = await openWal(closed);

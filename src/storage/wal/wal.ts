@@ -332,6 +332,13 @@ export class Wal {
     for (const segment of this.#files.splice(0)) await segment.file.close();
   }
 
+  /** For a start that has failed. A further batch would hide a torn or lost end from the next one. */
+  closeUnwritten(): Promise<void> {
+    assert(this.#open.isEmpty && this.#writing === null, 'a log that is left as it is has taken no records');
+    this.#state = State.closed;
+    return this.close();
+  }
+
   #add(kind: RecordKind, type: number, group: number, term: number, index: number, data: Uint8Array): void {
     assert(this.#state !== State.closed, 'a closed log takes no records');
     this.#open.add(kind, type, group, term, index, data);
