@@ -54,3 +54,30 @@ test('a replica that is marked as lost is read with what its store did not have 
   await rig.start(leader);
   expect(leader.host.lost.get(TABLET)?.reason).toBe('it was found damaged before');
 });
+
+test('a marked replica whose log has other entries than it had applied does not pass for up to date', async () => {
+  const rig = new Rig(3, { flushInterval_ms: 60_000 });
+  await rig.found([1, 2, 3]);
+  const deposed = await rig.elect(1);
+  rig.partition([1], [2, 3]);
+  for (const value of ['never', 'committed']) {
+    deposed.tablet.submit(put('other', value));
+    await rig.pass(20);
+  }
+  await rig.until(() => !deposed.tablet.raft.isLeader);
+  await rig.run(await rig.elect(), put('key', 'acknowledged'));
+
+  // What the others have committed is applied before this disk has it.
+  const { host, store, disk } = deposed;
+  disk.holdWrites = true;
+  rig.heal();
+  await rig.until(() => rig.appliedAt(1, 'key') === 'acknowledged');
+  host.loseAll('a read has failed');
+  await host.recordLost();
+  rig.crash(1);
+
+  const { replay, damage, tornTail, nextSequence } = await recoverLog(disk, '/wal');
+  const recovery = { groups: replay.groups, damage, tornTail };
+  const replica = OfflineReplica.readAll({ store, recovery, lastBatch: nextSequence - 1 }).get(TABLET);
+  expect(replica && { term: replica.term, value: replica.state.get('key') }).toBeNull();
+});

@@ -46,6 +46,11 @@ export class OfflineReplica {
     for (const [id, meta] of stored.metas) {
       if (meta === null || meta.retired || lost.has(id)) continue;
       const group = recovery.groups.get(id);
+      if (meta.damaged && !meta.logFollows && !isInLog(group, meta.appliedIndex, meta.appliedTerm)) {
+        // The mark became durable before the entries that it names. Neither the log nor the store has them.
+        replicas.set(id, null);
+        continue;
+      }
       const { snapshot, entries } = recoveredState(meta, group);
       const last = entries.at(-1) ?? snapshot;
       const isWhole = !meta.installing && snapshot.index > 0 && last.index >= meta.consistentIndex;
