@@ -7,6 +7,7 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { Disk, DiskFile } from '../base/disk.ts';
 import { silentLogger } from '../base/log.ts';
 import { Prng } from '../base/prng.ts';
+import { readIdentity } from '../cluster/membership/identity.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { RealDisk } from './real-disk.ts';
 
@@ -219,4 +220,9 @@ describe('whole files', () => {
       expect(fs.readFileSync(join(folder, 'file')).equals(Buffer.concat(pieces))).toBe(true);
     },
   );
+});
+
+it('a node whose node.json is listed but answers ENOENT does not begin as a new one', async () => {
+  fs.symlinkSync('away', join(folder, 'node.json'));
+  await expect(readIdentity(new RealDisk(), folder)).rejects.toMatchObject({ code: 'ESTALE' });
 });

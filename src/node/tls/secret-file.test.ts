@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -31,4 +31,13 @@ test('a node that was given a wrong secret takes the right one, however its file
   writeFileSync(secretSource.path, `\ufeff${'r'.repeat(32)}\r\n`, 'utf16le');
   clock.advance(1_000);
   await vi.waitFor(() => expect(secret.sealKey).toBe(ofOthers.sealKey), 20_000);
+});
+
+test('a secret that is listed but answers ENOENT is not taken for none', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-secret-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = new SecretFile(folder);
+  expect(await file.read()).toBeNull();
+  symlinkSync('away', file.path);
+  await expect(file.read()).rejects.toMatchObject({ code: 'ESTALE' });
 });

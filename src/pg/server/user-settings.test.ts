@@ -1,4 +1,4 @@
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -91,4 +91,10 @@ test.skipIf(binaries === null)(`the libraries of a real PostgreSQL are found${ne
 test('without the settings of users a server still has those that its replication slots want', () => {
   const settings = { shared_buffers: '7TB', WAL_LEVEL: 'logical', max_replication_slots: '40', work_mem: '5MB' };
   expect(wantedBySlots(settings)).toEqual({ WAL_LEVEL: 'logical', max_replication_slots: '40' });
+});
+
+test('a library that is listed but answers ENOENT does not cost its setting', async () => {
+  await symlink('away', join(folder, 'pg_stat_statements.so'));
+  const text = "shared_preload_libraries = 'pg_stat_statements'\n";
+  await expect(withoutRefused(text, folder)).rejects.toMatchObject({ code: 'ESTALE' });
 });
