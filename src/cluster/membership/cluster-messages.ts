@@ -192,7 +192,7 @@ export interface ClusterReply {
   readonly generation: number;
   /** hello: the answering member has lost its replica of the metadata group. */
   readonly damaged: boolean;
-  /** hello: its replicas run, none is lost, and no read of them fails. Left out before 0.6. */
+  /** hello: its replicas run, none is lost, no read of them fails, and their groups can spare a voter. Left out before 0.6. */
   readonly readsWell?: boolean;
   /** join: the cluster refuses who does not know its secret. */
   readonly isStrict: boolean;

@@ -34,10 +34,11 @@ export class UnreadReplicas {
     options.rpc.serve(IS_SOUND, (asked) => this.#isSound(asked));
   }
 
-  /** Of all replicas here, as far as they have been read. */
+  /** Of all replicas here, as far as they have been read. Who asks may then give up all of its own, so no group must need them. */
   get readsWell(): boolean {
     const host = this.#options.host();
-    return host?.get(METADATA_TABLET)?.isCurrent === true && host.lost.size + host.failedReads.byReplica.size === 0;
+    if (host?.get(METADATA_TABLET)?.isCurrent !== true) return false;
+    return host.lost.size + host.failedReads.byReplica.size === 0 && [...host.all()].every(canSpareVoter);
   }
 
   /** To be called a few times a second. */
@@ -76,4 +77,10 @@ export class UnreadReplicas {
       tablet !== undefined && !tablet.damaged && !tablet.installing && !host.failedReads.byReplica.has(tablet);
     return host.get(id)?.replica === replica && isWell(host.get(id)) && isWell(host.get(METADATA_TABLET));
   }
+}
+
+/** Not while the group is down to two voters for a rebuild, or this replica has no whole state. */
+function canSpareVoter({ confState, installing, damaged }: Tablet): boolean {
+  const isEnough = ({ length }: readonly ReplicaId[]): boolean => length === 0 || length > 2;
+  return !installing && !damaged && isEnough(confState.voters) && isEnough(confState.votersOutgoing);
 }
