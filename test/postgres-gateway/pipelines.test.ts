@@ -217,6 +217,16 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
         'in a transaction that has no snapshot yet',
         [query(`BEGIN; RESET ALL; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE; ${STATE}`)],
       ],
+      [
+        'as Npgsql sends it, after a change of role',
+        [
+          query('SET ROLE low'),
+          query('SET SESSION AUTHORIZATION DEFAULT;RESET ALL;CLOSE ALL;UNLISTEN *'),
+          run(STATE),
+          sync,
+        ],
+      ],
+      ['twice in a text that fails', [query("SELECT 'é'; RESET ALL; SELECT 'üü'; RESET ALL; SELECT 'à', nothing")]],
       ['behind DISCARD ALL and an error', [run('DISCARD ALL'), run(STATE), run('SELECT 1 / 0'), sync, query(STATE)]],
     ])('the settings of the connection string are back after a reset: %s', async (name, packet) => {
       await (await openBoth(mode, NORTH)).compare(Buffer.concat(packet), name);
@@ -232,6 +242,16 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
       const show = query('SHOW session_replication_role');
       await compare(Buffer.concat([query('RESET ALL'), show, query('SET ROLE low; RESET ALL')]), 'as another role');
       await compare(show, 'afterwards');
+    });
+
+    test('a notice of the commit is told when a RESET ends the query', async () => {
+      await (await openBoth(mode, NORTH)).compare(query('INSERT INTO public.noticed DEFAULT VALUES; RESET ALL'), '');
+    });
+
+    test('a CopyDone without a copy keeps nothing waiting', async () => {
+      const { compare } = await openBoth(mode, NORTH);
+      for (const sql of ['SELECT 1', 'DISCARD ALL'])
+        await compare(Buffer.concat([run(sql), message(Client.copyDone), query(`${STATE}; ${STATE}`)]), sql);
     });
 
     test('what follows DISCARD ALL before the same Sync stays with its client', async () => {
@@ -274,6 +294,33 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
     one.close();
     expect(await other.ask(query('EXECUTE hidden'))).toBe('E26000 Z');
     expect(await other.ask(bind('mine'), execute, sync)).toBe('2DCZ');
+  });
+
+  test.each<[string, Buffer]>([
+    ['one query', query('RESET ALL;'.repeat(2_000))],
+    [
+      'a pipeline',
+      Buffer.concat([
+        parse('s', 'RESET ALL'),
+        ...Array(2_000)
+          .fill([bind('s'), execute])
+          .flat(),
+        sync,
+      ]),
+    ],
+  ])('what the gateway adds to many RESETs in %s is bounded', async (_, packet) => {
+    const value = 'x'.repeat(8_000);
+    const [holder, client] = [await open(primary.socketPath), await open(door.port, { 'app.long': value })];
+    await holder.ask(query('SELECT pg_advisory_lock(2)'));
+    // The backend reads nothing while it waits, so all that is sent to it stays in the gateway.
+    client.send(query('SELECT pg_advisory_xact_lock(2)'), packet);
+    await expect.poll(() => holder.value('SELECT count(*) FROM pg_locks WHERE NOT granted')).toBe('1');
+    const connections = [...door.first.pools.values()].flatMap((pool) => [...pool.connections]);
+    const unsentBytes = Math.max(...connections.map(({ stream }) => stream.writableLength));
+    holder.close();
+    expect(await client.askAll(2)).not.toContain('E');
+    expect(await client.value('SHOW app.long')).toBe(value);
+    expect(unsentBytes).toBeLessThan(4_000_000);
   });
 
   test('the gateway knows which settings need a right', () => {

@@ -15,6 +15,9 @@ import {
 export const SCHEMA = `CREATE SCHEMA north; GRANT USAGE ON SCHEMA north TO PUBLIC;
   CREATE VIEW north.place AS SELECT 'north' AS name; CREATE VIEW public.place AS SELECT 'public' AS name;
   CREATE TABLE public.once (n int UNIQUE DEFERRABLE INITIALLY DEFERRED);
+  CREATE TABLE public.noticed ();
+  CREATE FUNCTION public.notice() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN RAISE NOTICE 'checked'; RETURN NULL; END$$;
+  CREATE CONSTRAINT TRIGGER notice AFTER INSERT ON public.noticed INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION public.notice();
   GRANT ALL ON north.place, public.place, public.once TO PUBLIC`;
 
 /** A custom setting is '' or NULL, by who has had the backend before. */

@@ -128,8 +128,12 @@ export class Pipeline {
     return this.status === Status.idle && !this.isBusy;
   }
 
+  /** The answer that is owed first. The end of a copy that never began gets none, so nothing may wait for it. */
   get next(): Expected | undefined {
-    return this.#expected.first;
+    const expected = this.#expected;
+    let next = expected.first;
+    for (let at = 1; next === Expect.copyEnd; at += 1) next = expected.at(at);
+    return next;
   }
 
   // --- what is sent, in the order of the messages

@@ -34,6 +34,8 @@ const RUN_UNNAMED = Buffer.concat([
 const RUN_ANSWERS = [Expect.doneUnseen, Expect.doneUnseen, Expect.tagUnseen, Expect.doneUnseen];
 /** In `ServerConnection.unnamed`: no session has it. */
 const OWN_UNNAMED = {};
+/** Bounds what is put behind RESETs: into one query, and into all that is unanswered before the next RESET waits. */
+const ADDED_BYTES_MAX = 1_024 * 1_024;
 
 export interface CommandedSession {
   readonly pool: Pool;
@@ -60,6 +62,8 @@ export class CommandTracker {
   #owed = '';
   /** The backend has an empty statement under each of these names of the client's, for a DEALLOCATE to find. */
   readonly #standIns = new Set<string>();
+  /** What has been put behind RESETs since a command last found all answered. */
+  #addedBytes = 0;
   /** For the message that is next. */
   #notifications: 'behind' | 'awaited' | 'caughtUp' = 'behind';
 
@@ -78,12 +82,14 @@ export class CommandTracker {
   // --- what is sent
 
   /**
-   * Whether the message that runs these commands has to wait: until it is known if there is a statement to deallocate, or until the
-   * session has the notifications of the channels that it may leave.
+   * Whether the message that runs these commands has to wait: until PostgreSQL has taken what was added for earlier ones, until it is
+   * known if there is a statement to deallocate, or until the session has the notifications of the channels that it may leave.
    */
   mustWait({ pipeline }: ServerConnection, commands: readonly Command[]): boolean {
     const { statements, listening } = this.#session;
     if (pipeline.isCopying) return false;
+    if (pipeline.next === undefined) this.#addedBytes = 0;
+    if (this.#addedBytes > ADDED_BYTES_MAX) return true;
     for (const { kind, name } of commands)
       if (kind === 'deallocate' && name !== ALL && statements.isInDoubt(keyOf(name), pipeline.request)) return true;
     if (!listening.isShared || !commands.some(({ kind }) => kind === 'unlisten' || kind === 'discard')) return false;
@@ -117,6 +123,8 @@ export class CommandTracker {
     const isReadSurely = isWhole && (isUtf8 || !text.includes('\\'));
     const { reader } = this.#session;
     const insertions: Insertion[] = [];
+    const addedBefore = this.#addedBytes;
+    let isLost = false;
     for (const { command, end, isAlone } of commands) {
       this.#expect(to, command);
       // Beside another statement, a SET LOCAL outside a transaction would lose its warning.
@@ -124,13 +132,17 @@ export class CommandTracker {
         this.#awaited.push(command);
         return null;
       }
-      const statements = statementsBehind(command, reader.atStart);
-      if (statements.length > 0 && !isReadSurely) {
+      const statements = isLost ? [] : statementsBehind(command, reader.atStart);
+      if (statements.length === 0) continue;
+      isLost = !isReadSurely || this.#addedBytes - addedBefore > ADDED_BYTES_MAX;
+      if (isLost) {
         reader.mayHaveLostStart();
         continue;
       }
       for (const _ of statements) pipeline.expect(Expect.tagUnseen);
-      if (statements.length > 0) insertions.push(insertionAt(text, end, statements, isUtf8));
+      const insertion = insertionAt(text, end, statements, isUtf8, insertions.at(-1));
+      insertions.push(insertion);
+      this.#addedBytes += insertion.text.length;
     }
     if (insertions.length === 0) return null;
     pipeline.expect({ kind: 'insertions', insertions });
@@ -148,6 +160,7 @@ export class CommandTracker {
       for (const answer of RUN_ANSWERS) to.pipeline.expect(answer);
       out.addWhole(parseMessage('', Buffer.concat([Buffer.from(sql), NO_TEXT])));
       out.addWhole(RUN_UNNAMED);
+      this.#addedBytes += sql.length + RUN_UNNAMED.length;
     }
   }
 

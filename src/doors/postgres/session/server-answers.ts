@@ -116,7 +116,8 @@ export class ServerAnswers {
         return;
       case Server.notice:
         if (isCommittedAlone(chunk, start, end)) this.#session.committedAlone();
-        else if (from.pipeline.next !== Expect.tagUnseen) notices.pass(chunk, start, end);
+        // While a tag is held the query may commit, and what its deferred triggers say is the client's.
+        else if (from.pipeline.next !== Expect.tagUnseen || this.#heldTag !== null) notices.pass(chunk, start, end);
         return;
       case Server.parameterStatus:
         this.#reported(from, chunk, start, end);

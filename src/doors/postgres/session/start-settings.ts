@@ -33,9 +33,10 @@ const END_OF_TEXT = Buffer.alloc(1);
 /** The statements that have to follow a command. None gives a row. */
 export function statementsBehind({ kind, name: reset }: Command, atStart: SessionSettings): string[] {
   if (kind !== 'reset' && kind !== 'resetLocal') return [];
-  return [...atStart.values]
-    .filter(([name]) => (reset === ALL || reset === name) && !NOT_RESET.test(name))
-    .map(([name, value]) => setAgain(name, value, kind === 'resetLocal'));
+  return (reset === ALL ? [...atStart.values.keys()] : [reset]).flatMap((name) => {
+    const value = atStart.get(name);
+    return value === undefined || NOT_RESET.test(name) ? [] : setAgain(name, value, kind === 'resetLocal');
+  });
 }
 
 /** A SET wherever it can be, since a SELECT takes the transaction's snapshot, after which its isolation level cannot be set. */
@@ -54,9 +55,16 @@ function namesIn(list: string): string[] {
   return [...list.matchAll(LIST_ITEM)].map(([bare, inQuotes]) => inQuotes?.replaceAll('""', '"') ?? bare.toLowerCase());
 }
 
-/** `isUtf8`: the client's encoding. In all others a byte is taken for a character. */
-export function insertionAt(text: Buffer, at: number, statements: readonly string[], isUtf8: boolean): Insertion {
-  const characters = isUtf8 ? text.subarray(0, at).reduce((count, byte) => count + Number(byte >> 6 !== 2), 0) : at;
+/** `isUtf8`: the client's encoding. In all others a byte is taken for a character. Counting goes on from the insertion `before`. */
+export function insertionAt(
+  text: Buffer,
+  at: number,
+  statements: readonly string[],
+  isUtf8: boolean,
+  before: Insertion | undefined,
+): Insertion {
+  let characters = before?.characters ?? 0;
+  for (const byte of text.subarray(before?.at ?? 0, at)) if (!isUtf8 || byte >> 6 !== 2) characters += 1;
   return { at, characters, text: `;${statements.join(';')}` };
 }
 
