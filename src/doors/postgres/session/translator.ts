@@ -31,14 +31,14 @@ import { type Command, commandsIn } from '../sql/commands.ts';
 import { effectsOnceRaised } from '../sql/effects.ts';
 import { keepReadOnly } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
-import { type Effects, OWN_ROLE, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import { type Effects, type PinReason, withUnseen } from '../sql/statement-effects.ts';
 import type { CommandTracker } from './command-tracker.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
 import { raisedBind } from './raised-bind.ts';
-import { ROLES_ELSEWHERE, refusal } from './refusals.ts';
 import type { SessionContext } from './session-context.ts';
 import type { SessionSettings } from './settings.ts';
+import { StatementChecks } from './statement-checks.ts';
 import { type Change, type StatementNames, typesIfNoRows, type Unnamed } from './statement-names.ts';
 
 /** A statement that nobody has. To name it makes an error where it stands, which is told as that of a changed shape. */
@@ -94,7 +94,7 @@ export class Translator {
   readonly #session: TranslatedSession;
   readonly #host: SessionContext;
   readonly #out: Burst;
-  readonly #goOn: () => void;
+  readonly #checks: StatementChecks;
   readonly #names: StatementNames;
   readonly #commands: CommandTracker;
   /** By portal: commands that wait for its Execute. */
@@ -109,18 +109,12 @@ export class Translator {
   #bindsSettings = false;
   /** The message that was not taken uses it; null when none waits. */
   #awaited: Described | null = null;
-  /** The servers are asked about the folder of a tablespace, or the gateways about the clients of a database. */
-  #isChecking = false;
-  /** The gateways have answered for the message that waits. */
-  #areClientsRevealed = false;
-  /** What others have said about the statement that is about to be sent. */
-  #verdict: { readonly subject: string; readonly refusal: string | null } | null = null;
   /** As `#awaited`, once it is known that its rows have another shape now. */
   #changed: Described | null = null;
 
   /** `goOn`: nothing is waited for any more, without PostgreSQL having said something. */
   constructor(session: TranslatedSession, host: SessionContext, out: Burst, goOn: () => void) {
-    this.#goOn = goOn;
+    this.#checks = new StatementChecks(session, host, goOn);
     this.#session = session;
     this.#host = host;
     this.#out = out;
@@ -130,7 +124,7 @@ export class Translator {
 
   /** Nothing is taken until PostgreSQL or others have answered. */
   get isWaiting(): boolean {
-    return this.#awaited !== null || this.#isChecking || this.#isHeld;
+    return this.#awaited !== null || this.#checks.isWaiting || this.#isHeld;
   }
 
   /** A statement cannot be made again on another connection. */
@@ -250,15 +244,15 @@ export class Translator {
     this.#session.lastStatement.set(chunk, start + HEADER_BYTES);
     const effects = this.#effectsOf(to, chunk, start + HEADER_BYTES, end - 1);
     if (effects !== null && this.#mustWaitToRun(to, effects.commands, chunk, start, end)) return this.#hold();
-    if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
-    this.#areClientsRevealed = false;
+    if (this.#checks.mustCheck(effects) || this.#checks.mustReveal(effects)) return Taken.not;
+    this.#checks.statementSent();
     this.#pinForSetters(chunk, start + HEADER_BYTES, end);
     this.#noteCalls(to, effects, chunk, start + HEADER_BYTES, end);
     // PostgreSQL drops the statement without a name at a simple query.
     this.#names.dropUnnamed();
     to.unnamed = null;
     to.marks |= Mark.hasRun;
-    const other = effects === null || rest > 0 ? null : this.#replacement(effects, to);
+    const other = effects === null || rest > 0 ? null : this.#checks.replacement(effects, to);
     if (rest > 0) this.#session.note(withUnseen(effects), to);
     else if (effects !== null && other === null) this.#session.note(effects, to);
     if (other !== null) this.#out.addWhole(query(other));
@@ -317,49 +311,6 @@ export class Translator {
     if (blindSetters?.test(chunk.latin1Slice(start, end))) this.#session.pin('setting');
   }
 
-  /** Whether it needs a database without clients, and PostgreSQL may not see all of them yet. */
-  #mustReveal(effects: Effects | null): boolean {
-    const database = effects?.leaves ?? null;
-    if (database === null || this.#areClientsRevealed || this.#verdict?.refusal) return false;
-    this.#isChecking = true;
-    this.#host.revealClients(database, this.#session.processId, () => {
-      this.#areClientsRevealed = true;
-      this.#isChecking = false;
-      this.#goOn();
-    });
-    return true;
-  }
-
-  /** Whether others have a say in it, and have not been asked yet. */
-  #mustCheck(effects: Effects | null): boolean {
-    const subject = effects && this.#host.subjectOf(effects);
-    if (effects === null || subject === null || this.#verdict?.subject === subject) return false;
-    this.#isChecking = true;
-    this.#host.vet(this.#session.pool.database, effects, (refusal) => {
-      this.#verdict = { subject, refusal };
-      this.#isChecking = false;
-      this.#goOn();
-    });
-    return true;
-  }
-
-  /** The text that fails in the place of a statement that must not run; null for all others. */
-  #replacement(effects: Effects, to: ServerConnection): string | null {
-    const refused = this.#refused(effects, to);
-    if (refused !== '') {
-      this.#host.statistics.refused += 1;
-      return refusal(refused, this.#host.managed);
-    }
-    const verdict = this.#verdict;
-    this.#verdict = null;
-    return verdict !== null && verdict.subject === this.#host.subjectOf(effects) ? verdict.refusal : null;
-  }
-
-  #refused({ demotesSelf, definesRoles, refused }: Effects, to: ServerConnection): string {
-    if (definesRoles && !this.#host.ownsRoles) return ROLES_ELSEWHERE;
-    return demotesSelf && to.user === 'postgres' ? OWN_ROLE : refused;
-  }
-
   /**
    * Effects count from the Bind on, since FETCH can run a portal without an Execute; never from a Parse, which may be a request of its
    * own, on another connection. `parsed` has the statement's text at `textAt`, and `start` is that of the Bind.
@@ -373,7 +324,7 @@ export class Translator {
     start: number,
   ): void {
     if (effects !== null) {
-      this.#areClientsRevealed = false;
+      this.#checks.statementSent();
       this.#session.note(effects, to);
     }
     if (!this.#hasCommands(effects)) return;
@@ -412,8 +363,8 @@ export class Translator {
     this.#session.lastStatement.set(chunk, nameEnd + 1);
     const textEnd = chunk.indexOf(0, nameEnd + 1);
     const effects = textEnd < 0 ? null : this.#effectsOf(to, chunk, nameEnd + 1, Math.min(textEnd, end));
-    if (this.#mustCheck(effects)) return Taken.not;
-    const other = effects === null ? null : this.#replacement(effects, to);
+    if (this.#checks.mustCheck(effects)) return Taken.not;
+    const other = effects === null ? null : this.#checks.replacement(effects, to);
     if (effects !== null && effects.boundSettings.length > 0) this.#bindsSettings = true;
     this.#pinForSetters(chunk, nameEnd + 1, end);
     if (other !== null) {
@@ -557,10 +508,10 @@ export class Translator {
    */
   #admit(effects: Effects | null | undefined, to: ServerConnection, chunk: Buffer, start: number): Taken | null {
     if (!effects) return null;
-    if (this.#mustCheck(effects) || this.#mustReveal(effects)) return Taken.not;
-    const other = this.#replacement(effects, to);
+    if (this.#checks.mustCheck(effects) || this.#checks.mustReveal(effects)) return Taken.not;
+    const other = this.#checks.replacement(effects, to);
     if (other === null) return null;
-    this.#areClientsRevealed = false;
+    this.#checks.statementSent();
     const parse = parseMessage('', Buffer.concat([Buffer.from(other), NO_TEXT]));
     // No session has it, so the next use makes the session's own again.
     to.unnamed = { ...UNSEEN };
