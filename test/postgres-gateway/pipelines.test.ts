@@ -244,6 +244,12 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
       await compare(show, 'afterwards');
     });
 
+    test('a RESET takes no snapshot for a value that is not ASCII', async () => {
+      const { compare } = await openBoth(mode, { 'app.tenant': "zoë's \\ 🦉", search_path: 'Östlich, north' });
+      await compare(query(`RESET app.tenant; BEGIN ISOLATION LEVEL SERIALIZABLE; ${STATE}; END`), 'a text');
+      await compare(query('RESET ALL; BEGIN ISOLATION LEVEL SERIALIZABLE; TABLE place; END'), 'a list');
+    });
+
     test('a notice of the commit is told when a RESET ends the query', async () => {
       await (await openBoth(mode, NORTH)).compare(query('INSERT INTO public.noticed DEFAULT VALUES; RESET ALL'), '');
     });

@@ -132,7 +132,7 @@ export class CommandTracker {
         this.#awaited.push(command);
         return null;
       }
-      const statements = isLost ? [] : statementsBehind(command, reader.atStart);
+      const statements = isLost ? [] : this.#statementsBehind(to, command);
       if (statements.length === 0) continue;
       isLost = !isReadSurely || this.#addedBytes - addedBefore > ADDED_BYTES_MAX;
       if (isLost) {
@@ -155,13 +155,17 @@ export class CommandTracker {
     this.#expect(to, command);
     to.pipeline.expect(Expect.execute);
     out.addWhole(execute);
-    for (const sql of statementsBehind(command, this.#session.reader.atStart)) {
+    for (const sql of this.#statementsBehind(to, command)) {
       to.unnamed = OWN_UNNAMED;
       for (const answer of RUN_ANSWERS) to.pipeline.expect(answer);
       out.addWhole(parseMessage('', Buffer.concat([Buffer.from(sql), NO_TEXT])));
       out.addWhole(RUN_UNNAMED);
       this.#addedBytes += sql.length + RUN_UNNAMED.length;
     }
+  }
+
+  #statementsBehind({ reportedValues }: ServerConnection, command: Command): string[] {
+    return statementsBehind(command, this.#session.reader.atStart, reportedValues.get('server_encoding') === 'UTF8');
   }
 
   #expect(to: ServerConnection, command: Command): void {
@@ -198,7 +202,7 @@ export class CommandTracker {
         this.#discarded(from);
         break;
       case 'resetLocal':
-        if (wasAwaited) this.#owed = statementsBehind(command, this.#session.reader.atStart).join(';');
+        if (wasAwaited) this.#owed = this.#statementsBehind(from, command).join(';');
         break;
       case 'reset':
       case 'other':

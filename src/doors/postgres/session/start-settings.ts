@@ -27,32 +27,46 @@ export const NEEDS_RIGHT = new RegExp(
 );
 /** They belong to a transaction, and RESET ALL leaves them alone. */
 const NOT_RESET = /^(?:transaction_(?:isolation|read_only|deferrable)|seed|session_authorization)$/;
-const LIST_ITEM = /"((?:[^"]|"")*)"|[^\s,]+/g;
+const LIST_ITEM = /"((?:[^"]|"")*)"|[^ \t-\r,]+/g;
 const END_OF_TEXT = Buffer.alloc(1);
 
-/** The statements that have to follow a command. None gives a row. */
-export function statementsBehind({ kind, name: reset }: Command, atStart: SessionSettings): string[] {
+/** The statements that have to follow a command. None gives a row. `storesUtf8`: it is the database's encoding. */
+export function statementsBehind(
+  { kind, name: reset }: Command,
+  atStart: SessionSettings,
+  storesUtf8: boolean,
+): string[] {
   if (kind !== 'reset' && kind !== 'resetLocal') return [];
   return (reset === ALL ? [...atStart.values.keys()] : [reset]).flatMap((name) => {
     const value = atStart.get(name);
-    return value === undefined || NOT_RESET.test(name) ? [] : setAgain(name, value, kind === 'resetLocal');
+    return value === undefined || NOT_RESET.test(name) ? [] : setAgain(name, value, kind === 'resetLocal', storesUtf8);
   });
 }
 
 /** A SET wherever it can be, since a SELECT takes the transaction's snapshot, after which its isolation level cannot be set. */
-function setAgain(name: string, value: string, isLocal: boolean): string {
+function setAgain(name: string, value: string, isLocal: boolean, storesUtf8: boolean): string {
   const needsRight = NEEDS_RIGHT.test(name);
-  if (!needsRight && isAscii(name) && isAscii(value)) {
+  if (!needsRight && isAscii(name) && (storesUtf8 || isAscii(value))) {
     const values = LISTS_OF_NAMES.has(name) ? namesIn(value) : [value];
-    return `SET ${isLocal ? 'LOCAL ' : ''}${quoted(name)} TO ${values.map(literal).join(', ') || "''"}`;
+    return `SET ${isLocal ? 'LOCAL ' : ''}${quoted(name)} TO ${values.map(constant).join(', ') || "''"}`;
   }
   const isAllowed = needsRight ? `pg_catalog.has_parameter_privilege(${literal(name)}, 'set')` : 'true';
   const set = `pg_catalog.set_config(${literal(name)}, ${literal(value)}, ${isLocal})`;
   return `SELECT WHERE CASE WHEN ${isAllowed} THEN ${set} IS NULL END`;
 }
 
+/** SET takes no expression, so other characters than those of ASCII are written as escapes. */
+function constant(value: string): string {
+  if (isAscii(value)) return literal(value);
+  const codes = [...value].map((character) => (character.codePointAt(0) ?? 0).toString(16).padStart(8, '0'));
+  return `E'\\U${codes.join('\\U')}'`;
+}
+
 function namesIn(list: string): string[] {
-  return [...list.matchAll(LIST_ITEM)].map(([bare, inQuotes]) => inQuotes?.replaceAll('""', '"') ?? bare.toLowerCase());
+  return [...list.matchAll(LIST_ITEM)].map(
+    ([bare, inQuotes]) =>
+      inQuotes?.replaceAll('""', '"') ?? bare.replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase()),
+  );
 }
 
 /** `isUtf8`: the client's encoding. In all others a byte is taken for a character. Counting goes on from the insertion `before`. */
