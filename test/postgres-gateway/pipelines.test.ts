@@ -244,6 +244,11 @@ describe.skipIf(!hasPostgres)(`pipelines beside plain PostgreSQL${needsPostgres}
       await compare(show, 'afterwards');
     });
 
+    test('a RESET takes no snapshot for a setting that needs a right', async () => {
+      const { compare } = await openBoth(mode, { session_replication_role: 'replica' });
+      await compare(query('RESET ALL; BEGIN ISOLATION LEVEL SERIALIZABLE; SHOW session_replication_role; END'), '');
+    });
+
     test('a RESET takes no snapshot for a value that is not ASCII', async () => {
       const { compare } = await openBoth(mode, { 'app.tenant': "zoë's \\ 🦉", search_path: 'Östlich, north' });
       await compare(query(`RESET app.tenant; BEGIN ISOLATION LEVEL SERIALIZABLE; ${STATE}; END`), 'a text');

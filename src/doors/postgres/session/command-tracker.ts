@@ -165,7 +165,9 @@ export class CommandTracker {
   }
 
   #statementsBehind({ reportedValues }: ServerConnection, command: Command): string[] {
-    return statementsBehind(command, this.#session.reader.atStart, reportedValues.get('server_encoding') === 'UTF8');
+    const { atStart, mayHaveSwitchedRole } = this.#session.reader;
+    const storesUtf8 = reportedValues.get('server_encoding') === 'UTF8';
+    return statementsBehind(command, atStart, { storesUtf8, mayHaveSwitchedRole });
   }
 
   #expect(to: ServerConnection, command: Command): void {

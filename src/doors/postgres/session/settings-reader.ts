@@ -9,7 +9,15 @@ import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { READ_ONLY_DEFAULT } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
 import type { Effects } from '../sql/statement-effects.ts';
-import { BLANK, customSettingsQuery, readCommitted, SessionSettings, settingOf, settingsQuery } from './settings.ts';
+import {
+  BLANK,
+  customSettingsQuery,
+  ROLE,
+  readCommitted,
+  SessionSettings,
+  settingOf,
+  settingsQuery,
+} from './settings.ts';
 
 /** For a question that takes no time, on a machine that is busy. */
 const TRIES = 50;
@@ -25,6 +33,7 @@ export class SettingsReader {
   /** Names with a dot that the session may have set. */
   #custom: Set<string>;
   #mayHaveLostStart = false;
+  #hasNamedRole = false;
 
   constructor(atStart: SessionSettings, pool: Pool) {
     this.settings = atStart;
@@ -33,7 +42,13 @@ export class SettingsReader {
     this.#custom = new Set(atStart.customNames);
   }
 
-  note({ custom }: Effects): void {
+  /** Otherwise it still has the rights with which its first settings were applied. */
+  get mayHaveSwitchedRole(): boolean {
+    return this.#hasNamedRole || this.settings.get(ROLE) !== undefined;
+  }
+
+  note({ custom, switchesRole }: Effects): void {
+    this.#hasNamedRole ||= switchesRole;
     for (const name of custom) this.#custom.add(name);
   }
 

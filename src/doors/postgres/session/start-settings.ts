@@ -30,22 +30,24 @@ const NOT_RESET = /^(?:transaction_(?:isolation|read_only|deferrable)|seed|sessi
 const LIST_ITEM = /"((?:[^"]|"")*)"|[^ \t-\r,]+/g;
 const END_OF_TEXT = Buffer.alloc(1);
 
-/** The statements that have to follow a command. None gives a row. `storesUtf8`: it is the database's encoding. */
-export function statementsBehind(
-  { kind, name: reset }: Command,
-  atStart: SessionSettings,
-  storesUtf8: boolean,
-): string[] {
+interface Backend {
+  /** It is the database's encoding. */
+  readonly storesUtf8: boolean;
+  readonly mayHaveSwitchedRole: boolean;
+}
+
+/** The statements that have to follow a command. None gives a row. */
+export function statementsBehind({ kind, name: reset }: Command, atStart: SessionSettings, backend: Backend): string[] {
   if (kind !== 'reset' && kind !== 'resetLocal') return [];
   return (reset === ALL ? [...atStart.values.keys()] : [reset]).flatMap((name) => {
     const value = atStart.get(name);
-    return value === undefined || NOT_RESET.test(name) ? [] : setAgain(name, value, kind === 'resetLocal', storesUtf8);
+    return value === undefined || NOT_RESET.test(name) ? [] : setAgain(name, value, kind === 'resetLocal', backend);
   });
 }
 
 /** A SET wherever it can be, since a SELECT takes the transaction's snapshot, after which its isolation level cannot be set. */
-function setAgain(name: string, value: string, isLocal: boolean, storesUtf8: boolean): string {
-  const needsRight = NEEDS_RIGHT.test(name);
+function setAgain(name: string, value: string, isLocal: boolean, { storesUtf8, mayHaveSwitchedRole }: Backend): string {
+  const needsRight = mayHaveSwitchedRole && NEEDS_RIGHT.test(name);
   if (!needsRight && isAscii(name) && (storesUtf8 || isAscii(value))) {
     const values = LISTS_OF_NAMES.has(name) ? namesIn(value) : [value];
     return `SET ${isLocal ? 'LOCAL ' : ''}${quoted(name)} TO ${values.map(constant).join(', ') || "''"}`;
