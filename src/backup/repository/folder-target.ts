@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
+import { unlessAbsent } from '../../base/absence.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { syncFolder } from '../../pg/server/folders.ts';
 import { historyLost } from './history.ts';
@@ -39,21 +40,21 @@ export class FolderTarget implements Target {
   }
 
   read(name: string): Promise<Buffer | null> {
-    return this.#unlessMissing(readFile(join(this.location, name)));
+    return this.#unlessMissing(name, (path) => readFile(path));
   }
 
   async list(folder: string): Promise<Map<string, number>> {
     const files = new Map<string, number>();
-    const names = await this.#unlessMissing(readdir(join(this.location, folder), { recursive: true }));
+    const names = await this.#unlessMissing(folder, (path) => readdir(path, { recursive: true }));
     await inBatches(names ?? [], async (name) => {
-      const found = await this.#unlessMissing(stat(join(this.location, folder, name)));
+      const found = await this.#unlessMissing(join(folder, name), (path) => stat(path));
       if (found?.isFile()) files.set(`${folder}/${name}`, found.size);
     });
     return files;
   }
 
   async names(folder: string, after: string, count_max: number): Promise<string[]> {
-    const names = await this.#unlessMissing(readdir(join(this.location, folder)));
+    const names = await this.#unlessMissing(folder, (path) => readdir(path));
     return (names ?? [])
       .filter((name) => name > after && !name.endsWith('.part'))
       .sort()
@@ -61,7 +62,7 @@ export class FolderTarget implements Target {
   }
 
   async remove(name: string): Promise<void> {
-    await this.#unlessMissing(rm(join(this.location, name)));
+    await this.#unlessMissing(name, (path) => rm(path));
     // Succeeds only with the folder's last file. Folders at the top stay, with their owner.
     if (dirname(name).includes('/')) await rmdir(dirname(join(this.location, name))).catch(() => undefined);
   }
@@ -89,10 +90,16 @@ export class FolderTarget implements Target {
     }
   }
 
-  #unlessMissing<Result>(work: Promise<Result>): Promise<Result | null> {
-    return work.catch((error: unknown) => {
-      if (errnoOf(error) === 'ENOENT') return null;
-      throw this.#explained(error);
+  /** Writers delete what has no seal, and take back a seal that has no data, so ENOENT alone is not believed. */
+  #unlessMissing<Result>(name: string, work: (path: string) => Promise<Result>): Promise<Result | null> {
+    const path = join(this.location, name);
+    const attempt = (): Promise<Result> =>
+      work(path).catch((error: unknown) => {
+        // A file in place of a folder is no empty target.
+        throw errnoOf(error) === 'ENOTDIR' ? this.#explained(error) : error;
+      });
+    return unlessAbsent(path, attempt).catch((error: unknown) => {
+      throw error instanceof FolkmootError ? error : this.#explained(error);
     });
   }
 

@@ -1,5 +1,5 @@
 /** A writer that stalls for longer than its lease, while another one takes over. */
-import { mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -221,4 +221,34 @@ test('a mark that could not be removed does not keep its own writer from sealing
   target.remove = (name) => (name.startsWith('writers/') ? Promise.reject(new Error('busy')) : remove(name));
   await writer.removeUnsealed(full.parts['text']?.objects ?? []);
   expect(await writer.commit(full)).toMatchObject({ number: 1 });
+});
+
+/** The folder is still listed but answers ENOENT, as on a share that is away. */
+function takeAway(path: string): void {
+  renameSync(path, join(newFolder(), 'aside'));
+  symlinkSync('away', path);
+}
+
+test('seals that cannot be listed for a while do not cost their backups the data', async () => {
+  const target = new FolderTarget(newFolder());
+  const { writer, storeFull } = await takeOver(target);
+  await writer.commit(await storeFull(10));
+  takeAway(join(target.location, 'seals'));
+  const failure = await writer.removeUnsealed([]).catch((error: unknown) => error);
+  expect((await target.list('data')).size).toBe(1);
+  expect(failure).toMatchObject({ code: 'BACKUP_TARGET_REFUSED' });
+});
+
+test('data that cannot be listed for a while does not cost a new backup its seal', async () => {
+  const folder = newFolder();
+  const [failing, target] = [new FolderTarget(folder), new FolderTarget(folder)];
+  const { files, writer, storeFull } = await takeOver(failing);
+  const full = await storeFull(10);
+  failing.write = async (name, bytes) => {
+    await target.write(name, bytes);
+    if (name.startsWith('seals/')) takeAway(join(folder, 'data', full.chain));
+  };
+  const failure = await writer.commit(full).catch((error: unknown) => error);
+  expect(await files.seals()).toHaveLength(1);
+  expect(failure).toMatchObject({ code: 'BACKUP_TARGET_REFUSED' });
 });
