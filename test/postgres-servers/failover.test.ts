@@ -149,6 +149,8 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
     await cluster.heal();
     await untilGroup(cluster, 'a whole group', isWhole, SETTLE_MS);
     for (const node of cluster.nodes) expect(await direct(node, 'SELECT count(*) FROM ledger WHERE id < 0')).toBe('0');
+    // It counts as degraded for a while, and would give a primary that a later test hands it straight back.
+    await expect.poll(async () => (await cluster.status(primary)).nodes.filter(({ sick }) => sick)).toEqual([]);
   });
 
   disturb('a switchover shows clients no error', async (primary) => {

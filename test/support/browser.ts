@@ -97,6 +97,8 @@ export class ConsolePage {
     const opener = navigation.getByRole('button');
     if (await opener.isVisible()) await opener.click();
     await navigation.getByRole('link', { name }).click();
+    // Until then, a part that the page before has too would be found there.
+    await navigation.locator('[aria-current=page]', { hasText: name }).waitFor({ state: 'attached' });
   }
 
   async setLook(colorScheme: 'light' | 'dark', width: number): Promise<void> {

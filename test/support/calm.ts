@@ -21,7 +21,11 @@ function withDeadline(cluster: Cluster): Cluster {
     changeReplicas: (tablet, change, wait) => changeReplicas.call(cluster, tablet, change, { ...long, ...wait }),
     split: (tablet, slot, wait) => split.call(cluster, tablet, slot, { ...long, ...wait }),
     merge: (tablet, wait) => merge.call(cluster, tablet, { ...long, ...wait }),
-    waitFor: (predicate, wait) => waitFor.call(cluster, predicate, { ...long, ...wait }),
+    waitFor: (predicate, wait) =>
+      waitFor.call(cluster, predicate, { ...long, ...wait }).catch((cause: Error) => {
+        // A predicate that ignores the status may compare data, so its timeout gets no second try (scripts/tests/verdict.js).
+        throw predicate.length === 0 ? new Error(cause.message, { cause }) : cause;
+      }),
     removeNode: (node, wait) => removeNode.call(cluster, node, { ...long, ...wait }),
   } satisfies Partial<Cluster>);
 }
