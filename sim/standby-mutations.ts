@@ -16,4 +16,9 @@ export const STANDBY_MUTATIONS: readonly Mutation[] = [
     'this.#catalog.enforce(STANDBY_SECTION, version)',
     'Promise.resolve(version).then(() => undefined)',
   ),
+  {
+    name: 'promotion-takes-errors-for-silence',
+    firstSeed: STANDBY_SEED_FIRST,
+    edits: [{ file: 'src/backup/standby/catch-up.ts', find: 'error instanceof ErrorAnswer', replace: 'false' }],
+  },
 ];
