@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../src/base/prng.ts';
 import type { FaultKind } from './faults/fault.ts';
-import { LSM_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
+import { STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
 export const FOCUS_NAMES = [
@@ -24,7 +24,7 @@ export const FOCUS_NAMES = [
   'standby',
   ...PARTS,
 ] as const;
-/** Those whose seeds are expensive come a quarter as often. */
+/** Those whose seeds are expensive come less often. */
 const ROTATION = [
   'machines',
   ...PARTS,
@@ -33,9 +33,9 @@ const ROTATION = [
   'anything',
   ...PARTS,
   'cql',
-  'snapshots',
+  'redisSearch',
   'placement',
-  'leaders',
+  'cqlSearch',
   'filling',
   'links',
   'copies',
@@ -44,8 +44,6 @@ const ROTATION = [
   'reshapes',
 ] as const;
 export type FocusName = (typeof FOCUS_NAMES)[number];
-/** On sorted files, these take two turns of the rotation from focuses that have four. All other seeds keep their meaning. */
-const LSM_TURNS: Readonly<Record<number, FocusName>> = { 16: 'redisSearch', 18: 'cqlSearch' };
 
 export interface Focus {
   /** Takes the place of what was drawn. */
@@ -75,8 +73,7 @@ export function focusOf(seed: number): Focus {
 
 export function focusNameOf(seed: number): FocusName {
   if (seed >= STANDBY_SEED_FIRST) return 'standby';
-  const turn = seed % ROTATION.length;
-  return (seed >= LSM_SEED_FIRST ? LSM_TURNS[turn] : undefined) ?? (ROTATION[turn] as FocusName);
+  return ROTATION[seed % ROTATION.length] as FocusName;
 }
 
 /** Few tablets under a light load: faults meet the group that matters, and a seed is cheap. */
@@ -117,7 +114,6 @@ function searchFocus(door: Swarm['door']): Focus {
     jitter_ms: prng.pick([0, 1]),
     // An index has many keys, so with tiny files and messages a seed would spend its time below the door.
     storeSizes: ROOMY_STORE,
-    storeChanges: 1_000,
     chunkEntries: 1_000,
     inFlightBytesMax: MIB,
     window_bytes: MIB,
@@ -141,6 +137,7 @@ export const PRIMARY_FOCUS: Focus = {
     ...small(prng, [1, 1, 3]),
     ...BRISK,
     pairRole: 'primary',
+    storeSizes: ROOMY_STORE,
     tablets: prng.pick([1, 2, 3]),
     slotsPerTablet: 3,
     readShare: 0.1,
@@ -163,7 +160,6 @@ function standbyShape(prng: Prng): Partial<Swarm> {
     pairRole,
     clients: door === null ? 1 : 0,
     chunkEntries: 20,
-    storeChanges: prng.pick([20, 1_000]),
     storeSizes: ROOMY_STORE,
     safety_ms: 5_000,
   };
@@ -304,7 +300,6 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
       retainedLogBytes: 1_024,
       flushInterval_ms: prng.pick([100, 300]),
       chunkEntries: 2,
-      storeChanges: prng.pick([2, 20]),
       slotsPerTablet: 3,
       keysPerSlot: 6,
       readShare: 0.1,
@@ -352,7 +347,6 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     shape: (prng) => ({
       ...small(prng, [1, 3, 3]),
       calmShare: 0.3,
-      storeChanges: prng.pick([2, 2, 20]),
       flushInterval_ms: prng.pick([100, 300, 1_000]),
     }),
     kinds: [

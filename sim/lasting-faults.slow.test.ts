@@ -7,7 +7,6 @@ import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
 import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
 import { Service, SLOT_COUNT } from '../src/cluster/view.ts';
 import { READ_PATIENCE_MS } from '../src/storage/failed-reads.ts';
-import { STORE_SIZES } from '../src/storage/lsm/lsm-store.ts';
 import { Outcome } from '../src/tablet/operation.ts';
 import { nodeOf } from '../src/tablet/replica-id.ts';
 import type { Tablet } from '../src/tablet/tablet.ts';
@@ -35,7 +34,6 @@ const SHAPE: Partial<Swarm> = {
   syncJitter_ms: 0.5,
   turn_ms: 0.05,
   drift: 0,
-  storeSizes: STORE_SIZES,
 };
 const WRITE: SlotOperation = { kind: 'add', key: 0, other: 0, value: '', reverse: false };
 

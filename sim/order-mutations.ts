@@ -1,6 +1,5 @@
 /** Mistakes in the order of a Redis connection's commands. */
 import type { Mutation } from './mutation.ts';
-import { LSM_SEED_FIRST } from './swarm.ts';
 
 function mistake(name: string, file: string, find: string, replace: string): Mutation {
   return { name, focus: 'redis', edits: [{ file: `src/doors/redis/${file}`, find, replace }] };
@@ -44,14 +43,8 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   mistake('claimed-key-is-shared', 'order/claims.ts', 'if ((written & ~own & parts) !== 0) return false;', ''),
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
   mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),
-  {
-    ...mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
-    firstSeed: LSM_SEED_FIRST,
-  },
-  {
-    ...mistake('run-passes-a-cold-read', 'execution/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
-    firstSeed: LSM_SEED_FIRST,
-  },
+  mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
+  mistake('run-passes-a-cold-read', 'execution/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
   {
     ...mistake(
       'cold-read-ends-its-claim',

@@ -4,29 +4,22 @@
  */
 
 import type { LogFields } from '../src/base/log.ts';
-import { Prng } from '../src/base/prng.ts';
+import type { Prng } from '../src/base/prng.ts';
 import { sandbox } from '../src/doors/cql/planning/routines/sandbox.ts';
 import { SimWorld } from './cluster/sim-world.ts';
 import type { Fault } from './faults/fault.ts';
 import { Filling } from './faults/filling.ts';
 import { Injector } from './faults/injector.ts';
-import { describeFault, drawReadErrors, drawSchedule } from './faults/schedule.ts';
+import { describeFault } from './faults/schedule.ts';
 import { focusOf } from './focus.ts';
 import { BackupLoad, hasBackup } from './load/backup-load.ts';
 import { Client } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
+import { drawScenario } from './scenario.ts';
 import { StandbyLoad } from './standby/standby-load.ts';
-import {
-  applySizes,
-  drawStoreSizes,
-  drawSwarm,
-  LSM_SEED_FIRST,
-  READ_ERRORS_SEED_FIRST,
-  STANDBY_SEED_FIRST,
-  type Swarm,
-} from './swarm.ts';
+import { applySizes, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
 import { EventKind } from './world/scheduler.ts';
 import { withSeededCrypto } from './world/seeded-crypto.ts';
@@ -100,16 +93,9 @@ class Run {
 
   constructor(options: RunOptions) {
     this.#options = options;
-    const prng = new Prng(options.seed);
-    const focus = focusOf(options.seed);
-    const storeSizes = options.seed >= LSM_SEED_FIRST ? drawStoreSizes(prng.fork()) : null;
-    const coldShare = storeSizes === null ? 0 : new Prng(options.seed + 1).pick([0, 0.05, 0.3]);
-    const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, ...focus.shape(random) }));
-    const drawn = drawSchedule(prng.fork(), swarm, focus);
-    if (options.seed >= READ_ERRORS_SEED_FIRST && options.seed < STANDBY_SEED_FIRST)
-      drawn.push(...drawReadErrors(new Prng(options.seed + 2), swarm));
+    const { swarm, schedule, prng } = drawScenario(options.seed);
     applySizes(swarm);
-    this.#schedule = options.schedule ?? drawn;
+    this.#schedule = options.schedule ?? schedule;
     this.#prng = prng.fork();
     this.#world = new SimWorld(swarm, prng.fork());
     this.#injector = new Injector(this.#world, this.#schedule);

@@ -1,10 +1,9 @@
 /** Mistakes in searches, and in what leaders keep in memory for them. */
 import type { FocusName } from './focus.ts';
 import type { Mutation } from './mutation.ts';
-import { LSM_SEED_FIRST } from './swarm.ts';
 
 function mistake(name: string, focus: FocusName, file: string, find: string, replace = ''): Mutation {
-  return { name, focus, firstSeed: LSM_SEED_FIRST, edits: [{ file: `src/${file}`, find, replace }] };
+  return { name, focus, edits: [{ file: `src/${file}`, find, replace }] };
 }
 
 export const SEARCH_MUTATIONS: readonly Mutation[] = [

@@ -1,32 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { Prng } from '../src/base/prng.ts';
 import { sandbox } from '../src/doors/cql/planning/routines/sandbox.ts';
-import { drawSchedule } from './faults/schedule.ts';
-import { focusNameOf, focusOf } from './focus.ts';
+import { focusNameOf } from './focus.ts';
 import { MUTATIONS } from './mutation-list.ts';
 import { runSeed } from './run.ts';
+import { drawScenario } from './scenario.ts';
 import { shrink } from './shrink.ts';
-import { drawSwarm, LSM_SEED_FIRST } from './swarm.ts';
 
-/** Eight focuses on the model of LMDB, and four on sorted files. */
-const SEEDS = [
-  5,
-  8,
-  10,
-  15,
-  16,
-  22,
-  24,
-  40,
-  ...['filling', 'disks', 'redisSearch', 'cqlSearch'].map(firstOnSortedFiles),
-];
-
-function firstOnSortedFiles(focus: string): number {
-  let seed = LSM_SEED_FIRST;
-  while (focusNameOf(seed) !== focus) seed += 1;
-  return seed;
-}
+/** Twelve seeds, each of another focus. */
+const SEEDS = [4, 5, 8, 10, 11, 15, 16, 18, 19, 22, 24, 42];
 
 test('a seed run twice does the same, event for event, and different seeds do different things', async () => {
   const hashes = new Set<string>();
@@ -51,9 +33,8 @@ test('leaving faults out changes the run and nothing of the swarm', async () => 
 
 test('schedules are made before the run and lie in the time of the safety phase', () => {
   for (let seed = 1; seed <= 200; seed += 1) {
-    const prng = new Prng(seed);
-    const swarm = drawSwarm(prng.fork(), focusOf(seed).shape);
-    for (const fault of drawSchedule(prng.fork(), swarm, focusOf(seed))) {
+    const { swarm, schedule } = drawScenario(seed);
+    for (const fault of schedule) {
       expect(fault.at_ms).toBeGreaterThanOrEqual(swarm.faultsFrom_ms);
       expect(fault.at_ms).toBeLessThan(swarm.faultsFrom_ms + swarm.safety_ms);
       expect(fault.machine).toBeLessThanOrEqual(swarm.nodes);

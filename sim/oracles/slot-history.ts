@@ -18,7 +18,7 @@ import {
   type SlotTransaction,
   type SlotVersion,
 } from '../load/slot-operation.ts';
-import { SortedKeys } from '../world/sorted-keys.ts';
+import { SortedKeys } from './sorted-keys.ts';
 import { Violation } from './violation.ts';
 
 /** One submission of one operation. What a client tries again is another attempt. */

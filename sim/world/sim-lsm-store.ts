@@ -15,32 +15,34 @@ import { withColdReads } from '../../src/storage/page-cache.test-support.ts';
 import { addColdKeys } from './cold-keys.ts';
 import type { Lane, Scheduler } from './scheduler.ts';
 import { type DiskShape, type ReadFault, SimDisk } from './sim-disk.ts';
-import type { MachineStore } from './sim-store.ts';
 
 const COLD_READS_MS = [0, 0, 0.2, 1, 5];
 const FOLDER = '/store';
 const MANIFEST = `${FOLDER}/${MANIFEST_NAME}`;
 
-export class SimLsmStore implements MachineStore {
+/** The part of a swarm that concerns the store. */
+interface StoreShape extends DiskShape {
+  readonly storeSizes: StoreSizes;
+  readonly storeDescriptors: number;
+  readonly storeSync_ms: number;
+  readonly storeSyncJitter_ms: number;
+  readonly coldShare: number;
+}
+
+export class SimLsmStore {
+  /** Told of each record that may outlast a crash from now on. */
   onPut: (key: ByteKey, value: Buffer) => void = () => undefined;
   readonly #prng: Prng;
-  readonly #sizes: StoreSizes;
-  readonly #coldShare: number;
+  readonly #shape: StoreShape;
   readonly #disk: SimDisk;
   /** A key of each block whose bits were flipped, for as long as its owner has not met that. */
   #rotten: ByteKey[] = [];
 
-  constructor(
-    scheduler: Scheduler,
-    prng: Prng,
-    shape: DiskShape & { readonly coldShare: number },
-    sizes: StoreSizes,
-    volume: SimDisk,
-  ) {
+  constructor(scheduler: Scheduler, prng: Prng, shape: StoreShape, volume: SimDisk) {
     this.#prng = prng;
-    this.#sizes = sizes;
-    this.#coldShare = shape.coldShare;
-    this.#disk = new SimDisk(scheduler, prng.fork(), shape, volume);
+    this.#shape = shape;
+    const timing = { sync_ms: shape.storeSync_ms, syncJitter_ms: shape.storeSyncJitter_ms };
+    this.#disk = new SimDisk(scheduler, prng.fork(), { ...shape, ...timing }, volume);
     this.#disk.onReplaced = (_, contents) => {
       for (const [key, value] of decodeManifest(contents, 0).records) this.onPut(key, value);
     };
@@ -50,6 +52,7 @@ export class SimLsmStore implements MachineStore {
     return this.#disk.usedBytes;
   }
 
+  /** Called before each change of the store's files, so that a fault can crash the machine there. */
   set onChange(listener: (() => void) | null) {
     this.#disk.onChange = listener;
   }
@@ -113,29 +116,30 @@ export class SimLsmStore implements MachineStore {
   }
 
   async open(lane: Lane, clock: Clock): Promise<OrderedStore> {
+    const { storeSizes, storeDescriptors, coldShare } = this.#shape;
     const own = this.#disk.forProcess(lane);
     const prng = this.#prng.fork();
     let store: LsmStore | undefined;
     // Not those of the check at the start, which would take many seconds.
     const delay = (): Promise<void> =>
       new Promise((resolve) => (store === undefined ? resolve() : clock.after(prng.pick(COLD_READS_MS), resolve)));
-    const openToRead = (path: string) => withColdReads(own.openToRead(path), prng, this.#coldShare, delay);
-    const disk = this.#coldShare === 0 ? own : { ...own, openToRead };
+    const openToRead = (path: string) => withColdReads(own.openToRead(path), prng, coldShare, delay);
+    const disk = coldShare === 0 ? own : { ...own, openToRead };
     store = await LsmStore.open({
       disk,
       folder: FOLDER,
       clock,
       runner: new LocalRunner(disk, () => new Promise<void>((resolve) => clock.after(0, resolve))),
-      sizes: this.#sizes,
+      sizes: storeSizes,
       freeBytes: () => Promise.resolve(this.#disk.freeBytes),
-      indexBytesMax: this.#sizes.fileBytes,
-      descriptorsMax: 4,
+      indexBytesMax: storeSizes.fileBytes,
+      descriptorsMax: storeDescriptors,
       checkedBytesMax: Number.POSITIVE_INFINITY,
     });
-    if (this.#coldShare > 0)
+    if (coldShare > 0)
       addColdKeys(
         store.coldReads,
-        () => prng.chance(this.#coldShare / 2),
+        () => prng.chance(coldShare / 2),
         (resume) => clock.after(prng.pick(COLD_READS_MS), resume),
       );
     return store;

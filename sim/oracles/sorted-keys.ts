@@ -32,10 +32,6 @@ export class SortedKeys {
     return this.#keys.slice(from, Math.min(to, from + count_max));
   }
 
-  entries(): IterableIterator<[ByteKey, Buffer]> {
-    return this.#values.entries();
-  }
-
   #sort(): void {
     if (this.#sorted) return;
     this.#keys.sort();

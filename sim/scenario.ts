@@ -1,0 +1,25 @@
+/** All that a seed decides before it runs: the cluster, and the faults that will strike it. */
+import { Prng } from '../src/base/prng.ts';
+import type { Fault } from './faults/fault.ts';
+import { drawReadErrors, drawSchedule } from './faults/schedule.ts';
+import { focusOf } from './focus.ts';
+import { drawStoreSizes, drawSwarm, READ_ERRORS_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
+
+export interface Scenario {
+  readonly swarm: Swarm;
+  readonly schedule: readonly Fault[];
+  /** For what is drawn while the seed runs. */
+  readonly prng: Prng;
+}
+
+export function drawScenario(seed: number): Scenario {
+  const prng = new Prng(seed);
+  const focus = focusOf(seed);
+  const storeSizes = drawStoreSizes(prng.fork());
+  const coldShare = new Prng(seed + 1).pick([0, 0.05, 0.3]);
+  const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, ...focus.shape(random) }));
+  const schedule = drawSchedule(prng.fork(), swarm, focus);
+  if (seed >= READ_ERRORS_SEED_FIRST && seed < STANDBY_SEED_FIRST)
+    schedule.push(...drawReadErrors(new Prng(seed + 2), swarm));
+  return { swarm, schedule, prng };
+}
