@@ -7,7 +7,9 @@ export const BATCH_MUTATIONS: readonly Mutation[] = [
   {
     name: 'lease-outlives-its-batch',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: '=== requests.id && this.#leasedAt_ms === now_ms', replace: '> 0' }],
+    edits: [
+      { file: 'src/tablet/leadership.ts', find: '=== requestBatch && this.#leasedAt_ms === now_ms', replace: '> 0' },
+    ],
   },
   {
     name: 'immediate-read-without-lease',

@@ -14,6 +14,7 @@ const TURN = 'src/tablet/turn-driver.ts';
 const RECOVERED = 'src/tablet/replicas/recovered-state.ts';
 const SEAL = 'src/cluster/backup/seal.ts';
 const TABLET = 'src/tablet/tablet.ts';
+const PROPOSALS = 'src/tablet/proposals.ts';
 const FOLLOWING = 'src/raft/following.ts';
 
 const FENCES = 'src/cluster/catalog/tablet-fences.ts';
@@ -125,7 +126,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'leader-does-not-hold-for-a-seal',
     edits: [
-      { file: TABLET, find: 'if (!this.isHeld) this.#propose', replace: 'this.#propose' },
+      { file: TABLET, find: ' || this.backup.isHeld', replace: '' },
       { file: SEAL, find: 'tablet.raft.lastIndex !== index', replace: 'false' },
     ],
   },
@@ -169,11 +170,7 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'reads-before-first-commit-of-term',
     focus: 'leaders',
     edits: [
-      {
-        file: TABLET,
-        find: 'if (this.#leading && !this.#serving && this.raft.appliedIndex >= this.#termStartIndex) {',
-        replace: 'if (this.#leading && !this.#serving) {',
-      },
+      { file: 'src/tablet/leadership.ts', find: ' || this.#raft.appliedIndex < this.#termStartIndex', replace: '' },
       { file: 'src/raft/support.ts', find: 'if (log.applied < core.termStartIndex) return false;', replace: '' },
       {
         file: 'src/raft/reads.ts',
@@ -208,7 +205,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'leaders',
     edits: [
       {
-        file: TABLET,
+        file: PROPOSALS,
         find: 'if (older === undefined) this.#orphans.set(proposal.index, [proposal]);\n      else older.push(proposal);',
         replace: 'void older;\n      this.#finish(proposal, Outcome.notLeader);',
       },
@@ -242,7 +239,7 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'snapshots',
     edits: [
       {
-        file: TABLET,
+        file: PROPOSALS,
         find: '      if (proposal.proposedAt_ms > oldest_ms) break;\n      this.#finish(proposal, Outcome.unknown);',
         replace:
           '      if (proposal.proposedAt_ms > oldest_ms) break;\n      this.#finish(proposal, Outcome.notLeader);',
@@ -338,7 +335,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'forgotten-when-deposed-twice',
     focus: 'leaders',
-    edits: [{ file: TABLET, find: 'else older.push(proposal);', replace: 'else older[0] = proposal;' }],
+    edits: [{ file: PROPOSALS, find: 'else older.push(proposal);', replace: 'else older[0] = proposal;' }],
   },
   {
     name: 'votes-for-a-shorter-log',
@@ -412,7 +409,11 @@ export const MUTATIONS: readonly Mutation[] = [
     name: 'overwritten-told-as-done',
     focus: 'leaders',
     edits: [
-      { file: TABLET, find: 'orphan.term === entry.term ? Outcome.done : Outcome.notLeader', replace: 'Outcome.done' },
+      {
+        file: PROPOSALS,
+        find: 'orphan.term === entry.term ? Outcome.done : Outcome.notLeader',
+        replace: 'Outcome.done',
+      },
     ],
   },
   {
@@ -426,8 +427,8 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: TABLET,
-        find: ' || this.raft.appliedIndex < this.consistentIndex) return false;',
-        replace: ') return false;',
+        find: 'if (!this.isWhole || ',
+        replace: 'if (this.installing || ',
       },
     ],
   },
@@ -468,7 +469,7 @@ export const MUTATIONS: readonly Mutation[] = [
   {
     name: 'install-forgotten-at-a-restart',
     focus: 'snapshots',
-    edits: [{ file: 'src/tablet/tablet-host.ts', find: 'tablet.installing = meta.installing;', replace: '' }],
+    edits: [{ file: 'src/tablet/replica-state.ts', find: 'this.#installing = meta.installing;', replace: '' }],
   },
   {
     name: 'no-votes-while-installing',

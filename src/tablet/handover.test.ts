@@ -15,11 +15,11 @@ async function withLeader() {
 it('waits for a write that a backup holds back', async () => {
   const { rig, tablet, heir } = await withLeader();
   const write = put('k', 'new');
-  tablet.isHeld = true;
+  tablet.backup.isHeld = true;
   tablet.submit(write);
   expect([tablet.transferLeadership(heir.replica), tablet.serving]).toEqual([true, false]);
   await rig.pass(100);
-  tablet.isHeld = false;
+  tablet.backup.isHeld = false;
   await rig.until(() => write.outcome !== null && heir.serving);
   expect([write.outcome, rig.appliedAt(2, 'k')]).toEqual([Outcome.done, 'new']);
 });
@@ -38,7 +38,7 @@ it('waits for the confirmation of a read that ran without a lease', async () => 
 
 it('can be taken back while it waits', async () => {
   const { tablet, heir } = await withLeader();
-  tablet.isHeld = true;
+  tablet.backup.isHeld = true;
   tablet.submit(put('k', 'new'));
   tablet.transferLeadership(heir.replica);
   expect([tablet.transferLeadership(tablet.replica), tablet.serving]).toEqual([false, true]);

@@ -459,7 +459,7 @@ export class TabletHost {
       this.#options.events.diverged?.();
       return;
     }
-    if (message.type === MessageType.append) tablet.leaderCommit = message.commit;
+    if (message.type === MessageType.append) tablet.noteLeaderCommit(message.commit);
     if (this.#rules.hasNoRoomFor(tablet, message)) {
       if (this.#room.isFull) this.#snapshots.foundNoRoom(tablet, message);
       return;
@@ -551,12 +551,7 @@ export class TabletHost {
         wal.appendHardState(id, state.hardState);
       }
       const tablet = this.#add(id, meta.replica, meta.installing ? state : withAppliedEntries(state, group), meta);
-      tablet.installing = meta.installing;
-      tablet.consistentIndex = meta.consistentIndex;
-      tablet.earlierLog = {
-        index: tablet.raft.lastIndex,
-        term: Math.max(state.snapshot.term, state.entries.at(-1)?.term ?? 0),
-      };
+      tablet.recover(meta, Math.max(state.snapshot.term, state.entries.at(-1)?.term ?? 0));
       tablet.raft.needsAllVotes = this.#options.needsAllVotes === true;
       tablet.withholdVotes(silentUntil_ms, this.clock.monotonic_ms());
     }

@@ -82,7 +82,10 @@ it('what was seen of sleeping tablets holds until one of them wakes', async () =
 
 it('many sleeping leaders send their heartbeats in turns, and each has its turn', () => {
   const beats: number[] = [];
-  const sleeper = (id: number) => ({ isAsleep: true, raft: { isLeader: true, sendHeartbeats: () => beats.push(id) } });
+  const sleeper = (id: number) => ({
+    schedule: { isAsleep: true },
+    raft: { isLeader: true, sendHeartbeats: () => beats.push(id) },
+  });
   const tablets = new Map(Array.from({ length: 300 }, (_, id) => [id, sleeper(id) as unknown as Tablet]));
   const support = { supportFor: () => 1, supportFrom: () => 1 };
   const ticker = new Ticker({ clock: new Rig(0).clock, support, heartbeatTicks: 10, tablets, markDirty: () => 0 });
@@ -96,7 +99,7 @@ it('a replica that installs a snapshot gives up a dead witness, and votes', asyn
   const rig = await asleep();
   const { tablet } = rig.station(2);
   tablet.raft.noteWitness({ ...rig.station(1).tablet.raft.logEnd, index: 1_000 });
-  tablet.installing = true;
+  tablet.beginInstall();
   rig.crash(1);
   await rig.until(() => rig.station(3).tablet.raft.isLeader);
 });

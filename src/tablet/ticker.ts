@@ -33,6 +33,8 @@ interface Generations {
 export class Ticker implements SupportSource {
   readonly #options: TickerOptions;
   readonly #awake = new Set<Tablet>();
+  /** For how many ticks each tablet has been quiet, and with which last entry. */
+  readonly #quiet = new WeakMap<Tablet, { ticks: number; lastIndex: number }>();
   readonly #support = new Map<number, Generations>();
   #isTicking = false;
   #ticks = 0;
@@ -61,13 +63,8 @@ export class Ticker implements SupportSource {
 
   /** It gets the next tick, and sleeps on if nothing has changed. */
   stir(tablet: Tablet): void {
-    tablet.isAsleep = false;
+    tablet.schedule.isAsleep = false;
     this.#awake.add(tablet);
-  }
-
-  /** It has been quiet for longer than heartbeats are apart. */
-  isRested(tablet: Tablet): boolean {
-    return tablet.quietTicks > this.#options.heartbeatTicks;
   }
 
   tick(): void {
@@ -83,7 +80,7 @@ export class Ticker implements SupportSource {
     this.#isTicking = true;
     for (const tablet of this.#awake) {
       if (tablets.get(tablet.id) === tablet && this.#tick(tablet, now_ms)) continue;
-      tablet.isAsleep = true;
+      tablet.schedule.isAsleep = true;
       this.#awake.delete(tablet);
     }
     this.#isTicking = false;
@@ -96,7 +93,7 @@ export class Ticker implements SupportSource {
     const turns = Math.ceil(leaders.length / SLEEPING_HEARTBEATS_MAX);
     for (let at = round % turns; at < leaders.length; at += turns) {
       const tablet = leaders[at] as Tablet;
-      if (tablet.isAsleep && tablet.raft.sendHeartbeats()) markDirty(tablet);
+      if (tablet.schedule.isAsleep && tablet.raft.sendHeartbeats()) markDirty(tablet);
     }
   }
 
@@ -104,7 +101,6 @@ export class Ticker implements SupportSource {
   #tick(tablet: Tablet, now_ms: number): boolean {
     const { raft } = tablet;
     tablet.expire(now_ms);
-    if (raft.votesWithheld) raft.votesWithheld = now_ms < tablet.votesWithheldUntil_ms;
     if (raft.needsAllVotes && raft.leader !== 0) raft.needsAllVotes = tablet.appliedTerm !== raft.term;
     if (tablet.installing) {
       raft.tickWhileInstalling();
@@ -113,10 +109,15 @@ export class Ticker implements SupportSource {
     raft.tick();
     if (raft.hasReady()) this.#options.markDirty(tablet);
     const isWaiting = raft.votesWithheld || raft.needsAllVotes || !tablet.isIdle;
-    const isQuiet = tablet.quietIndex === raft.lastIndex && !isWaiting && raft.isQuiet;
-    tablet.quietIndex = raft.lastIndex;
-    tablet.quietTicks = isQuiet ? tablet.quietTicks + 1 : 0;
-    return raft.isLeader ? !this.isRested(tablet) : !isQuiet;
+    let quiet = this.#quiet.get(tablet);
+    if (quiet === undefined) {
+      quiet = { ticks: 0, lastIndex: 0 };
+      this.#quiet.set(tablet, quiet);
+    }
+    const isQuiet = quiet.lastIndex === raft.lastIndex && !isWaiting && raft.isQuiet;
+    quiet.lastIndex = raft.lastIndex;
+    quiet.ticks = isQuiet ? quiet.ticks + 1 : 0;
+    return raft.isLeader ? quiet.ticks <= this.#options.heartbeatTicks : !isQuiet;
   }
 
   #generations(node: number): Generations {

@@ -109,9 +109,9 @@ export class TurnDriver implements TabletHostLink {
   }
 
   markDirty(tablet: Tablet): void {
-    if (tablet.isAsleep) this.#stir(tablet);
-    if (!tablet.dirty) {
-      tablet.dirty = true;
+    if (tablet.schedule.isAsleep) this.#stir(tablet);
+    if (!tablet.schedule.isDirty) {
+      tablet.schedule.isDirty = true;
       this.#dirty.push(tablet);
     }
     this.schedule();
@@ -194,16 +194,16 @@ export class TurnDriver implements TabletHostLink {
     // Tablets that get dirty while others are handled join the end of the list and are handled in the same turn.
     for (let i = 0; i < this.#dirty.length; i++) {
       const tablet = this.#dirty[i] as Tablet;
-      tablet.dirty = false;
+      tablet.schedule.isDirty = false;
       if (this.#tablets.get(tablet.id) !== tablet) continue;
       tablet.confirmReads();
       if (!tablet.hasOpenBatch || !diskIsBusy) {
         // Also without a batch: a handover may have waited for reads.
         tablet.seal();
       }
-      if (tablet.hasOpenBatch && (diskIsBusy || tablet.waitsForLog) && !tablet.dirty) {
+      if (tablet.hasOpenBatch && (diskIsBusy || tablet.waitsForLog) && !tablet.schedule.isDirty) {
         // What arrives until the disk is free is one entry, one write and one frame instead of several.
-        tablet.dirty = true;
+        tablet.schedule.isDirty = true;
         this.#unsealed.push(tablet);
       }
       const raft = tablet.raft;

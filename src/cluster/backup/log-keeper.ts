@@ -113,7 +113,7 @@ export class LogKeeper {
     }
     this.#replicas.clear();
     for (const tablet of host?.all() ?? []) {
-      tablet.keepLogAfter = needed.get(tablet.id) ?? Number.POSITIVE_INFINITY;
+      tablet.backup.keepLogAfter = needed.get(tablet.id) ?? Number.POSITIVE_INFINITY;
       if (needed.has(tablet.id)) this.#replicas.set(tablet.id, tablet);
     }
     for (const [id, log] of this.#leftLogs) {

@@ -56,7 +56,7 @@ test('a limit that an operator has chosen is kept', async () => {
 
 test('a release that comes late leaves the hold of the next seal alone', async () => {
   const handlers = new Map<string, Handler<unknown>>();
-  const tablet = { serving: true, isHeld: false, raft: {} };
+  const tablet = { serving: true, backup: { isHeld: false }, raft: {} };
   const clock = { monotonic_ms: () => 0, after: () => ({ cancel: () => undefined }) };
   const host = { get: () => tablet, markDirty: () => undefined };
   const node = { clock, host, view: () => ({}) };
@@ -67,7 +67,7 @@ test('a release that comes late leaves the hold of the next seal alone', async (
     await handlers.get('hold')?.({ tablets: [7], hold_ms: 15 }, name);
   }
   for (const name of [first, NO_DATA]) await handlers.get('release')?.([], name);
-  expect(tablet.isHeld).toBe(true);
+  expect(tablet.backup.isHeld).toBe(true);
   await handlers.get('release')?.([], second);
-  expect(tablet.isHeld).toBe(false);
+  expect(tablet.backup.isHeld).toBe(false);
 });

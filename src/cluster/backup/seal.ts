@@ -189,7 +189,7 @@ export class Holds {
     if (this.#held !== null) throw unavailable(HOLD_TAKEN);
     const { clock } = this.#node;
     const tablets = ids.map((id) => ledTablet(this.#node, id));
-    for (const tablet of tablets) tablet.isHeld = true;
+    for (const tablet of tablets) tablet.backup.isHeld = true;
     this.#held = { name, tablets, timer: clock.after(hold_ms, () => this.letGo()), since_ms: clock.monotonic_ms() };
     const clusterVersion = clusterVersionOf(this.#node.view());
     return tablets.map(({ id, raft }) => ({ tablet: id, term: raft.term, index: raft.lastIndex, clusterVersion }));
@@ -202,7 +202,7 @@ export class Holds {
     timer.cancel();
     this.#pause_ms = this.#node.clock.monotonic_ms() - since_ms;
     for (const tablet of tablets) {
-      tablet.isHeld = false;
+      tablet.backup.isHeld = false;
       this.#node.host?.markDirty(tablet);
     }
   }

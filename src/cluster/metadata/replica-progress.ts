@@ -3,7 +3,7 @@
 import type { Raft } from '../../raft/raft.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
-import { CAUGHT_UP_ENTRIES } from '../../tablet/tablet.ts';
+import { CAUGHT_UP_ENTRIES } from '../../tablet/replica-state.ts';
 import type { NodeId } from '../view.ts';
 
 /**

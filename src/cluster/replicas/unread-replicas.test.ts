@@ -16,7 +16,7 @@ test.each([
   const founders = [1, 2, 3].map((node) => replicaId(node, 1));
   void host.create([{ id: METADATA_TABLET, replica: replicaId(1, 1), founders }]);
   await rig.until(() => host.get(METADATA_TABLET) !== undefined);
-  tablet.installing = each.isInstalling;
+  if (each.isInstalling) tablet.beginInstall();
   const rpc = { serve: () => undefined } as unknown as Rpc;
   expect(new UnreadReplicas({ clock: rig.clock, rpc, host: () => host }).readsWell).toBe(each.isWell);
 });

@@ -180,8 +180,8 @@ export class StoreFlusher {
   }
 
   #tellPace(tablet: Tablet): void {
-    tablet.writeDelay_ms = this.#told.delay_ms;
-    tablet.hasMemory = this.#told.hasMemory || this.#options.isWaitedFor(tablet.id);
+    tablet.throttle.delay_ms = this.#told.delay_ms;
+    tablet.throttle.hasMemory = this.#told.hasMemory || this.#options.isWaitedFor(tablet.id);
   }
 
   /** The tablet has appended or applied entries. */

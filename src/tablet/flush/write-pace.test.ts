@@ -77,14 +77,14 @@ describe('writers that are faster than the store', () => {
     look();
     tablet.submit(put('k', 'v'.repeat(1_000_000)));
     look();
-    expect([...seen, tablet.writeDelay_ms]).toEqual([false, true, 0]);
+    expect([...seen, tablet.throttle.delay_ms]).toEqual([false, true, 0]);
   });
 
   it('are answered later, while reads and the background are answered at once', async () => {
     const rig = new Rig(3);
     await rig.found([1, 2, 3]);
     const { tablet } = await rig.elect(1);
-    Object.defineProperty(tablet, 'writeDelay_ms', { get: () => 500, set: () => undefined });
+    Object.defineProperty(tablet.throttle, 'delay_ms', { get: () => 500, set: () => undefined });
     const write = put('k', 'v');
     const read = get('k');
     const background = put('l', 'v');

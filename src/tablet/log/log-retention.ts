@@ -239,7 +239,7 @@ export class LogRetention {
 
   /** Backups read the log from memory. */
   #releasable({ tablet, settledIndex }: Kept): LogIndex {
-    return Math.min(settledIndex, tablet.keepLogAfter, tablet.raft.stableIndex);
+    return Math.min(settledIndex, tablet.backup.keepLogAfter, tablet.raft.stableIndex);
   }
 
   #compact(kept: Kept, through: LogIndex): void {

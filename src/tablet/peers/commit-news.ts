@@ -23,9 +23,9 @@ export class CommitNews {
 
   /** The tablet's commit index may have moved. */
   note(tablet: Tablet): void {
-    const { raft } = tablet;
-    if (tablet.untoldCommit !== 0 || raft.sentCommit >= raft.commitIndex) return;
-    tablet.untoldCommit = raft.commitIndex;
+    const { raft, schedule } = tablet;
+    if (schedule.untoldCommit !== 0 || raft.sentCommit >= raft.commitIndex) return;
+    schedule.untoldCommit = raft.commitIndex;
     if (this.#untold.length === 0) this.#clock.after(DELAY_MS, this.#tell);
     this.#untold.push(tablet);
   }
@@ -35,8 +35,9 @@ export class CommitNews {
     this.#untold = this.#telling;
     this.#telling = telling;
     for (const tablet of telling) {
-      const { untoldCommit, raft } = tablet;
-      tablet.untoldCommit = 0;
+      const { raft, schedule } = tablet;
+      const { untoldCommit } = schedule;
+      schedule.untoldCommit = 0;
       if (raft.sentCommit < untoldCommit) {
         raft.broadcastCommit();
         this.#markDirty(tablet);

@@ -66,7 +66,7 @@ export class FailedReads {
       { tablet: tablet.id, error: error.message },
       'a replica cannot be read, and serves nothing until it can',
     );
-    tablet.isUnreadable = true;
+    tablet.becomeUnreadable();
     // What the scrub has found may be another key, which nobody waits for.
     this.#failed.delete(tablet);
     this.watch(tablet, damagedFrom(error));
@@ -139,7 +139,7 @@ export class FailedReads {
     this.#failed.delete(tablet);
     if (!tablet.isUnreadable) return;
     logger.info({ tablet: tablet.id }, 'a replica can be read again');
-    tablet.isUnreadable = false;
+    tablet.becomeReadable();
     // Who keeps a view of the state has missed what was applied meanwhile.
     events.applied(tablet);
     events.leadershipChanged(tablet);

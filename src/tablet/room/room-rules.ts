@@ -124,14 +124,14 @@ export class RoomRules {
     if (room.isFull && !this.#majorityHasRoom(tablet)) {
       return room.takes(bytes, context === ONLY_REMOVALS ? Leaves.removal : Leaves.lastWrites, accepted);
     }
-    const lacksMemory = bytes > 0 && !tablet.hasMemory && isBehindLeaders();
+    const lacksMemory = bytes > 0 && !tablet.throttle.hasMemory && isBehindLeaders();
     return !lacksMemory && room.takes(bytes, Leaves.write, accepted);
   }
 
   /** Renewed at every look at the disk. */
   #withholdVotes(tablet: Tablet): void {
     const now_ms = this.#options.clock.monotonic_ms();
-    tablet.withholdVotes(Math.max(tablet.votesWithheldUntil_ms, now_ms + EXHAUSTED_SILENCE_MS), now_ms);
+    tablet.withholdVotes(now_ms + EXHAUSTED_SILENCE_MS, now_ms);
     this.#options.markDirty(tablet);
   }
 

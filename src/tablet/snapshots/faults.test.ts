@@ -294,7 +294,7 @@ it('a snapshot of a mixture is known as one by its receiver', async () => {
   const rig = await threeOfWhichOneIsBehind();
   const { tablet } = rig.station(1);
   // As a new leader that has had a snapshot itself, and needs the receiver to commit what that showed.
-  tablet.consistentIndex = tablet.raft.lastIndex + 5;
+  Object.defineProperty(tablet, 'consistentIndex', { value: tablet.raft.lastIndex + 5 });
   await rig.start(rig.station(3));
   await rig.until(() => rig.station(3).host.counters.snapshotsInstalled === 1);
   expect(rig.station(3).tablet.consistentIndex).toBe(tablet.consistentIndex);
@@ -304,7 +304,7 @@ it('a mixture stays known as one when a crash cuts off a flush of it', async () 
   const rig = await threeOfWhichOneIsBehind();
   const two = rig.station(2);
   const consistentIndex = two.tablet.raft.lastIndex + 5;
-  two.tablet.consistentIndex = consistentIndex;
+  Object.defineProperty(two.tablet, 'consistentIndex', { value: consistentIndex });
   const write = two.store.write.bind(two.store);
   two.store.write = (ranges, entries, trailer) => {
     if (ranges.length === 0) return write(ranges, entries, trailer);
@@ -408,7 +408,7 @@ it('a replica that asks for a snapshot while entries are on their way to it inst
   // The leader sends on, as it does to a follower that drops entries for want of room.
   rig.cut.add('1-3');
   await writeMuch(rig);
-  behind.tablet.installing = true;
+  behind.tablet.beginInstall();
   rig.chunkDelay_ms = () => 200;
   rig.cut.clear();
   await rig.until(() => rig.snapshotsOpened === 1);

@@ -114,8 +114,7 @@ export class SnapshotTraffic {
       'installing a snapshot',
     );
     senders.abort(tablet);
-    tablet.installing = true;
-    tablet.abandon();
+    tablet.beginInstall();
     // Whoever offers it leads: this replica leads no more, and stands by that one.
     tablet.raft.step({ ...message, snapshot: null });
     assert(!tablet.raft.isLeader, 'a leader keeps its state');
@@ -169,9 +168,7 @@ export class SnapshotTraffic {
     } else {
       wal.releaseThrough(tablet.id, index);
     }
-    tablet.restored(index, term, confState);
-    tablet.consistentIndex = consistentIndex;
-    tablet.installing = false;
+    tablet.finishInstall(snapshot, consistentIndex);
     flusher.replaced(tablet);
     this.#options.fit.forget(tablet);
     counters.snapshotsInstalled += 1;

@@ -67,14 +67,14 @@ test('the lease is looked up once for a chunk, and again when the time has moved
 
 test('a large collection with a write in flight is read once', async () => {
   await pipeline([`RPUSH l${' v'.repeat(1_000)}`]);
-  replica().isHeld = true;
+  replica().backup.isHeld = true;
   const written = (await doors.single()).call('RPUSH', 'l', 'w');
   await vi.waitUntil(() => replica().hasOpenBatch);
   const scan = vi.spyOn(replica().overlay, 'scan');
   const scansOfElements = () => scan.mock.calls.filter(([lo]) => lo[6] === 'e').length;
   const read = pipeline(['LRANGE l 0 -1']);
   await vi.waitUntil(scansOfElements);
-  replica().isHeld = false;
+  replica().backup.isHeld = false;
   doors.cluster.host.tick();
   await Promise.all([written, read, (await doors.single()).call('SET', 's', 'v')]);
   const ranges = scan.mock.calls.filter(([lo]) => lo[6] === 'e').map(([lo, hi]) => lo + hi);

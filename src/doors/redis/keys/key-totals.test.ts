@@ -51,12 +51,12 @@ test('a new term counts what other leaders have written', async () => {
 test('a total with a key in flight waits for its commit', async () => {
   const { replica } = doors.cluster.storeOf(0);
   const writer = await doors.single();
-  replica.isHeld = true;
+  replica.backup.isHeld = true;
   const written = writer.line('SET new v');
   await expect.poll(() => replica.openOperationCount).toBe(1);
   const total = client.line('DBSIZE');
   await expect.poll(() => replica.openOperationCount).toBe(2);
-  replica.isHeld = false;
+  replica.backup.isHeld = false;
   await (await doors.single()).line('SET k1 again');
   expect([await written, await total]).toEqual(['OK', KEYS + 1]);
 });

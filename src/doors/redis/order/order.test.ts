@@ -327,10 +327,10 @@ test.each([
   await client.last('SET {a}x 1|SET {b}x 1');
   const { replica } = doors.cluster.storeOf(slotOfString(key));
   const submit = vi.spyOn(replica, 'submit');
-  replica.hasMemory = false;
+  replica.throttle.hasMemory = false;
   const replies = pipeline(client, lines);
   await expect.poll(() => submit.mock.calls.length).toBeGreaterThan(1);
-  replica.hasMemory = true;
+  replica.throttle.hasMemory = true;
   expect(await replies).toEqual(expected);
 });
 
