@@ -14,7 +14,6 @@ const ALONE = [
   'src/node/open-store.test.ts',
   'src/pg/group/activity.test.ts',
   'src/pg/server/unknown-room.pg.test.ts',
-  'src/storage/store/lmdb-store.test.ts',
 ];
 
 /** The programs of the newest PostgreSQL that comes with its clients. Those of the gateway's tests that depend on the version run a second time with them, or are skipped. */

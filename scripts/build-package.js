@@ -33,7 +33,6 @@ for (const { name, exports } of chunks.filter(({ isEntry, name }) => isEntry && 
 }
 // In their places among the modules: they are found by their paths (src/node/worker-liveness.ts, open-store.ts, relay-threads.ts).
 await bundle({ worker: join(dist, 'cluster/liveness/worker.js') }, 'cluster/liveness', 'esm', 'js');
-await bundle({ 'lmdb-worker': join(dist, 'storage/store/lmdb-worker.js') }, 'storage/store', 'esm', 'js');
 await bundle({ 'relay-worker': join(dist, 'node/relay-worker.js') }, 'node', 'esm', 'js');
 await bundle({ 'store-worker': join(dist, 'node/store-worker.js') }, 'node', 'esm', 'js');
 await import('./build-console.js');

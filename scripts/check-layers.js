@@ -63,7 +63,7 @@ const rooms = {
     ],
   },
   'src/tablet': { levels: [['snapshots'], ['replicas'], ['flush'], ['log'], ['room'], ['peers']] },
-  'src/storage': { levels: [['store'], ['migration'], ['lsm', 'thread'], ['overlay'], ['wal']] },
+  'src/storage': { levels: [['conversion'], ['lsm', 'thread'], ['overlay'], ['wal']] },
   'src/pg/group': { levels: [['members'], ['failover'], ['standbys'], ['slots']] },
   sim: {
     above: '(?!swarm|focus)[^/]+\\.ts',

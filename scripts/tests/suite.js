@@ -55,15 +55,14 @@ const ALWAYS = inFolders({
 const RELEASE = inFolders({
   sim: 'simulator.slow',
   'test/backup': 'distance full-bucket histories',
-  'test/cluster': 'addresses growth repeated-writes sites store-thread',
+  'test/cluster': 'addresses growth repeated-writes sites',
   'test/cql': 'drivers gocql python',
-  'test/operations':
-    'console-operations deploy-chart deploy-image.release drill findings monitoring verify verify-damage',
+  'test/operations': 'console-operations deploy-chart deploy-image.release drill findings monitoring verify',
   'test/package': 'applications.release examples node-versions',
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade upgrade-roles',
   'test/redis': 'clients-python libraries search-libraries sentinel',
-  'test/upgrades': 'migrating-upgrade released-data return-to-release unfinished-upgrade',
+  'test/upgrades': 'converting-upgrade released-data return-to-release unfinished-upgrade',
 });
 
 /** The files that this module names, for the test that they all exist. */

@@ -54,7 +54,7 @@ export interface ClusterStatus {
   readonly olderNodes?: readonly string[];
   /** During an upgrade: names of the members that run older software or cannot be reached. */
   readonly upgradeWaitsFor?: readonly string[];
-  /** During an upgrade: the members that lack the disk space to migrate their stores. */
+  /** During an upgrade: the members of release 0.5 that lack the disk space to migrate their stores. */
   readonly upgradeLacksRoom?: readonly LackOfRoom[];
   /** Goes up with every change of nodes, tablets, leaders or liveness. */
   readonly viewVersion: number;
@@ -176,7 +176,7 @@ export interface NodeStatus {
   readonly epoch?: number;
   /** Given for the node that answered only. */
   readonly uptime_s?: number;
-  /** While its store is migrated to sorted files. Given for the node that answered only. */
+  /** While a node of release 0.5 migrates its store to sorted files. Given for the node that answered only. */
   readonly migration?: StoreMigration;
 }
 

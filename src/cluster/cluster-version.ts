@@ -11,7 +11,7 @@
  *  2. A metadata leader that finds a lower version raises it to the floor at once, whoever is dead: by 1, a dead member
  *     can only return with software that understands it.
  *  3. Until then a node takes no lease on the catalog and changes nothing in it, so it serves nothing and leaves its tablets
- *     to others. Its folder keeps the old version, and the old release can have it back.
+ *     to others. Its folder keeps the old version, and the old release can have it back after `folkmoot downgrade`.
  * What older releases have stored is still read (docs/internals/old-formats.md).
  */
 import { bytesText } from '../base/count.ts';
@@ -27,6 +27,9 @@ export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_6;
 
 /** The oldest version that a running node may speak. */
 export const FLOOR_VERSION: ClusterVersion = ClusterVersion.v0_3;
+
+/** The first version whose release keeps its store in sorted files. */
+export const SORTED_FILES_VERSION: ClusterVersion = ClusterVersion.v0_5;
 
 /** That of release 0.1, which did not store it. */
 export const FIRST_VERSION = 1;

@@ -223,6 +223,11 @@ export class Cluster implements Router, Tunnels {
     return this.#node.identity.current;
   }
 
+  /** Resolves when the releases that would not see sorted files durably refuse the folder. */
+  markSortedFiles(): Promise<void> {
+    return this.#node.identity.change({ hasSortedFiles: true });
+  }
+
   get metadata(): Metadata {
     return this.#metadata.state;
   }
@@ -287,7 +292,7 @@ export class Cluster implements Router, Tunnels {
     return this.#routing.slots;
   }
 
-  get storage(): Pick<OpenedStorage, 'wal' | 'store' | 'format'> | null {
+  get storage(): Pick<OpenedStorage, 'wal' | 'store'> | null {
     return this.#node.storage;
   }
 
@@ -507,7 +512,6 @@ export class Cluster implements Router, Tunnels {
   // Entering.
 
   async #enter(): Promise<void> {
-    await this.#node.useStoredVersion();
     if (this.#node.isStopped) return;
     const host = await this.#replicas.enter();
     if (host === null) return;

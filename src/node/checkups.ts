@@ -23,6 +23,7 @@ const VITALS: Procedure<boolean, NodeVitals> = {
     certificateExpires_ms: orNull(finite),
     load: recordOf({ requests: count, topSlot: count, topRequests: count }),
     unsentHeartbeats: optional(listOf(recordOf({ to: count, address: text, cause: text }))),
+    // Only nodes of release 0.5 migrate while they serve.
     migration: optional(recordOf({ percent: count, problem: optional(text) })),
     setup: optional(
       recordOf({
@@ -55,7 +56,6 @@ export function serveVitals(
     load: cluster.slots.load.summary(),
     // Where TCP fails too, the heartbeats are not what is wrong.
     unsentHeartbeats: unsent.list().filter(({ to }) => isConnected(cluster, to)),
-    migration: cluster.storage?.format?.migration() ?? undefined,
     setup: setup(),
   }));
 }

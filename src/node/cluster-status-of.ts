@@ -16,7 +16,6 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
   const view = cluster.view();
   const alive = new Set(view.nodes.filter((node) => node.alive).map((node) => node.id));
   const { metadata } = cluster;
-  const migration = cluster.storage?.format?.migration();
   // The view is not made anew for each change of the numbers.
   const upgradeLacksRoom = cluster.version.pending?.lackingRoom;
   let underReplicated = 0;
@@ -58,7 +57,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
       ...(node.alive && cluster.isBehind(node.id) ? { catalogBehind: true } : {}),
       ...(node.alive && cluster.health.sicknessOf(node.id) !== '' ? { sick: cluster.health.sicknessOf(node.id) } : {}),
       ...(node.id === view.self
-        ? { uptime_s: Math.round(uptime_s), epoch: cluster.identity.epoch, ...(migration && { migration }) }
+        ? { uptime_s: Math.round(uptime_s), epoch: cluster.identity.epoch }
         : { epoch: cluster.epochOf(node.id) }),
     })),
     tablets,

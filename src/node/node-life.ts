@@ -133,6 +133,7 @@ export class NodeLife implements Life {
     for (const door of doors) await door.stop();
     await Promise.all(groups.all.map((group) => group.finishCommits(this.#options.drainTimeout_ms)));
     await Promise.all([stopSqlBackups(), groups.stop()]);
+    await this.#parts.conversion.stop();
     await cluster.stop();
     await this.#adminPort.stop();
     certificates?.stop();
@@ -166,6 +167,8 @@ export class NodeLife implements Life {
   whyNodeIsNotReady(): readonly string[] {
     const cluster = this.#parts.cluster;
     if (this.#draining || cluster.isDrained(cluster.identity.node)) return ['this node is drained, or about to stop'];
+    const { percent } = this.#parts.conversion;
+    if (percent !== null) return [`this node is converting its store: ${percent} % done`];
     if (cluster.backup.isRestoring)
       return [
         cluster.standby.health?.phase === 'copying'

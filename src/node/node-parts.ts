@@ -12,6 +12,7 @@ import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timin
 import { Prng } from '../base/prng.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
+import { FIRST_VERSION } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
@@ -44,13 +45,14 @@ import {
   registerNodeMetrics,
   registerPostgresMetrics,
 } from './node-metrics.ts';
-import { openStore, type StoreOpening, sparesIn } from './open-store.ts';
+import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-store.ts';
 import { LocalServers } from './postgres.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { recoverSections } from './recover-sections.ts';
 import { RelayThreads } from './relay-threads.ts';
 import { setupOf } from './setup-checkups.ts';
+import { StoreConversion } from './store-conversion.ts';
 import { CertificateFiles } from './tls/certificate-files.ts';
 import { checkedSecret, SecretFile } from './tls/secret-file.ts';
 import { peerNetwork } from './tls/transition.ts';
@@ -96,6 +98,7 @@ interface Ground {
 export interface NodeParts extends Ground {
   readonly loopDelay: LoopDelay;
   readonly metrics: PrometheusMetrics;
+  readonly conversion: StoreConversion;
   readonly cluster: Cluster;
   readonly diskUsage: DiskUsage;
   readonly memoryBudget: MemoryBudget;
@@ -116,7 +119,8 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   liveness.onFailed = life.failed;
   const loopDelay = new LoopDelay(clock, worked_ms);
   const metrics = new PrometheusMetrics({ node: nameOf(options) }, () => loopDelay.take());
-  const cluster = makeCluster(ground, life);
+  const conversion = new StoreConversion(options);
+  const cluster = makeCluster(ground, life, conversion);
   const diskUsage = new DiskUsage(options.dataFolder);
   const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
   liveness.onSendError = (address, code) => unsent.note(address, code);
@@ -156,6 +160,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
     ...ground,
     loopDelay,
     metrics,
+    conversion,
     cluster,
     diskUsage,
     memoryBudget,
@@ -198,10 +203,10 @@ function makeGround(options: NodeOptions): Ground {
   return { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults };
 }
 
-function makeCluster(ground: Ground, life: LifeCallbacks): Cluster {
+function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConversion): Cluster {
   const { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults } = ground;
   const { logger } = options;
-  return new Cluster({
+  const cluster: Cluster = new Cluster({
     disk: new RealDisk(),
     network: faults.network ?? network,
     secret,
@@ -212,14 +217,17 @@ function makeCluster(ground: Ground, life: LifeCallbacks): Cluster {
     prng: prng.fork(),
     logger,
     liveness,
-    openStorage: (canRebuild, { isChecked = false, givesUpUnread = false } = {}) =>
-      openStorage(
-        options,
-        new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms),
-        prng.fork(),
+    openStorage: async (canRebuild, { isChecked = false, givesUpUnread = false } = {}) => {
+      const { clusterVersion = FIRST_VERSION } = cluster.identity;
+      await conversion.run({
         canRebuild,
-        { isChecked, givesUpUnread, hasThread: true, failed: life.failed },
-      ),
+        givesUpUnread,
+        clusterVersion,
+        markSortedFiles: () => cluster.markSortedFiles(),
+      });
+      const disk = new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms);
+      return await openStorage(options, disk, prng.fork(), canRebuild, { isChecked, givesUpUnread, hasThread: true });
+    },
     recoverSections,
     divideOffline,
     spares: sparesIn(options.dataFolder, logger),
@@ -249,6 +257,7 @@ function makeCluster(ground: Ground, life: LifeCallbacks): Cluster {
     failed: life.failed,
     removed: life.removed,
   });
+  return cluster;
 }
 
 function makeGroups(
@@ -291,7 +300,7 @@ async function openStorage(
     givesUpUnread: opening.givesUpUnread,
   });
   try {
-    const store = await openStore(join(dataFolder, 'store'), canRebuild, logger, opening);
+    const store = await openStore(join(dataFolder, STORE_FOLDER), canRebuild, logger, opening);
     return { wal, recovery, ...store };
   } catch (error) {
     await wal.closeUnwritten();

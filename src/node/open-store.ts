@@ -1,6 +1,6 @@
 /**
- * Opens a node's store. One that is damaged as a whole is put aside, not removed: until the node's replicas have been rebuilt it
- * may be needed, if the same has happened to the other nodes.
+ * Opens a node's store, and converts it first if an older release has left it in LMDB. One that is damaged as a whole is put aside, not
+ * removed: until the node's replicas have been rebuilt it may be needed, if the same has happened to the other nodes.
  */
 
 import { mkdir, rename, rm } from 'node:fs/promises';
@@ -9,71 +9,67 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isThere } from '../base/absence.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
-import { ClusterVersion } from '../cluster/cluster-version.ts';
-import type { OpenedStorage, StoreFormat } from '../cluster/membership/cluster-options.ts';
-import { type MigrationRoom, NOTHING_TO_MIGRATE } from '../cluster/membership/migration-room.ts';
+import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
-import { DamagedError, StoreOpenError } from '../storage/errors.ts';
+import { convert, needsConversion, type StoreFiles } from '../storage/conversion/convert.ts';
+import { DamagedError, isStateFault, StoreOpenError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
+import type { LsmStore } from '../storage/lsm/lsm-store.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';
-import { VersionedStore } from '../storage/migration/versioned-store.ts';
-import { volumeOf } from '../storage/volume-space.ts';
-import { reserveOf, UNLIMITED } from '../tablet/room/ledger.ts';
+import { StoreThreadCode } from '../storage/thread/thread-code.ts';
+import { openLsmStore } from './open-lsm-store.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
-import { type Opening, storeFolder } from './store-folder.ts';
 
+export const STORE_FOLDER = 'store';
 export const SPARE_FOLDER = 'store.spare';
-
-/** The first cluster version whose nodes keep sorted files. */
-const SORTED_FILES_VERSION = ClusterVersion.v0_5;
 
 /** For the small files that a start replaces. */
 const START_BYTES = 1024 * 1024;
 
+/** From src/ (with a Node that strips types) it is a .ts file; from dist/ a .js file, whatever this one has become part of. */
+const STORE_WORKER = new URL(`../node/store-worker.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url);
+
 /** On a full volume or past a quota, the store's reserve gives some room. If that fails, the start says what it lacks. */
 export async function makeRoomToStart(dataFolder: string): Promise<void> {
-  await giveUpReserve(new RealDisk(), join(dataFolder, 'store'), START_BYTES).catch(() => undefined);
+  await giveUpReserve(new RealDisk(), join(dataFolder, STORE_FOLDER), START_BYTES).catch(() => undefined);
 }
 
 export function sparesIn(dataFolder: string, logger: Logger): Spares {
   const folder = join(dataFolder, SPARE_FOLDER);
   return {
-    open: async (mayCreate, clusterVersion) => {
+    open: async (mayCreate) => {
       if (!mayCreate && !(await isThere(folder))) return null;
-      const { store, format } = await openStore(folder, false, logger, { isChecked: true });
-      await format.useVersion(clusterVersion);
-      return store;
+      return (await openStore(folder, false, logger, { isChecked: true })).store;
     },
     discard: () => rm(folder, { recursive: true, force: true }),
   };
 }
 
-export interface StoreOpening extends Opening {
-  /** Told when a migration finds that the node must end. Otherwise the next write or start finds the same. */
-  readonly failed?: (error: Error) => void;
+export interface StoreOpening {
+  /** It is checked whole, however large: no scrub will look at it, and its replicas may become the only ones. */
+  readonly isChecked?: boolean;
+  /** Large writes are made by a thread of their own. */
+  readonly hasThread?: boolean;
+  /** Nothing in the folder is changed, so it must be there and need no conversion. */
+  readonly isReadOnly?: boolean;
   /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
   readonly givesUpUnread?: boolean;
+  /** Called before each step of a conversion, which it ends by throwing. */
+  readonly beforeStep?: (percent: number) => void;
 }
 
-/** Where there is no store, `format.useVersion` makes one. */
+/** Makes a store where there is none. */
 export async function openStore(
   folder: string,
   canRebuild: boolean,
   logger: Logger,
   opening: StoreOpening = {},
-): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'> & { readonly format: StoreFormat }> {
+): Promise<Pick<OpenedStorage, 'store' | 'discardDamaged'>> {
   const aside = `${folder}.damaged`;
   const discardDamaged = (): Promise<void> => rm(aside, { recursive: true, force: true });
-  const openAsItIs = async () => {
-    const { failed = () => undefined, isReadOnly } = opening;
-    if (!isReadOnly) await mkdir(folder, { recursive: true, mode: 0o700 });
-    const files = storeFolder(folder, logger, opening);
-    const store = await VersionedStore.open({ folder: files, clock: new RealClock(), nextTurn, logger, failed });
-    return { store, format: formatOf(store, folder), discardDamaged };
-  };
   try {
-    return await openAsItIs();
+    return { store: await openConverted(folder, logger, opening), discardDamaged };
   } catch (error) {
     if (!(error instanceof StoreOpenError)) throw error;
     const { cause } = error;
@@ -91,27 +87,43 @@ export async function openStore(
     // The first one that was put aside has more in it than what was rebuilt since.
     if (await isThere(aside)) await rm(folder, { recursive: true, force: true });
     else await rename(folder, aside);
-    return await openAsItIs();
+    return { store: await openConverted(folder, logger, opening), discardDamaged };
   }
 }
 
-function formatOf(store: VersionedStore, folder: string): StoreFormat {
-  return {
-    useVersion: (clusterVersion) => store.useFormat(clusterVersion >= SORTED_FILES_VERSION),
-    room: () => migrationRoom(store, folder),
-    migration: () => store.migration,
-  };
+/** Lends `look` the files of a store as they are, unchecked and only for reading. Null where the folder is missing. */
+export async function lookAtStore<T>(folder: string, look: (files: StoreFiles) => Promise<T>): Promise<T | null> {
+  if (!(await isThere(folder))) return null;
+  const sorted = await openLsmStore(folder, { isReadOnly: true, checkedBytesMax: 0 });
+  return await look({ disk: new RealDisk(), folder, sorted }).finally(() => sorted.close());
 }
 
-/** A node whose migration took the ledger's reserve would refuse writes. */
-async function migrationRoom(store: VersionedStore, folder: string): Promise<MigrationRoom> {
-  const needed_bytes = store.bytesToMigrate;
-  if (needed_bytes === 0) return NOTHING_TO_MIGRATE;
-  const free_bytes = Math.min(await store.freeBytes(), Number.MAX_SAFE_INTEGER);
-  const reserve_bytes = reserveOf({ ...UNLIMITED, free_bytes, used_bytes: store.sizeBytes() });
-  return {
-    volume: await volumeOf(folder),
-    needed_bytes,
-    free_bytes: Math.max(0, Math.floor(free_bytes - reserve_bytes)),
-  };
+async function openConverted(folder: string, logger: Logger, opening: StoreOpening): Promise<LsmStore> {
+  const { isChecked = false, hasThread, isReadOnly = false, beforeStep = () => undefined } = opening;
+  const open = (): Promise<LsmStore> =>
+    openLsmStore(folder, {
+      isReadOnly,
+      isCheckFinal: isChecked,
+      ...(isChecked && { checkedBytesMax: Number.POSITIVE_INFINITY }),
+      ...(hasThread && { threadCode: threadCodeOf(logger) }),
+    });
+  if (isReadOnly) return await open();
+  await mkdir(folder, { recursive: true, mode: 0o700 });
+  const files = { disk: new RealDisk(), folder, sorted: await open() };
+  try {
+    if (!(await needsConversion(files))) return files.sorted;
+    await convert({ ...files, clock: new RealClock(), nextTurn, beforeStep });
+  } catch (error) {
+    await files.sorted.close();
+    throw isStateFault(error) || isFileFault(error) ? new StoreOpenError(folder, error) : error;
+  }
+  // Only the check of an opening tells the node of the damage that the conversion has carried over.
+  await files.sorted.close();
+  return await open();
+}
+
+function threadCodeOf(logger: Logger): StoreThreadCode {
+  return new StoreThreadCode(STORE_WORKER, (error) =>
+    logger.warn({ error: String(error) }, 'the store thread cannot start, so flushes delay clients; restart the node'),
+  );
 }

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLogger } from '../base/log.ts';
-import { LmdbStore } from '../storage/store/lmdb-store.ts';
+import { openStore } from './open-store.ts';
 import { closeToOthers } from './private-folder.ts';
 import { RealDisk } from './real-disk.ts';
 
@@ -63,8 +63,8 @@ test('new files and folders of the log, the store and the rest are for their own
   await disk.makeFolder(join(folder, 'wal'));
   await (await disk.create(join(folder, 'wal', 'segment'), 4_096)).close();
   await disk.replaceFile(join(folder, 'node.json'), Buffer.from('{}'));
-  const store = LmdbStore.open({ path: join(folder, 'store') });
+  const { store } = await openStore(join(folder, 'store'), false, silentLogger);
   await store.close();
   expect([modeOf('wal'), modeOf('wal', 'segment'), modeOf('node.json')]).toEqual(['700', '600', '600']);
-  expect([modeOf('store'), modeOf('store', 'data.mdb'), modeOf('store', 'lock.mdb')]).toEqual(['700', '600', '600']);
+  expect([modeOf('store'), modeOf('store', 'manifest')]).toEqual(['700', '600']);
 });

@@ -313,6 +313,7 @@ describe('other clusters and releases', () => {
       await startHeld();
       await isContent();
       await nodes.stop(0);
+      await nodes.downgrade(0);
 
       nodes.script = release;
       await nodes.start(0, address, [address]).ready(DEADLINE_MS);

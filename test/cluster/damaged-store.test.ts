@@ -5,34 +5,18 @@ import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
-import { freeListsOf, overwriteFreeLists } from '../../src/storage/store/free-lists.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
-import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
-import {
-  cut,
-  dataFilesOf,
-  findableValue,
-  flipBit,
-  flipIn,
-  flipInMetadata,
-  flipInStore,
-  lmdbFileOf,
-  manifestOf,
-  readBytes,
-  sizeOf,
-} from '../support/damage.ts';
+import { findableValue, flipBit, flipInMetadata, flipInStore, manifestOf } from '../support/damage.ts';
 import { untilKnown, untilReplicated, type Write } from '../support/load.ts';
-import { untilMigrated } from '../support/migration.ts';
 import { checkMajorities, checkReplicas, count, rebuild, untilRebuilt, written } from '../support/rebuild.ts';
 
 let cluster: Cluster;
 
 // One for all tests: each ends with a cluster that is whole again, and has looked for what it wrote. A test damages another
-// node than the one before it, and writes meanwhile, which takes the vote of the node that was rebuilt last. It begins
-// with LMDB, and is migrated to sorted files in the middle.
+// node than the one before it, and writes meanwhile, which takes the vote of the node that was rebuilt last.
 beforeAll(async () => {
-  cluster = await createCalmCluster({ nodes: 3, tablets: 6, options: { 'hold-cluster-version': 4 } });
+  cluster = await createCalmCluster({ nodes: 3, tablets: 6 });
 });
 
 afterAll(() => cluster.close());
@@ -62,7 +46,7 @@ async function writtenWithValue(): Promise<{ writes: Write[]; key: string; value
   return { writes: await written(cluster), key, value, tablet };
 }
 
-function testDamagedValues(): void {
+describe('a node is rebuilt, and nothing is lost, when', () => {
   test('one value in its store is damaged: only that tablet is rebuilt', SLOW, async () => {
     const [first] = nodes();
     const { writes, key, value } = await writtenWithValue();
@@ -92,90 +76,6 @@ function testDamagedValues(): void {
     await untilRebuilt(cluster);
     await checkMajorities(cluster, second, writes);
   });
-}
-
-test('a node whose store lists pages as free that do not exist keeps its replicas, and says so', SLOW, async () => {
-  const [, , third] = nodes();
-  const writes = await written(cluster);
-  await cluster.stop(third);
-  overwriteFreeLists(lmdbFileOf(third), freeListsOf(lmdbFileOf(third)), [1, 2 ** 60]);
-  expect(await rebuild(cluster, third, writes, /wrong lists of free pages in the store were emptied/)).toBe(0);
-});
-
-describe('with LMDB, a node is rebuilt, and nothing is lost, when', () => {
-  testDamagedValues();
-
-  test('the metadata in its store is damaged', SLOW, async () => {
-    const [first] = nodes();
-    const writes = await written(cluster);
-    const { clusterId } = await cluster.status();
-    await cluster.stop(first);
-    expect(flipIn(lmdbFileOf(first), clusterId)).toBeGreaterThan(0);
-    expect(await rebuild(cluster, first, writes)).toBe(TABLETS + METADATA);
-  });
-
-  test('its store has lost a page, or its end', SLOW, async () => {
-    const [, second] = nodes();
-    const writes = await written(cluster);
-    await cluster.stop(second);
-    const image = readBytes(lmdbFileOf(second), 0, sizeOf(lmdbFileOf(second)));
-    // The heads of all pages that hold the value, since some of them may be free: their number, their kind, their bounds.
-    const { value } = writes[200] as Write;
-    const pages = new Set<number>();
-    for (let at = image.indexOf(value); at >= 0; at = image.indexOf(value, at + 1)) pages.add(at & ~4_095);
-    expect(pages.size).toBeGreaterThan(0);
-    for (const page of pages) for (let byte = 0; byte < 24; byte += 3) flipBit(lmdbFileOf(second), page + byte);
-    expect(await rebuild(cluster, second, writes, /the store .*data\.mdb is damaged/)).toBe(TABLETS + METADATA);
-    await expect.poll(() => existsSync(join(second.dataFolder, 'store.damaged'))).toBe(false);
-
-    await cluster.stop(second);
-    // Nearly all of it: the file ends in room that no page uses yet.
-    cut(lmdbFileOf(second), sizeOf(lmdbFileOf(second)) - 4 * 4_096);
-    expect(await rebuild(cluster, second, writes)).toBe(TABLETS + METADATA);
-  });
-});
-
-describe('the cluster goes on to sorted files', () => {
-  const command = (...words: string[]) => folkmoot(...words, `--host=${nodes()[0].host}:${nodes()[0].ports.admin}`);
-
-  test('not while it is held, even on a node that was rebuilt or compacted', SLOW, async () => {
-    expect(await command('compact')).toMatchObject({ code: 0 });
-    expect(nodes().map(dataFilesOf)).toEqual(nodes().map((node) => [lmdbFileOf(node)]));
-    expect(nodes().map(manifestOf).filter(existsSync)).toEqual([]);
-  });
-
-  test('not while a node lacks the room, which status and doctor say', SLOW, async () => {
-    const [, , third] = nodes();
-    const why = `too little free disk space to migrate the stores (${third.name} needs`;
-    await cluster.setDiskFull(third, true);
-    await expect.poll(() => cluster.status()).toMatchObject({ upgradeLacksRoom: [{ name: third.name }] });
-    const [status, doctor, finish] = await Promise.all([
-      command('status'),
-      command('doctor'),
-      command('upgrade', 'finish'),
-    ]);
-    for (const text of [status.stdout, doctor.stdout, finish.stderr])
-      expect(text.replaceAll(/\s+/g, ' ')).toContain(why);
-    expect(await cluster.status()).toMatchObject({ clusterVersion: 4 });
-    await cluster.setDiskFull(third, false);
-  });
-
-  test('with a damaged value in an old file, whose tablet is rebuilt', SLOW, async () => {
-    const [, , third] = nodes();
-    const { writes, value } = await writtenWithValue();
-    await cluster.restart(third);
-    await untilReplicated(cluster);
-    expect(flipInStore(third, value)).toBeGreaterThan(0);
-    expect(await command('upgrade', 'finish')).toMatchObject({ code: 0 });
-    await untilMigrated(...nodes().map(({ dataFolder }) => dataFolder));
-    await expect.poll(() => count(third, 'rebuilt')).toBe(1);
-    await untilRebuilt(cluster);
-    for (const node of nodes()) await checkReplicas(node, writes);
-  });
-});
-
-describe('with sorted files, a node is rebuilt, and nothing is lost, when', () => {
-  testDamagedValues();
 
   test('the metadata in its store is damaged', SLOW, async () => {
     const [first] = nodes();
@@ -191,7 +91,7 @@ describe('with sorted files, a node is rebuilt, and nothing is lost, when', () =
     await cluster.stop(second);
     flipBit(manifestOf(second), 9);
     expect(await rebuild(cluster, second, writes, /the store .* is damaged: its manifest/)).toBe(TABLETS + METADATA);
-    expect(existsSync(lmdbFileOf(second))).toBe(false);
+    await expect.poll(() => existsSync(join(second.dataFolder, 'store.damaged'))).toBe(false);
   });
 
   test('its store is gone', SLOW, async () => {

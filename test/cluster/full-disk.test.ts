@@ -12,7 +12,6 @@ import { join } from 'node:path';
 import cassandra from 'cassandra-driver';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { fill, free } from '../support/ballast.ts';
@@ -20,17 +19,12 @@ import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { Load, print, untilReplicated, verify } from '../support/load.ts';
-import { untilMigrated } from '../support/migration.ts';
 import { works } from '../support/probes.ts';
 
 const DISK_BYTES = 160 * 1024 * 1024;
 /** In memory where there is room for them: filling a disk is much to write. */
 const IMAGES = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 const MOUNT = 'mkdir -p "$1" && mount -o loop "$0" "$1" && shift && exec "$@"';
-const STORES = [
-  ['sorted files', {}],
-  ['LMDB', { 'hold-cluster-version': 4 }],
-] as const;
 
 const canMount = ((): boolean => {
   const folder = mkdtempSync(join(IMAGES, 'folkmoot-mount-'));
@@ -108,10 +102,10 @@ const isFull = (cluster: Cluster, node: ClusterNode) => async (): Promise<boolea
   (await cluster.status(node)).nodes.find(({ id }) => id === node.id)?.diskFull === true;
 
 describe('disks that fill up', () => {
-  test.runIf(canMount).each(STORES)(
-    'under load, others take over from one full disk; with all full, writes are refused, reads go on, and nothing is lost: %s',
-    async (_, options) => {
-      const running = await clusterOnSmallDisks(3, 200, [], options);
+  test.runIf(canMount)(
+    'under load, others take over from one full disk; with all full, writes are refused, reads go on, and nothing is lost',
+    async () => {
+      const running = await clusterOnSmallDisks(3, 200);
       const load = await Load.start(running, { pace_ms: 0 });
       const tablets = (await running.status()).tablets.map(({ id }) => id);
       await untilWritten(load, 300);
@@ -158,10 +152,10 @@ describe('disks that fill up', () => {
     },
   );
 
-  test.runIf(canMount).each(STORES)(
-    'removals pass what waits for room in the stores of three nodes: %s',
-    async (_, options) => {
-      const running = await clusterOnSmallDisks(3, 60_000, Array(3).fill(1.5 * DISK_BYTES), options);
+  test.runIf(canMount)(
+    'removals pass what waits for room in the stores of three nodes',
+    async () => {
+      const running = await clusterOnSmallDisks(3, 60_000, Array(3).fill(1.5 * DISK_BYTES));
       const [first] = running.nodes as [ClusterNode];
       const connect = () => connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
       let client = connect();
@@ -178,7 +172,7 @@ describe('disks that fill up', () => {
       }
       await untilReplicated(running);
       client = connect();
-      // More than LMDB's file has room for, and too little to be flushed before its time.
+      // Too little to be flushed before its time.
       await set(500, 240);
       await Promise.all(running.nodes.map(fillAtOnce));
       const refusal = () =>
@@ -194,13 +188,12 @@ describe('disks that fill up', () => {
     300_000,
   );
 
-  test.runIf(canMount).each(STORES)(
-    'a full node gives replicas to others that have room, and serves again without a restart: %s',
-    async (_, options) => {
+  test.runIf(canMount)(
+    'a full node gives replicas to others that have room, and serves again without a restart',
+    async () => {
       // Sparse, and with more room than a node must have left to be given a replica.
       const large = 4 * DISK_BYTES;
       const running = await clusterOnSmallDisks(4, 200, [large, large, large, DISK_BYTES / 2], {
-        ...options,
         'balance-after-ms': 2_000,
       });
       const [first, , , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode, ClusterNode];
@@ -227,10 +220,10 @@ describe('disks that fill up', () => {
 });
 
 describe('data that is deleted', () => {
-  test.runIf(canMount).each(STORES)(
-    'a volume that data has filled is emptied, also after a restart, and takes writes again: %s',
-    async (_, options) => {
-      const running = await clusterOnSmallDisks(1, 200, [DISK_BYTES / 2], options);
+  test.runIf(canMount)(
+    'a volume that data has filled is emptied, also after a restart, and takes writes again',
+    async () => {
+      const running = await clusterOnSmallDisks(1, 200, [DISK_BYTES / 2]);
       const node = running.nodes[0] as ClusterNode;
       const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
       let client = connect();
@@ -319,26 +312,17 @@ describe('data that is deleted', () => {
   );
 
   test.runIf(canMount)(
-    'an upgrade that lacks the room to migrate ends once data is deleted, and the new store starts without a free byte',
+    'a node starts without a free byte',
     async () => {
-      const running = await clusterOnSmallDisks(1, 200, [], { 'hold-cluster-version': 4 });
+      const running = await clusterOnSmallDisks(1, 200);
       const node = running.nodes[0] as ClusterNode;
       const connect = () => connectRedis({ host: node.host, port: node.ports.redisSingle }, 60_000);
       let client = connect();
       onTestFinished(() => client.close());
-      const command = (...words: string[]) => folkmoot(...words, `--host=${node.host}:${node.ports.admin}`);
-      const findings = async () =>
-        (JSON.parse((await command('doctor', '--json')).stdout) as DoctorReport).findings.map(({ code }) => code);
       const value = randomText(100_000);
-      const keys = Array.from({ length: 450 }, (_, number) => `k${number}`);
+      const keys = Array.from({ length: 50 }, (_, number) => `k${number}`);
       for (const key of keys) expect(await client.send('SET', key, value)).toBe('OK');
-      await expect.poll(findings).toContain('upgrade-lacks-room');
-      expect((await command('upgrade', 'finish')).stderr).toMatch(/too little free disk space.*node-1 needs/s);
-
-      await client.send('UNLINK', ...keys.slice(50));
-      await expect.poll(async () => (await command('upgrade', 'finish')).code).toBe(0);
       const folder = join(`/proc/${node.pid}/root`, node.dataFolder);
-      await untilMigrated(folder);
       const hasReserve = () => readdirSync(join(folder, 'store')).some((name) => name.endsWith('.reserve'));
       await expect.poll(hasReserve).toBe(true);
       // The mount has to outlive the node, which gives up files when its disk fills.
@@ -363,10 +347,10 @@ describe('data that is deleted', () => {
     180_000,
   );
 
-  test.runIf(canMount).each(STORES)(
-    'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart: %s',
-    async (_, options) => {
-      const running = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2], options);
+  test.runIf(canMount)(
+    'data fills one node and then all, and deleting it, as the doctor advises, brings all back without a restart',
+    async () => {
+      const running = await clusterOnSmallDisks(3, 200, [DISK_BYTES, DISK_BYTES, DISK_BYTES / 2]);
       const [first, second, small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode];
       const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
       onTestFinished(() => client.close());

@@ -95,6 +95,11 @@ function untilWhole(machine: number): Promise<void> {
 async function restart(machines: readonly number[], changes: object): Promise<void> {
   for (const machine of machines) nodes.get(machine)?.signal('SIGTERM');
   for (const machine of machines) expect(await nodes.get(machine)?.ended).toMatchObject({ code: 0 });
+  if (shell.script === releases.old) {
+    shell.script = releases.current;
+    for (const machine of machines) await on(machine, listing('upgrading', 'Go back'));
+    shell.script = releases.old;
+  }
   await Promise.all(machines.map(async (machine) => (await start(machine, changes)).ready(WAIT.timeout)));
 }
 

@@ -27,20 +27,15 @@ export function segmentsOf(node: ClusterNode): string[] {
   return begun.filter((path) => readBytes(path, 0, 8).toString('latin1') === 'FMWALSEG');
 }
 
-/** Below cluster version 5. */
-export function lmdbFileOf(node: ClusterNode): string {
-  return join(node.dataFolder, 'store', 'data.mdb');
-}
-
 export function manifestOf(node: ClusterNode): string {
   return join(node.dataFolder, 'store', 'manifest');
 }
 
-/** The files that hold the node's keys, in either store. */
+/** The files that hold the node's keys. */
 export function dataFilesOf(node: ClusterNode): string[] {
   const folder = join(node.dataFolder, 'store');
   return readdirSync(folder)
-    .filter((name) => /\.run$|^data\.mdb$/.test(name))
+    .filter((name) => name.endsWith('.run'))
     .map((name) => join(folder, name));
 }
 

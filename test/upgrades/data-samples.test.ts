@@ -9,9 +9,9 @@ import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses
 import { CqlServer } from '../../src/transfer/cassandra/server.ts';
 import { adminOf } from '../support/asking.ts';
 import { RunningCommand } from '../support/command.ts';
-import { untilMigrated } from '../support/migration.ts';
 import { checkSample } from '../support/sample-data.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
+import { isConverted } from '../support/store-files.ts';
 
 const SAMPLES = join(import.meta.dirname, '../data-samples');
 const releases = readdirSync(SAMPLES).map((file) => basename(file, '.tar.gz'));
@@ -39,7 +39,7 @@ function check(release: string, { host, ports }: NodeAddress): Promise<void> {
 
 test.each(releases)('the folder of %s opens, in sorted files, with its keys, rows and users', async (release) => {
   const address = await start(join(SAMPLES, `${release}.tar.gz`));
-  await untilMigrated(address.data);
+  expect(isConverted(address.data)).toBe(true);
   await check(release, address);
   expect(await adminOf(address).status()).toMatchObject({ clusterVersion: NEWEST_VERSION });
 });
@@ -52,5 +52,5 @@ test('a new cluster can be held at version 4, and takes a backup of 0.4', async 
   expect(await restore.ended).toMatchObject({ code: 0 });
   await check('0.4', address);
   expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 4 });
-  expect(readdirSync(join(address.data, 'store'))).toEqual(['data.mdb', 'lock.mdb']);
+  expect(isConverted(address.data)).toBe(true);
 });

@@ -15,12 +15,14 @@ import { RealDisk } from '../../src/node/real-disk.ts';
 import { adminOf, command } from '../support/asking.ts';
 import type { RunningCommand } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { untilMigrated } from '../support/migration.ts';
 import { hasPostgres } from '../support/probes.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
+import { isConverted } from '../support/store-files.ts';
 import { withDoors } from '../support/with-doors.ts';
 
+/** How 0.1 and 0.2 refuse a folder. */
+const CLOSED = /not the identity of a node of this version|newer Folkmoot/;
 const POLL = { timeout: DEADLINE_MS, interval: 200 };
 const THIS_BUILD = undefined;
 const KEY_BYTES_MAX = 1850;
@@ -91,6 +93,8 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
     await nodes.stop(2);
     const { clusterVersion = 1 } = await readIdentity(new RealDisk(), nodes.dataOf(2));
     expect(clusterVersion).toBe(version);
+    expect((await start(2, release).ended).stderr).toMatch(CLOSED);
+    await nodes.downgrade(2);
     await Promise.all([first.ready(DEADLINE_MS), second.ready(DEADLINE_MS), serve(release, 2)]);
     await withClients(members[2], 'admin', async (clients) => {
       await write(clients, 'logged');
@@ -125,7 +129,7 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
     await nodes.kill(2);
     await serve(THIS_BUILD, 2);
     await expect.poll(() => adminOf(members[2]).status(), POLL).toMatchObject({ clusterVersion: NEWEST_VERSION });
-    await untilMigrated(...[0, 1, 2].map((node) => nodes.dataOf(node)));
+    for (const node of [0, 1, 2]) expect(isConverted(nodes.dataOf(node))).toBe(true);
     await nodes.stop(0);
     await withClients(members[2], 'ben', async (clients) => {
       expect(await clients.redis.call('JSON.SET', 'j', '$', '1')).toBe('OK');
@@ -133,7 +137,7 @@ describe.skipIf(!hasRelease).each([1, 2] as const)(`a cluster of release 0.%i${n
       await readPricesByValue(clients, isSecond);
       if (clients.sql) expect((await clients.sql.query('SELECT * FROM items WHERE n = 2')).rowCount).toBe(3);
     });
-    expect((await start(0, release).ended).stderr).toMatch(/not the identity of a node of this version|newer Folkmoot/);
+    expect((await start(0, release).ended).stderr).toMatch(CLOSED);
   });
 });
 

@@ -7,7 +7,6 @@ import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses
 import { adminOf } from '../support/asking.ts';
 import { RunningCommand } from '../support/command.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { untilMigrated } from '../support/migration.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
 import { withDoors } from '../support/with-doors.ts';
@@ -48,6 +47,7 @@ async function writeAndHandTo(reader: Build): Promise<void> {
   await atDoors((redis, cql) => Promise.all([writeKeys(redis, round), writeRows(cql, round)]));
   const written = await read();
   await nodes.stop(0);
+  if (reader === '0.3' || reader === '0.4') await nodes.downgrade(0);
   await start(reader);
   // It loses to the tombstone that the expired row has left.
   await atDoors((_redis, cql) => cql.execute(`INSERT INTO k.t (p, c, v) VALUES (${round}, 8, 0) USING TIMESTAMP 1`));
@@ -194,12 +194,11 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
     }
   });
 
-  test('migrates all its data when the hold moves to 5', async () => {
+  test('keeps all its data when the hold moves to 5', async () => {
     const before = await read();
     await nodes.stop(0);
     await start(5);
     expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 5, clusterVersionHeld: true });
-    await untilMigrated(nodes.dataOf(0));
     expect(await read()).toEqual(before);
     expect(await backUpBy('0.4')).toMatchObject(refusal(/command is older than the cluster/));
   });
@@ -207,6 +206,10 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
   test('goes from this build at version 5 to release 0.5, and back', async () => {
     for (const reader of ['0.5', 5] as const) await writeAndHandTo(reader);
     expect(await backUpBy('0.5')).toMatchObject({ code: 0 });
+    await expect(nodes.downgrade(0)).rejects.toThrow('is in use by process');
+    await nodes.stop(0);
+    await expect(nodes.downgrade(0)).rejects.toThrow(/version 5, which never falls.*0\.5 opens the folder as it is/s);
+    await start(5);
   });
 
   test('ignores the hold at 3 that is left in its options, and is then not backed up by 0.5', async () => {

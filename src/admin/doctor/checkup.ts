@@ -63,7 +63,7 @@ export interface NodeVitals {
   readonly load: { readonly requests: number; readonly topSlot: Slot; readonly topRequests: number };
   /** To nodes that it reaches over TCP. Left out before 0.4. */
   readonly unsentHeartbeats?: readonly UnsentHeartbeat[] | undefined;
-  /** While its store is migrated to sorted files. */
+  /** While a node of release 0.5 migrates its store to sorted files. */
   readonly migration?: StoreMigration | undefined;
   /** Left out before 0.5. */
   readonly setup?: NodeSetup | undefined;

@@ -15,6 +15,7 @@ export type CommandName =
   | 'replication-factor'
   | 'prefer-zone'
   | 'upgrade'
+  | 'downgrade'
   | 'clone'
   | 'recover'
   | 'pg'

@@ -20,7 +20,6 @@ import { LeavingDoors } from './leaving-doors.ts';
 import type { LocalNode } from './local-node.ts';
 import { MemberAddresses } from './member-addresses.ts';
 import { MemberLinks } from './member-links.ts';
-import { NOTHING_TO_MIGRATE } from './migration-room.ts';
 import { openWhenReadable } from './open-storage.ts';
 import { finishRecovery } from './recovery/recovery-start.ts';
 import { SpareKeeper } from './recovery/spare-keeper.ts';
@@ -92,7 +91,6 @@ export class ClusterMembership {
       metadata: group,
       identity: current,
       heldVersion: options.heldVersion,
-      migrationRoom: async () => (await node.storage?.format?.room()) ?? NOTHING_TO_MIGRATE,
       versionOf: (peer) => transport.versionOf(peer),
       epochOf: (peer) => transport.link(peer)?.epoch ?? 0,
       rpc: peers.rpc,

@@ -5,14 +5,12 @@ import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Network } from '../../base/network.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { MigrationStatus } from '../../storage/migration/versioned-store.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
 import type { WalRecovery } from '../../storage/wal/types.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { ClusterSecret } from '../transport/cluster-secret.ts';
 import type { JoinRequest } from './cluster-messages.ts';
-import type { MigrationRoom } from './migration-room.ts';
 import type { RecoverSections } from './recovery/recovered-metadata.ts';
 import type { Spares } from './recovery/spare-keeper.ts';
 import type { DivideOffline } from './recovery/successors.ts';
@@ -96,18 +94,8 @@ export interface OpenedStorage {
   readonly wal: Wal;
   readonly recovery: WalRecovery;
   readonly store: OrderedStore;
-  /** Left out where the store is the same at every cluster version. */
-  readonly format?: StoreFormat;
   /** Removes a store that was put aside, if there is one: nothing of it is needed any more. */
   readonly discardDamaged: () => Promise<void>;
-}
-
-/** How the store follows the cluster version (docs/internals/migration.md). */
-export interface StoreFormat {
-  /** With the version that `node.json` durably has: before the first write, and whenever it may have risen. */
-  readonly useVersion: (clusterVersion: number) => Promise<void>;
-  readonly room: () => Promise<MigrationRoom>;
-  readonly migration: () => MigrationStatus | null;
 }
 
 /** What a node tells others about itself. The peer port may be 0 until it is bound. */

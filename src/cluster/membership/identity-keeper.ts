@@ -7,12 +7,11 @@ import type { Seed } from './cluster-messages.ts';
 import { beginLife, type Identity, NOBODY_YET, saveIdentity } from './identity.ts';
 
 export class IdentityKeeper {
-  /** Called when `storedVersion` has risen. */
-  onVersionStored: () => void = () => undefined;
   readonly #disk: Disk;
   readonly #folder: string;
   readonly #log: Logger;
   #identity: Identity = NOBODY_YET;
+  /** The cluster version that is durable. */
   #storedVersion = FIRST_VERSION;
   #saving: Promise<void> = Promise.resolve();
   #hasFailed = false;
@@ -25,11 +24,6 @@ export class IdentityKeeper {
 
   get current(): Identity {
     return this.#identity;
-  }
-
-  /** The cluster version that is durable, so that older software does not open the folder. */
-  get storedVersion(): number {
-    return this.#storedVersion;
   }
 
   async beginLife(token: string): Promise<void> {
@@ -52,13 +46,10 @@ export class IdentityKeeper {
       this.#hasFailed = true;
       throw error;
     }
-    const { clusterVersion = FIRST_VERSION } = identity;
-    if (clusterVersion <= this.#storedVersion) return;
-    this.#storedVersion = clusterVersion;
-    this.onVersionStored();
+    this.#storedVersion = identity.clusterVersion ?? FIRST_VERSION;
   }
 
-  /** To be called now and then: the store waits for the version, and no other change may come. */
+  /** To be called now and then: the stored version decides which releases open the folder, and no other change may come. */
   saveVersionAgain(): void {
     if (!this.#hasFailed || (this.#identity.clusterVersion ?? FIRST_VERSION) <= this.#storedVersion) return;
     this.#hasFailed = false;

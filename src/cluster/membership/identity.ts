@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib';
 import type { Disk } from '../../base/disk.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { InitialAccess } from '../access/access-records.ts';
-import { FIRST_VERSION, NEWEST_VERSION } from '../cluster-version.ts';
+import { ClusterVersion, FIRST_VERSION, NEWEST_VERSION, SORTED_FILES_VERSION } from '../cluster-version.ts';
 import type { RecoveryRecord } from '../metadata/metadata.ts';
 import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
@@ -55,6 +55,11 @@ export interface Identity {
   readonly recovery?: Recovery;
   /** As last heard; 1 when left out. Stored as the version of the file, so that older software does not open the folder. */
   readonly clusterVersion?: number;
+  /**
+   * Below cluster version 5: the folder may hold sorted files. Releases before 0.5 would take it for empty, and 0.5 would hand it on to
+   * them. So the file has version 6, which they all refuse, and the cluster version in a field of its own.
+   */
+  readonly hasSortedFiles?: boolean;
 }
 
 export const NOBODY_YET: Identity = {
@@ -78,8 +83,12 @@ export async function beginLife(disk: Disk, folder: string, token: string): Prom
 }
 
 export async function saveIdentity(disk: Disk, folder: string, identity: Identity): Promise<void> {
-  const { clusterVersion = FIRST_VERSION, ...rest } = identity;
-  const contents = { version: clusterVersion, ...rest };
+  const { clusterVersion = FIRST_VERSION, hasSortedFiles, ...rest } = identity;
+  const isClosed = hasSortedFiles && clusterVersion < SORTED_FILES_VERSION;
+  const contents = {
+    ...(isClosed ? { version: ClusterVersion.v0_6, clusterVersion } : { version: clusterVersion }),
+    ...rest,
+  };
   const text = `${JSON.stringify({ ...contents, checksum: checksumOf(contents) }, null, 2)}\n`;
   await disk.replaceFile(`${folder}/${FILE}`, Buffer.from(text, 'utf8'));
 }
@@ -107,7 +116,8 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
       'Install the version that the other nodes run.',
     );
   }
-  const raised = parsed.version > FIRST_VERSION ? { clusterVersion: parsed.version } : {};
+  const { clusterVersion = parsed.version } = parsed;
+  const raised = clusterVersion > FIRST_VERSION ? { clusterVersion } : {};
   const { clusterId, node, epoch, token = '', seeds, voters = [], begun = node !== 0, firstAccess, isStrict } = parsed;
   const { vote, cloning, recovery } = parsed;
   const known = {
@@ -119,6 +129,7 @@ export async function readIdentity(disk: Disk, folder: string): Promise<Identity
     voters,
     begun,
     ...raised,
+    ...(clusterVersion !== parsed.version && { hasSortedFiles: true }),
     ...(vote && { vote }),
     ...(cloning && { cloning }),
     ...(recovery && { recovery }),

@@ -20,14 +20,6 @@ export class LocalNode {
   constructor(options: ClusterOptions) {
     this.options = options;
     this.identity = new IdentityKeeper(options);
-    this.identity.onVersionStored = () => {
-      if (this.host !== null) this.useStoredVersion().catch(options.failed);
-    };
-  }
-
-  /** Before the first write to the store. */
-  async useStoredVersion(): Promise<void> {
-    await this.storage?.format?.useVersion(this.identity.storedVersion);
   }
 
   /** 0 until it belongs to a cluster. */

@@ -1,4 +1,7 @@
-/** Whether the nodes have the disk space to migrate their stores. All do so at once, so those on one volume need the sum. */
+/**
+ * Whether the nodes of release 0.5 have the disk space to migrate their stores. All do so at once, so those on one volume need the sum.
+ * They ask every member, and wait for its answer. A node of this release has converted its store at its start, and needs nothing.
+ */
 import { count, flag, recordOf, type TypeOf, text } from '../../base/shape.ts';
 import { ClusterVersion } from '../cluster-version.ts';
 import type { Procedure } from '../transport/rpc.ts';

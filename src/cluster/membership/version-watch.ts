@@ -2,7 +2,7 @@
  * Raises the cluster version, on the metadata leader, once every member is connected, speaks a newer one and does not hold
  * the version. What a member ran or held in an earlier life does not count: it may have been rolled back since.
  * A hold below the cluster's version is left over from an earlier upgrade, and does not count either.
- * Version 5 makes all nodes migrate their stores at once, so it also waits until each has the disk space for that.
+ * Version 5 makes the nodes of release 0.5 migrate their stores, so it also waits until each has the disk space for that.
  * Up to the floor the version rises without the members that are away (cluster-version.ts).
  */
 import type { Clock } from '../../base/clock.ts';
@@ -14,7 +14,7 @@ import { type Metadata, type NodeRecord, putCluster } from '../metadata/metadata
 import type { Procedure, Rpc } from '../transport/rpc.ts';
 import type { LackOfRoom, NodeId, PendingUpgrade } from '../view.ts';
 import type { Identity } from './identity.ts';
-import { lackingRoom, MIGRATION_ROOM, type MigrationRoom } from './migration-room.ts';
+import { lackingRoom, MIGRATION_ROOM, type MigrationRoom, NOTHING_TO_MIGRATE } from './migration-room.ts';
 
 /** The leader may not reach all members that this node reaches, or may have a full disk. */
 const RISE_PATIENCE_MS = 5_000;
@@ -38,7 +38,6 @@ export interface VersionWatchOptions {
   readonly metadata: MetadataGroup;
   readonly identity: () => Identity;
   readonly heldVersion: number | undefined;
-  readonly migrationRoom: () => Promise<MigrationRoom>;
   /** The newest version that a peer speaks; 0 while it is not connected. */
   readonly versionOf: (node: NodeId) => number;
   /** The life of a peer that is, or was last, connected. */
@@ -63,7 +62,7 @@ export class VersionWatch {
     this.#options = options;
     this.#heldVersion = options.heldVersion ?? NEWEST_VERSION;
     options.rpc.serve(HELD_VERSION, () => this.#heldVersion);
-    options.rpc.serve(MIGRATION_ROOM, options.migrationRoom);
+    options.rpc.serve(MIGRATION_ROOM, () => NOTHING_TO_MIGRATE);
   }
 
   /** After a restart, the identity may know more than the metadata that has been applied so far. */

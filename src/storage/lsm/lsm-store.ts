@@ -24,8 +24,17 @@ import { TableChanges } from '../overlay/table-changes.ts';
 import { sizeOf } from './changes.ts';
 import { ColdQueue } from './cold-queue.ts';
 import type { JobRunner } from './jobs.ts';
-import { clipped, setOf } from './key-ranges.ts';
-import { RECORDS_FIRST, type StoredFile, type Stripe, withFlushed, withoutCovered, worthDeleting } from './layout.ts';
+import { clipped, hullOf, setOf } from './key-ranges.ts';
+import {
+  RECORDS_FIRST,
+  type Run,
+  runOf,
+  type StoredFile,
+  type Stripe,
+  withFlushed,
+  withoutCovered,
+  worthDeleting,
+} from './layout.ts';
 import { Merger, type StoreSizes } from './merger.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
@@ -50,6 +59,7 @@ const DELETION_HEADER_BYTES = 4;
 const LOOKUPS_A_TURN = 500;
 const CHECK_PART_BYTES = 1024 * 1024;
 const CHECK_RETRY_MS = 200;
+const NO_INDEX = Buffer.from('The keys of this file were damaged before it was written.\n');
 
 export interface LsmStoreOptions {
   readonly disk: Disk;
@@ -207,6 +217,27 @@ export class LsmStore implements OrderedStore {
     const reading = { disk, folder, indexBytesMax: sizes.fileBytes, descriptorsMax: 1, nextTurn };
     const check: Write['check'] = (made) => readBack(made, inFiles, { ...reading, bounds: this.#state.stripes });
     return this.#run({ ...write, check }, false, () => false);
+  }
+
+  /** Makes these keys errors until they are written or deleted, by a file for them that has no index. The ranges ascend. */
+  async writeDamage(extents: readonly KeyRange[]): Promise<void> {
+    if (extents.length === 0) return;
+    const { disk, folder, clock } = this.#options;
+    const state = this.#state;
+    const bytes = NO_INDEX.length;
+    const make = async (job: () => number): Promise<StoredFile[]> => {
+      const name = `${job()}-0.run`;
+      await disk.writeFile(`${folder}/${name}`, [NO_INDEX]);
+      return [{ name, bytes, indexAt: 0, rootAt: 0, largestBytes: 0, extents }];
+    };
+    const runIn = (file: StoredFile, stripe: Stripe): Run =>
+      runOf(hullOf(clipped(extents, stripe)) as KeyRange, file, { bytes, rawBytes: bytes, entries: 1 }, 0);
+    await state.update(make, (made) => ({
+      stripes: made.reduce(
+        (stripes, file) => withFlushed(stripes, file, (stripe) => runIn(file, stripe), clock.monotonic_ms()),
+        state.stripes,
+      ),
+    }));
   }
 
   async #run(write: Write, inSteps: boolean, mayRest: MayRest): Promise<void> {

@@ -30,8 +30,16 @@ import type { Retry } from './retry.ts';
 const RUN_NAME = /^\d+-\d+\.run$/;
 
 /** Whether a folder with these names has such a store, or what is left of one. */
-export function isLsmFolder(names: readonly string[]): boolean {
+function isLsmFolder(names: readonly string[]): boolean {
   return names.some((name) => name === MANIFEST_NAME || RUN_NAME.test(name));
+}
+
+/** Removes a store that nobody has open. A crash leaves it whole, empty or gone. */
+export async function removeLsmStore(disk: Disk, folder: string): Promise<void> {
+  const manifest = `${folder}/${MANIFEST_NAME}`;
+  await disk.replaceFile(manifest, emptyManifest());
+  for (const name of await disk.list(folder)) if (/\.(run|reserve)$/.test(name)) await disk.remove(`${folder}/${name}`);
+  await disk.remove(manifest);
 }
 
 type Contents = Pick<Manifest, 'stripes' | 'records'>;

@@ -24,8 +24,6 @@ export interface FaultContext {
   /** The node of the plan with this place in the order. */
   node(place: number): ClusterNode;
   say(text: string): void;
-  /** Says that this entry of a node's `crashes` is the right answer to the fault. */
-  expectCrash(crash: string): void;
   /** For what can only be undone when the disruptions that overlap this one are over. */
   afterwards(work: () => Promise<void>): void;
 }

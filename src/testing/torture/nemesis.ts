@@ -33,8 +33,6 @@ export interface NemesisOptions {
 export class Nemesis {
   /** How often each kind was carried out. */
   readonly counts = new Map<FaultKind, number>();
-  /** The entries of the nodes' `crashes` that a disruption called for. */
-  readonly expectedCrashes = new Set<string>();
   readonly #options: NemesisOptions;
   readonly #reach: Reach;
   readonly #afterwards: (() => Promise<void>)[] = [];
@@ -101,7 +99,6 @@ export class Nemesis {
       key: inUse[draw % Math.max(1, inUse.length)],
       node: (place) => cluster.nodes[order[place % order.length] ?? 0] as ClusterNode,
       say,
-      expectCrash: (crash) => this.expectedCrashes.add(crash),
       afterwards: (work) => this.#afterwards.push(work),
     });
     await this.#until(now() + disruption.duration_ms);

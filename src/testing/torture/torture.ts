@@ -269,7 +269,7 @@ class Run {
     const judgement = judge(history, workloadNamed);
     const { lost, duplicated, undead, torn, findings, anomalies, keys } = judgement;
     const crashes = this.#cluster.nodes.flatMap(({ crashes }) => crashes);
-    const problems = [...crashes, ...this.#problems].filter((problem) => !nemesis.expectedCrashes.has(problem));
+    const problems = [...crashes, ...this.#problems];
     problems.push(...load.wrongReplies.map((text) => `wrong reply: ${text}`));
     if (lost.length > 0) problems.push(`lost: ${lost.slice(0, SHOWN).join('; ')}`);
     if (duplicated.length > 0) problems.push(`there twice: ${duplicated.slice(0, SHOWN).join('; ')}`);

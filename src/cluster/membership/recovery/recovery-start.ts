@@ -65,7 +65,7 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
   const storage = await openChecked(options);
   let spareStore: OrderedStore | null = null;
   try {
-    spareStore = (await options.spares?.open(survivors.length > 1, identity.storedVersion)) ?? null;
+    spareStore = (await options.spares?.open(survivors.length > 1)) ?? null;
     await rewriteStorage(options, recovery, plan, storage, spareStore);
     await durable(storage);
   } finally {
@@ -85,10 +85,8 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
 }
 
 /** Checked whole, as by the survey that the plan rests on. */
-async function openChecked({ openStorage, identity }: RecoveryStartOptions): Promise<OpenedStorage> {
-  const storage = await openStorage(false, { isChecked: true });
-  await storage.format?.useVersion(identity.storedVersion);
-  return storage;
+function openChecked({ openStorage }: RecoveryStartOptions): Promise<OpenedStorage> {
+  return openStorage(false, { isChecked: true });
 }
 
 async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery): Promise<Survivor[]> {

@@ -8,7 +8,7 @@ import type { Identity } from '../identity.ts';
 /** Where a data folder keeps them (tablet/replicas/spare-replicas.ts). */
 export interface Spares {
   /** Null when there is none, and none is to be made. */
-  open(mayCreate: boolean, clusterVersion: number): Promise<OrderedStore | null>;
+  open(mayCreate: boolean): Promise<OrderedStore | null>;
   discard(): Promise<void>;
 }
 

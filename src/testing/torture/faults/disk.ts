@@ -40,7 +40,7 @@ const CHANGES = 3;
  * Changes what one node has on disk while it is down. Nothing else may be damaged until it has been rebuilt, so the disruption is
  * over only then: the others are the majority whose disks are whole.
  */
-export const corrupt: Fault = async ({ cluster, reach, disruption, node, say, expectCrash }) => {
+export const corrupt: Fault = async ({ cluster, reach, disruption, node, say }) => {
   const victim = node(0);
   if (!victim.running) return async () => undefined;
   await untilInPlace(cluster);
@@ -52,13 +52,8 @@ export const corrupt: Fault = async ({ cluster, reach, disruption, node, say, ex
   const path = files.length === 0 ? undefined : prng.pick(files);
   if (path !== undefined) say(`${victim.name} killed, ${await change(path, prng)}`);
   return async () => {
-    if (part === 'store') {
-      const crash = await startWithDamagedStore(cluster, victim);
-      if (crash !== undefined) {
-        expectCrash(crash);
-        say(`${victim.name} found the damage in its store, exited and was started again`);
-      }
-    } else await cluster.start(victim, { ready: false });
+    if (part === 'store') await startWithDamagedStore(cluster, victim);
+    else await cluster.start(victim, { ready: false });
     reach.setUp([victim], true);
     await untilInPlace(cluster);
     say(`${victim.name} is whole again`);
@@ -100,7 +95,7 @@ export const rollBack: Fault = async ({ cluster, reach, node, say }) => {
 
 /** Those of a log or a store that hold data. */
 async function filesOf(folder: string): Promise<string[]> {
-  const names = (await readdir(folder)).filter((name) => /\.(log|run)$|^(manifest|data\.mdb)$/.test(name));
+  const names = (await readdir(folder)).filter((name) => /\.(log|run)$|^manifest$/.test(name));
   return names.sort().map((name) => join(folder, name));
 }
 

@@ -1,19 +1,16 @@
 import { cp } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { readIdentity, saveIdentity } from '../../src/cluster/membership/identity.ts';
 import { RealDisk } from '../../src/node/real-disk.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { stalledAt, untilMigrated } from '../support/migration.ts';
 import { buildRelease, hasRelease, needsRelease } from '../support/released-build.ts';
+import { isConverted } from '../support/store-files.ts';
 import {
   check,
   command,
-  doorsOf,
   finish,
   folder,
   formCluster,
-  KEYS,
   member,
   members,
   nodes,
@@ -32,22 +29,12 @@ import {
   withNotes,
   write,
 } from '../support/upgraded-cluster.ts';
-import { withDoors } from '../support/with-doors.ts';
 
 const HOLD = '--hold-cluster-version=4';
-/** So much in each of these keys takes a migration more than one step. */
-const BALLAST = 'b'.repeat(700_000);
 
 let release: string;
 /** A restore point that this build has made while the version was held. */
 let heldSeal: { time_ms: number; steps: number };
-
-function startStalled(node: number, where: 'start' | 'middle'): Promise<void> {
-  nodes.env = stalledAt(where);
-  const started = start(node, THIS_BUILD, HOLD);
-  nodes.env = {};
-  return started.ready(DEADLINE_MS);
-}
 
 describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
   beforeAll(async () => {
@@ -83,19 +70,22 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
   });
 
   test('returns to 0.4 with all data, and its backup goes on', async () => {
-    await roll([0, 1, 2], release);
+    for (const node of [0, 1, 2]) {
+      expect(isConverted(nodes.dataOf(node))).toBe(true);
+      await nodes.stop(node);
+      expect(await start(node, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
+      await nodes.downgrade(node);
+      await roll([node], release);
+    }
     await untilBackedUp();
   });
 
   test('finishes by one command and without a restart, once all nodes answer', async () => {
-    await withDoors(doorsOf(member(0)), 'admin', async (redis) => {
-      for (const id of KEYS) await redis.set(`ballast:${id}`, BALLAST);
-    });
     await nodes.stop(0, 1, 2);
     await cp(folder('backups'), folder('held-backups'), { recursive: true });
-    await Promise.all([startStalled(0, 'start'), start(1, THIS_BUILD, HOLD).ready(DEADLINE_MS)]);
+    await Promise.all([0, 1].map((node) => start(node, THIS_BUILD, HOLD).ready(DEADLINE_MS)));
     expect(await finish(member(0))).toMatchObject(refusal(/cannot be finished: node-3 does not answer/));
-    await startStalled(2, 'middle');
+    await start(2, THIS_BUILD, HOLD).ready(DEADLINE_MS);
 
     expect(await finish(member(1))).toMatchObject({
       code: 0,
@@ -112,20 +102,6 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     for (const action of ['edit', 'check', 'checkScores'] as const) await withNotes(member(1), action);
   });
 
-  test('goes on with a migration in whose middle a node was killed', async () => {
-    const status = async (node: number) => (await command(THIS_BUILD, member(node), 'status')).stdout;
-    expect(await status(0)).toContain('node-1 is migrating its store: 0 % done; it waits, as the disk has no room');
-    expect(await status(2)).toMatch(/node-3 is migrating its store: \d+ % done\n/);
-    const { findings } = JSON.parse((await command(THIS_BUILD, member(1), 'doctor', '--json')).stdout) as DoctorReport;
-    expect(findings).toContainEqual(expect.objectContaining({ code: 'store-migrating', severity: 'warning' }));
-    await nodes.kill(2);
-    await start(2, THIS_BUILD, HOLD).ready(DEADLINE_MS);
-    await untilMigrated(nodes.dataOf(1), nodes.dataOf(2));
-    await withDoors(doorsOf(member(2)), 'admin', async (redis) => {
-      for (const id of KEYS) expect((await redis.get(`ballast:${id}`)) === BALLAST).toBe(true);
-    });
-  });
-
   test('then 0.4 stays out, and a node that still has the option just works', async () => {
     await nodes.stop(0);
     const [old, unconfirmed] = await Promise.all([
@@ -137,13 +113,13 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     expect(unconfirmed).toMatchObject({ code: 3, stdout: expect.stringContaining('NOT CONFIRMED by node-1') });
     // As if it had been stopped, to be rolled back, just before it stored the new version.
     const [disk, data] = [new RealDisk(), nodes.dataOf(0)];
-    await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 4 });
+    await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 4, hasSortedFiles: true });
+    await nodes.downgrade(0);
     await start(0, release).printed(/this cluster needs Folkmoot 0\.6/);
     await nodes.kill(0, 5);
     const late = start(0, THIS_BUILD, HOLD);
     await late.ready(DEADLINE_MS);
     await late.printed(/--hold-cluster-version can be left out/);
-    await untilMigrated(data);
     expect(late.stderr).not.toMatch(/warn.*version/i);
     await write(member(0));
     await check(member(0));

@@ -1,0 +1,137 @@
+/**
+ * What a start does before it opens the log: it refuses a folder that lacks the room for its conversion, closes the folder to the
+ * releases that would not see sorted files, and converts its stores (docs/internals/old-formats.md).
+ */
+import { join } from 'node:path';
+import { isThere } from '../base/absence.ts';
+import { bytesText } from '../base/count.ts';
+import { errnoOf, FolkmootError } from '../base/errors.ts';
+import type { Logger } from '../base/log.ts';
+import { SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
+import { bytesToConvert } from '../storage/conversion/convert.ts';
+import { LMDB_NAME } from '../storage/conversion/lmdb-file.ts';
+import { DamagedError, isDiskFull, StoreFullError } from '../storage/errors.ts';
+import { isFileFault } from '../storage/failed-reads.ts';
+import { freeSpace } from '../storage/free-space.ts';
+import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER } from './open-store.ts';
+
+const LOG_INTERVAL_MS = 10_000;
+const MAKE_ROOM = 'No data was changed. Free some space on that volume or enlarge it, and try again.';
+
+export interface StoreConversionOptions {
+  readonly dataFolder: string;
+  readonly logger: Logger;
+  readonly holdClusterVersion?: number | undefined;
+}
+
+export interface StartFacts {
+  readonly canRebuild: boolean;
+  readonly givesUpUnread: boolean;
+  /** As `node.json` has it. */
+  readonly clusterVersion: number;
+  /** Resolves when older releases durably refuse the folder. */
+  readonly markSortedFiles: () => Promise<void>;
+}
+
+export class StoreConversion {
+  readonly #options: StoreConversionOptions;
+  #percent: number | null = null;
+  #running: Promise<unknown> = Promise.resolve();
+  #isStopped = false;
+
+  constructor(options: StoreConversionOptions) {
+    this.#options = options;
+  }
+
+  /** Null unless a store is being converted. */
+  get percent(): number | null {
+    return this.#percent;
+  }
+
+  run(facts: StartFacts): Promise<void> {
+    const done = this.#run(facts);
+    this.#running = done.catch(() => undefined);
+    return done;
+  }
+
+  /** Resolves when the step under way has ended, so that the folder may be unlocked. The next start goes on from there. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    await this.#running;
+  }
+
+  async #run({ canRebuild, givesUpUnread, clusterVersion, markSortedFiles }: StartFacts): Promise<void> {
+    const { dataFolder, logger, holdClusterVersion = SORTED_FILES_VERSION } = this.#options;
+    const [store, spare] = [join(dataFolder, STORE_FOLDER), join(dataFolder, SPARE_FOLDER)];
+    const [ofStore, ofSpare] = [await roomToConvert(store), await roomToConvert(spare)];
+    await needRoom(ofStore === null ? dataFolder : store, (ofStore ?? 0) + (ofSpare ?? 0));
+    if (clusterVersion < SORTED_FILES_VERSION) {
+      await markSortedFiles();
+      if (ofStore !== null || holdClusterVersion < SORTED_FILES_VERSION) {
+        logger.info(
+          {},
+          `to go back to an older release below cluster version ${SORTED_FILES_VERSION}, stop this node and run \`folkmoot downgrade --data=${dataFolder}\` first`,
+        );
+      }
+    }
+    if (ofStore !== null) await this.#convert(store, canRebuild, givesUpUnread);
+    if (ofSpare === null) return;
+    await this.#convert(spare, false, false).catch((error: unknown) => {
+      // Only a recovery needs the spare replicas, and it meets the same error.
+      if (errnoOf(error) !== 'UNRECOVERABLE') throw error;
+      logger.warn({ path: spare }, 'the spare replicas are damaged, and were not converted');
+    });
+  }
+
+  async #convert(folder: string, canRebuild: boolean, givesUpUnread: boolean): Promise<void> {
+    const { logger } = this.#options;
+    let logAt_ms = 0;
+    const beforeStep = (percent: number): void => {
+      this.#endIfStopped();
+      this.#percent = percent;
+      if (performance.now() < logAt_ms) return;
+      logAt_ms = performance.now() + LOG_INTERVAL_MS;
+      logger.info({ path: folder, percent }, 'converting the store to sorted files; the node serves when that is done');
+    };
+    try {
+      const { store } = await openStore(folder, canRebuild, logger, { givesUpUnread, beforeStep });
+      logger.info({ path: folder, size_bytes: store.sizeBytes() }, 'the store is in sorted files now');
+      await store.close();
+    } catch (error) {
+      if (!(error instanceof StoreFullError || isDiskFull(error))) throw error;
+      await needRoom(folder, (await roomToConvert(folder)) ?? 0);
+      throw new FolkmootError('DISK_FULL', `the disk has filled up while ${folder} was converted`, MAKE_ROOM);
+    } finally {
+      this.#percent = null;
+    }
+    this.#endIfStopped();
+  }
+
+  #endIfStopped(): void {
+    if (this.#isStopped)
+      throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
+  }
+}
+
+/** The free space that the conversion of a store needs. Null without an LMDB file. */
+export async function roomToConvert(folder: string): Promise<number | null> {
+  if (!(await isThere(join(folder, LMDB_NAME)))) return null;
+  try {
+    return await lookAtStore(folder, bytesToConvert);
+  } catch (error) {
+    // Whoever opens the store meets the same error, and decides whether to wait or to put the store aside.
+    if (isFileFault(error) || [error, (error as Error).cause].some((each) => each instanceof DamagedError)) return 0;
+    throw error;
+  }
+}
+
+export async function needRoom(folder: string, needed_bytes: number): Promise<void> {
+  if (needed_bytes === 0) return;
+  const missing_bytes = needed_bytes - (await freeSpace(folder)).bytes;
+  if (missing_bytes <= 0) return;
+  throw new FolkmootError(
+    'DISK_FULL',
+    `converting the store in ${folder} needs ${bytesText(needed_bytes)} of free disk space, and ${bytesText(missing_bytes)} of that is missing`,
+    MAKE_ROOM,
+  );
+}
