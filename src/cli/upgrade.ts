@@ -8,7 +8,7 @@ export const upgradeCommand: Command = {
   name: 'upgrade',
   summary: 'finish an upgrade that --hold-cluster-version has kept open',
   details:
-    '"upgrade finish" raises the cluster version without a restart, and returns when the new features work on all nodes. Afterwards you cannot go back to the old release. The command changes nothing unless every node answers, runs the new release and, below version 5, has the disk space to migrate its store. Exit code 3 means that the version was raised, but a node has not confirmed it.',
+    '"upgrade finish" raises the cluster version without a restart, and returns when the new features work on all nodes. Afterwards you cannot go back to the old release. The command changes nothing unless every node answers and runs the new release. Exit code 3 means that the version was raised, but a node has not confirmed it.',
   subcommands: [
     {
       syntax: 'finish',

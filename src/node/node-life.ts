@@ -167,8 +167,6 @@ export class NodeLife implements Life {
   whyNodeIsNotReady(): readonly string[] {
     const cluster = this.#parts.cluster;
     if (this.#draining || cluster.isDrained(cluster.identity.node)) return ['this node is drained, or about to stop'];
-    const { percent } = this.#parts.conversion;
-    if (percent !== null) return [`this node is converting its store: ${percent} % done`];
     if (cluster.backup.isRestoring)
       return [
         cluster.standby.health?.phase === 'copying'
@@ -188,9 +186,10 @@ export class NodeLife implements Life {
   }
 
   healthy(): HealthReport {
-    const reasons: string[] = [];
-    if (this.#failure !== null) reasons.push(this.#failure.message);
-    return { ok: reasons.length === 0, reasons };
+    if (this.#failure !== null) return { ok: false, reasons: [this.#failure.message] };
+    // A supervisor must not kill a node for a conversion, however long that takes.
+    const { percent } = this.#parts.conversion;
+    return { ok: true, reasons: percent === null ? [] : [`this node is converting its store: ${percent} % done`] };
   }
 
   async #listen(): Promise<void> {

@@ -15,6 +15,7 @@ import { convert, needsConversion, type StoreFiles } from '../storage/conversion
 import { DamagedError, isStateFault, StoreOpenError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import type { LsmStore } from '../storage/lsm/lsm-store.ts';
+import { ReadBackError } from '../storage/lsm/read-back.ts';
 import { giveUpReserve } from '../storage/lsm/reserve.ts';
 import { StoreThreadCode } from '../storage/thread/thread-code.ts';
 import { openLsmStore } from './open-lsm-store.ts';
@@ -115,7 +116,8 @@ async function openConverted(folder: string, logger: Logger, opening: StoreOpeni
     await convert({ ...files, clock: new RealClock(), nextTurn, beforeStep });
   } catch (error) {
     await files.sorted.close();
-    throw isStateFault(error) || isFileFault(error) ? new StoreOpenError(folder, error) : error;
+    const isOfDisk = isStateFault(error) || isFileFault(error) || error instanceof ReadBackError;
+    throw isOfDisk ? new StoreOpenError(folder, error) : error;
   }
   // Only the check of an opening tells the node of the damage that the conversion has carried over.
   await files.sorted.close();

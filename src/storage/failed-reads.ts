@@ -8,20 +8,18 @@ export const READ_PATIENCE_MS = 30_000;
 const BAD_METADATA = [74, 117];
 const FILE_FAULTS: readonly unknown[] = ['EIO', 'ENOENT', 'ESTALE'];
 const SHORTAGES: readonly unknown[] = ['ENOMEM', 'EMFILE', 'ENFILE'];
-/** lmdb-js gives the number in place of the name. */
-const EIO = 5;
 
 /** The system has refused a call, as opposed to a bug or a verdict of ours. */
 export function isSystemError(error: unknown): boolean {
   const { code, errno } = (error ?? {}) as { code?: unknown; errno?: unknown };
-  return typeof errno === 'number' || code === EIO || /^E[A-Z]+$/.test(String(code));
+  return typeof errno === 'number' || /^E[A-Z]+$/.test(String(code));
 }
 
 /** The error, or one of its causes, is the file's own if it lasts. */
 export function isFileFault(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   const { code, errno = 0 } = error as { code?: unknown; errno?: number };
-  return code === EIO || FILE_FAULTS.includes(code) || BAD_METADATA.includes(-errno) || isFileFault(error.cause);
+  return FILE_FAULTS.includes(code) || BAD_METADATA.includes(-errno) || isFileFault(error.cause);
 }
 
 /** The error, or one of its causes, is a lack of memory or of descriptors. No rebuild would cure that. */

@@ -26,7 +26,7 @@ export function pretendFull(folder: string, isFull: boolean): void {
   else pretendedFull.delete(resolve(folder) + sep);
 }
 
-export function isPretendedFull(folder: string): boolean {
+function isPretendedFull(folder: string): boolean {
   return [...pretendedFull].some((full) => (resolve(folder) + sep).startsWith(full));
 }
 

@@ -6,8 +6,7 @@
  */
 import { execFile } from 'node:child_process';
 import type { StatsFs } from 'node:fs';
-import { readFile, stat, statfs } from 'node:fs/promises';
-import { hostname } from 'node:os';
+import { statfs } from 'node:fs/promises';
 
 /** Also virtiofs. */
 const FUSE = 0x6573_5546;
@@ -38,12 +37,6 @@ export async function spaceOf(folder: string, counts: Counts): Promise<VolumeSpa
   const type = counts.type >>> 0;
   const block_bytes = frsize || (type === FUSE && (await askStat(folder))) || bsize;
   return { free_bytes: bavail * block_bytes, size_bytes: (blocks - bfree + bavail) * block_bytes, type };
-}
-
-/** The same for all processes that have a folder on that file system, also in the containers of one machine. */
-export async function volumeOf(folder: string): Promise<string> {
-  const machine = await readFile('/proc/sys/kernel/random/boot_id', 'latin1').catch(() => hostname());
-  return `${machine.trim()} ${(await stat(folder)).dev}`;
 }
 
 /** 0 when it does not say. */

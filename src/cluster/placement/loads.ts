@@ -64,7 +64,7 @@ export class Loads {
     return this.#of(node).incoming;
   }
 
-  /** A replica may take twice its bytes: in sorted files with the garbage between two merges, and in LMDB with half-full pages. */
+  /** A replica may take twice its bytes, with the garbage between two merges. */
   hasRoom(node: NodeId, tablet: TabletRecord, urgency: Urgency): boolean {
     if (this.#sizes.silent?.has(node)) return false;
     const { bytes, incomingBytes } = this.#of(node);

@@ -16,7 +16,6 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
-import { threshold } from '../../base/thresholds.ts';
 import { DamagedError, StoreDamagedError, StoreWriteError } from '../errors.ts';
 import { isFileFault, isShortage, READ_PATIENCE_MS } from '../failed-reads.ts';
 import { setOf } from '../lsm/key-ranges.ts';
@@ -29,7 +28,7 @@ import { LMDB_NAME, LMDB_NAMES, LmdbFile } from './lmdb-file.ts';
 import { END, hasKeys, type Progress, progressRecord, readProgress } from './progress.ts';
 
 /** A step is held in memory, and costs a file, a manifest and their syncs. */
-const STEP_BYTES = threshold('storage.conversion-step-bytes', 16 * 1024 * 1024, 4_096);
+const STEP_BYTES = 16 * 1024 * 1024;
 /** What the objects of an entry take in memory, about. */
 const ENTRY_BYTES = 200;
 /** The admin port answers its probes between turns. */
@@ -50,6 +49,7 @@ export interface StoreFiles {
 export interface ConversionOptions extends StoreFiles {
   readonly clock: Pick<Clock, 'monotonic_ms' | 'after'>;
   readonly nextTurn: () => Promise<unknown>;
+  readonly stepBytes?: number;
   /** Called before each attempt at a step. It ends the conversion by throwing. */
   readonly beforeStep: (percent: number) => void;
 }
@@ -121,7 +121,7 @@ async function patiently(options: ConversionOptions, from: Progress, later: Late
 }
 
 async function step(
-  { sorted, clock, nextTurn }: ConversionOptions,
+  { sorted, clock, nextTurn, stepBytes = STEP_BYTES }: ConversionOptions,
   file: LmdbFile,
   from: Progress,
   later: LaterWrites | null,
@@ -140,7 +140,7 @@ async function step(
     if (damaged.length >= DAMAGED_KEYS_MAX) throw new DamagedError('more than 1,000 values are damaged');
     passed += 1;
     bytes += ENTRY_BYTES + key.length + (value?.length ?? 0);
-    if (bytes >= STEP_BYTES.value) {
+    if (bytes >= stepBytes) {
       cursor = rangeOfKey(key).hi;
       break;
     }

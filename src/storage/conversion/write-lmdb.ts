@@ -1,5 +1,4 @@
 /** Writes a store as the LMDB file that releases up to 0.4 read. Only `folkmoot downgrade` loads this, and with it the library. */
-import { chmod } from 'node:fs/promises';
 import type { RootDatabaseOptions } from 'lmdb';
 import { FolkmootError } from '../../base/errors.ts';
 import type { ByteKey, OrderedStore } from '../ordered-store.ts';
@@ -81,7 +80,6 @@ export async function writeLmdb(lmdb: LmdbLibrary, { disk, folder, sorted }: Sto
   await disk.makeFolder(copy);
   try {
     await fill(lmdb, copy, sorted);
-    await chmod(path, 0o600);
     // Opening syncs it.
     await (await disk.open(path)).close();
     const file = disk.openToRead(path);
@@ -97,7 +95,13 @@ export async function writeLmdb(lmdb: LmdbLibrary, { disk, folder, sorted }: Sto
 }
 
 async function fill(lmdb: LmdbLibrary, folder: string, store: OrderedStore): Promise<void> {
-  const settings = { ...LMDB_LAYOUT, pageSize: PAGE_BYTES, noSync: true, overlappingSync: false };
+  const settings = {
+    ...LMDB_LAYOUT,
+    pageSize: PAGE_BYTES,
+    noSync: true,
+    overlappingSync: false,
+    permissionsMode: 0o600,
+  };
   const database = lmdb.open<Buffer, ByteKey>(folder, settings);
   const putFrom = (from: ByteKey): ByteKey => {
     let next = END;
