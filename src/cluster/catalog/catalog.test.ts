@@ -7,19 +7,28 @@ import { type CatalogOptions, ClusterCatalog } from './catalog.ts';
 import { encode } from './catalog-messages.ts';
 import { TransactionRecords } from './catalog-store.ts';
 
-test('at start-up a listener hears of a stored section that somebody else has read first', () => {
+interface Replica {
+  readLocal(read: (transaction: Transaction) => void): void;
+}
+
+function storeWithOneRecord(): Transaction {
   const stored = new LeaderTransaction(new Overlay(new MemoryStore()), { wall_ms: () => 0 });
   stored.begin();
   const records = new TransactionRecords(stored, 'section');
   records.put('key', 1);
   records.commit();
-  let replica: { readLocal(read: (transaction: Transaction) => void): void } | undefined;
-  const options = {
-    rpc: { serve: () => undefined },
-    calls: { serve: () => undefined },
-    host: () => ({ get: () => replica }),
-  };
-  const catalog = new ClusterCatalog(options as unknown as CatalogOptions);
+  return stored;
+}
+
+function catalogOn(get: () => Replica | undefined): ClusterCatalog {
+  const options = { rpc: { serve: () => undefined }, calls: { serve: () => undefined }, host: () => ({ get }) };
+  return new ClusterCatalog(options as unknown as CatalogOptions);
+}
+
+test('at start-up a listener hears of a stored section that somebody else has read first', () => {
+  const stored = storeWithOneRecord();
+  let replica: Replica | undefined;
+  const catalog = catalogOn(() => replica);
   const listener = vi.fn();
   catalog.watch('section', listener);
   replica = { readLocal: (read) => read(stored) };
@@ -46,4 +55,13 @@ test('a node has not caught up while its replica is lost, or new and empty', asy
   expect(await catalog.catchUp('section')).toBe(false);
   replica = { readLocal: () => false, raft: { appliedIndex: 9 } };
   expect(await catalog.catchUp('section')).toBe(true);
+});
+
+test('a section that is first asked for while a snapshot is installed has its records', () => {
+  const stored = storeWithOneRecord();
+  let isInstalling = false;
+  const catalog = catalogOn(() => ({ readLocal: (read) => void (isInstalling || read(stored)) }));
+  catalog.refresh();
+  isInstalling = true;
+  expect(catalog.section('section').records.get('key')).toBe(1);
 });

@@ -1,6 +1,8 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
+import { replicaId } from '../../tablet/replica-id.ts';
 import { Administration } from '../membership/administration.ts';
+import { type ClusterReply, reply } from '../membership/cluster-messages.ts';
 import { type Identity, NOBODY_YET } from '../membership/identity.ts';
 import { MetadataGroup } from '../metadata/group.ts';
 import { EMPTY_METADATA } from '../metadata/metadata.ts';
@@ -8,7 +10,7 @@ import { EMPTY_METADATA } from '../metadata/metadata.ts';
 import { PeerCalls } from '../transport/calls.ts';
 import { CLUSTER, Station } from '../transport/rig.test-support.ts';
 import { ManualClock, MemoryNetwork } from '../transport/world.test-support.ts';
-import { Rebuild } from './rebuild.ts';
+import { Rebuild, type RebuildOptions } from './rebuild.ts';
 
 const PORT = 7071;
 const VOTERS = [1, 2, 3, 4, 5];
@@ -168,5 +170,35 @@ describe('damaged nodes that are too many', () => {
     expect([first.ended, second.ended]).toEqual(['not yet', 'not yet']);
     for (const { rebuild } of [first, second]) rebuild.stop();
     await pass(clock, 300);
+  });
+});
+
+describe('a node that has lost a replica of a tablet, and does not know which one', () => {
+  /** Asks once for a replacement, and returns what the node is told to do after `answer`. */
+  async function askFor(answer: Partial<ClusterReply>) {
+    const told = { nameLost: vi.fn(), lostNamed: vi.fn(), removed: vi.fn(), failed: vi.fn() };
+    const options = {
+      ...told,
+      logger: silentLogger,
+      identity: () => ({ node: 1 }),
+      host: () => ({ lost: new Map([[2, { replica: 0 }]]), nameLost: told.nameLost }),
+      metadata: () => ({ tablets: new Map([[2, {}]]) }),
+      administration: { rebuildReplica: () => Promise.resolve(reply(answer)) },
+    };
+    new Rebuild(options as unknown as RebuildOptions).step();
+    await new Promise(setImmediate);
+    return told;
+  }
+
+  test('looks at its replicas when it learns that, since the metadata may never change again', async () => {
+    const { nameLost, lostNamed } = await askFor({ generation: 3 });
+    expect(nameLost.mock.calls).toEqual([[2, replicaId(1, 3)]]);
+    expect(lostNamed).toHaveBeenCalledAfter(nameLost);
+  });
+
+  test('ends as removed when it is no member any more, so that no supervisor starts it again', async () => {
+    const { removed, failed } = await askFor({ code: 'NODE_REMOVED', error: 'node 1 was removed' });
+    expect(removed).toHaveBeenCalledOnce();
+    expect(failed).not.toHaveBeenCalled();
   });
 });

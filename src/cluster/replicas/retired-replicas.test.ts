@@ -16,6 +16,7 @@ import { SlotLoad } from '../routing/slot-load.ts';
 import { rangesOf } from '../routing/slot-table.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import { LocalReplicas } from './local-replicas.ts';
+import { replicaToMake } from './retired-replicas.ts';
 import { SizeSurvey } from './size-survey.ts';
 
 const ALL = [1, 2, 3].map((node) => replicaId(node, 1));
@@ -128,4 +129,9 @@ test('it keeps the source while the successors have no majority without it', asy
   small.store.capacity = Number.POSITIVE_INFINITY;
   await run(5, put(keyOf(5), 'new'));
   expect([small.store.get(keyOf(9))?.toString(), small.host.counters.snapshotsInstalled]).toEqual([VALUE, 0]);
+});
+
+test('a founder that was given up before its node made it is made, since the quorum that replaces it may need it', () => {
+  const record = { ...SOURCE, replicas: ALL.slice(0, 2) };
+  expect(replicaToMake(metadataOf(record), record, 3)).toBe(ALL[2]);
 });

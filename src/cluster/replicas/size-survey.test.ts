@@ -5,18 +5,14 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import { SlotLoad } from '../routing/slot-load.ts';
 import { Rpc } from '../transport/rpc.ts';
+import { ManualClock } from '../transport/world.test-support.ts';
 import { LOAD_WINDOW_MS } from '../view.ts';
 import { SizeSurvey } from './size-survey.ts';
 
 const RATE = 10;
 
-test('a new leader reports the whole of a steady load, or none yet', async () => {
-  // The worst moment: just before a window ends.
-  let now_ms = LOAD_WINDOW_MS - 1_000;
-  const clock = { monotonic_ms: () => now_ms, after: () => ({ cancel: () => undefined }) } as unknown as Clock;
-  const tablet = { id: 2, raft: { isLeader: true, term: 1 }, overlay: {} };
-  const load = new SlotLoad();
-  const survey = new SizeSurvey({
+function surveyOf(clock: Clock, host: object, store: MemoryStore, load: SlotLoad): SizeSurvey {
+  return new SizeSurvey({
     clock,
     rpc: new Rpc({
       clock,
@@ -24,12 +20,21 @@ test('a new leader reports the whole of a steady load, or none yet', async () =>
       self: () => 1,
       versionOf: () => 0,
     }),
-    host: () => ({ all: () => [tablet], roomBytes: 0 }) as unknown as TabletHost,
-    store: () => new MemoryStore(),
+    host: () => host as TabletHost,
+    store: () => store,
     metadata: () => ({ tablets: new Map([[2, { slotFirst: 0, slotLast: 9 }]]) }) as unknown as Metadata,
     load,
     livingNodes: () => [1],
   });
+}
+
+test('a new leader reports the whole of a steady load, or none yet', async () => {
+  // The worst moment: just before a window ends.
+  let now_ms = LOAD_WINDOW_MS - 1_000;
+  const clock = { monotonic_ms: () => now_ms, after: () => ({ cancel: () => undefined }) } as unknown as Clock;
+  const tablet = { id: 2, raft: { isLeader: true, term: 1 }, overlay: {} };
+  const load = new SlotLoad();
+  const survey = surveyOf(clock, { all: () => [tablet], roomBytes: 0 }, new MemoryStore(), load);
   const rates = new Set<number | undefined>();
   for (; now_ms < 5 * LOAD_WINDOW_MS; now_ms += 1_000) {
     if (now_ms % LOAD_WINDOW_MS === 0) load.nextWindow(now_ms);
@@ -37,4 +42,11 @@ test('a new leader reports the whole of a steady load, or none yet', async () =>
     rates.add((await survey.ask()).loads?.get(2)?.rate);
   }
   expect([...rates]).toEqual([undefined, RATE]);
+});
+
+test('a node that has not polled its disk yet reports the free space of its store, and no endless room', async () => {
+  const store = Object.assign(new MemoryStore(), { freeBytes: () => Promise.resolve(5_000) });
+  const host = { all: () => [], roomBytes: Number.POSITIVE_INFINITY };
+  const { free } = await surveyOf(new ManualClock(), host, store, new SlotLoad()).ask();
+  expect(free?.get(1)).toBe(5_000);
 });

@@ -122,3 +122,20 @@ it('a leader changes no member by a record that has been replaced', async () => 
   isNewest = true;
   await rig.until(() => isReached(leader));
 });
+
+it('a voter is removed only when a majority of those that stay is alive', async () => {
+  const leader = await begin();
+  tabletMembers = new TabletMembers({ ...OPTIONS, isSteady: (node) => rig.station(node).isUp });
+  const shrink = (): boolean => {
+    leader.host.markDirty(leader.tablet);
+    return tabletMembers.manageMembers(leader.tablet, { ...RECORD, replicas: [ONE, TWO] });
+  };
+  rig.crash(2);
+  for (let passed_ms = 0; passed_ms < 1_000; passed_ms += 50) {
+    shrink();
+    await rig.pass(50);
+  }
+  expect(leader.tablet.confState).toMatchObject({ voters: BEFORE, votersOutgoing: [] });
+  await rig.start(rig.station(2));
+  await rig.until(shrink);
+});
