@@ -53,6 +53,10 @@ export class SimLsmStore {
   }
 
   /** Called before each change of the store's files, so that a fault can crash the machine there. */
+  get onChange(): (() => void) | null {
+    return this.#disk.onChange;
+  }
+
   set onChange(listener: (() => void) | null) {
     this.#disk.onChange = listener;
   }
