@@ -13,12 +13,12 @@ export const BATCH_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'immediate-read-without-lease',
-    focus: 'leaders',
+    testFile: 'src/tablet/read-now.test.ts',
     edits: [{ file: TABLET, find: 'if (!this.#ranUnderLease()) return false;', replace: '' }],
   },
   {
     name: 'immediate-read-of-a-write-in-flight',
-    focus: 'leaders',
+    testFile: 'src/tablet/read-now.test.ts',
     edits: [{ file: TABLET, find: 'return this.overlay.dependsOn === 0;', replace: 'return true;' }],
   },
   {

@@ -7,9 +7,11 @@ import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
 import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
 import { Service, SLOT_COUNT } from '../src/cluster/view.ts';
 import { READ_PATIENCE_MS } from '../src/storage/failed-reads.ts';
+import type { OrderedStore } from '../src/storage/ordered-store.ts';
 import { Outcome } from '../src/tablet/operation.ts';
-import { nodeOf } from '../src/tablet/replica-id.ts';
+import { nodeOf, replicaId } from '../src/tablet/replica-id.ts';
 import type { Tablet } from '../src/tablet/tablet.ts';
+import { decodeTabletMeta, encodeTabletMeta, metaKey, type TabletMeta } from '../src/tablet/tablet-meta.ts';
 import type { Machine, NodeProcess } from './cluster/machine.ts';
 import { SimWorld } from './cluster/sim-world.ts';
 import { ClientAttempt } from './load/client.ts';
@@ -652,6 +654,69 @@ test('a node that was away while its tablet was moved and split keeps no key of 
     return { before, after: holdsKeys() };
   }, shape);
   expect(hasKeys).toEqual({ before: true, after: false });
+});
+
+test('a node that reaches all members that it knows learns of a newer one that leads the metadata', async () => {
+  const shape = { healAfter_ms: 1_500, balanceAfter_ms: 500 };
+  await play(({ world }) => {
+    const { scheduler } = world;
+    const away = world.machines[2] as Machine;
+    away.crash(false);
+    const newcomer = world.addMachine();
+    newcomer.start();
+    world.run(scheduler.now_ms + 10_000);
+    const { main, cluster } = world.leaderOf(METADATA_TABLET) as NodeProcess;
+    const group = cluster.host?.get(METADATA_TABLET) as Tablet;
+    scheduler.enter(EventKind.fault, main, () => void group.transferLeadership(replicaId(newcomer.nodeId, 1)));
+    const leads = (): boolean => world.leaderOf(METADATA_TABLET)?.machine === newcomer;
+    world.run(scheduler.now_ms + 2_000, leads);
+    away.start();
+    const knows = (): boolean => away.process?.cluster.metadata.nodes.has(newcomer.nodeId) === true;
+    world.run(scheduler.now_ms + 5_000, knows);
+    expect({ knows: knows(), leads: leads() }).toEqual({ knows: true, leads: true });
+  }, shape);
+});
+
+test('a node whose full disk has room again takes writes, though nothing tells it so', async () => {
+  await play(
+    ({ world, leader }) => {
+      const isLogFull = (): boolean => leader.process?.cluster.storage?.wal.spaceError != null;
+      leader.disk.isFull = true;
+      writeGap_ms(world);
+      expect(isLogFull()).toBe(true);
+      leader.disk.isFull = false;
+      expect(writeGap_ms(world)).toBeLessThan(5_000);
+    },
+    { nodes: 1, replicationFactor: 1, copiesOnWrite: true },
+  );
+});
+
+test('a node whose metadata rots while a snapshot of it is installed is rebuilt at its next start', async () => {
+  await play(
+    ({ world, follower }) => {
+      const { scheduler } = world;
+      const { main, cluster } = follower.process as NodeProcess;
+      const store = cluster.storage?.store as OrderedStore;
+      const key = metaKey(METADATA_TABLET);
+      const meta = decodeTabletMeta(store.get(key) as Buffer) as TabletMeta;
+      let isMarked = false;
+      const mark = async (): Promise<void> => {
+        await store.write([], [], [[key, encodeTabletMeta({ ...meta, installing: true })]]);
+        isMarked = true;
+      };
+      scheduler.enter(EventKind.fault, main, () => void mark());
+      world.run(scheduler.now_ms + 1_000, () => isMarked);
+      follower.crash(false);
+      follower.wasDamaged = true;
+      // No client has written, so every block is of the metadata.
+      follower.store.rot(3);
+      expect(follower.store.isRotten).toBe(true);
+      follower.start();
+      world.run(scheduler.now_ms + 20_000);
+      expect(whyNotConverged(world)).toBeNull();
+    },
+    { flushInterval_ms: 200 },
+  );
 });
 
 /** Every read of a key goes to a file. */

@@ -57,7 +57,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'backlog-wrong-previous-term',
-    focus: 'snapshots',
+    testFile: 'src/tablet/log/backlog.test.ts',
     edits: [
       { file: 'src/tablet/log/backlog.ts', find: 'entries[start - 1]?.term ?? previousTerm', replace: 'previousTerm' },
     ],
@@ -132,10 +132,12 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'seal-trusts-a-hold-that-ran-out',
+    testFile: 'src/cluster/backup/seal.test.ts',
     edits: [{ file: SEAL, find: 'tablet.raft.lastIndex !== index', replace: 'false' }],
   },
   {
     name: 'backup-skips-log-between-slices',
+    testFile: 'src/backup/capture.test.ts',
     edits: [{ file: 'src/backup/capture.ts', find: 'position?.log ?? result.start', replace: 'result.start' }],
   },
   {
@@ -247,17 +249,6 @@ export const MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'wiped-before-marked',
-    focus: 'snapshots',
-    edits: [
-      {
-        file: 'src/tablet/replicas/replica-sweeper.ts',
-        find: 'await store.write([], [], [[metaKey(tablet.id),',
-        replace: 'await store.write(tablet.ranges(store) ?? [], [], [[metaKey(tablet.id),',
-      },
-    ],
-  },
-  {
     name: 'votes-in-spite-of-promises',
     focus: 'leaders',
     edits: [
@@ -297,7 +288,8 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'promise-forgotten-by-a-snapshot',
-    focus: 'snapshots',
+    testFile: 'src/tablet/snapshots/faults.test.ts',
+    lasting: 'stands by its leader',
     edits: [
       {
         file: FOLLOWING,
@@ -308,7 +300,8 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'snapshot-outlives-its-sender',
-    focus: 'snapshots',
+    testFile: 'src/tablet/snapshots/faults.test.ts',
+    lasting: 'whose sender is removed',
     edits: [{ file: 'src/tablet/tablet-host.ts', find: '    this.#senders.abort(tablet);\n', replace: '' }],
   },
   {
@@ -339,7 +332,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'votes-for-a-shorter-log',
-    focus: 'leaders',
+    testFile: 'src/raft/paper.test.ts',
     edits: [
       {
         file: 'src/raft/election.ts',
@@ -368,7 +361,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'appends-without-a-match',
-    focus: 'leaders',
+    testFile: 'src/raft/paper.test.ts',
     edits: [
       {
         file: FOLLOWING,
@@ -434,7 +427,8 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'flush-not-marked-as-mixture',
-    focus: 'disks',
+    testFile: 'src/tablet/snapshots/faults.test.ts',
+    lasting: 'a mixture stays known',
     edits: [
       {
         file: 'src/tablet/flush/store-flusher.ts',
@@ -661,7 +655,7 @@ export const MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'full-disk-is-full-for-ever',
-    focus: 'disks',
+    lasting: 'full disk has room again',
     edits: [{ file: 'src/tablet/room/disk-room.ts', find: 'wal.tryAgain();', replace: 'void 0;' }],
   },
   {

@@ -11,7 +11,8 @@ export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'removal-only-prefers-room',
-    focus: 'placement',
+    testFile: 'src/cluster/placement/repair.test.ts',
+    lasting: 'do not all fit',
     edits: [
       {
         file: `${FOLDER}/draft.ts`,
@@ -33,7 +34,7 @@ export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'surplus-voters-stay',
-    focus: 'placement',
+    testFile: 'src/cluster/placement/voters.test.ts',
     edits: [
       {
         file: `${FOLDER}/voters.ts`,

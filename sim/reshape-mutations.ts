@@ -112,7 +112,8 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'split-step-is-not-regrouped',
-    focus: 'redis',
+    testFile: 'src/doors/redis/order/order.test.ts',
+    lasting: 'has been split',
     edits: [
       {
         file: 'src/doors/redis/execution/operation.ts',

@@ -30,12 +30,8 @@ export const SEARCH_MUTATIONS: readonly Mutation[] = [
     'this.start(section)',
   ),
   {
-    ...mistake(
-      'ready-index-is-not-fenced',
-      'cqlSearch',
-      'doors/cql/schema/ddl-indexes.ts',
-      'if (isReady) records.fence();',
-    ),
-    firstSeed: 3_013_317_518,
+    name: 'ready-index-is-not-fenced',
+    testFile: 'src/doors/cql/schema/built-notes.test.ts',
+    edits: [{ file: 'src/doors/cql/schema/ddl-indexes.ts', find: 'if (isReady) records.fence();', replace: '' }],
   },
 ];

@@ -1,8 +1,9 @@
 /** For how long a seal lets leaders hold, against scripted nodes and a time that only their answers advance. */
 import { expect, test } from 'vitest';
+import { put, Rig, TABLET } from '../../tablet/host-rig.test-support.ts';
 import { NO_DATA, unavailable } from './messages.ts';
 import type { Handler, Requests } from './requests.ts';
-import { Holds, type SealRequest, seal } from './seal.ts';
+import { HOLD_TOO_SHORT, Holds, type SealRequest, seal } from './seal.ts';
 
 interface Scene {
   /** To node 2, which leads a tablet. Null: it does not answer. */
@@ -70,4 +71,18 @@ test('a release that comes late leaves the hold of the next seal alone', async (
   expect(tablet.backup.isHeld).toBe(true);
   await handlers.get('release')?.([], second);
   expect(tablet.backup.isHeld).toBe(false);
+});
+
+test('a hold that has run out and let a write pass fails its seal', async () => {
+  const handlers = new Map<string, Handler<unknown>>();
+  const rig = new Rig(1);
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  const node = { clock: rig.clock, host: station.host, view: () => ({}) };
+  new Holds({ node, serve: handlers.set.bind(handlers) } as unknown as Requests);
+  const cuts = (await handlers.get('hold')?.({ tablets: [TABLET], hold_ms: 15 }, NO_DATA))?.result;
+  await rig.run(station, put('k', 'v'));
+  const released = Promise.resolve(handlers.get('release')?.(cuts, NO_DATA)).catch((error: unknown) => error);
+  await rig.pass(100);
+  expect(await released).toMatchObject({ code: 'UNAVAILABLE', message: expect.stringContaining(HOLD_TOO_SHORT) });
 });
