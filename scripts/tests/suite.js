@@ -62,7 +62,7 @@ const RELEASE = inFolders({
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade upgrade-roles',
   'test/redis': 'clients-python libraries search-libraries sentinel',
-  'test/upgrades': 'converting-upgrade released-data return-to-release unfinished-upgrade',
+  'test/upgrades': 'converting-upgrade killed-conversion released-data return-to-release unfinished-upgrade',
 });
 
 /** The files that this module names, for the test that they all exist. */

@@ -12,7 +12,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { silentLogger } from '../base/log.ts';
 import { FIRST_VERSION, releaseOf, SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
 import { readIdentity, saveIdentity } from '../cluster/membership/identity.ts';
-import { hasLmdbFile, type StoreFiles } from '../storage/conversion/convert.ts';
+import { hasLmdbFile, needsConversion, type StoreFiles } from '../storage/conversion/convert.ts';
 import { hasKeys, readProgress } from '../storage/conversion/progress.ts';
 import { lmdbBytesOf, loadLmdb, writeLmdb } from '../storage/conversion/write-lmdb.ts';
 import { DamagedError } from '../storage/errors.ts';
@@ -56,7 +56,7 @@ async function writeStores(folders: readonly string[]): Promise<void> {
   let needed_bytes = 0;
   for (const folder of sorted) {
     // Opening finishes a conversion that has removed its LMDB file, and removes the room that an earlier attempt has taken.
-    await (await openStore(folder, false, silentLogger)).store.close();
+    if (await lookAtStore(folder, needsConversion)) await (await openStore(folder, false, silentLogger)).store.close();
     needed_bytes += (await lookAtStore(folder, async (files) => lmdbBytesOf(files.sorted))) ?? 0;
   }
   await needRoom(sorted[0], needed_bytes);

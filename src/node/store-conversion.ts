@@ -2,14 +2,15 @@
  * What a start does before it opens the log: it refuses a folder that lacks the room for its conversion, closes the folder to the
  * releases that would not see sorted files, and converts its stores (docs/internals/old-formats.md).
  */
+import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isThere } from '../base/absence.ts';
+import { unlessAbsent } from '../base/absence.ts';
 import { bytesText } from '../base/count.ts';
 import { errnoOf, FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
 import { bytesToConvert } from '../storage/conversion/convert.ts';
-import { LMDB_NAME } from '../storage/conversion/lmdb-file.ts';
+import { LMDB_NAMES } from '../storage/conversion/lmdb-file.ts';
 import { DamagedError, isDiskFull, StoreFullError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import { freeSpace } from '../storage/free-space.ts';
@@ -113,9 +114,10 @@ export class StoreConversion {
   }
 }
 
-/** The free space that the conversion of a store needs. Null without an LMDB file. */
+/** The free space that the conversion of a store needs. Null when its folder has nothing of LMDB. */
 export async function roomToConvert(folder: string): Promise<number | null> {
-  if (!(await isThere(join(folder, LMDB_NAME)))) return null;
+  const names = (await unlessAbsent(folder, () => readdir(folder))) ?? [];
+  if (!names.some((name) => LMDB_NAMES.includes(name))) return null;
   try {
     return await lookAtStore(folder, bytesToConvert);
   } catch (error) {

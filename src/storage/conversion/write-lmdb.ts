@@ -34,7 +34,7 @@ export async function loadLmdb(): Promise<LmdbLibrary> {
     return await import('lmdb');
   } catch (error) {
     throw new FolkmootError(
-      'OPTION_INVALID',
+      'FOLDER_UNUSABLE',
       `the optional package "lmdb" cannot be loaded: ${(error as Error).message.split('\n')[0]}`,
       'Nothing was changed. Install Folkmoot with its optional dependencies (npm install --include=optional), and run this again.',
       { cause: error },
