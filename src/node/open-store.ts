@@ -24,6 +24,8 @@ import { RealDisk } from './real-disk.ts';
 
 export const STORE_FOLDER = 'store';
 export const SPARE_FOLDER = 'store.spare';
+/** Holds converted copies of the two while `folkmoot recover` reads them. */
+export const SURVEY_FOLDER = 'store.survey';
 
 /** For the small files that a start replaces. */
 const START_BYTES = 1024 * 1024;
@@ -52,7 +54,7 @@ export interface StoreOpening {
   readonly isChecked?: boolean;
   /** Large writes are made by a thread of their own. */
   readonly hasThread?: boolean;
-  /** Nothing in the folder is changed, so it must be there and need no conversion. */
+  /** Nothing in the folder is changed, so it must be there, and an LMDB file in it is not read. */
   readonly isReadOnly?: boolean;
   /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
   readonly givesUpUnread?: boolean;

@@ -2,7 +2,7 @@
  * What a start does before it opens the log: it refuses a folder that lacks the room for its conversion, closes the folder to the
  * releases that would not see sorted files, and converts its stores (docs/internals/old-formats.md).
  */
-import { readdir } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessAbsent } from '../base/absence.ts';
 import { bytesText } from '../base/count.ts';
@@ -14,7 +14,7 @@ import { LMDB_NAMES } from '../storage/conversion/lmdb-file.ts';
 import { DamagedError, isDiskFull, StoreFullError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import { freeSpace } from '../storage/free-space.ts';
-import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER } from './open-store.ts';
+import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER, SURVEY_FOLDER } from './open-store.ts';
 
 const LOG_INTERVAL_MS = 10_000;
 const MAKE_ROOM = 'No data was changed. Free some space on that volume or enlarge it, and try again.';
@@ -63,6 +63,7 @@ export class StoreConversion {
 
   async #run({ canRebuild, givesUpUnread, clusterVersion, markSortedFiles }: StartFacts): Promise<void> {
     const { dataFolder, logger, holdClusterVersion = SORTED_FILES_VERSION } = this.#options;
+    await rm(join(dataFolder, SURVEY_FOLDER), { recursive: true, force: true });
     const [store, spare] = [join(dataFolder, STORE_FOLDER), join(dataFolder, SPARE_FOLDER)];
     const [ofStore, ofSpare] = [await roomToConvert(store), await roomToConvert(spare)];
     await needRoom(ofStore === null ? dataFolder : store, (ofStore ?? 0) + (ofSpare ?? 0));

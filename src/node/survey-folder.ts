@@ -12,13 +12,10 @@ import { needsConversion } from '../storage/conversion/convert.ts';
 import type { OrderedStore } from '../storage/ordered-store.ts';
 import { recoverLog } from '../storage/wal/recovery.ts';
 import { readMetas } from '../tablet/tablet-meta.ts';
-import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER } from './open-store.ts';
+import { openStore, SPARE_FOLDER, STORE_FOLDER, SURVEY_FOLDER } from './open-store.ts';
 import { lastGroupIn } from './postgres.ts';
 import { RealDisk } from './real-disk.ts';
 import { needRoom, roomToConvert } from './store-conversion.ts';
-
-/** Holds converted copies of the stores while they are read. */
-const SCRATCH_FOLDER = 'store.survey';
 
 export interface FolderSurvey extends Omit<Survey, 'metadataReplica'> {
   readonly postgres: readonly [GroupId, GroupRecord][];
@@ -30,15 +27,14 @@ export async function surveyFolder(folder: string, node: NodeId): Promise<Folder
   const log = await recoverLog(new RealDisk(), join(folder, 'wal'));
   for (const { file } of [...log.segments, ...log.prepared]) await file.close();
   const recovery = { groups: log.replay.groups, damage: log.damage, tornTail: log.tornTail };
-  const scratch = join(folder, SCRATCH_FOLDER);
   const opened: OrderedStore[] = [];
   const open = async (name: string): Promise<OrderedStore> => {
-    const path = await readableCopy(join(folder, name), join(scratch, name));
-    const { store } = await openStore(path, false, silentLogger, { isChecked: true, isReadOnly: true });
+    const store = await openToRead(join(folder, name), join(folder, SURVEY_FOLDER, name));
     opened.push(store);
     return store;
   };
-  await rm(scratch, { recursive: true, force: true });
+  const removeCopies = (): Promise<void> => rm(join(folder, SURVEY_FOLDER), { recursive: true, force: true });
+  await removeCopies();
   try {
     const store = await open(STORE_FOLDER);
     const spares = (await isThere(join(folder, SPARE_FOLDER))) ? await open(SPARE_FOLDER) : null;
@@ -57,23 +53,24 @@ export async function surveyFolder(folder: string, node: NodeId): Promise<Folder
     };
   } finally {
     for (const store of opened) await store.close();
-    await rm(scratch, { recursive: true, force: true });
+    await removeCopies();
   }
 }
 
 /**
- * The folder of the store in sorted files. One that an older release has left in LMDB is converted in `copy`, from links to its files:
- * a conversion replaces and removes files, and never changes one.
+ * A store that an older release has left in LMDB is converted in `copy`, from links to its files: a conversion replaces and removes
+ * files, and never changes one. A store that is missing is read as an empty one there.
  */
-async function readableCopy(folder: string, copy: string): Promise<string> {
-  // A store that cannot be looked at fails again when it is opened, with the words for the operator.
-  const isCurrent = await lookAtStore(folder, async (files) => !(await needsConversion(files))).catch(() => false);
-  if (isCurrent) return folder;
+async function openToRead(folder: string, copy: string): Promise<OrderedStore> {
+  let names: string[] = [];
+  if (await isThere(folder)) {
+    const { store } = await openStore(folder, false, silentLogger, { isChecked: true, isReadOnly: true });
+    if (!(await needsConversion({ disk: new RealDisk(), folder, sorted: store }))) return store;
+    await store.close();
+    await needRoom(folder, (await roomToConvert(folder)) ?? 0);
+    names = (await readdir(folder)).filter((name) => /^(manifest|data\.mdb)$|\.run$/.test(name));
+  }
   await mkdir(copy, { recursive: true, mode: 0o700 });
-  if (isCurrent === null) return copy;
-  await needRoom(copy, (await roomToConvert(folder)) ?? 0);
-  for (const name of await readdir(folder))
-    if (/^(manifest|data\.mdb)$|\.run$/.test(name)) await symlink(resolve(folder, name), join(copy, name));
-  await (await openStore(copy, false, silentLogger)).store.close();
-  return copy;
+  for (const name of names) await symlink(resolve(folder, name), join(copy, name));
+  return (await openStore(copy, false, silentLogger, { isChecked: true })).store;
 }

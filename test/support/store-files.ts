@@ -10,7 +10,9 @@ export function isConverted(dataFolder: string, store = 'store'): boolean {
 
 /** A digest of each file and folder below this one, but for those that last only while a node runs. */
 export function digestsOf(folder: string): Record<string, string> {
-  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => !/lock|admin-token/.test(name));
+  const names = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+    (name) => !/lock|admin-token/.test(name),
+  );
   const digestOf = (path: string): string =>
     statSync(path).isFile() ? createHash('sha1').update(readFileSync(path)).digest('hex') : 'no file';
   return Object.fromEntries(names.map((name) => [name, digestOf(join(folder, name))]));

@@ -22,7 +22,14 @@ import { setOf } from '../lsm/key-ranges.ts';
 import { RECORDS_FIRST } from '../lsm/layout.ts';
 import type { LsmStore } from '../lsm/lsm-store.ts';
 import { ReadBackError } from '../lsm/read-back.ts';
-import { type ByteKey, type KeyRange, rangeOfKey, type StoreChange, storeChange } from '../ordered-store.ts';
+import {
+  type ByteKey,
+  type KeyRange,
+  type OrderedStore,
+  rangeOfKey,
+  type StoreChange,
+  storeChange,
+} from '../ordered-store.ts';
 import { LaterWrites, MARKS } from './later-writes.ts';
 import { LMDB_NAME, LMDB_NAMES, LmdbFile } from './lmdb-file.ts';
 import { END, hasKeys, type Progress, progressRecord, readProgress } from './progress.ts';
@@ -40,10 +47,10 @@ const DAMAGED_KEYS_MAX = 1_000;
 const WORKING_BYTES = 64 * 1024 * 1024;
 const SPACE_BYTES = 4;
 
-export interface StoreFiles {
+export interface StoreFiles<Store = LsmStore> {
   readonly disk: Disk;
   readonly folder: string;
-  readonly sorted: LsmStore;
+  readonly sorted: Store;
 }
 
 export interface ConversionOptions extends StoreFiles {
@@ -58,7 +65,7 @@ export async function hasLmdbFile(disk: Disk, folder: string): Promise<boolean> 
   return (await disk.list(folder)).includes(LMDB_NAME);
 }
 
-export async function needsConversion({ disk, folder, sorted }: StoreFiles): Promise<boolean> {
+export async function needsConversion({ disk, folder, sorted }: StoreFiles<OrderedStore>): Promise<boolean> {
   return readProgress(sorted) !== null || (await disk.list(folder)).some((name) => LMDB_NAMES.includes(name));
 }
 
@@ -67,9 +74,11 @@ export async function bytesToConvert(files: StoreFiles): Promise<number> {
   const progress = await progressOf(files);
   if (progress === null || progress.cursor === END) return 0;
   const usedBytes = await withLmdbFile(files, (file) => file.usedBytes);
-  // Entries differ in size, so their share alone could ask for more after a crash than was asked at first.
-  const left = Math.min(usedBytes * (1 - shareOf(progress)), usedBytes - files.sorted.sizeBytes());
-  return Math.ceil(Math.max(0, left) + Math.min(WORKING_BYTES, usedBytes));
+  const sortedBytes = progress.cursor === '' ? 0 : files.sorted.sizeBytes();
+  // After a crash this asks for no more than what is left of the first amount, although entries differ in size and the reserve is taken.
+  const left = Math.min(usedBytes * (1 - shareOf(progress)), usedBytes - sortedBytes);
+  const working = Math.min(WORKING_BYTES, usedBytes) - Math.min(WORKING_BYTES / 2, sortedBytes);
+  return Math.ceil(Math.max(0, left) + Math.max(0, working));
 }
 
 /** Rejects with `DamagedError` when the store is lost as a whole, and with `StoreFullError`. */
