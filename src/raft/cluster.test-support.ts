@@ -61,7 +61,7 @@ const ordinary = {
   read: 15,
   compact: 10,
   transfer: 2,
-  yield: 4,
+  drop: 4,
   members: 4,
   crash: 1,
   restart: 8,
@@ -116,8 +116,8 @@ export class SimCluster {
   leases = 0;
   reads = 0;
   elections = 0;
-  /** Votes that a leader gave to a shorter log than its own. */
-  heirs = 0;
+  /** Terms that a leader began without entries of its own. */
+  drops = 0;
   /** Committed entries by index; the first two places are the beginning that all share. */
   readonly committed: (Entry | null)[] = [null, null];
   /** The term of the leader that committed each. */
@@ -179,8 +179,8 @@ export class SimCluster {
       case 'transfer':
         this.#transfer(node);
         break;
-      case 'yield':
-        for (const each of this.nodes) this.#yield(each);
+      case 'drop':
+        for (const each of this.nodes) this.#drop(each);
         break;
       case 'members':
         this.#changeMembers(node);
@@ -387,13 +387,9 @@ export class SimCluster {
   }
 
   #stepMessage(raft: Raft, message: Message): void {
-    const isShorter =
-      raft.isLeader &&
-      message.type === MessageType.vote &&
-      message.logTerm === raft.term &&
-      message.index < raft.lastIndex;
+    const { isLeader, lastIndex } = raft;
     raft.step(message);
-    if (isShorter && raft.status().vote === message.from) this.heirs++;
+    if (!isLeader && raft.isLeader && raft.lastIndex <= lastIndex) this.drops++;
   }
 
   #deliverSnapshot(node: SimNode, raft: Raft, message: Message): void {
@@ -441,11 +437,8 @@ export class SimCluster {
     node.raft?.transferLeader(this.prng.pick(this.nodes).id);
   }
 
-  /** A leader gives up some of what has not committed, and may be wrong about who lives. */
-  #yield({ raft }: SimNode): void {
-    if (this.calm || raft === null || raft.lastIndex === raft.commitIndex) return;
-    const index = raft.lastIndex - this.prng.below(raft.lastIndex - raft.commitIndex);
-    raft.yieldEntry(index, () => this.prng.chance(0.7));
+  #drop({ raft }: SimNode): void {
+    if (!this.calm && raft !== null && raft.lastIndex > raft.commitIndex) raft.dropUncommitted();
   }
 
   #changeMembers(node: SimNode): void {

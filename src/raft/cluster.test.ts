@@ -20,7 +20,7 @@ describe('a cluster under faults keeps every promise', () => {
       let leases = 0;
       let commits = 0;
       let reads = 0;
-      let heirs = 0;
+      let drops = 0;
       for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
         const cluster = new SimCluster({ ...variant, seed });
         try {
@@ -32,12 +32,12 @@ describe('a cluster under faults keeps every promise', () => {
         leases += cluster.leases;
         commits += cluster.committed.length;
         reads += cluster.reads;
-        heirs += cluster.heirs;
+        drops += cluster.drops;
       }
       // A run in which nothing happens proves nothing.
       expect(commits).toBeGreaterThan(seeds * 50);
       expect(reads).toBeGreaterThan(seeds);
-      expect(heirs).toBeGreaterThan(0);
+      expect(drops).toBeGreaterThan(0);
       if (variant.support) expect(leases).toBeGreaterThan(seeds * 10);
     });
   }

@@ -77,6 +77,8 @@ export class RaftCore {
   uncommittedBytes = 0;
   /** Leader: the empty entry that began its term. */
   termStartIndex: LogIndex = 0;
+  /** The term that this replica begins without its uncommitted entries, if it wins it (`dropUncommitted` in election.ts). */
+  termWithoutUncommitted: Term = 0;
   /** Leader: some follower may lack entries or a commit index; `flush` sends them, once per Ready. */
   broadcastDue = false;
 

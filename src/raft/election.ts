@@ -71,6 +71,19 @@ export function renewLeadership(core: RaftCore, above: Term = 0): void {
   startVote(core, 0);
 }
 
+/**
+ * The leader campaigns for the next term, which it begins without the entries that have not committed. It knows which those are: it has
+ * committed an entry of its own term, only it commits in that term, and no other term lies between the two. False when it cannot.
+ */
+export function dropUncommitted(core: RaftCore): boolean {
+  if (!core.isLeader || core.log.committed < core.termStartIndex) return false;
+  if (core.votesWithheld || !isFit(core)) return false;
+  core.becomeFollower(core.term, 0);
+  startVote(core, 0);
+  core.termWithoutUncommitted = core.term;
+  return true;
+}
+
 function mayCampaign(core: RaftCore): boolean {
   return !core.isLeader && isFit(core) && !isBehindWitness(core, core.id, core.log.lastIndex, core.log.lastTerm);
 }
@@ -148,7 +161,7 @@ export function ignoresCampaign(core: RaftCore, message: Message): boolean {
 }
 
 /** Thesis figure 3.1, RequestVote. The term of the message is not below ours, and equals it unless it is a pre-vote. */
-export function handleVoteRequest(core: RaftCore, message: Message, hasAllCommitted = false): void {
+export function handleVoteRequest(core: RaftCore, message: Message): void {
   const preVote = message.type === MessageType.preVote;
   const free =
     core.vote === message.from || (core.vote === 0 && core.leader === 0) || (preVote && message.term > core.term);
@@ -157,7 +170,7 @@ export function handleVoteRequest(core: RaftCore, message: Message, hasAllCommit
   const isBehind = isBehindWitness(core, message.from, message.index, message.logTerm);
   // The witness may know that it has been removed, and never campaign.
   if (isBehind && core.role === Role.follower) learnCommit(core, message.commit, message.rejectHint);
-  const granted = free && (hasAllCommitted || core.log.isUpToDate(message.index, message.logTerm)) && !isBehind;
+  const granted = free && core.log.isUpToDate(message.index, message.logTerm) && !isBehind;
   const responseType = preVote ? MessageType.preVoteResponse : MessageType.voteResponse;
   // A granted pre-vote is answered in the term that was asked for, or the pre-candidate would take it for an old one.
   const response = newMessage(responseType, core.id, message.from, granted ? message.term : core.term);
@@ -237,6 +250,7 @@ function becomeLeader(core: RaftCore): void {
   core.noteLeaderKnown();
   dropPromise(core);
   const { log, tracker } = core;
+  if (core.term === core.termWithoutUncommitted) log.truncateFrom(log.committed + 1);
   for (const progress of tracker.all) progress.restart(log.lastIndex);
   const self = tracker.get(core.id);
   assert(self !== undefined, 'raft: a leader is a member');

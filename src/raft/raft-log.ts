@@ -103,7 +103,7 @@ export class RaftLog {
     }
     if (from === count) return;
     const first = (entries[from] as Entry).index;
-    if (first <= this.lastIndex) this.#truncateFrom(first);
+    if (first <= this.lastIndex) this.truncateFrom(first);
     for (let i = from; i < count; i++) this.append(entries[i] as Entry);
   }
 
@@ -235,7 +235,7 @@ export class RaftLog {
     assert(this.written <= last, 'raft log: written <= last');
   }
 
-  #truncateFrom(index: LogIndex): void {
+  truncateFrom(index: LogIndex): void {
     assert(index > this.committed, 'raft: a committed entry is never replaced');
     this.#entries.length = index - this.baseIndex - 1;
     const last = index - 1;

@@ -35,6 +35,7 @@ import { type RaftConfig, validateConfig } from './config.ts';
 import { RaftCore } from './core.ts';
 import {
   campaign,
+  dropUncommitted,
   hasUnappliedConfChange,
   learnCommit,
   noteOwnVote,
@@ -53,7 +54,7 @@ import { broadcastHeartbeats, flushAppends, lowestNeeded, lowestSentCommit } fro
 import { type RaftStatus, statusOf } from './status.ts';
 import { stepMessage } from './step.ts';
 import { hasLease, questionLeader, standsByLeader, tickFormerLeader, tickLeaderSupport } from './support.ts';
-import { transferLeader, yieldEntry } from './transfer.ts';
+import { transferLeader } from './transfer.ts';
 import {
   type ConfChange,
   type ConfState,
@@ -200,9 +201,13 @@ export class Raft {
     core.invariants();
   }
 
-  /** Leader: makes way for a voter whose log ends before `index` (transfer.ts). False when no such voter could be elected. */
-  yieldEntry(index: LogIndex, isAlive: (voter: ReplicaId) => boolean): boolean {
-    return yieldEntry(this.#core, index, isAlive);
+  /**
+   * Leader: gets rid of entries that no majority can take. If it does not know yet what earlier leaders have committed, it abdicates, and
+   * a majority that lacks the entries may elect one of its own.
+   */
+  dropUncommitted(): void {
+    if (dropUncommitted(this.#core)) this.#core.invariants();
+    else this.abdicate();
   }
 
   /** Ticks would bring nothing but heartbeats, until a message or proposal comes or support changes. */

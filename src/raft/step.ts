@@ -6,7 +6,6 @@ import { handleAppend, handleFortify, handleHeartbeat, handleSnapshot, hearLeade
 import { handleReadIndex, handleReadIndexResponse } from './reads.ts';
 import { handleAppendResponse, handleHeartbeatResponse } from './replication.ts';
 import { handleFortifyResponse, handleStepDown, notePromiseEnd } from './support.ts';
-import { isHeir } from './transfer.ts';
 import { type Message, MessageType, Role } from './types.ts';
 
 export function stepMessage(core: RaftCore, message: Message): void {
@@ -25,10 +24,8 @@ export function stepMessage(core: RaftCore, message: Message): void {
     answerStale(core, message);
     return;
   }
-  const hasAllCommitted = isHeir(core, message);
   if (message.term > core.term) raiseTerm(core, message);
-  if (hasAllCommitted) handleVoteRequest(core, message, true);
-  else if (isFromLeader(message)) stepFromLeader(core, message);
+  if (isFromLeader(message)) stepFromLeader(core, message);
   else stepFromPeer(core, message);
 }
 
