@@ -2,6 +2,10 @@
 import type { Mutation } from './mutation.ts';
 import { READ_ERRORS_SEED_FIRST } from './swarm.ts';
 
+const ROOM = 'src/tablet/room/disk-room.ts';
+const RULES = 'src/tablet/room/room-rules.ts';
+const FULL_NODE = 'src/tablet/room/full-node.test.ts';
+
 export const DISK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'full-follower-takes-no-snapshot',
@@ -27,9 +31,46 @@ export const DISK_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'emptied-store-takes-no-large-entry',
+    name: 'stuck-writes-are-kept',
     focus: 'filling',
-    edits: [{ file: 'src/tablet/room/ledger.ts', find: 'free_bytes + STORE_END_BYTES', replace: 'free_bytes / 2' }],
+    edits: [{ file: RULES, find: 'raft.dropUncommitted();', replace: '' }],
+  },
+  {
+    name: 'new-leader-drops-what-may-be-committed',
+    testFile: 'src/raft/drop-uncommitted.test.ts',
+    edits: [{ file: 'src/raft/election.ts', find: ' || core.log.committed < core.termStartIndex', replace: '' }],
+  },
+  {
+    name: 'writes-use-the-reserve',
+    testFile: FULL_NODE,
+    edits: [{ file: RULES, find: 'REMOVALS_LEAVE_PART : 1;', replace: 'REMOVALS_LEAVE_PART : 0;' }],
+  },
+  {
+    name: 'removals-are-not-marked',
+    testFile: FULL_NODE,
+    edits: [
+      { file: 'src/tablet/turn-driver.ts', find: 'message.context = ONLY_REMOVALS;', replace: 'message.context = 0;' },
+    ],
+  },
+  {
+    name: 'removals-use-up-the-reserve',
+    testFile: FULL_NODE,
+    edits: [{ file: RULES, find: 'REMOVALS_LEAVE_PART = 1 / 2', replace: 'REMOVALS_LEAVE_PART = 0' }],
+  },
+  {
+    name: 'votes-use-up-the-log',
+    testFile: FULL_NODE,
+    edits: [{ file: ROOM, find: 'RELEASES_PART = 1 / 8', replace: 'RELEASES_PART = 0' }],
+  },
+  {
+    name: 'full-follower-has-no-grace',
+    testFile: FULL_NODE,
+    edits: [{ file: ROOM, find: 'GRACE_PART = 1 / 4', replace: 'GRACE_PART = 0' }],
+  },
+  {
+    name: 'snapshot-is-taken-before-the-first-poll',
+    testFile: FULL_NODE,
+    edits: [{ file: 'src/tablet/snapshots/fit.ts', find: 'room.spareBytes > 0', replace: '!room.isFull' }],
   },
   {
     name: 'stuck-tail-holds-the-wal',

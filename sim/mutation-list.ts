@@ -336,7 +336,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/raft/election.ts',
-        find: 'free && (hasAllCommitted || core.log.isUpToDate(message.index, message.logTerm))',
+        find: 'free && core.log.isUpToDate(message.index, message.logTerm)',
         replace: 'free',
       },
     ],
@@ -432,7 +432,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/flush/store-flusher.ts',
-        find: 'if (inSteps || !(isOne || store.deletesRanges)) await store.write([], [], before);',
+        find: 'if (inSteps) await store.write([], [], before);',
         replace: '',
       },
     ],

@@ -80,8 +80,8 @@ export const RESHAPE_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/tablet/replicas/succession.ts',
-        find: 'sweeper.remove(ids, unowned, afterPart)',
-        replace: 'sweeper.remove(ids, () => [], afterPart)',
+        find: 'sweeper.remove(ids, unowned)',
+        replace: 'sweeper.remove(ids, () => [])',
       },
     ],
   },

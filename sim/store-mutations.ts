@@ -59,7 +59,10 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     mistake('store-fails-without-descriptors', 'retry.ts', 'attempts === ATTEMPTS_MAX', 'attempts === 1'),
     'src/storage/lsm/lsm-store.property.test.ts',
   ),
-  inTests('without a free byte', mistake('reserve-is-not-held', 'reserve.ts', '? 0 : bytes;', '? 0 : 0;')),
+  inTests(
+    'without a free byte',
+    mistake('reserve-is-not-held', 'reserve.ts', 'Math.max(bytes, this.#pieceBytesMin) : 0', '0 : 0'),
+  ),
   inTests('without a free byte', mistake('deletions-take-all-room', 'lsm-store.ts', 'if (left < 0)', 'if (false)')),
   inTests(
     'without a free byte',

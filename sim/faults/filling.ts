@@ -1,6 +1,7 @@
 /**
  * Fills disks that have a size with data, while the other faults go on, and then gets out as an operator would. Nobody adds space or
- * restarts a node until all have room again, and have taken new data.
+ * restarts a node until all have room again, and have taken new data. In some seeds another program takes what is free, and gives
+ * it back only when the data has been deleted. In some, values follow that only the large disks can take.
  *
  *   keys-not-freed   a full node that has given a replica away does not remove its keys
  *   stays-full       a node is still full when the data has been deleted
@@ -21,6 +22,8 @@ import { EventKind } from '../world/scheduler.ts';
 
 const VALUE = Buffer.alloc(16 * 1024, 'b');
 const LARGE_VALUE = Buffer.alloc(128 * 1024, 'l');
+/** More than half of a small disk. */
+const HUGE_VALUE = Buffer.alloc(1_280 * 1024, 'h');
 const WRITE_INTERVAL_MS = 20;
 /** Of the smallest disk: the data that is offered. The others take what it has no room for. */
 const OFFERED_SHARE = 1.5;
@@ -39,6 +42,8 @@ export class Filling {
   #values = 0;
   #stored = 0;
   #isOver = false;
+  /** What another program has taken of each disk. */
+  readonly #taken = new Map<Machine, number>();
 
   constructor(world: SimWorld, prng: Prng) {
     this.#world = world;
@@ -46,6 +51,24 @@ export class Filling {
   }
 
   start(): void {
+    const { scheduler, swarm } = this.#world;
+    const takenAt_ms = swarm.faultsFrom_ms + this.#prng.below(swarm.safety_ms);
+    if (this.#prng.chance(1 / 3)) scheduler.plan(takenAt_ms, EventKind.client, null, () => this.#takeFreeSpace());
+    this.#writeOn();
+  }
+
+  #takeFreeSpace(): void {
+    const share = this.#prng.pick([1 / 2, 1]);
+    // A cluster that has no room to form has nothing to delete.
+    for (const machine of this.#stored === 0 ? [] : this.#world.machines) {
+      const { freeBytes } = machine.disk;
+      if (!this.#prng.chance(share) || !Number.isFinite(freeBytes)) continue;
+      this.#taken.set(machine, freeBytes);
+      machine.disk.size_bytes -= freeBytes;
+    }
+  }
+
+  #writeOn(): void {
     this.#world.scheduler.plan(WRITE_INTERVAL_MS, EventKind.client, null, () => {
       if (this.#isOver || this.#hasEnough) return;
       const slot = this.#prng.pick(this.#world.slots);
@@ -54,7 +77,7 @@ export class Filling {
         this.#stored += VALUE.length;
       };
       this.#submit(slot, (transaction) => transaction.put(key, VALUE), stored);
-      this.start();
+      this.#writeOn();
     });
   }
 
@@ -69,9 +92,23 @@ export class Filling {
     if (!this.#until(RECOVERY_MS, () => hoarder() === undefined)) {
       throw new Violation(
         'keys-not-freed',
-        `machine ${hoarder()?.number} keeps the keys of a replica that it has given away`,
+        `machine ${hoarder()?.number} keeps the keys of a replica that it has given away; ${describeDisks(world)}`,
       );
     }
+    this.#deleteAll();
+    if (this.#prng.chance(1 / 3)) {
+      for (const slot of world.slots)
+        this.#submit(slot, (transaction) => transaction.put(`${slotPrefix(slot)}zh`, HUGE_VALUE));
+      world.run(world.scheduler.now_ms + this.#prng.below(REST_MS));
+      this.#deleteAll();
+    }
+    this.#liveOn();
+    // What is asked of a cluster at rest, such as balance, takes no account of room.
+    enlargeDisks(world);
+  }
+
+  #deleteAll(): void {
+    const world = this.#world;
     const left = new Set(world.slots);
     const isDeleted = (): boolean => {
       for (const slot of left) {
@@ -87,12 +124,11 @@ export class Filling {
         `the data of slots ${[...left].join(', ')} cannot be deleted; ${describeDisks(world)}`,
       );
     }
+    for (const [{ disk }, bytes] of this.#taken) disk.size_bytes += bytes;
+    this.#taken.clear();
     if (!this.#until(RECOVERY_MS, () => !world.machines.some(isFull))) {
       throw new Violation('stays-full', describeDisks(world));
     }
-    this.#liveOn();
-    // What is asked of a cluster at rest, such as balance, takes no account of room.
-    enlargeDisks(world);
   }
 
   /** Overwrites one large value until the logs have gone through several segments. Every replica has to get the last one. */

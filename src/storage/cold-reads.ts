@@ -24,11 +24,11 @@ const INTERRUPTED = new Error('a block is being read in the background');
 
 /** Undefined when `read` has needed the disk, and is to be repeated after `whenRead`. `waits`: how often that has happened before. */
 export function unlessCold<T>(
-  cold: Pick<ColdReads, 'misses' | 'stalls' | 'interruptWith'> | undefined,
+  cold: Pick<ColdReads, 'misses' | 'stalls' | 'interruptWith'>,
   waits: number,
   read: () => T,
 ): T | undefined {
-  if (cold === undefined || waits >= COLD_WAITS_MAX.value) return read();
+  if (waits >= COLD_WAITS_MAX.value) return read();
   const { misses, stalls } = cold;
   const outer = cold.interruptWith(INTERRUPTED);
   try {
@@ -43,13 +43,10 @@ export function unlessCold<T>(
 }
 
 /** Repeats `read`, which must change nothing, until it has not needed the disk. The first attempt is made at once. */
-export async function withoutStalls<T>(
-  cold: ColdReads | undefined,
-  read: (waits: number) => T | undefined,
-): Promise<T> {
+export async function withoutStalls<T>(cold: ColdReads, read: (waits: number) => T | undefined): Promise<T> {
   for (let waits = 0; ; waits += 1) {
     const result = unlessCold(cold, waits, () => read(waits));
     if (result !== undefined) return result;
-    await new Promise<void>((resolve) => cold?.whenRead(resolve));
+    await new Promise<void>((resolve) => cold.whenRead(resolve));
   }
 }

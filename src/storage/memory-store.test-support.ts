@@ -1,12 +1,12 @@
 /** An OrderedStore in memory for tests. `write` becomes visible at a moment the test chooses: at once, or in `land`. */
 import { StoreDamagedError, StoreFullError } from './errors.ts';
 import type { ByteKey, KeyRange, OrderedStore, StoreChange, Visitor } from './ordered-store.ts';
+import { PlainStore } from './plain-store.test-support.ts';
 
-export class MemoryStore implements OrderedStore {
+export class MemoryStore extends PlainStore implements OrderedStore {
   readonly entries = new Map<ByteKey, Buffer>();
   /** Values that are not what was written any more: reading one throws. */
   readonly rotten = new Set<ByteKey>();
-  damaged: readonly KeyRange[] = [];
   /** For tests that count what is read. */
   scanned = 0;
   /** For the bytes of values. Removals and trailers always fit. */
@@ -19,7 +19,7 @@ export class MemoryStore implements OrderedStore {
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
-    const keys = this.#keys(lo, hi);
+    const keys = this.keys(lo, hi);
     if (reverse) keys.reverse();
     for (const key of keys) {
       this.scanned += 1;
@@ -32,15 +32,7 @@ export class MemoryStore implements OrderedStore {
     return this.keyAt(lo, hi, 0);
   }
 
-  count(lo: ByteKey, hi: ByteKey): number {
-    return this.#keys(lo, hi).length;
-  }
-
-  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
-    return this.#keys(lo, hi)[index];
-  }
-
-  #keys(lo: ByteKey, hi: ByteKey): ByteKey[] {
+  protected keys(lo: ByteKey, hi: ByteKey): ByteKey[] {
     return [...this.entries.keys()].filter((key) => lo <= key && key < hi).sort();
   }
 
@@ -80,7 +72,7 @@ export class MemoryStore implements OrderedStore {
     this.apply([], [], trailer);
   }
 
-  async freeBytes(): Promise<number> {
+  override async freeBytes(): Promise<number> {
     return this.#room();
   }
 
@@ -90,15 +82,9 @@ export class MemoryStore implements OrderedStore {
   }
 
   async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
-    const keys = ranges.flatMap(({ lo, hi }) => this.#keys(lo, hi));
+    const keys = ranges.flatMap(({ lo, hi }) => this.keys(lo, hi));
     return keys.reduce((sum, key) => sum + key.length + (this.entries.get(key) as Buffer).length, 0);
   }
-
-  sizeBytes(): number {
-    return 0;
-  }
-
-  async close(): Promise<void> {}
 }
 
 function changedValue({ source, from, to }: StoreChange): Uint8Array | null {

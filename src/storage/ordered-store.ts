@@ -1,5 +1,5 @@
 /**
- * A node's ordered key-value store below the overlay: sorted files (`lsm/`), or LMDB below cluster version 5 (`store/`). It is
+ * A node's ordered key-value store below the overlay, which is made of sorted files (`lsm/`). It is
  * never the point of durability (that is the WAL) and may fall back to an earlier flush after a crash.
  */
 import type { ColdReads } from './cold-reads.ts';
@@ -10,17 +10,8 @@ import type { ColdReads } from './cold-reads.ts';
  */
 export type ByteKey = string;
 
-/** LMDB's limit for a key is 1,978 bytes in lmdb-js builds; the rest is room for the store's own use. */
+/** Releases 0.1 to 0.4 keep their keys in LMDB, which takes no longer ones, and a cluster may hold such nodes or go back to them. */
 export const KEY_BYTES_MAX = 1_900;
-
-/** What `write` puts into one transaction: not more changes, and none behind one with which their values reach the bytes. */
-export let STORE_TRANSACTION_CHANGES_MAX = 1_000;
-export const STORE_TRANSACTION_BYTES = 2 * 1024 * 1024;
-
-/** For the simulator: with few changes to a transaction a small state takes many, and crashes come between them. */
-export function limitStoreTransactions(changes: number): void {
-  STORE_TRANSACTION_CHANGES_MAX = changes;
-}
 
 /** The key becomes source[from, to), or is deleted when `source` is null. */
 export interface StoreChange {
@@ -60,28 +51,18 @@ export interface KeyWalker {
 export interface OrderedStore extends KeyFinder {
   /** What was found damaged when the store was opened. Reading a key of it throws `DamagedError`. */
   readonly damaged: readonly KeyRange[];
-  /** Set when removing a range costs the same however many keys it has. */
-  readonly deletesRanges?: boolean;
-  /** Set when going on to the next key costs far less than seeking one. */
-  readonly keyWalker?: KeyWalker | undefined;
-  /** Set when reads need not wait for the disk. */
-  readonly coldReads?: ColdReads | undefined;
+  /** It was too large to be checked as it was opened, or reads failed then. */
+  readonly isUnchecked: boolean;
+  readonly keyWalker: KeyWalker;
+  readonly coldReads: ColdReads;
   /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. All reads may throw `StoreReadError`. */
   get(key: ByteKey): Buffer | undefined;
   /** Visits the entries with lo <= key < hi, ascending, or descending from hi when `reverse`. Throws `DamagedError`. */
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void;
-  /** The number of keys with lo <= key < hi. A damaged one counts, or this throws `DamagedError`. */
-  count(lo: ByteKey, hi: ByteKey): number;
-  /** The key of lo <= key < hi that has `index` others of them before it; undefined when there are not so many. */
-  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined;
   /**
-   * Removes `ranges`, then writes `entries`, then writes `trailer` in the same transaction as the last
-   * entries. In key order they are cheapest: neighbours share a transaction, and so the pages that it copies.
-   * Split into transactions of `STORE_TRANSACTION_CHANGES_MAX` and `STORE_TRANSACTION_BYTES`: a crash may leave a
-   * prefix, never the trailer without the rest. Resolves when everything is durable. Calls do not overlap; the caller awaits one before the next.
+   * Removes `ranges`, then writes `entries` and `trailer`, all or nothing. Resolves when that is durable. Calls do not overlap.
    *
-   * It never waits for room: it rejects with `StoreFullError`, and leaves what a crash may leave. `inSteps`: deletions go before puts,
-   * and transactions are as small as the room demands, so that not even a small write is atomic.
+   * It never waits for room, and rejects with `StoreFullError`. With `inSteps` it first stores as many of the deletions as fit.
    */
   write(
     ranges: readonly KeyRange[],
@@ -90,24 +71,20 @@ export interface OrderedStore extends KeyFinder {
     inSteps?: boolean,
     mayRest?: MayRest,
   ): Promise<void>;
-  /** What the disk has left. */
-  freeBytes?(): Promise<number>;
+  /** What puts may take of the disk. */
+  freeBytes(): Promise<number>;
   /** While the node is full, all that is deleted is to give its space back, whatever that costs. */
-  wantRoom?(isWanted: boolean): void;
+  wantRoom(isWanted: boolean): void;
   /** Changes of up to this age still wait for their write, so keys that had none for that long may be busy all the same. */
-  setWriteLag?(lag_ms: number): void;
-  /** Room within the store that removals have left, and that the disk does not count as free. */
-  reusableBytes?(): number;
+  setWriteLag(lag_ms: number): void;
   /** About what `compact` would give back. */
-  garbageBytes?(): number;
-  /** Set when the store was not checked as it was opened. */
-  readonly isUnchecked?: boolean;
-  /** Checks about `bytes` of the store from key `from` on; '' begins. Rejects with `DamagedError` when its structure is damaged. */
-  scrub?(from: ByteKey, bytes: number): Promise<ScrubbedPart>;
+  garbageBytes(): number;
+  /** Checks about `bytes` of the store from key `from` on; '' begins. */
+  scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart>;
   /** `listener` hears of ranges that the store's own background work could not read. Only `scrub` says whether they are damaged. */
-  watchDamage?(listener: (range: KeyRange) => void): void;
+  watchDamage(listener: (range: KeyRange) => void): void;
   /** Gives free room in the store back to the disk, while it is in use. Resolves when that is done. */
-  compact?(): Promise<void>;
+  compact(): Promise<void>;
   /** About the bytes of the keys and values in `ranges`, from a sample of bounded size. Never rejects. */
   estimateBytes(ranges: readonly KeyRange[]): Promise<number>;
   /** Bytes on disk, for metrics. */

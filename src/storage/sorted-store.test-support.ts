@@ -1,11 +1,11 @@
 /** An OrderedStore in memory for tests with many keys: values in a Map, keys in order in chunks of a few hundred. */
 import { assert } from '../base/assert.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange, type OrderedStore, type Visitor } from './ordered-store.ts';
+import { PlainStore } from './plain-store.test-support.ts';
 
 const CHUNK_KEYS_MAX = 256;
 
-export class SortedStore implements OrderedStore {
-  readonly damaged = [];
+export class SortedStore extends PlainStore implements OrderedStore {
   /** Entries that scans have visited. */
   scanned = 0;
   readonly #values = new Map<ByteKey, Buffer>();
@@ -81,16 +81,8 @@ export class SortedStore implements OrderedStore {
     return first;
   }
 
-  count(lo: ByteKey, hi: ByteKey): number {
-    return this.#keysOf(lo, hi).length;
-  }
-
-  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
-    return this.#keysOf(lo, hi)[index];
-  }
-
   async write(...[ranges, changes, trailer]: Parameters<OrderedStore['write']>): Promise<void> {
-    for (const { lo, hi } of ranges) for (const key of this.#keysOf(lo, hi)) this.#delete(key);
+    for (const { lo, hi } of ranges) for (const key of this.keys(lo, hi)) this.#delete(key);
     const changed = [...changes].map(({ key, source, from, to }) => [key, source?.subarray(from, to) ?? null] as const);
     for (const [key, value] of [...changed, ...trailer]) {
       if (value === null) this.#delete(key);
@@ -109,13 +101,7 @@ export class SortedStore implements OrderedStore {
     return bytes;
   }
 
-  sizeBytes(): number {
-    return 0;
-  }
-
-  async close(): Promise<void> {}
-
-  #keysOf(lo: ByteKey, hi: ByteKey): ByteKey[] {
+  protected keys(lo: ByteKey, hi: ByteKey): ByteKey[] {
     const keys: ByteKey[] = [];
     this.#scan(lo, hi, false, (key) => keys.push(key) > 0);
     return keys;

@@ -13,6 +13,8 @@ export class OpenBatch {
   #sequenceAtTick = 0;
   /** Sequence of the last batch for which the log had no room. */
   #sequenceNotAdmitted = 0;
+  /** Sequence of the last batch that holds more than removals. */
+  #sequenceWithWrite = 0;
 
   constructor(transaction: LeaderTransaction, completions: Completions) {
     this.#transaction = transaction;
@@ -27,6 +29,11 @@ export class OpenBatch {
     return this.is(this.#sequenceNotAdmitted);
   }
 
+  /** Whether every operation that wrote into the batch was taken as a removal, on a full disk. */
+  get onlyRemoves(): boolean {
+    return !this.is(this.#sequenceWithWrite);
+  }
+
   /** Whether the batch with that sequence is still open. */
   is(sequence: number): boolean {
     return sequence === this.#transaction.batchSequence && this.#transaction.batch !== null;
@@ -35,6 +42,10 @@ export class OpenBatch {
   /** The operation shares the fate of the batch. `isPaced`: see `Tablet.submit`. */
   add(operation: TabletOperation, isPaced: boolean): void {
     (isPaced ? this.#operations : this.#prompt).push(operation);
+  }
+
+  noteWrite(): void {
+    this.#sequenceWithWrite = this.#transaction.batchSequence;
   }
 
   foundNoRoomInLog(): void {

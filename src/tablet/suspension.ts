@@ -15,7 +15,7 @@ export class Suspension implements DiskAccess {
   }
 
   get isLikely(): boolean {
-    return this.#overlay.coldReads?.areLikely === true;
+    return this.#overlay.coldReads.areLikely;
   }
 
   suspends(operation: Suspendable): void {
@@ -27,14 +27,14 @@ export class Suspension implements DiskAccess {
   /** For a read that has another way when it is not answered at once. */
   interrupts(): void {
     this.#interrupts = true;
-    this.#overlay.coldReads?.interruptWith(COLD_READ);
+    this.#overlay.coldReads.interruptWith(COLD_READ);
   }
 
   blocks(): void {
     if (!this.#interrupts) return;
     this.#interrupts = false;
     this.#operation = null;
-    this.#overlay.coldReads?.interruptWith(null);
+    this.#overlay.coldReads.interruptWith(null);
   }
 
   prefetch(keys: Iterable<ByteKey>): boolean {
@@ -53,7 +53,7 @@ export class Suspension implements DiskAccess {
     assert(operation !== null, 'only an operation that has asked for it is suspended, and before it has written');
     this.blocks();
     operation.suspensions += 1;
-    this.#overlay.coldReads?.whenRead(() => operation.resume());
+    this.#overlay.coldReads.whenRead(() => operation.resume());
     operation.suspended();
   }
 }

@@ -79,6 +79,8 @@ export interface TabletHostEvents {
    * until it does not lead any more.
    */
   handOver(tablet: Tablet): void;
+  /** Whether another voter may lead the tablet, as the node will see to once its disk is full. */
+  hasHeir(tablet: Tablet): boolean;
   /** The disk of this node has become full, or has room again: `TabletHost.isFull`. */
   roomChanged?(): void;
   /** A leader counts on entries that a replica here has acknowledged and does not have. Its message is dropped. */

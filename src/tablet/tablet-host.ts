@@ -41,10 +41,10 @@ import { LostReplicas } from './replicas/lost-replicas.ts';
 import { type LoggedReplica, logNewReplica } from './replicas/new-replica.ts';
 import { isInLog, type RaftState, recoveredState, withAppliedEntries } from './replicas/recovered-state.ts';
 import { ReplicaFactory } from './replicas/replica-factory.ts';
-import { type AfterPart, ReplicaSweeper } from './replicas/replica-sweeper.ts';
+import { ReplicaSweeper } from './replicas/replica-sweeper.ts';
 import { Succession } from './replicas/succession.ts';
 import type { RequestBatch } from './request-batch.ts';
-import { DiskRoom, Leaves } from './room/disk-room.ts';
+import { DiskRoom } from './room/disk-room.ts';
 import { RoomRules } from './room/room-rules.ts';
 import { RoomWaits } from './room/room-waits.ts';
 import { SnapshotFit } from './snapshots/fit.ts';
@@ -134,6 +134,7 @@ export class TabletHost {
     const stir = (tablet: Tablet): void => this.#ticker.stir(tablet);
     this.#turns = new TurnDriver({
       stir,
+      admit: (tablet, bytes, onlyRemoves) => this.#rules.admit(tablet, bytes, onlyRemoves),
       clock,
       work,
       wal,
@@ -150,7 +151,7 @@ export class TabletHost {
       ...options,
       waits: this.#waits,
       waitingBytes: () => this.#flusher.waitingBytes,
-      looked: () => this.#rules.judge(),
+      polled: () => this.#rules.judge(),
       changed: () => events.roomChanged?.(),
     });
     this.#retention = new LogRetention({
@@ -183,25 +184,15 @@ export class TabletHost {
     const syncLog = (): Promise<void> => this.#syncLog();
     const sweeper = new ReplicaSweeper({ wal, store, queue, tablets, syncLog });
     this.#sweeper = sweeper;
-    const isFull = (): boolean => this.#room.isFull;
     const changed = (): void => {
       this.#rules.judge();
       events.roomChanged?.();
     };
-    this.#fit = new SnapshotFit({
-      ...options,
-      isFull,
-      changed,
-      // What a flush can free of the log needs no snapshot.
-      roomBytes: ({ id, overlay }) =>
-        overlay.appliedIndex > overlay.flushedIndex ? this.#room.roomBytes : this.#room.snapshotRoomBytes(id),
-    });
+    this.#fit = new SnapshotFit({ ...options, room: this.#room, changed });
     this.#snapshots = new SnapshotTraffic({
       sweeper,
       roomBytes: () => this.#room.roomBytes,
       fit: this.#fit,
-      // Only the metadata tells a full node which replicas it may remove.
-      hasRoom: ({ id }) => !isFull() || (options.isWaitedFor(id) && this.#room.takes(1, Leaves.metadata)),
       isWaitedFor: options.isWaitedFor,
       tablets,
       wal,
@@ -248,10 +239,11 @@ export class TabletHost {
       tablets,
       room: this.#room,
       isFull: () => this.#isFull,
+      hasHeir: (tablet) => events.hasHeir(tablet),
       isBehindLeaders: () => flusher.isBehindLeaders,
       turns: () => counters.turns,
       markDirty: (tablet) => {
-        // A look at the disk begins no turn before `start`, which marks them all.
+        // A poll of the disk begins no turn before `start`, which marks them all.
         if (this.#hasStarted) turns.markDirty(tablet);
       },
     });
@@ -377,14 +369,14 @@ export class TabletHost {
   }
 
   /** Removes a replica with its data, lost or not. `rangesOf`: by the metadata that says so, since a later one may lack the tablet. */
-  async remove(id: number, rangesOf = this.#options.rangesOf, afterPart?: AfterPart): Promise<void> {
+  async remove(id: number, rangesOf = this.#options.rangesOf): Promise<void> {
     const tablet = this.#tablets.get(id);
     const isLost = this.lost.has(id);
     if (tablet === undefined && !isLost) return;
     if (tablet !== undefined) this.#forget(tablet);
     // Or it could be appended again after the log has forgotten the replica.
     this.#lost.tails.delete(id);
-    await this.#sweeper.remove([id], (content) => rangesOf(id, content), afterPart);
+    await this.#sweeper.remove([id], (content) => rangesOf(id, content));
     this.#lost.removed(id);
     if (isLost) this.#snapshots.expectRebuild(id);
   }
@@ -562,7 +554,7 @@ export class TabletHost {
   #add(id: number, replica: ReplicaId, state: RaftState, meta: TabletMeta): Tablet {
     assert(!this.#tablets.has(id) && !this.lost.has(id), 'a replica takes the place of no other');
     const tablet = this.#factory.tablet(id, replica, state);
-    this.#rules.add(tablet);
+    this.#rules.replicaAdded();
     this.#tablets.set(id, tablet);
     this.#flusher.add(tablet, meta);
     this.#ticker.stir(tablet);

@@ -21,6 +21,14 @@ export class Throttle {
   hasMemory = true;
 }
 
+/** What a leader may evaluate while disks are full or nearly so (room-rules.ts). */
+export class RoomLimit {
+  /** False while too many replicas have no room: only removals are evaluated. */
+  takesWrites = true;
+  /** A larger write or removal is refused. */
+  entryBytesMax = Number.POSITIVE_INFINITY;
+}
+
 /** What a backup holds back (cluster/backup/). */
 export class BackupHold {
   /** While a backup marks its moment, what is evaluated is not proposed. */

@@ -54,7 +54,7 @@ import { type Completions, Proposals } from './proposals.ts';
 import { QuorumReads } from './quorum-reads.ts';
 import { ReplicaState } from './replica-state.ts';
 import type { RequestBatch } from './request-batch.ts';
-import { BackupHold, Schedule, Throttle } from './tablet-notes.ts';
+import { BackupHold, RoomLimit, Schedule, Throttle } from './tablet-notes.ts';
 import { AppliedTransaction, LeaderTransaction } from './tablet-transaction.ts';
 
 export interface TabletLimits {
@@ -78,6 +78,8 @@ export interface TabletHostLink extends Completions {
   readonly requests: RequestBatch;
   /** The tablet has output to be taken at the end of this turn. */
   markDirty(tablet: Tablet): void;
+  /** Takes room in the node's log for an entry of so many bytes; false when there is none now. */
+  admit(tablet: Tablet, bytes: number, onlyRemoves: boolean): boolean;
   /** The leader that this replica knows, or whether it serves itself, has changed. */
   leadershipChanged(tablet: Tablet): void;
   /** Entries were applied. */
@@ -95,17 +97,7 @@ export class Tablet extends ReplicaState {
   readonly schedule = new Schedule();
   readonly throttle = new Throttle();
   readonly backup = new BackupHold();
-
-  /** False while the disks of too many replicas are full: writes are refused. Set by `setHasRoom`. */
-  hasRoom = true;
-  /** True while this node's disk is full, whatever room the majority has. Set by the host, and never for the metadata. */
-  isNodeFull = false;
-  /** Whether the log's reserve still takes an entry of so many bytes. Set by the host. */
-  reserveTakes: (bytes: number, isRemoval: boolean) => boolean = () => false;
-  /** Takes room in the node's log for an entry of so many bytes; false when there is none now. Set by the host. */
-  admit: (bytes: number) => boolean = () => true;
-  /** The largest entry that this node's disk has room for. */
-  entryBytesMax = Number.POSITIVE_INFINITY;
+  readonly room = new RoomLimit();
 
   readonly #host: TabletHostLink;
   readonly #limits: TabletLimits;
@@ -120,8 +112,6 @@ export class Tablet extends ReplicaState {
     confirmed: (dependsOn, operation) => this.#proposals.completeAfterCommit(dependsOn, operation),
     failed: (operation) => this.#host.completeLater(operation, Outcome.notLeader),
   });
-  /** The last batch that was opened while there was room, and the last entry that may have come of such a batch. */
-  #lastWriteSequence = 0;
   #lastWriteIndex = 0;
   /** Until this monotonic time a promise that Raft has forgotten may hold; see `Raft.votesWithheld`. */
   #votesWithheldUntil_ms = 0;
@@ -161,6 +151,10 @@ export class Tablet extends ReplicaState {
 
   /** Whether operations submitted now are evaluated here. */
   get serving(): boolean {
+    return this.#isInCharge && !this.#open.waitsForLog;
+  }
+
+  get #isInCharge(): boolean {
     const { isEstablished, isPoisoned } = this.#leadership;
     return isEstablished && !isPoisoned && !this.#isFrozen && this.isSound && this.transferee === 0;
   }
@@ -182,18 +176,9 @@ export class Tablet extends ReplicaState {
     this.#host.leadershipChanged(this);
   }
 
-  setHasRoom(hasRoom: boolean): void {
-    if (this.hasRoom && !hasRoom) {
-      this.#lastWriteSequence = this.#transaction.batchSequence;
-      this.#lastWriteIndex = this.raft.lastIndex;
-    }
-    this.hasRoom = hasRoom;
-  }
-
-  /** On a leader without room: the entries after this one only remove. A change of members may overtake writes that are still open. */
+  /** On a leader: the entries after this one may use the log's reserve. Those of earlier leaders count as writes. */
   get lastWriteIndex(): number {
-    const isOpen = this.hasOpenBatch && this.#transaction.batchSequence === this.#lastWriteSequence;
-    return isOpen ? this.raft.lastIndex + 1 : this.#lastWriteIndex;
+    return this.#lastWriteIndex;
   }
 
   /** From now on a write to a key of another slot is a defect: it would reach into another tablet's part of the store. */
@@ -235,19 +220,18 @@ export class Tablet extends ReplicaState {
       return;
     }
     const transaction = this.#transaction;
-    const usesReserve = !this.hasRoom && operation.usesReserve === true;
+    const usesReserve = !this.room.takesWrites && operation.usesReserve === true;
     transaction.isOnReserve = usesReserve;
     transaction.isStoreBehind = this.throttle.delay_ms > 0 || isLarge(this.overlay, this.#limits);
-    transaction.roomBytes = this.entryBytesMax;
+    // Writes that fit one by one wait for room together, whereas a batch of removals gets none but the reserve.
+    transaction.roomBytes = this.room.entryBytesMax + (usesReserve ? 0 : this.#openBytes);
     transaction.isReadOnly = isReadOnly;
     transaction.begin(isReadOnly ? Outcome.readOnly : this.#refusal(usesReserve));
     const { work } = this.#host;
     work.begin(this.raft);
     try {
       operation.execute(transaction);
-      // An entry that outgrows the log's reserve would stall the log, and with it every later removal.
-      const needsReserve = (usesReserve || this.isNodeFull) && transaction.wrote;
-      if (needsReserve && !this.reserveTakes(this.#openBytes, operation.usesReserve === true)) {
+      if (usesReserve && transaction.wrote && this.#openBytes > transaction.roomBytes) {
         throw new RefusedError('the log has no room for the entry', Outcome.full);
       }
     } catch (error) {
@@ -270,6 +254,7 @@ export class Tablet extends ReplicaState {
     transaction.end();
     if (transaction.wrote) {
       this.#open.add(operation, isPaced);
+      if (!usesReserve) this.#open.noteWrite();
       this.#host.markDirty(this);
       if (transaction.batch !== null && transaction.batch.bytes >= this.#limits.batchBytesMax) this.seal();
       return;
@@ -318,13 +303,13 @@ export class Tablet extends ReplicaState {
 
   /** What a write that comes now is refused with; `done` when it is not. */
   #refusal(usesReserve: boolean): Outcome {
-    if (!this.hasRoom && !usesReserve) return Outcome.full;
     // Waiting for memory would be in vain: the store takes nothing until something is removed.
-    if (usesReserve) return this.reserveTakes(this.#openBytes + 1, true) ? Outcome.done : Outcome.full;
+    if (usesReserve) return this.#openBytes < this.room.entryBytesMax ? Outcome.done : Outcome.full;
+    if (!this.room.takesWrites) return Outcome.full;
     const inFlightBytes = this.inFlightBytes + this.#openBytes;
     const isOver =
       inFlightBytes > this.#limits.inFlightBytesMax || this.overlay.heldBytes > this.#limits.overlayBytesMax;
-    return isOver || !this.throttle.hasMemory || this.waitsForLog ? Outcome.overloaded : Outcome.done;
+    return isOver || !this.throttle.hasMemory ? Outcome.overloaded : Outcome.done;
   }
 
   /** Serves a read from what is applied here, however old; false when this replica's state is not fit to be read. */
@@ -347,7 +332,7 @@ export class Tablet extends ReplicaState {
     const { disk } = this.#appliedTransaction;
     const { coldReads } = this.overlay;
     // This may be the middle of an operation on another tablet.
-    const outer = coldReads?.interruptWith(null) ?? null;
+    const outer = coldReads.interruptWith(null);
     try {
       read(this.#appliedTransaction);
     } catch (error) {
@@ -359,7 +344,7 @@ export class Tablet extends ReplicaState {
       }
     } finally {
       disk.blocks();
-      coldReads?.interruptWith(outer);
+      coldReads.interruptWith(outer);
     }
     return true;
   }
@@ -377,7 +362,7 @@ export class Tablet extends ReplicaState {
 
   /** False when it cannot be handed to that replica now. */
   transferLeadership(to: ReplicaId): boolean {
-    return this.serving ? this.#handover.request(() => this.#beginTransfer(to)) : this.#beginTransfer(to);
+    return this.#isInCharge ? this.#handover.request(() => this.#beginTransfer(to)) : this.#beginTransfer(to);
   }
 
   #beginTransfer(to: ReplicaId): boolean {
@@ -409,7 +394,8 @@ export class Tablet extends ReplicaState {
   #proposeOpenBatch(): void {
     const batch = this.#transaction.batch;
     if (batch === null || this.backup.isHeld || this.#waitsForRoom(batch)) return;
-    if (!this.admit(batch.bytes)) {
+    const { onlyRemoves, waitsForLog } = this.#open;
+    if (!this.#host.admit(this, batch.bytes, onlyRemoves)) {
       this.#open.foundNoRoomInLog();
       return;
     }
@@ -417,7 +403,8 @@ export class Tablet extends ReplicaState {
     const index = this.raft.propose(data);
     if (index > 0) {
       this.#proposals.add(this.#open.toProposal(index, this.raft.term, data.length, this.#host.clock.monotonic_ms()));
-      if (this.#transaction.batchSequence === this.#lastWriteSequence) this.#lastWriteIndex = index;
+      if (!onlyRemoves) this.#lastWriteIndex = index;
+      if (waitsForLog) this.#host.leadershipChanged(this);
     } else {
       this.#log.warn({ tablet: this.id, reason: index }, 'a batch was refused after it was evaluated');
       this.#dropOpenBatch();
@@ -448,7 +435,7 @@ export class Tablet extends ReplicaState {
     return this.#transaction.batch !== null;
   }
 
-  /** The open batch has found no room in the node's log, and takes no more writes. */
+  /** The open batch has found no room in the node's log. Requests wait in the router meanwhile, maybe for another leader. */
   get waitsForLog(): boolean {
     return this.#open.waitsForLog;
   }

@@ -45,6 +45,7 @@ export interface TurnDriverOptions {
   /** The tablet has appended entries to its log, or applied some. */
   readonly advanced: (tablet: Tablet) => void;
   readonly damaged: (tablet: Tablet, error: StateFault) => void;
+  readonly admit: TabletHostLink['admit'];
   /** A tablet that sleeps has got dirty. */
   readonly stir: (tablet: Tablet) => void;
 }
@@ -53,6 +54,7 @@ export class TurnDriver implements TabletHostLink {
   readonly clock: Clock;
   readonly work: LongWork;
   readonly requests = new RequestBatch();
+  readonly admit: TabletHostLink['admit'];
   readonly #wal: Wal;
   readonly #tablets: ReadonlyMap<number, Tablet>;
   readonly #outbox: PeerOutbox;
@@ -84,6 +86,7 @@ export class TurnDriver implements TabletHostLink {
   constructor(options: TurnDriverOptions) {
     this.clock = options.clock;
     this.work = options.work;
+    this.admit = options.admit;
     this.#wal = options.wal;
     this.#tablets = options.tablets;
     this.#outbox = options.outbox;
@@ -165,9 +168,7 @@ export class TurnDriver implements TabletHostLink {
   }
 
   send(tablet: Tablet, message: Message): void {
-    if (!tablet.hasRoom && message.type === MessageType.append && message.index >= tablet.lastWriteIndex) {
-      message.context = ONLY_REMOVALS;
-    }
+    if (message.type === MessageType.append && message.index >= tablet.lastWriteIndex) message.context = ONLY_REMOVALS;
     if (message.type === MessageType.snapshot) this.#senders.start(tablet, message);
     else this.#outbox.add(tablet.id, message);
   }

@@ -219,6 +219,34 @@ describe('disks that fill up', () => {
   );
 });
 
+describe('one full disk of three', () => {
+  test.runIf(canMount).each([
+    ['data fills it', false],
+    ['another program fills it', true],
+  ])('fails no write, and keeps the order of a pipeline: %s', async (_, isTaken) => {
+    const disks = [4 * DISK_BYTES, 4 * DISK_BYTES, 64 * 1024 * 1024];
+    const running = await clusterOnSmallDisks(3, 10_000, disks, { 'wal-segment-bytes': 16 * 1024 * 1024 });
+    const [first, , small] = running.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    const leads = async () => (await running.status(first)).tablets.some(({ leader }) => leader === small.id);
+    await expect.poll(leads).toBe(true);
+    const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, 60_000);
+    onTestFinished(() => client.close());
+    const value = randomText(250_000);
+    let count = 0;
+    const writeSome = async (): Promise<void> => {
+      const keys = Array.from({ length: 100 }, () => `k${count++}`);
+      const replies = keys.flatMap((key) => [client.send('SET', key, value), client.send('APPEND', key, '!')]);
+      const texts = (await Promise.all(replies)).map((reply) => (reply instanceof RespError ? reply.text : `${reply}`));
+      expect(texts).toEqual(keys.flatMap(() => ['OK', `${value.length + 1}`]));
+    };
+    if (isTaken) await Promise.all([writeSome(), fillAtOnce(small)]);
+    while (!(await isFull(running, small)()) || (await leads())) await writeSome();
+    await writeSome();
+    expect(await client.send('DBSIZE')).toBe(count);
+    for (const { crashes } of running.nodes) expect(crashes).toEqual([]);
+  });
+});
+
 describe('data that is deleted', () => {
   test.runIf(canMount)(
     'a volume that data has filled is emptied, also after a restart, and takes writes again',

@@ -10,6 +10,7 @@ import { RealDisk } from '../../src/node/real-disk.ts';
 import { StoreThread } from '../../src/node/store-thread.ts';
 import { LocalRunner } from '../../src/storage/lsm/local-runner.ts';
 import type { LsmStore } from '../../src/storage/lsm/lsm-store.ts';
+import { countIn } from '../../src/storage/lsm/store-rig.test-support.ts';
 import { type MayRest, storeChange } from '../../src/storage/ordered-store.ts';
 import { FlushSet } from '../../src/storage/overlay/flush-set.ts';
 import { Overlay } from '../../src/storage/overlay/overlay.ts';
@@ -64,7 +65,7 @@ function expectAll(value: string): void {
     if (found.latin1Slice(0, value.length) === value) count += 1;
     return true;
   });
-  expect([count, store.count('sp', 'sq'), store.get(key(0, 1, 200))?.equals(LARGE)]).toEqual([
+  expect([count, countIn(store, 'sp', 'sq'), store.get(key(0, 1, 200))?.equals(LARGE)]).toEqual([
     2 * KEYS - 200,
     2 * KEYS - 198,
     true,
@@ -122,7 +123,7 @@ test('when the thread dies, the write fails and nothing of it is stored', async 
   await expect(flush('first')).rejects.toThrow(/writing the store .* failed: the store thread has ended: exit code 3/);
   await store.close();
   await open();
-  expect([store.count('sp', 'sq'), readdirSync(join(root, 'store'))]).toEqual([0, ['manifest']]);
+  expect([countIn(store, 'sp', 'sq'), readdirSync(join(root, 'store'))]).toEqual([0, ['manifest']]);
 });
 
 test('a merge that may not rest seldom waits for the serving thread', async () => {

@@ -18,6 +18,8 @@ test.each<[Reason, Partial<Heir>, string]>([
   ['unfit', { isCaughtUp: false }, '3'],
   ['unfit', { isSick: true }, '3 2'],
   ['unfit', { isLeaving: true }, '3 2'],
+  ['behind', { isFull: true }, '3 2'],
+  ['behind', { isBehind: true }, '3'],
   ['sick', { isSick: true }, '3'],
   ['misplaced', {}, '2 3'],
   ['misplaced', { isUnable: true }, '3'],

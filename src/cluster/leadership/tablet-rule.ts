@@ -4,9 +4,10 @@ import { type Candidate, isSteady, mayLead, rankSuccessors } from './standing.ts
 
 /**
  * `unfit`: this replica is not to lead, so any heir will do. `sick`: only a node that is not sick is better.
+ * `behind`: this node serves nothing, so a full one is better too, since that still reads and deletes.
  * `misplaced`: nothing is wrong here, so the heir must be beyond doubt.
  */
-export type Reason = 'unfit' | 'sick' | 'misplaced';
+export type Reason = 'unfit' | 'behind' | 'sick' | 'misplaced';
 
 export interface Heir extends Candidate {
   readonly replica: ReplicaId;
@@ -33,6 +34,8 @@ export type TabletMove = { readonly do: 'transfer'; readonly to: readonly Replic
 const HANDOVER_RETRY_MS = 1_000;
 
 export function tabletMove({ reason, heirs, voterCount, isJoint, sinceAttempt_ms }: TabletFacts): TabletMove {
+  if (reason === 'behind')
+    return transferTo(rankSuccessors(heirs.filter((heir) => mayLead({ ...heir, isFull: false }))));
   const ranked = rankSuccessors(heirs.filter(mayLead));
   if (reason === 'unfit') return transferTo(ranked);
   // Placement has ranked these, and an operator may have chosen the first.

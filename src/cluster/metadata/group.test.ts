@@ -9,7 +9,7 @@ it('a change that outgrows the room on the disk leaves nothing, and may be asked
   await rig.found([1]);
   const station = await rig.elect(1);
   const host = { get: () => station.tablet } as unknown as TabletHost;
-  station.tablet.entryBytesMax = 1_000;
+  station.tablet.room.entryBytesMax = 1_000;
   const group = new MetadataGroup(
     () => host,
     () => undefined,

@@ -6,7 +6,7 @@ import type { NodeId, TabletId } from '../view.ts';
 /** What the nodes have said of their data, a moment ago. */
 export interface Sizes {
   readonly tablets: ReadonlyMap<TabletId, number>;
-  /** Free on the disk or in the store. A node that is neither in it nor `silent` is too old to tell, and counts as having room. */
+  /** Free on the disk. A node that is neither in it nor `silent` is too old to tell, and counts as having room. */
   readonly free: ReadonlyMap<NodeId, number>;
   /** Nodes that have not told their room, and are sent nothing until they do. */
   readonly silent?: ReadonlySet<NodeId>;

@@ -51,30 +51,17 @@ export class LocalReplicas {
     // done once would be undone and done again, under ids that have voted.
     if (host.get(METADATA_TABLET)?.isCurrent !== true) return;
     const metadata = newest();
-    let isOvertaken = false;
-    // A tablet that is split is frozen until its successors are here, and a wipe may take minutes.
-    const afterPart = async (): Promise<void> => {
-      if (!this.#queued) return;
-      const inherited = (): void => {
-        isOvertaken = true;
-        changed();
-      };
-      await new RetiredReplicas(host, self, newest()).inherit(inherited).catch(unlessNoRoom);
-    };
     const retired = new RetiredReplicas(host, self, metadata);
     // A source that finds no room for its last flush must not hold up the removals, which make some.
     const noRoom = await retired.replace(changed, this.#sizes).then(() => null, unlessNoRoom);
-    if (noRoom === null) await retired.clear(afterPart);
+    if (noRoom === null) await retired.clear();
     const unwanted = this.#unwanted(host, metadata);
     for (const id of unwanted) {
-      if (isOvertaken) break;
       const what = host.lost.has(id) ? 'what is left of a lost replica' : 'a replica that has moved elsewhere';
       this.#log.info({ tablet: id }, `removing ${what}`);
-      await host.remove(id, (_, content) => rangesOf(metadata, id, content), afterPart);
+      await host.remove(id, (_, content) => rangesOf(metadata, id, content));
     }
     if (noRoom !== null) throw noRoom;
-    // The replicas are ahead of this metadata now. The run that is queued does the rest.
-    if (isOvertaken) return changed();
     const missing: NewReplica[] = [];
     for (const record of metadata.tablets.values()) {
       if (host.get(record.id) !== undefined || host.lost.has(record.id)) continue;

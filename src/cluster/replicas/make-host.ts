@@ -41,6 +41,7 @@ export function makeHost(from: {
   readonly leadershipChanged: (tablet: Tablet) => void;
   readonly applied: (tablet: Tablet) => void;
   readonly handOver: (tablet: Tablet) => void;
+  readonly hasHeir: (tablet: Tablet) => boolean;
   readonly lost: (tablet: number) => void;
   readonly roomChanged: () => void;
   readonly copies: CopyGuard;
@@ -107,6 +108,7 @@ export function makeHost(from: {
       leadershipChanged: from.leadershipChanged,
       applied: from.applied,
       handOver: from.handOver,
+      hasHeir: from.hasHeir,
       lost: from.lost,
       roomChanged: from.roomChanged,
       rolledBack: () => copies.rolledBack(),

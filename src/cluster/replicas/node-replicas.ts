@@ -151,7 +151,12 @@ export class NodeReplicas {
       metadata,
       rangesOf: (tablet, content) => rangesOf(metadata(), tablet, content),
       handOver: (tablet) => this.leaders.handOver(tablet, 'unfit'),
-      roomChanged: () => routing.news.announce(),
+      hasHeir: (tablet) => this.leaders.hasHeir(tablet),
+      roomChanged: () => {
+        routing.news.announce();
+        // A full leader that waited for the next step would use up its log meanwhile, and then give writes back.
+        clusterClock.endOfTurn(() => node.isStopped || this.#duties.step());
+      },
       isSound: (peer) => routing.isAlive(peer) && !routing.isFull(peer),
     });
     node.host = host;

@@ -41,13 +41,13 @@ export class RetiredReplicas {
   }
 
   /** Hands their state on where it is whole, and calls `changed` each time. Nothing else is touched. */
-  async inherit(changed: () => void): Promise<void> {
+  async #inheritAll(changed: () => void): Promise<void> {
     for (const records of this.#successorsOf(this.#retiredHere())) if (await this.#inherit(records)) changed();
   }
 
   /** Hands their state on, or retires them. `changed` is called after each step. Rejects when one had no room for its last flush. */
   async replace(changed: () => void, sizes: TabletSizes): Promise<void> {
-    const noRoom = await this.inherit(changed).then(() => null, unlessNoRoom);
+    const noRoom = await this.#inheritAll(changed).then(() => null, unlessNoRoom);
     const left = this.#retiredHere();
     for (const successors of this.#successorsOf(left)) {
       const origin = successors[0]?.origin as Origin;
@@ -64,12 +64,12 @@ export class RetiredReplicas {
   }
 
   /** Removes the keys that retired replicas have left to nobody, once the metadata says whose all others are. */
-  async clear(afterPart: () => Promise<void>): Promise<void> {
+  async clear(): Promise<void> {
     const { succession } = this.#host;
     const isKnown = (id: TabletId): boolean =>
       this.#metadata.tablets.has(id) || this.kept.some((source) => source.id === id);
     if (succession.retired.size === 0 || !this.#here().every(isKnown)) return;
-    await succession.clear((store) => this.#unowned(store), afterPart);
+    await succession.clear((store) => this.#unowned(store));
   }
 
   /** Sound or lost. */

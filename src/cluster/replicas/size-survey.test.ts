@@ -43,10 +43,3 @@ test('a new leader reports the whole of a steady load, or none yet', async () =>
   }
   expect([...rates]).toEqual([undefined, RATE]);
 });
-
-test('a node that has not polled its disk yet reports the free space of its store, and no endless room', async () => {
-  const store = Object.assign(new MemoryStore(), { freeBytes: () => Promise.resolve(5_000) });
-  const host = { all: () => [], roomBytes: Number.POSITIVE_INFINITY };
-  const { free } = await surveyOf(new ManualClock(), host, store, new SlotLoad()).ask();
-  expect(free?.get(1)).toBe(5_000);
-});

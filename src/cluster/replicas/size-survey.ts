@@ -113,9 +113,7 @@ export class SizeSurvey {
       return stored === undefined ? [] : [{ id: tablet.id, bytes: stored, sent: host.snapshotBytesSent(tablet.id) }];
     });
     const loads = led.flatMap((tablet) => this.#loadOf(tablet));
-    // A node that has just started has not looked at its disk yet.
-    const unused = ((await store.freeBytes?.()) ?? Number.POSITIVE_INFINITY) + (store.reusableBytes?.() ?? 0);
-    return { free: Math.floor(Math.min(host.roomBytes, unused, Number.MAX_SAFE_INTEGER)), tablets, loads };
+    return { free: Math.floor(Math.min(host.roomBytes, Number.MAX_SAFE_INTEGER)), tablets, loads };
   }
 
   async #cut(id: TabletId): Promise<Slot | null> {

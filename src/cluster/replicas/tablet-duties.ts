@@ -88,7 +88,9 @@ export class TabletDuties {
   #leavesThisNode(tablet: Tablet, own: Standing): boolean {
     const { leaders } = this.#options;
     // The leader of the metadata is where a node that is behind catches up.
-    const mayStay = mayLead(tablet.id === METADATA_TABLET ? { ...own, isBehind: false } : own);
+    const isBehind = own.isBehind && tablet.id !== METADATA_TABLET;
+    if (isBehind && leaders.handOver(tablet, 'behind')) return true;
+    const mayStay = mayLead({ ...own, isBehind });
     if (mayStay || !leaders.hasHeir(tablet)) return own.isSick && leaders.handOver(tablet, 'sick');
     leaders.handOver(tablet, 'unfit');
     return true;

@@ -152,6 +152,7 @@ export async function startHost(
       leadershipChanged,
       applied,
       handOver: () => undefined,
+      hasHeir: () => false,
       lost: () => undefined,
       failed: (error) => {
         throw error;

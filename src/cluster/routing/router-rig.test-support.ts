@@ -157,7 +157,7 @@ export class RouterRig {
   }
 
   async elected(): Promise<void> {
-    while (this.stores.some(({ replica }) => !replica.serving)) await turns(1);
+    while (this.stores.some(({ replica }) => !replica.serving || !replica.isLeading)) await turns(1);
   }
 
   /** As kill -9: nothing of what it was doing goes on. Another node leads its tablets. */

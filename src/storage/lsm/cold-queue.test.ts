@@ -5,6 +5,7 @@ import { withColdReads } from '../page-cache.test-support.ts';
 import { OpenFiles } from './open-files.ts';
 import {
   type Change,
+  countIn,
   keyOf,
   randomKey,
   randomRange,
@@ -34,7 +35,7 @@ test('reads that are interrupted anywhere give the right answers, also when thei
       store.coldReads.prefetch(key);
       const read = () => [
         scanned(store, range, reverse),
-        store.count(range.lo, range.hi),
+        countIn(store, range.lo, range.hi),
         store.get(key)?.latin1Slice(),
       ];
       expect(await withoutStalls(store.coldReads, read)).toEqual([

@@ -14,8 +14,10 @@ import {
   ALL,
   after,
   type Contents,
+  countIn,
   expectReads,
   failure,
+  keyAtIn,
   keyOf,
   randomKey,
   randomRange,
@@ -175,8 +177,8 @@ function expectNoWrongAnswer({ store, expected }: StoreRig, prng: Prng, further 
       const [index, reverse] = [prng.below(within.length + 1), prng.chance(0.5)];
       return [
         { range, read: () => scanned(store, range, reverse), right: reverse ? within.toReversed() : within },
-        { range, read: () => store.count(range.lo, range.hi), right: within.length },
-        { range, read: () => store.keyAt(range.lo, range.hi, index), right: within[index]?.[0] },
+        { range, read: () => countIn(store, range.lo, range.hi), right: within.length },
+        { range, read: () => keyAtIn(store, range.lo, range.hi, index), right: within[index]?.[0] },
       ];
     }),
   ];

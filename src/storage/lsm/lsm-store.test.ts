@@ -10,6 +10,7 @@ import { planMerge } from './merge-policy.ts';
 import { giveUpReserve } from './reserve.ts';
 import {
   type Change,
+  countIn,
   FOLDER,
   failure,
   keyOf,
@@ -437,6 +438,14 @@ describe('a disk without a free byte', () => {
     expect(scanned(rig.store)).toEqual(sorted(rig.expected));
   });
 
+  test('a store of a few keys has the reserve to delete some', async () => {
+    const rig = await loaded(20);
+    await rig.merged();
+    rig.fillDisk();
+    await rig.write({ ranges: [between(5, 10)] });
+    expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+  });
+
   test('a deleted range comes back at once, also from a store that has had no warning and no reserve to speak of', async () => {
     const rig = await loaded(3_000);
     await rig.merged();
@@ -502,7 +511,7 @@ describe('reads', () => {
     await rig.write({ entries: numbers(0, 500).map((number) => [`${collection(2 * number)}element`, noise()]) });
     const absent = numbers(0, 500).map((number) => collection(2 * number + 1));
     expect(reads(() => absent.map((prefix) => rig.store.get(`${prefix}element`)))).toBeLessThan(25);
-    expect(reads(() => absent.map((prefix) => rig.store.count(prefix, `${prefix}\xff`)))).toBeLessThan(25);
+    expect(reads(() => absent.map((prefix) => countIn(rig.store, prefix, `${prefix}\xff`)))).toBeLessThan(25);
   });
 
   /** No merge takes the deletions away. */

@@ -95,7 +95,6 @@ type Trailer = Parameters<OrderedStore['write']>[2];
 export class LsmStore implements OrderedStore {
   damaged: readonly KeyRange[] = [];
   isUnchecked: boolean;
-  readonly deletesRanges = true;
   readonly coldReads: ColdQueue;
   readonly #options: LsmStoreOptions;
   readonly #state: StoreState;
@@ -183,14 +182,6 @@ export class LsmStore implements OrderedStore {
 
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     return this.#open().firstKey(lo, hi);
-  }
-
-  count(lo: ByteKey, hi: ByteKey): number {
-    return this.#open().count(lo, hi);
-  }
-
-  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
-    return this.#open().keyAt(lo, hi, index);
   }
 
   #open(): StoreReader {

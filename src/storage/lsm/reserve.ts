@@ -150,7 +150,8 @@ export class Reserve {
     const { fileBytes, state } = this.#options;
     const isAmple = usableBytes >= AMPLE_FILES * fileBytes;
     const bytes = isAmple ? Math.min(this.#fullBytes, AMPLE_PART * state.bytes) : this.#fullBytes;
-    return bytes < this.#pieceBytesMin ? 0 : bytes;
+    // Even the smallest store needs a file and a manifest to delete, and only then does the log free its segments.
+    return state.bytes > state.manifestBytes ? Math.max(bytes, this.#pieceBytesMin) : 0;
   }
 
   async #take(bytes: number): Promise<boolean> {

@@ -4,7 +4,17 @@ import { Overlay } from '../overlay/overlay.ts';
 import { RangeSet } from '../overlay/range-set.ts';
 import { FileIndex } from './file-index.ts';
 import { SortedFile } from './sorted-file.ts';
-import { ALL, after, type Change, keyOf, StoreRig, scanned, sorted } from './store-rig.test-support.ts';
+import {
+  ALL,
+  after,
+  type Change,
+  countIn,
+  keyAtIn,
+  keyOf,
+  StoreRig,
+  scanned,
+  sorted,
+} from './store-rig.test-support.ts';
 
 const key = (number: number): string => keyOf(0, 0, `${number}`.padStart(5, '0'));
 const puts = (keys: number[]): Change[] => keys.map((number) => [key(number), 'value']);
@@ -36,7 +46,10 @@ test('count and keyAt read only the blocks at the ends, and around newer entries
   const rig = await filled(10_000);
   await rig.write({ entries: [[key(5_000), null]] });
   const opened = vi.spyOn(SortedFile.prototype, 'entriesOf');
-  expect([rig.store.count(key(7), key(9_000)), rig.store.keyAt(key(7), ALL.hi, 8_000)]).toEqual([8_992, key(8_008)]);
+  expect([countIn(rig.store, key(7), key(9_000)), keyAtIn(rig.store, key(7), ALL.hi, 8_000)]).toEqual([
+    8_992,
+    key(8_008),
+  ]);
   expect(new Set(opened.mock.calls.map(([block]) => block)).size).toBeLessThan(8);
 });
 

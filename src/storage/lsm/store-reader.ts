@@ -123,26 +123,6 @@ export class StoreReader implements KeyWalker {
     this.walk(lo, hi, false, visit);
   }
 
-  count(lo: ByteKey, hi: ByteKey): number {
-    let count = 0;
-    this.walk(lo, hi, false, (_, entry) => {
-      count += 1 + entry.skip(SKIPPED_MAX);
-      return true;
-    });
-    return count;
-  }
-
-  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
-    let found: ByteKey | undefined;
-    let left = index;
-    this.walk(lo, hi, false, (key, entry) => {
-      if (left === 0) found = key;
-      else left -= 1 + entry.skip(left - 1);
-      return found === undefined;
-    });
-    return found;
-  }
-
   /** Where keys cannot be read, or many are deleted, the first of those that there may be. */
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {
     let first: ByteKey | undefined;

@@ -4,6 +4,7 @@ import type { Disk } from '../../base/disk.ts';
 import type { Prng } from '../../base/prng.ts';
 import { MemoryDisk } from '../memory-disk.test-support.ts';
 import { type KeyRange, type OrderedStore, storeChange } from '../ordered-store.ts';
+import { Overlay } from '../overlay/overlay.ts';
 import { RECORDS_FIRST } from './layout.ts';
 import { LocalRunner } from './local-runner.ts';
 import { LsmStore, type LsmStoreOptions } from './lsm-store.ts';
@@ -204,6 +205,15 @@ export function randomWrite(prng: Prng): Write {
   };
 }
 
+/** A tablet counts the store's keys, and finds them by their rank, through its overlay. */
+export function countIn(store: OrderedStore, lo: string, hi: string): number {
+  return new Overlay(store).count(lo, hi, false);
+}
+
+export function keyAtIn(store: OrderedStore, lo: string, hi: string, index: number): string | undefined {
+  return new Overlay(store).keyAt(lo, hi, index, false);
+}
+
 /** Every kind of read, at random places. */
 export function expectReads(store: OrderedStore, expected: Contents, prng: Prng): void {
   for (let round = 0; round < 4; round += 1) {
@@ -216,7 +226,7 @@ export function expectReads(store: OrderedStore, expected: Contents, prng: Prng)
       keys.map((key) => store.get(key)?.latin1Slice()),
       scanned(store, range, false, limit),
       scanned(store, range, true, limit),
-      [store.count(lo, hi), store.firstKey(lo, hi), store.keyAt(lo, hi, index)],
+      [countIn(store, lo, hi), store.firstKey(lo, hi), keyAtIn(store, lo, hi, index)],
     ]).toEqual([
       keys.map((key) => expected.get(key)),
       within.slice(0, limit),

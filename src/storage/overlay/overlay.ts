@@ -23,7 +23,6 @@ import { assert } from '../../base/assert.ts';
 import { Slab } from '../../base/slab.ts';
 import type { ByteKey, KeyRange, OrderedStore, Visitor } from '../ordered-store.ts';
 import { walkWriteBatch } from '../write-batch.ts';
-import { CountedKeys } from './counted-keys.ts';
 import { FlushSet } from './flush-set.ts';
 import { Generation } from './generation.ts';
 import { HashedKey } from './hashed-key.ts';
@@ -146,7 +145,7 @@ export class Overlay {
       this.#young.get(key, hashed) !== undefined ||
       this.#frozen?.get(key, hashed) !== undefined ||
       this.#cache.get(hashed) !== undefined;
-    return this.isClosed || this.coldReads?.prefetch(isHere ? null : key) !== false;
+    return this.isClosed || this.coldReads.prefetch(isHere ? null : key);
   }
 
   /** As if a write of this batch had been read. */
@@ -216,11 +215,9 @@ export class Overlay {
     return this.#counted(lo, hi, newest).at(index);
   }
 
-  #counted(lo: ByteKey, hi: ByteKey, newest: boolean): CountedKeys | WalkedKeys {
+  #counted(lo: ByteKey, hi: ByteKey, newest: boolean): WalkedKeys {
     const cells = this.#above({ lo, hi, reverse: false }, newest);
-    const { keyWalker } = this.#store;
-    if (keyWalker !== undefined) return new WalkedKeys(keyWalker, cells, { lo, hi });
-    return new CountedKeys(this.#store, cells.hidden, cells, { lo, hi });
+    return new WalkedKeys(this.#store.keyWalker, cells, { lo, hi });
   }
 
   /** The first key, here or in the store; a key that was deleted since the last flush may count as there, and one in flight does. */

@@ -1,5 +1,5 @@
 /**
- * What was read from the store lately: single values (value-cache.ts) and runs of entries (run-cache.ts). A read through LMDB with its
+ * What was read from the store lately: single values (value-cache.ts) and runs of entries (run-cache.ts). A read of the store with its
  * checksum costs more than all the rest of a pipelined GET.
  *
  * Each overlay has a cache of its own, and those of a node share a pool of memory: what is read gets the room, and who changes a

@@ -1,6 +1,6 @@
 /**
- * Runs of entries that were read from the store lately, by where the reading began, for one direction: a range of ten elements costs 20 us
- * through LMDB, with a checksum and a buffer for each.
+ * Runs of entries that were read from the store lately, by where the reading began, for one direction: a seek in the store reads
+ * and decodes a block of every run.
  *
  * Used by the read cache (read-cache.ts), whose memory it shares. It has what the store has, and nothing else: the store
  * changes only where cells hide it, so runs stay true until the flush that wrote there ends, and `clear` forgets all of them then.

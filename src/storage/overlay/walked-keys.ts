@@ -1,6 +1,6 @@
 /**
  * Counts the keys of a range in one walk through the store and the cells above it, and skips the stretches between the cells. A seek
- * for each cell (counted-keys.ts) would read a block of every run each time.
+ * for each cell would read a block of every run each time.
  */
 import { type ByteKey, type KeyRange, type KeySkipper, type KeyWalker, SKIPPED_MAX } from '../ordered-store.ts';
 import type { MergedCells } from './merged-cells.ts';

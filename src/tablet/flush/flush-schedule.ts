@@ -6,7 +6,7 @@
  *
  * Overdue ones go first, in the order of their last flushes, so that no load keeps a tablet from its turn.
  *
- * A small flush costs LMDB a page for each key, and sorted files more merges. A tablet that is written without a pause therefore waits
+ * Small flushes cost more merges. A tablet that is written without a pause therefore waits
  * longer. It does not wait for ever, because what it has deleted keeps its room, and counts in its size, until it is flushed.
  */
 

@@ -1,8 +1,7 @@
 /**
  * Moves what is applied from the overlays into the store, and lets go of the log that is not needed any more.
  *
- * Tablets take turns (flush-schedule.ts). One tablet's keys are neighbours in the store, so a tablet that is flushed rarely and with
- * many changes copies far fewer pages for each than all tablets flushed together and often.
+ * Tablets take turns (flush-schedule.ts), since a flush with many changes costs less for each.
  *
  * The WAL is bounded by `walBytesMax`, and on a small disk by what that has left. Past the bound, whoever holds its oldest segment is flushed.
  *
@@ -12,14 +11,7 @@
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { isNoRoom } from '../../storage/errors.ts';
-import {
-  type ByteKey,
-  type KeyRange,
-  type MayRest,
-  type OrderedStore,
-  STORE_TRANSACTION_BYTES,
-  STORE_TRANSACTION_CHANGES_MAX,
-} from '../../storage/ordered-store.ts';
+import type { ByteKey, KeyRange, MayRest, OrderedStore } from '../../storage/ordered-store.ts';
 import { FlushSet } from '../../storage/overlay/flush-set.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
 import type { LogRetention } from '../log/log-retention.ts';
@@ -155,7 +147,7 @@ export class StoreFlusher {
     const { clock, store, flushInterval_ms, busyFlushInterval_ms = flushInterval_ms } = this.#options;
     if (!this.#flushing) this.#waitingSince_ms = this.#schedule.waitingSince_ms(this.#unflushed);
     // A tablet that cannot be flushed must not keep the garbage of others for ever.
-    store.setWriteLag?.(Math.min(clock.monotonic_ms() - this.#waitingSince_ms, busyFlushInterval_ms + RESTING_MS_MAX));
+    store.setWriteLag(Math.min(clock.monotonic_ms() - this.#waitingSince_ms, busyFlushInterval_ms + RESTING_MS_MAX));
   }
 
   #setPace(): void {
@@ -291,8 +283,6 @@ export class StoreFlusher {
     const { wal, store, counters, whenDurable } = this.#options;
     const flushed: { tablet: Tablet; set: FlushSet | null; meta: TabletMeta }[] = [];
     const before: [ByteKey, Uint8Array][] = [];
-    let changes = 0;
-    let bytes = 0;
     const ranges: KeyRange[] = [];
     const trailer: [ByteKey, Uint8Array][] = [];
     const sets: FlushSet[] = [];
@@ -305,22 +295,19 @@ export class StoreFlusher {
         assert(set.throughIndex === index, 'the index that is stored is that of the data');
         sets.push(set);
         for (const range of set.ranges) ranges.push(range);
-        changes += set.entryCount;
-        bytes += set.bytes;
-        before.push([metaKey(tablet.id), this.#metaDuringFlush(tablet)]);
+        if (inSteps) before.push([metaKey(tablet.id), this.#metaDuringFlush(tablet)]);
       }
       const meta = metaOf(tablet, false);
       flushed.push({ tablet, set, meta });
       trailer.push([metaKey(tablet.id), encodeTabletMeta(meta)]);
     }
     if (flushed.length === 0) return;
-    // In LMDB a large flush is more than one transaction: a crash between two leaves a mixture, which has to be known as one.
-    const isOne = changes <= STORE_TRANSACTION_CHANGES_MAX && bytes < STORE_TRANSACTION_BYTES && ranges.length === 0;
     try {
       // The store must not run ahead of the log: an applied entry can be on a quorum and not yet on this disk.
       await whenDurable(wal.flush());
       trailer.push(logWitness(wal.durableBatch));
-      if (inSteps || !(isOne || store.deletesRanges)) await store.write([], [], before);
+      // Steps may store the deletions alone. That leaves a mixture, which has to be known as one.
+      if (inSteps) await store.write([], [], before);
       await store.write(ranges, FlushSet.entriesOf(sets), trailer, inSteps, this.#paceOf(sets));
     } catch (error) {
       for (const { tablet, set } of flushed) if (set !== null) tablet.overlay.abortFlush(set);

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { DamagedError } from '../../storage/errors.ts';
 import type { KeyRange, OrderedStore } from '../../storage/ordered-store.ts';
 import { put, RANGE, Rig, TABLET } from '../host-rig.test-support.ts';
 
@@ -31,14 +30,6 @@ it('a replica with a damaged value is given up, but not while one of its peers i
   await rig.until(() => host.lost.has(TABLET));
 });
 
-it('damage to the structure ends the node, with the cure', async () => {
-  const rig = await restartedWith(() => Promise.reject(new DamagedError('page 7 is of the wrong kind')));
-  await rig.until(() => rig.station(3).failures.length > 0);
-  expect(rig.station(3).failures).toMatchObject([
-    { code: 'DATA_DAMAGED', cure: expect.stringContaining('Start the node again') },
-  ]);
-});
-
 it('what a merge could not read is checked at once, and only confirmed damage costs the replica', async () => {
   let tell = (_range: KeyRange): void => undefined;
   const watchDamage: OrderedStore['watchDamage'] = (listener) => {
@@ -68,7 +59,7 @@ it('damaged keys of no replica are deleted once the metadata says whose they are
   const { store } = rig.station(3);
   const own = '\xff\xff\xff\xfd';
   for (const key of ['A', 'zz', own]) store.entries.set(key, Buffer.of(1));
-  Object.assign(store, { deletesRanges: true, damaged: [{ lo: '', hi: `${own}x` }] });
+  Object.assign(store, { damaged: [{ lo: '', hi: `${own}x` }] });
   const kept = () => ['A', 'key', 'zz', own].filter((key) => store.entries.has(key));
   isKnown = false;
   await rig.start(rig.station(3));

@@ -9,11 +9,10 @@
  */
 
 import type { Timer } from '../../base/clock.ts';
-import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Job, Scheduler } from '../../base/scheduler.ts';
 import { DamagedError, isNoRoom } from '../../storage/errors.ts';
-import { isFileFault, READ_PATIENCE_MS } from '../../storage/failed-reads.ts';
+import { READ_PATIENCE_MS } from '../../storage/failed-reads.ts';
 import {
   type ByteKey,
   commonKey,
@@ -77,12 +76,10 @@ export class StoreScrubber {
 
   start(): Timer {
     const { store, scheduler, logger } = this.#options;
-    if (store.scrub !== undefined) {
-      if (store.isUnchecked) this.#beginPass();
-      else scheduler.plan(this.#pass, PASS_INTERVAL_MS);
-    }
+    if (store.isUnchecked) this.#beginPass();
+    else scheduler.plan(this.#pass, PASS_INTERVAL_MS);
     for (const range of store.damaged) this.#planHealing(range);
-    store.watchDamage?.((range) => {
+    store.watchDamage((range) => {
       if (this.#isStopped) return;
       logger.warn(
         { from: hexOf(range.lo), to: hexOf(range.hi) },
@@ -112,25 +109,15 @@ export class StoreScrubber {
   }
 
   async #scrub(): Promise<void> {
-    const { counters, logger, events } = this.#options;
+    const { counters, logger } = this.#options;
     const [suspect] = this.#suspects;
     this.#isChecking = true;
     const part = await this.#checkPart(suspect?.lo ?? this.#from).catch((error: unknown) => error as Error);
     this.#isChecking = false;
-    if (this.#isStopped || part === undefined) return;
-    const hasFailed = part instanceof Error ? isFileFault(part) : part.unread !== undefined;
+    if (this.#isStopped) return;
+    const hasFailed = !(part instanceof Error) && part.unread !== undefined;
     this.#failures = hasFailed ? this.#failures + 1 : 0;
-    const isLasting = this.#failures * RETRY_MS > READ_PATIENCE_MS;
-    if (part instanceof DamagedError) {
-      const cure = 'Start the node again: it puts the store aside and is rebuilt from its peers.';
-      events.failed(new FolkmootError('DATA_DAMAGED', `the store is damaged: ${part.message}`, cure, { cause: part }));
-    } else if (part instanceof Error && isLasting && this.#hasPeersOfAll()) {
-      // LMDB cannot say whose keys a page holds, and a client's read of it would end the process without a word.
-      const cure = 'Start the node again: if the error lasts, it puts the store aside and is rebuilt from its peers.';
-      events.failed(
-        new FolkmootError('DATA_DAMAGED', `the store cannot be read: ${part.message}`, cure, { cause: part }),
-      );
-    } else if (part instanceof Error || (hasFailed && !isLasting)) {
+    if (part instanceof Error || (hasFailed && this.#failures * RETRY_MS <= READ_PATIENCE_MS)) {
       const error = part instanceof Error ? String(part) : 'a read has failed';
       logger.warn({ error }, 'the store could not be scrubbed; trying again');
       this.#plan(RETRY_MS);
@@ -158,9 +145,9 @@ export class StoreScrubber {
   }
 
   /** Finding the owner of a damaged key reads the store, too. */
-  async #checkPart(from: ByteKey): Promise<ScrubbedPart | undefined> {
-    const part = await this.#options.store.scrub?.(from, PART_BYTES);
-    if (!this.#isStopped) for (const range of part?.damaged ?? []) this.#note(range);
+  async #checkPart(from: ByteKey): Promise<ScrubbedPart> {
+    const part = await this.#options.store.scrub(from, PART_BYTES);
+    if (!this.#isStopped) for (const range of part.damaged) this.#note(range);
     return part;
   }
 
@@ -192,7 +179,6 @@ export class StoreScrubber {
   }
 
   #planHealing(range: KeyRange): void {
-    if (!this.#options.store.deletesRanges) return;
     this.#unhealed.push(range);
     this.#options.scheduler.plan(this.#heal);
   }
@@ -242,10 +228,6 @@ export class StoreScrubber {
       if (isHere) damaged(tablet, new DamagedError(`the value of key ${hexOf(key)} is damaged`));
     }
     if (this.#found.size > 0) scheduler.plan(this.#repair, RETRY_MS);
-  }
-
-  #hasPeersOfAll(): boolean {
-    return [...this.#options.tablets.values()].every((tablet) => this.#hasAllPeers(tablet));
   }
 
   /** The others are a majority without this replica, and all there. */

@@ -82,11 +82,11 @@ export class FailedReads {
   /** Reads the blocks of a key anew, and off this thread: a bad sector may take seconds to fail. */
   async read(key: ByteKey): Promise<Reading> {
     try {
-      const part = await this.#options.store.scrub?.(key, 1);
+      const part = await this.#options.store.scrub(key, 1);
       // The files have changed meanwhile.
-      if (part?.next === key) return 'unknown';
-      if (commonKey(part?.damaged ?? [], [rangeOfKey(key)]) !== undefined) return 'damaged';
-      return commonKey(part?.unread ?? [], [rangeOfKey(key)]) === undefined ? 'sound' : 'unread';
+      if (part.next === key) return 'unknown';
+      if (commonKey(part.damaged, [rangeOfKey(key)]) !== undefined) return 'damaged';
+      return commonKey(part.unread ?? [], [rangeOfKey(key)]) === undefined ? 'sound' : 'unread';
     } catch (error) {
       return isFileFault(error) ? 'unread' : 'unknown';
     }

@@ -3,13 +3,7 @@
  * of a new group. For a cluster that has lost its majority (docs/internals/copies.md).
  */
 import { type Entry, EntryType, type ReplicaId } from '../../raft/types.ts';
-import {
-  type KeyRange,
-  type OrderedStore,
-  STORE_TRANSACTION_BYTES,
-  type StoreChange,
-  storeChange,
-} from '../../storage/ordered-store.ts';
+import { type KeyRange, type OrderedStore, type StoreChange, storeChange } from '../../storage/ordered-store.ts';
 import { Overlay } from '../../storage/overlay/overlay.ts';
 import type { RecoveredGroup, WalRecovery } from '../../storage/wal/types.ts';
 import type { Wal } from '../../storage/wal/wal.ts';
@@ -20,6 +14,9 @@ import { encodeTabletMeta, metaKey, readMetas, SOUND, type TabletMeta } from '..
 import { AppliedTransaction, LeaderTransaction } from '../tablet-transaction.ts';
 import { lostReplicas } from './damage.ts';
 import { isInLog, recoveredState } from './recovered-state.ts';
+
+/** What `copyState` holds in memory and writes at once. */
+const COPY_PIECE_BYTES = 2 * 1024 * 1024;
 
 export interface OfflineStorage {
   readonly store: OrderedStore;
@@ -118,7 +115,7 @@ export async function copyState(
       let bytes = 0;
       next = undefined;
       state.scan(from, hi, false, (key, value) => {
-        if (bytes >= STORE_TRANSACTION_BYTES) next = key;
+        if (bytes >= COPY_PIECE_BYTES) next = key;
         else piece.push(storeChange(key, value));
         bytes += key.length + value.length;
         return next === undefined;

@@ -21,7 +21,7 @@ import { encodeTabletMeta, logWitness, metaKey, RETIRED_META } from '../tablet-m
 import type { TurnDriver } from '../turn-driver.ts';
 import type { LostReplicas } from './lost-replicas.ts';
 import { type LoggedReplica, logNewReplica } from './new-replica.ts';
-import type { AfterPart, ReplicaSweeper } from './replica-sweeper.ts';
+import type { ReplicaSweeper } from './replica-sweeper.ts';
 
 /** A tablet that has ended, with a committed entry after which its log changes no key. */
 export interface Source {
@@ -100,9 +100,9 @@ export class Succession {
   }
 
   /** `unowned`: the key ranges that belong to no other replica of this node. */
-  async clear(unowned: (content: KeyFinder) => readonly KeyRange[], afterPart: AfterPart): Promise<void> {
+  async clear(unowned: (content: KeyFinder) => readonly KeyRange[]): Promise<void> {
     const ids = [...this.retired];
-    await this.#options.sweeper.remove(ids, unowned, afterPart);
+    await this.#options.sweeper.remove(ids, unowned);
     for (const id of ids) this.retired.delete(id);
   }
 

@@ -210,7 +210,7 @@ it('stops while a flush waits for room in the store', async () => {
   expect(station.failures).toEqual([]);
 });
 
-it('keeps the reserve from a burst of writes between two looks at the disk', async () => {
+it('keeps the reserve from a burst of writes between two polls of the disk', async () => {
   const rig = new Rig(1);
   await rig.found([1]);
   const station = await rig.elect(1);
@@ -231,7 +231,7 @@ it('keeps the reserve from a burst of writes between two looks at the disk', asy
   expect(await run(Object.assign(removal, { usesReserve: true }))).toBe(Outcome.done);
 });
 
-it('asks a roomy disk once a second while nothing is written, and at each look otherwise', async () => {
+it('asks a roomy disk once a second while nothing is written, and four times otherwise', async () => {
   const rig = new Rig(1);
   await rig.found([1]);
   const station = await rig.elect(1);

@@ -1,20 +1,11 @@
 /**
- * Keeps the ledger of this node's disk (ledger.ts), and acts on it. What has found no room is told here to try again.
+ * Polls this node's disk, says whether it is full, and what still fits (docs/internals/storage.md, "A full disk").
  *
- *   isFull       the balance is below the reserve, or something has found no room: others are to lead, and to know it, and what is led
- *                here is refused when too few replicas have room
- *   takes(n)     a full node still has room for n more bytes of that kind
- *   logTakes(n)  the log can write n more bytes now
+ * The log's reserve is the end of the files that it has, which no other program can take. Writes leave it alone.
  *
  * Invariants, as long as nobody else takes from the volume:
- *   1. A node that is not full has its reserve beside all that it has accepted. So that fits into its store, unless more is in flight than
- *      the reserve.
- *   2. The WAL prepares no new file from what the store is owed, or keeps for its merges.
- *
- * Another program can take the reserve at any moment, but not the log's last segment. Its end is therefore a second reserve: a quarter
- * of it for the writes that were in flight when a majority filled up, a quarter more each for removals and for the metadata, and an
- * eighth more for votes and terms. The last eighth is for the way out: a segment is used again only after the log has said that
- * nothing in it is needed.
+ *   1. A node that is not full has its headroom beside all that it has accepted.
+ *   2. The WAL prepares no new file from what the store is owed.
  */
 import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
@@ -24,35 +15,32 @@ import type { Wal } from '../../storage/wal/wal.ts';
 import {
   balanceOf,
   hasFileFor,
+  headroomOf,
   type Ledger,
-  logEntryBytesMax,
-  reserveOf,
   spareSegmentsOf,
-  storeEntryBytesMax,
-  UNLIMITED,
-  unclaimedOf,
+  spendableOf,
+  writeBytesMax,
 } from './ledger.ts';
 import type { RoomWaits } from './room-waits.ts';
 
-const LOOK_INTERVAL_MS = 250;
-/** What has failed for want of room is tried again so often. */
-const RETRY_LOOKS = 4;
-/** With so much free and nothing to write, the disk is asked no more often than that, either. */
+const POLL_INTERVAL_MS = 250;
+/** Work that has failed for want of room is tried again after so many polls. */
+const RETRY_POLLS = 4;
+/** With so much free and nothing to write, the disk is polled only as often as that. */
 const AMPLE_BYTES = 2 * 1024 ** 3;
-/** Once full, a disk must have half a segment more than is needed, up to this: what frees a little takes it again. */
+/** A full node needs half a segment more than its headroom to take writes again, up to this. Otherwise each deletion would let it flap. */
 const MARGIN_BYTES_MAX = 8 * 1024 * 1024;
-/** The decay of what was owed, with each look. */
-const FALL = 0.95;
-/** The part of the reserve that the WAL leaves, and so does a full node while a majority has room. */
-const KEPT_PART = 1 / 2;
-/** It takes this part in any case: when another program has filled the disk, a leader has yet to hand over, and a deletion to arrive. */
-const GRANTED_PART = 1 / 4;
-const LOG_RESERVE_BYTES_MAX = 8 * 1024 * 1024;
-/** The part of the log's reserve that each kind of entry leaves. */
-export const Leaves = { write: 1, lastWrites: 3 / 4, removal: 1 / 2, metadata: 1 / 4, vote: 1 / 8 } as const;
-export type Leaves = (typeof Leaves)[keyof typeof Leaves];
-/** So many looks a disk counts as full after an entry has outgrown the log: its leader sends it again and again, and has to know. */
-const OVERSIZED_LOOKS = 20;
+/**
+ * A node takes this part of its headroom after it has become full, also when another program has left it nothing. Otherwise it would
+ * miss the next write at once, and never reach the deletion behind that.
+ */
+const GRACE_PART = 1 / 4;
+/** A node counts as full for so many polls after it has refused a write for its size. The leader sends it again and again, and has to know. */
+const OVERSIZED_POLLS = 20;
+/** The log's reserve is a quarter of a segment, up to this. */
+const RESERVE_BYTES_MAX = 8 * 1024 * 1024;
+/** A segment is used again only once the log has recorded its release. Without this part of the reserve, a full log could never do that. */
+const RELEASES_PART = 1 / 8;
 
 export interface DiskRoomOptions {
   readonly clock: Clock;
@@ -62,69 +50,69 @@ export interface DiskRoomOptions {
   readonly logger: Logger;
   /** Bytes in memory that the store does not have yet. */
   readonly waitingBytes: () => number;
-  /** Called after every look. */
-  readonly looked: () => void;
-  /** `isFull` is another. */
+  /** Called after every poll. */
+  readonly polled: () => void;
+  /** Called when `isFull` has changed. */
   readonly changed: () => void;
 }
 
 export class DiskRoom {
   readonly #options: DiskRoomOptions;
-  /** Why the disk counts as full; empty while it does not. */
-  reason = '';
-  /** As of the last look. */
-  #drawn = UNLIMITED;
-  /** `Wal.appendedBytes` at that look, and when the disk became full. */
-  #appendedAtLook = 0;
-  #appendedAtFull = 0;
-  /** So much may be appended after a look before the balance falls below the reserve or, on a full disk, below its kept part. */
-  #headroom_bytes = Number.POSITIVE_INFINITY;
-  /** The most that was owed lately. */
-  #peak_bytes = 0;
-  #isLooking = false;
-  #hasLooked = false;
-  #hasAppended = true;
-  #looks = 0;
-  #oversized = { bytes: 0, untilLook: 0 };
+  #reason = '';
+  /** As of the last poll. Before the first, nothing counts as free. */
+  #drawn: Ledger = { free_bytes: 0, used_bytes: 0, owed_bytes: 0 };
+  #hasPolled = false;
+  #isPolling = false;
+  #polls = 0;
+  /** Values of `Wal.appendedBytes`: at the last poll, and where the grace of a full node ends. */
+  #appendedAtPoll = 0;
+  #graceEnd = 0;
+  #oversized = { bytes: 0, untilPoll: 0 };
 
   constructor(options: DiskRoomOptions) {
     this.#options = options;
     options.wal.growOnlyIf(() => this.#grantsSegment());
   }
 
+  /** Why the disk counts as full; empty while it does not. */
+  get reason(): string {
+    return this.#reason;
+  }
+
   get isFull(): boolean {
-    return this.reason !== '';
+    return this.#reason !== '';
+  }
+
+  /** What more data could take in the store. */
+  get storeRoomBytes(): number {
+    const ledger = this.#ledger;
+    return this.#options.waits.error === null ? Math.max(0, balanceOf(ledger) - headroomOf(ledger)) : 0;
+  }
+
+  /** The same, unless the log needs that room for its next segment. */
+  get roomBytes(): number {
+    return this.#options.wal.spaceError === null ? this.storeRoomBytes : 0;
   }
 
   /** What other files than the store's may use. */
   get spareBytes(): number {
-    return this.isFull || this.#awaitsFirstLook ? 0 : Math.min(this.#drawn.free_bytes, this.roomBytes);
+    return this.isFull ? 0 : this.roomBytes;
   }
 
-  /** What more data could take, on the disk and within the store. */
-  get roomBytes(): number {
-    return this.#options.wal.spaceError === null ? this.#storeRoomBytes : 0;
+  /** The largest write that a leader here may make. */
+  get writeBytesMax(): number {
+    return this.#hasPolled ? writeBytesMax(this.#ledger, this.#options.wal.segmentBytes) : Number.POSITIVE_INFINITY;
   }
 
-  /**
-   * What a snapshot may add to a replica. A log without a next segment gets one when snapshots replace the entries that hold its oldest,
-   * so their tablets share the store's room. A stalled log could not record that.
-   */
-  snapshotRoomBytes(tablet: number): number {
-    const { spaceError, holdersOfOldest, isStalled } = this.#options.wal;
-    const freesLog = spaceError !== null && !isStalled && holdersOfOldest.includes(tablet);
-    return freesLog && !this.#awaitsFirstLook ? this.#storeRoomBytes / holdersOfOldest.length : this.roomBytes;
+  /** What the log's files still take when this part of the reserve is left alone. Negative past that point. */
+  logBytesAbove(reservePart: number): number {
+    const { roomBytes, segmentBytes } = this.#options.wal;
+    return roomBytes - Math.max(reservePart, RELEASES_PART) * Math.min(RESERVE_BYTES_MAX, segmentBytes / 4);
   }
 
-  get #storeRoomBytes(): number {
-    const ledger = this.#ledger;
-    return this.#options.waits.error === null ? Math.max(0, balanceOf(ledger) - reserveOf(ledger)) : 0;
-  }
-
-  /** The largest entry that a leader here may make. */
-  get entryBytesMax(): number {
-    const ledger = this.#ledger;
-    return Math.min(logEntryBytesMax(ledger, this.#options.wal.segmentBytes), storeEntryBytesMax(ledger));
+  /** The reserve is used up. */
+  get isExhausted(): boolean {
+    return this.isFull && this.#options.wal.spaceError !== null && this.logBytesAbove(0) < 0;
   }
 
   get #ledger(): Ledger {
@@ -133,136 +121,98 @@ export class DiskRoom {
     return { ...this.#drawn, owed_bytes };
   }
 
-  get #awaitsFirstLook(): boolean {
-    return this.#isLooking && !this.#hasLooked;
-  }
-
+  /** What the log has been given since the last poll. */
   get #debit_bytes(): number {
-    return this.#options.wal.appendedBytes - this.#appendedAtLook;
-  }
-
-  get #error(): Error | null {
-    return this.#options.wal.spaceError ?? this.#options.waits.error;
+    return this.#options.wal.appendedBytes - this.#appendedAtPoll;
   }
 
   start(): Timer {
     // At once: a node that starts is sent all that it has missed.
-    this.#drawUp();
-    return this.#options.clock.every(LOOK_INTERVAL_MS, () => this.#look());
+    this.#poll();
+    return this.#options.clock.every(POLL_INTERVAL_MS, () => this.#tick());
   }
 
-  /** Under load, writes would use up the reserves before the next look. */
+  /** Under load, writes would use up the headroom before the next poll. */
   appended(): void {
-    this.#hasAppended = true;
+    if (this.isFull || !this.#hasPolled) return;
     const debit_bytes = this.#debit_bytes;
+    const left_bytes = balanceOf(this.#drawn) - headroomOf(this.#drawn);
     // Early, because an entry takes room in the WAL too, and an overwrite may take none at all.
-    if (debit_bytes > 0 && 2 * debit_bytes > this.#headroom_bytes) this.#drawUp();
-    if (debit_bytes <= this.#headroom_bytes && this.#options.wal.spaceError === null) return;
-    if (!this.isFull) this.#judge();
-    else if (!this.takes(1, Leaves.write)) this.#options.looked();
+    if (2 * debit_bytes > left_bytes) this.#poll();
+    if (debit_bytes > left_bytes || this.#options.wal.spaceError !== null) this.#judge();
   }
 
-  /** Whether the node has room for so many bytes beside those `accepted`, and keeps some for what must not wait. */
-  takes(bytes: number, leaves: Leaves, accepted = 0): boolean {
-    if (this.#isOversized(bytes) && !(this.isFull && leaves === Leaves.removal)) {
-      this.#oversized = { bytes, untilLook: this.#looks + OVERSIZED_LOOKS };
-      return false;
-    }
-    // The empty entry with which a term begins counts as a vote: without it the new leader serves no reads.
-    if (!this.isFull || bytes === 0) return true;
-    return this.#logHas(accepted + bytes, leaves) && (leaves !== Leaves.write || this.#reserveHas(accepted + bytes));
+  /** Whether the store will have room for so many more bytes of writes. */
+  storeTakes(bytes: number): boolean {
+    const end = Math.max(this.#appendedAtPoll + spendableOf(this.#drawn), this.#graceEnd);
+    return this.#options.wal.appendedBytes + bytes <= end;
   }
 
   /**
-   * Whether the open batch can be written with so many more bytes, into a file that the log has or can make. One that cannot would stall
-   * the log for good: the flush that frees a segment waits for it.
+   * Whether the log can write so many more bytes and leave this part of its reserve, or can make a new file. A batch that fits nowhere
+   * would stall the log for good, since the flush that frees a segment waits for it.
    */
-  logTakes(bytes: number): boolean {
-    if (this.#logHas(bytes, Leaves.vote)) return true;
+  logTakes(bytes: number, reservePart: number): boolean {
     const { wal } = this.#options;
-    return !this.#awaitsFirstLook && hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
+    if (bytes <= this.logBytesAbove(reservePart)) return true;
+    return !this.isFull && hasFileFor(this.#ledger, wal.openBytes + bytes, wal.segmentBytes);
   }
 
-  /** The log has no room for votes and terms any more. */
-  get isExhausted(): boolean {
-    return this.isFull && this.#options.wal.spaceError !== null && !this.#logHas(0, Leaves.vote);
-  }
-
-  #logHas(bytes: number, leaves: Leaves): boolean {
-    const { roomBytes, segmentBytes } = this.#options.wal;
-    return roomBytes - bytes >= leaves * Math.min(LOG_RESERVE_BYTES_MAX, segmentBytes / 4);
+  /** A write was not taken. If waiting cannot help, the node counts as full. */
+  refused(bytes: number): void {
+    if (bytes > this.writeBytesMax) this.#oversized = { bytes, untilPoll: this.#polls + OVERSIZED_POLLS };
   }
 
   #grantsSegment(): boolean {
     const { segmentBytes } = this.#options.wal;
-    const ledger = this.#ledger;
-    if (ledger.free_bytes < segmentBytes || balanceOf(ledger) - segmentBytes < KEPT_PART * reserveOf(ledger))
-      return false;
-    this.#drawn = {
-      ...this.#drawn,
-      free_bytes: ledger.free_bytes - segmentBytes,
-      used_bytes: ledger.used_bytes + segmentBytes,
-    };
-    this.#headroom_bytes -= segmentBytes;
-    assert(unclaimedOf(this.#ledger) >= 0, 'the WAL takes nothing that the store is owed');
+    if (!this.#hasPolled) return true;
+    if (spendableOf(this.#ledger) < segmentBytes) return false;
+    const { free_bytes, used_bytes, owed_bytes } = this.#drawn;
+    this.#drawn = { free_bytes: free_bytes - segmentBytes, used_bytes: used_bytes + segmentBytes, owed_bytes };
+    assert(balanceOf(this.#ledger) >= 0, 'the WAL takes nothing that the store is owed');
     return true;
   }
 
-  #reserveHas(bytes: number): boolean {
-    if (this.#debit_bytes + bytes <= this.#headroom_bytes) return true;
-    return this.#options.wal.appendedBytes - this.#appendedAtFull + bytes <= GRANTED_PART * reserveOf(this.#drawn);
-  }
-
-  #isOversized(bytes: number): boolean {
-    const { segmentBytes } = this.#options.wal;
-    return 2 * bytes > segmentBytes && bytes > logEntryBytesMax(this.#ledger, segmentBytes);
-  }
-
-  #look(): void {
+  #tick(): void {
     const { wal, waits, waitingBytes } = this.#options;
-    this.#looks += 1;
-    this.#peak_bytes *= FALL;
-    if (this.#looks % RETRY_LOOKS === 0) {
+    const isRetryDue = ++this.#polls % RETRY_POLLS === 0;
+    if (isRetryDue) {
       if (wal.spaceError !== null) wal.tryAgain();
       waits.wake();
     }
-    this.#judge();
-    const isAtRest = !this.#hasAppended && this.spareBytes >= AMPLE_BYTES && waitingBytes() === 0;
-    if (!isAtRest || this.#looks % RETRY_LOOKS === 0) this.#drawUp();
+    if (this.#hasPolled) this.#judge();
+    const isAtRest = this.#debit_bytes === 0 && this.spareBytes >= AMPLE_BYTES && waitingBytes() === 0;
+    if (!isAtRest || isRetryDue) this.#poll();
   }
 
-  #drawUp(): void {
+  #poll(): void {
     const { wal, store, waits, waitingBytes } = this.#options;
-    if (this.#isLooking || store.freeBytes === undefined) return;
-    this.#hasAppended = false;
-    this.#isLooking = true;
+    if (this.#isPolling) return;
+    this.#isPolling = true;
     // First: a flush that ends meanwhile is then counted twice, instead of not at all.
     const { appendedBytes } = wal;
-    const known = {
-      owed_bytes: waitingBytes(),
-      reusable_bytes: store.reusableBytes?.() ?? 0,
-      used_bytes: store.sizeBytes() + wal.fileBytes,
-    };
+    const known = { owed_bytes: waitingBytes(), used_bytes: store.sizeBytes() + wal.fileBytes };
     void store.freeBytes().then((free_bytes) => {
       this.#drawn = { ...known, free_bytes };
-      this.#appendedAtLook = appendedBytes;
-      this.#isLooking = false;
-      this.#hasLooked = true;
-      wal.keepSpares(waits.error === null ? spareSegmentsOf(this.#ledger, wal.segmentBytes, this.isFull) : 0);
+      this.#appendedAtPoll = appendedBytes;
+      this.#isPolling = false;
+      wal.keepSpares(waits.error === null ? spareSegmentsOf(this.#ledger, wal.segmentBytes) : 0);
       this.#judge();
     });
   }
 
   #judge(): void {
-    const { wal, store, logger, looked, changed } = this.#options;
+    const { wal, store, waits, logger, polled, changed } = this.#options;
     const wasFull = this.isFull;
-    this.reason = this.#error?.message ?? this.#shortage();
+    // A node that starts may have been full, and must not take a snapshot for which only the margin is free.
+    const needsMargin = wasFull || !this.#hasPolled;
+    this.#hasPolled = true;
+    this.#reason = (wal.spaceError ?? waits.error)?.message ?? this.#shortage(needsMargin);
     const { reason, isFull } = this;
-    if (isFull && !wasFull) this.#appendedAtFull = wal.appendedBytes;
-    this.#headroom_bytes = balanceOf(this.#drawn) - reserveOf(this.#drawn) * (isFull ? KEPT_PART : 1);
-    assert(isFull || balanceOf(this.#ledger) >= reserveOf(this.#drawn), 'a node that is not full has its reserve');
-    store.wantRoom?.(isFull);
-    looked();
+    if (isFull && !wasFull) this.#graceEnd = wal.appendedBytes + GRACE_PART * headroomOf(this.#drawn);
+    assert(isFull || balanceOf(this.#ledger) >= headroomOf(this.#drawn), 'a node that is not full has its headroom');
+    store.wantRoom(isFull);
+    polled();
     if (wasFull === isFull) return;
     if (isFull) logger.error({ reason }, 'no room on the disk: this node takes no writes until there is');
     else logger.info({}, 'there is room on the disk again: this node takes writes');
@@ -270,17 +220,14 @@ export class DiskRoom {
   }
 
   /** Empty when there is none. */
-  #shortage(): string {
-    const { bytes, untilLook } = this.#oversized;
-    if (this.#looks < untilLook && this.#isOversized(bytes))
+  #shortage(needsMargin: boolean): string {
+    const { bytes, untilPoll } = this.#oversized;
+    if (this.#polls < untilPoll && bytes > this.writeBytesMax)
       return `the disk is full: no room for a write of ${bytes} bytes; free some space`;
     const ledger = this.#ledger;
-    // What is owed is much before each flush and little after it; the disk is not full in turns with that.
-    this.#peak_bytes = this.isFull ? Math.max(ledger.owed_bytes, this.#peak_bytes) : ledger.owed_bytes;
-    const margin = this.isFull ? Math.min(MARGIN_BYTES_MAX, this.#options.wal.segmentBytes / 2) : 0;
-    const needed = Math.ceil(this.#peak_bytes + reserveOf(ledger) + margin);
-    const usable = ledger.free_bytes + ledger.reusable_bytes;
-    if (usable > needed) return '';
-    return `the disk is full: ${usable} bytes may be used, and ${needed} are needed for what waits to be stored and as a reserve; free some space`;
+    const margin = needsMargin ? Math.min(MARGIN_BYTES_MAX, this.#options.wal.segmentBytes / 2) : 0;
+    const needed = Math.ceil(ledger.owed_bytes + headroomOf(ledger) + margin);
+    if (ledger.free_bytes > needed) return '';
+    return `the disk is full: ${ledger.free_bytes} bytes may be used, and ${needed} are needed for what waits to be stored and as a reserve; free some space`;
   }
 }

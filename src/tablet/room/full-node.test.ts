@@ -131,7 +131,13 @@ it('a node counts as full while it has no room for the state of a voter', async 
 
 it('elections do not use up the log of a full follower, which needs its end to get out', async () => {
   const rig = new Rig(3);
-  const { small } = await withFullFollower(rig);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  // Another program fills the disk of a large store. The writes of its grace then hold all of the log.
+  Object.assign(small.store, { capacity: 0, sizeBytes: () => 2 ** 30 });
+  small.disk.capacity = 2 * 64 * 1024;
+  await writeKeys(rig, leader);
   for (let n = 0; n < 30; n++) {
     const heir = rig.station(3 - rig.leader().node);
     rig.leader().tablet.transferLeadership(replicaId(heir.node, 1));
@@ -139,30 +145,90 @@ it('elections do not use up the log of a full follower, which needs its end to g
     await rig.pass(100);
   }
   await rig.run(rig.leader(), deleteAll());
+  small.store.capacity = 2 ** 30;
   await rig.until(() => small.host.fullReason === '');
   await rig.run(rig.leader(), put('b', 'new'));
   await rig.until(() => rig.appliedAt(3, 'b') === 'new');
 });
 
-it('a full leader does not use up its reserve between two looks at the disk', async () => {
+it('a full leader whose majority has room refuses no write, and leaves its reserve until it has handed over', async () => {
   const rig = new Rig(3);
   await rig.found([1, 2, 3]);
   const leader = await rig.elect(1);
   leader.store.capacity = 0;
   leader.disk.capacity = 2 * 64 * 1024;
-  let outcome: Outcome | null = Outcome.done;
-  // Less time passes than two looks are apart.
-  for (let n = 0; outcome === Outcome.done; n++) {
-    const write = put(`k${n}`, VALUE);
+  let write = put('k', VALUE);
+  // Less time passes than two polls are apart.
+  for (let n = 0; leader.tablet.serving; n++) {
+    write = put(`k${n}`, VALUE);
     leader.tablet.submit(write);
-    while (write.outcome === null) {
+    while (write.outcome === null && leader.tablet.serving) {
       rig.clock.advance(0.5);
       await turns(1);
     }
-    outcome = write.outcome;
+    expect([Outcome.done, null]).toContain(write.outcome);
   }
-  expect(outcome).toBe(Outcome.full);
-  expect(leader.wal?.roomBytes).toBeGreaterThan(8 * 1024);
+  expect(leader.wal?.roomBytes).toBeGreaterThan(14 * 1024);
+  leader.tablet.transferLeadership(replicaId(2, 1));
+  await rig.until(() => rig.station(2).tablet.serving);
+  expect(write.outcome).toBe(Outcome.notLeader);
+});
+
+it('a full leader that has no heir refuses writes, and takes removals', async () => {
+  const rig = new Rig(3, { hasHeir: false });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  leader.store.capacity = 0;
+  await rig.until(() => leader.host.fullReason !== '');
+  expect((await rig.run(leader, put('k', VALUE))).outcome).toBe(Outcome.full);
+  expect((await rig.run(leader, Object.assign(deleteAll(), { usesReserve: true }))).outcome).toBe(Outcome.done);
+});
+
+it('a full follower that restarts keeps its state until it has polled its disk', async () => {
+  const rig = new Rig(3, { retainedLogBytes: 1_024 });
+  const { leader, small } = await withFullFollower(rig);
+  await rig.until(() => leader.tablet.raft.firstIndex > KEYS);
+  rig.crash(3);
+  small.store.freeBytes = () => new Promise(() => undefined);
+  const offered = rig.snapshotsOpened;
+  await rig.start(small);
+  await rig.until(() => rig.snapshotsOpened > offered);
+  await rig.pass(100);
+  expect([small.tablet.installing, rig.appliedAt(3, 'k0')]).toEqual([false, VALUE]);
+});
+
+it('a follower whose disk another program has filled still reaches a deletion', async () => {
+  const rig = new Rig(3);
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const small = rig.station(3);
+  await writeKeys(rig, leader);
+  await rig.until(() => small.store.count('k', 'l') === KEYS);
+  small.store.capacity = KEYS * VALUE.length;
+  await rig.until(() => small.host.fullReason !== '');
+  await rig.run(leader, put('a', 'late'));
+  await rig.run(leader, new Probe((transaction) => void transaction.deleteRange('k1', 'k2')));
+  await rig.until(() => small.store.count('k1', 'k2') === 0 && rig.appliedAt(3, 'a') === 'late');
+  expect(rig.snapshotsOpened).toBe(0);
+});
+
+it('removals that free nothing leave room for an election', async () => {
+  const rig = new Rig(1);
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  station.disk.capacity = 2 * 64 * 1024;
+  station.store.capacity = 0;
+  await rig.run(station, put('a', 'kept'));
+  await rig.until(() => station.host.fullReason !== '');
+  const remove = () => Object.assign(new Probe((transaction) => void transaction.delete('b')), { usesReserve: true });
+  while ((await rig.run(station, remove())).outcome !== Outcome.full) await rig.until(() => station.tablet.serving);
+  for (let restarts = 0; restarts < 3; restarts++) {
+    rig.crash(1);
+    rig.silentUntil_ms = rig.clock.monotonic_ms() + 600;
+    await rig.start(station);
+    await rig.until(() => station.tablet.serving);
+  }
+  expect([station.host.fullReason, rig.appliedAt(1, 'a')]).toEqual([expect.stringContaining('full'), 'kept']);
 });
 
 it('a full node takes a snapshot of the metadata, from which it learns what it may remove', async () => {
@@ -208,19 +274,17 @@ it.each([
       first.tablet.submit(writes.at(-1) as Probe);
       await rig.pass(5);
     }
+    const { term } = first.tablet.raft;
     await rig.until(() => {
       tellWhoIsFull(rig);
-      return running.some(({ tablet }) => tablet !== first.tablet && tablet.serving);
+      return first.tablet.appliedTerm > term && first.tablet.serving;
     });
-    const leader = rig.leader();
     for (const [n, { outcome }] of writes.entries()) {
-      if (outcome === Outcome.done) expect(rig.appliedAt(leader.node, `k${n}`)).toBe(small);
+      if (outcome === Outcome.done) expect(rig.appliedAt(1, `k${n}`)).toBe(small);
     }
-    expect(rig.appliedAt(leader.node, `k${writes.length - 1}`)).toBeUndefined();
+    expect(rig.appliedAt(1, `k${writes.length - 1}`)).toBeUndefined();
 
-    // As a full node does. The deletion is larger than what the writes have left of their part of the reserve.
-    leader.tablet.transferLeadership(replicaId(1, 1));
-    await rig.until(() => first.tablet.serving);
+    // The deletion is larger than what the writes have left outside the reserve.
     const deletion = new Probe((transaction) => {
       for (const end of 'lmno') transaction.deleteRange('k', end.repeat(1_000));
     });
@@ -249,6 +313,8 @@ it('full voters that cannot reach each other do not use up their reserve with el
     first.tablet.submit(put(`k${n}`, VALUE));
     await rig.pass(5);
   }
+  // A leader that was elected with the writes in its log cannot drop them, and abdicates.
+  first.tablet.renewAbove(0);
   tellWhoIsFull(rig);
   await rig.pass(90_000);
   rig.heal();

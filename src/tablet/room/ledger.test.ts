@@ -33,7 +33,7 @@ async function alone(segmentBytes = SEGMENT_BYTES) {
 
 /** The clock all but stands still, as it seems to for an event loop under load. */
 async function burst(rig: Rig, station: Station): Promise<number> {
-  for (let count = 0; ; count++) {
+  for (let count = 0; ; ) {
     const write = put(`k${count}`, VALUE);
     station.tablet.submit(write);
     while (write.outcome === null) {
@@ -41,13 +41,14 @@ async function burst(rig: Rig, station: Station): Promise<number> {
       await turns(1);
     }
     if (write.outcome === Outcome.full) return count;
+    if (write.outcome === Outcome.done) count += 1;
   }
 }
 
 it('takes no more of a burst than the store has room for, and the WAL then gives its room back', async () => {
   const { rig, station } = await alone();
   shareVolume(station, MIB);
-  await rig.pass(300);
+  await rig.pass(1_100);
   const count = await burst(rig, station);
   expect(count * VALUE.length).toBeGreaterThan(MIB / 4);
   await rig.until(() => station.store.count('k', 'l') === count, 3_000);
@@ -76,19 +77,7 @@ it('the WAL gives up its last spare segment when another program has filled the 
   expect([await spares(), station.wal?.spaceError]).toEqual([0, null]);
 });
 
-it('the WAL gives up its last spare segment when only that keeps an emptied node full', async () => {
-  const { rig, station } = await alone();
-  for (let n = 0; n < 30; n++) await rig.run(station, put('k', VALUE));
-  await rig.pass(500);
-  let reusable = KIB;
-  const freeBytes = async () => Math.max(0, 3 - station.disk.files.size) * SEGMENT_BYTES;
-  Object.assign(station.store, { freeBytes, reusableBytes: () => reusable });
-  await rig.until(() => station.host.fullReason !== '');
-  reusable = SEGMENT_BYTES / 2;
-  await rig.until(() => station.host.fullReason === '', 3_000);
-});
-
-it('a full follower stops before its reserve is gone', async () => {
+it('a full follower stops before its headroom is gone', async () => {
   const rig = new Rig(3);
   await rig.found([1, 2, 3]);
   const leader = await rig.elect(1);
@@ -100,28 +89,6 @@ it('a full follower stops before its reserve is gone', async () => {
   }
   expect([small.host.fullReason, small.host.counters.flushesAborted]).toEqual([expect.stringContaining('full'), 0]);
   expect(free()).toBeGreaterThan(MIB / 64);
-});
-
-it('a store that has taken the volume and has room within takes entries of more than a batch', async () => {
-  const rig = new Rig(2, { segmentBytes: 4 * MIB });
-  await rig.found([1, 2]);
-  const leader = await rig.elect(1);
-  for (const { store } of rig.stations)
-    Object.assign(store, { freeBytes: async () => 0, reusableBytes: () => 99 * MIB });
-  await rig.pass(300);
-  expect((await rig.run(leader, put('k', 'v'.repeat(1.5 * MIB)))).outcome).toBe(Outcome.done);
-  expect(rig.stations.map(({ host }) => host.fullReason)).toEqual(['', '']);
-});
-
-it('a store that has taken the volume and has room within leaves the WAL its segments', async () => {
-  const { rig, station } = await alone();
-  const sizes = { freeBytes: async () => 8 * SEGMENT_BYTES, reusableBytes: () => 99 * MIB, sizeBytes: () => 100 * MIB };
-  Object.assign(station.store, sizes);
-  await rig.pass(300);
-  for (let n = 0; n < 40; n++) {
-    expect((await rig.run(station, put('k', VALUE))).outcome).toBe(Outcome.done);
-    expect(station.wal?.spaceError).toBe(null);
-  }
 });
 
 /** All are led by node 1. */
@@ -146,63 +113,39 @@ async function threeTablets() {
 it.each([
   ['leader', 1],
   ['follower', 3],
-])('large entries of several tablets do not stall the log of a %s that has room only in its store', async (_, node) => {
-  const { rig, tablets } = await threeTablets();
-  const small = rig.station(node);
-  small.disk.capacity = 2 * SEGMENT_BYTES;
-  Object.assign(small.store, { freeBytes: async () => 0, reusableBytes: () => 99 * MIB });
-  await rig.pass(300);
+])(
+  'large entries of several tablets do not stall the log of a %s that has no room for another segment',
+  async (_, node) => {
+    const { rig, tablets } = await threeTablets();
+    const small = rig.station(node);
+    small.disk.capacity = 2 * SEGMENT_BYTES;
+    small.store.freeBytes = async () => SEGMENT_BYTES - 1;
+    await rig.pass(1_100);
 
-  const value = 'v'.repeat(36 * KIB);
-  const writes = new Map<Tablet, Probe>();
-  await rig.until(() => {
-    expect(small.wal?.isStalled).toBe(false);
-    for (const tablet of tablets) {
-      const outcome = writes.get(tablet)?.outcome;
-      if (outcome === null || outcome === Outcome.done) continue;
-      const write = put(`k${tablet.id}`, value);
-      writes.set(tablet, write);
-      tablet.submit(write);
-    }
-    return small.store.count('k', 'l') === tablets.length;
-  });
-});
-
-it('a write that still waits for the log when the disk fills leaves the room of removals, and its index', async () => {
-  const { rig, station } = await alone();
-  const { tablet, disk, store } = station;
-  const wal = station.wal as Wal;
-  Object.assign(store, { capacity: 0, freeBytes: async () => 99 * MIB });
-  disk.capacity = 0;
-  const stalled = [vi.spyOn(tablet, 'seal').mockReturnValue(), vi.spyOn(tablet, 'expire').mockReturnValue()];
-  const write = put('k', VALUE);
-  tablet.submit(write);
-  // The reserve has 16 KiB, of which the write would leave 6.
-  const { appendedBytes } = wal;
-  vi.spyOn(wal, 'roomBytes', 'get').mockImplementation(() => 14 * KIB - (wal.appendedBytes - appendedBytes));
-  store.freeBytes = async () => 0;
-  await rig.until(() => !tablet.hasRoom);
-  for (const spy of stalled) spy.mockRestore();
-  await rig.until(() => write.outcome !== null && tablet.serving);
-  expect([write.outcome, tablet.lastWriteIndex]).toEqual([Outcome.notLeader, tablet.raft.lastIndex]);
-  const removal = new Probe((transaction) => void transaction.deleteRange('k', 'l'));
-  expect((await rig.run(station, Object.assign(removal, { usesReserve: true }))).outcome).toBe(Outcome.done);
-  // While its majority has room, it is not to be evaluated and given back again and again.
-  tablet.setHasRoom(true);
-  const again = put('k', VALUE);
-  tablet.submit(again);
-  expect(again.outcome).toBe(Outcome.full);
-});
+    const value = 'v'.repeat(20 * KIB);
+    const writes = new Map<Tablet, Probe>();
+    await rig.until(() => {
+      expect(small.wal?.isStalled).toBe(false);
+      for (const tablet of tablets) {
+        const outcome = writes.get(tablet)?.outcome;
+        if (outcome === null || outcome === Outcome.done) continue;
+        const write = put(`k${tablet.id}`, value);
+        writes.set(tablet, write);
+        tablet.submit(write);
+      }
+      return small.store.count('k', 'l') === tablets.length;
+    });
+  },
+);
 
 it('writes that a change of members overtakes as the disk fills do not pass for removals', async () => {
   const { tablet } = (await alone()).station;
   tablet.submit(put('k', VALUE));
-  tablet.setHasRoom(false);
+  tablet.room.takesWrites = false;
   expect(
     tablet.proposeConfChange({ transition: 'auto', changes: [{ type: ConfChangeType.addLearner, replica: 2 }] }),
   ).toBe(true);
   const writeIndex = tablet.raft.lastIndex + 1;
-  expect(tablet.lastWriteIndex).toBe(writeIndex);
   tablet.seal();
   tablet.submit(removalOf('k'));
   tablet.seal();
@@ -233,23 +176,26 @@ it('a removal in flight counts once against the reserve', async () => {
   expect((await rig.run(station, removalOf('k'))).outcome).toBe(Outcome.done);
 });
 
-it('a full leader whose majority has room leaves the room of removals', async () => {
-  const rig = new Rig(3, { segmentBytes: SEGMENT_BYTES });
-  await rig.found([1, 2, 3]);
-  const leader = await rig.elect(1);
-  vi.spyOn(leader.tablet.raft, 'transferLeader').mockReturnValue(false);
-  await fillVolume(rig, leader, 17 * KIB);
-  expect(leader.tablet.hasRoom).toBe(true);
-  expect((await rig.run(leader, put('k', 'v'.repeat(12 * KIB)))).outcome).toBe(Outcome.full);
-  await rig.until(() => leader.tablet.serving);
-  expect((await rig.run(leader, put('k', 'v'))).outcome).toBe(Outcome.done);
-  expect((await rig.run(leader, removalOf('k'))).outcome).toBe(Outcome.done);
+it('a write that still waits for the log when the disk fills leaves the reserve, and does not pass for a removal', async () => {
+  const { rig, station } = await alone();
+  const { tablet } = station;
+  const stalled = [vi.spyOn(tablet, 'seal').mockReturnValue(), vi.spyOn(tablet, 'expire').mockReturnValue()];
+  const write = put('k', 'v'.repeat(4 * KIB));
+  tablet.submit(write);
+  await fillVolume(rig, station, 18 * KIB);
+  const removal = removalOf('l');
+  tablet.submit(removal);
+  for (const spy of stalled) spy.mockRestore();
+  await rig.until(() => write.outcome !== null && tablet.serving);
+  expect([write.outcome, removal.outcome]).toEqual([Outcome.notLeader, Outcome.notLeader]);
+  expect((await rig.run(station, removalOf('l'))).outcome).toBe(Outcome.done);
 });
 
-it('so do the writes of several of its tablets in one turn', async () => {
+it('the writes of several tablets in one turn leave the reserve together', async () => {
   const { rig, tablets } = await threeTablets();
-  for (const { raft } of tablets) vi.spyOn(raft, 'transferLeader').mockReturnValue(false);
-  await fillVolume(rig, rig.station(1), 17 * KIB);
+  const station = rig.station(1);
+  station.store.sizeBytes = () => 99 * MIB;
+  await fillVolume(rig, station, 22 * KIB);
   const writes = tablets.map((tablet) => {
     const write = put(`k${tablet.id}`, 'v'.repeat(4 * KIB));
     tablet.submit(write);
@@ -257,7 +203,6 @@ it('so do the writes of several of its tablets in one turn', async () => {
   });
   await rig.until(() => writes.every(({ outcome }) => outcome !== null));
   expect(writes.map(({ outcome }) => outcome)).toEqual([Outcome.done, Outcome.notLeader, Outcome.notLeader]);
-  expect(tablets[0]?.reserveTakes(100, true)).toBe(true);
 });
 
 it('a full node asks its store for room', async () => {

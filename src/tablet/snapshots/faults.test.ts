@@ -2,7 +2,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { newMessage } from '../../raft/messages.ts';
 import { ConfChangeType, MessageType, Role } from '../../raft/types.ts';
-import { StoreWriteError } from '../../storage/errors.ts';
+import { StoreFullError, StoreWriteError } from '../../storage/errors.ts';
+import type { OrderedStore } from '../../storage/ordered-store.ts';
 import { StoreQueue } from '../flush/store-queue.ts';
 import { get, Outcome, Probe, put, Rig, type Station, TABLET, turns } from '../host-rig.test-support.ts';
 import { RaftFrameWriter, readRaftFrame } from '../peers/raft-frame.ts';
@@ -300,14 +301,15 @@ it('a snapshot of a mixture is known as one by its receiver', async () => {
   expect(rig.station(3).tablet.consistentIndex).toBe(tablet.consistentIndex);
 });
 
-it('a mixture stays known as one when a crash cuts off a flush of it', async () => {
+it('a mixture stays known as one when a crash cuts off its flush on a full disk', async () => {
   const rig = await threeOfWhichOneIsBehind();
   const two = rig.station(2);
   const consistentIndex = two.tablet.raft.lastIndex + 5;
   Object.defineProperty(two.tablet, 'consistentIndex', { value: consistentIndex });
   const write = two.store.write.bind(two.store);
-  two.store.write = (ranges, entries, trailer) => {
+  two.store.write = (...[ranges, entries, trailer, inSteps]: Parameters<OrderedStore['write']>) => {
     if (ranges.length === 0) return write(ranges, entries, trailer);
+    if (!inSteps) return Promise.reject(new StoreFullError('store', 1));
     rig.crash(2);
     return new Promise(() => undefined);
   };

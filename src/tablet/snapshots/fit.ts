@@ -7,10 +7,12 @@
  */
 import type { Clock } from '../../base/clock.ts';
 import type { OrderedStore } from '../../storage/ordered-store.ts';
+import type { Wal } from '../../storage/wal/wal.ts';
+import type { DiskRoom } from '../room/disk-room.ts';
 import { storedBytes } from '../room/stored-bytes.ts';
 import type { Tablet } from '../tablet.ts';
 
-/** Of what a replica holds and what is free. The rest is for errors of the estimates, and for pages that a copy leaves half empty. */
+/** Of what a replica holds and what is free. The rest is for errors of the estimates. */
 export const FITTING_SHARE = 3 / 4;
 /** Each question has both sides read a sample of their stores. */
 const ASK_INTERVAL_MS = 1_000;
@@ -21,9 +23,8 @@ export interface SnapshotFitOptions {
   readonly isWaitedFor: (tablet: number) => boolean;
   /** Whether all nodes understand the question. */
   readonly mayLimitSnapshots: () => boolean;
-  readonly isFull: () => boolean;
-  /** What the replica may grow by. */
-  readonly roomBytes: (tablet: Tablet) => number;
+  readonly wal: Wal;
+  readonly room: DiskRoom;
   /** `reason` may be another. */
   readonly changed: () => void;
 }
@@ -47,23 +48,39 @@ export class SnapshotFit {
     return tablet === undefined ? '' : `the disk is full: no room for a copy of tablet ${tablet.id}; free some space`;
   }
 
+  /** A replica gives up its own state for a snapshot, so it needs to know that it has room. Only the metadata tells a full node what it may remove. */
+  takesAnySize(tablet: Tablet): boolean {
+    const { room, isWaitedFor } = this.#options;
+    return room.spareBytes > 0 || (isWaitedFor(tablet.id) && !room.isExhausted);
+  }
+
   /** Whether the replica names a limit when it asks for a snapshot. The metadata is small, and no node can do without it. */
   isLimited(tablet: Tablet): boolean {
-    const { isFull, isWaitedFor, mayLimitSnapshots } = this.#options;
-    return (isFull() || this.#failures.has(tablet)) && !isWaitedFor(tablet.id) && mayLimitSnapshots();
+    const { room, isWaitedFor, mayLimitSnapshots } = this.#options;
+    return (room.isFull || this.#failures.has(tablet)) && !isWaitedFor(tablet.id) && mayLimitSnapshots();
   }
 
   /** Calls `ask` with the limit, unless it was called a moment ago or nothing fits. */
   withLimit(tablet: Tablet, ask: (bytes_max: number) => void): void {
-    const { clock, roomBytes } = this.#options;
-    const now_ms = clock.monotonic_ms();
+    const now_ms = this.#options.clock.monotonic_ms();
     if (now_ms - (this.#askedAt_ms.get(tablet) ?? Number.NEGATIVE_INFINITY) < ASK_INTERVAL_MS) return;
     this.#askedAt_ms.set(tablet, now_ms);
     void this.bytesOf(tablet).then((own) => {
       const share = FITTING_SHARE ** (this.#failures.get(tablet) ?? 1);
-      const bytes_max = Math.floor(share * ((own ?? 0) + roomBytes(tablet)));
+      const bytes_max = Math.floor(share * ((own ?? 0) + this.#roomFor(tablet)));
       if (bytes_max > 0) ask(Math.min(bytes_max, Number.MAX_SAFE_INTEGER));
     });
+  }
+
+  /**
+   * What the replica may grow by. A log without a next segment gets one when snapshots replace the unapplied entries that hold its oldest,
+   * so their tablets share the store's room. A stalled log could not record that, and what a flush can free needs no snapshot.
+   */
+  #roomFor({ id, overlay }: Tablet): number {
+    const { wal, room } = this.#options;
+    const holders = wal.spaceError === null || wal.isStalled ? [] : wal.holdersOfOldest;
+    const freesLog = holders.includes(id) && overlay.appliedIndex <= overlay.flushedIndex;
+    return freesLog ? room.storeRoomBytes / holders.length : room.roomBytes;
   }
 
   /** About what the replica takes once it is flushed, rather more than less; null when that is not known. */

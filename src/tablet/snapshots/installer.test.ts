@@ -69,7 +69,7 @@ test.each([
 ])(
   'with %d MiB of room, sorted files get the chunks in tables of %j, which the store thread can take',
   async (room, counts) => {
-    const store = Object.assign(new MemoryStore(), { deletesRanges: true });
+    const store = new MemoryStore();
     const write = vi.spyOn(store, 'write');
     const sink = installer(store, new StoreQueue(new RoomWaits()), vi.fn(), room * 2 ** 20);
     const value = Buffer.alloc(256 * 1024);

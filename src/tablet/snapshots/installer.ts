@@ -19,8 +19,6 @@ import { SnapshotReceiver } from '../../storage/snapshot.ts';
 import type { StoreQueue } from '../flush/store-queue.ts';
 import type { SnapshotSink } from '../peers/peer-link.ts';
 
-/** A transaction needs room for a few pages with each change, and the reserve is small. */
-const RESERVE_ENTRIES_MAX = 16;
 /** Each write to sorted files makes a run and a manifest, so chunks are gathered up to this size. */
 const GATHERED_BYTES = threshold('tablet.snapshot-write-bytes', 16 * 1024 * 1024, 256);
 /** The store wants room for a write as it is before compression, and several snapshots arrive at once. */
@@ -110,7 +108,7 @@ export class SnapshotInstaller implements SnapshotSink {
     const gathered = this.#gathered;
     for (const [key, value] of decoded.entries) gathered.put(key, value);
     const bytes_max = Math.min(GATHERED_BYTES.value, ROOM_PART * this.#options.roomBytes());
-    if (this.#options.store.deletesRanges && !decoded.last && gathered.table.copyBytes < bytes_max) return;
+    if (!decoded.last && gathered.table.copyBytes < bytes_max) return;
     this.#gathered = new Generation();
     // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
     await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(new TableChanges([gathered]))));
@@ -119,13 +117,11 @@ export class SnapshotInstaller implements SnapshotSink {
   async #store(changes: TableChanges): Promise<void> {
     const { store, usesReserve } = this.#options;
     try {
-      // LMDB gets one chunk at a time, which is not worth handing to its thread.
-      await store.write([], store.deletesRanges ? changes : [...changes], [], true);
+      await store.write([], changes, [], true);
     } catch (error) {
       if (!usesReserve || !isNoRoom(error)) throw error;
       const entries = Array.from(changes, ({ key, source }) => [key, source] as const);
-      const step = store.deletesRanges ? entries.length : RESERVE_ENTRIES_MAX;
-      for (let at = 0; at < entries.length; at += step) await store.write([], [], entries.slice(at, at + step));
+      await store.write([], [], entries);
     }
   }
 

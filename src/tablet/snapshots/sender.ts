@@ -201,7 +201,7 @@ export class SnapshotSender {
       }
       waits = chunk === undefined ? waits + 1 : 0;
       if (chunk === undefined) {
-        transfer.rest = coldReads?.whenRead(pump);
+        transfer.rest = coldReads.whenRead(pump);
         return;
       }
       transfer.deadline_ms += chunk.length / SLOW_BYTES_PER_MS;

@@ -38,8 +38,6 @@ export interface SnapshotTrafficOptions {
   readonly flusher: StoreFlusher;
   readonly sweeper: ReplicaSweeper;
   readonly fit: SnapshotFit;
-  /** Whether the replica takes a snapshot of any size. */
-  readonly hasRoom: (tablet: Tablet) => boolean;
   readonly isWaitedFor: (tablet: number) => boolean;
   readonly roomBytes: () => number;
   readonly senders: SnapshotSender;
@@ -70,7 +68,7 @@ export class SnapshotTraffic {
       if (message.to !== tablet.replica || nodeOf(message.from) !== from) return;
       const { raft } = tablet;
       if (message.term < raft.term) return;
-      if (!this.#options.hasRoom(tablet) && message.context !== SNAPSHOT_FITTING) {
+      if (!this.#options.fit.takesAnySize(tablet) && message.context !== SNAPSHOT_FITTING) {
         this.foundNoRoom(tablet, message);
         return;
       }

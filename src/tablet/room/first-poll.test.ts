@@ -17,7 +17,7 @@ async function roomWith(free_bytes: number, waitingBytes = () => 0, rig = new Ri
     waits: new RoomWaits(),
     logger: silentLogger,
     waitingBytes,
-    looked: () => undefined,
+    polled: () => undefined,
     changed: () => undefined,
   });
 }
@@ -25,20 +25,27 @@ async function roomWith(free_bytes: number, waitingBytes = () => 0, rig = new Ri
 test('the log counts on no new file until the disk has said what is free', async () => {
   const room = await roomWith(100 * SMALL_SEGMENT);
   room.start();
-  expect([room.logTakes(100), room.logTakes(2 * SMALL_SEGMENT)]).toEqual([true, false]);
-  expect(room.spareBytes).toBe(0);
+  expect([room.logTakes(100, 0), room.logTakes(2 * SMALL_SEGMENT, 0)]).toEqual([true, false]);
+  expect([room.spareBytes, room.roomBytes]).toEqual([0, 0]);
   await turns(1);
-  expect(room.logTakes(2 * SMALL_SEGMENT)).toBe(true);
+  expect(room.logTakes(2 * SMALL_SEGMENT, 0)).toBe(true);
 });
 
 test('a node that starts on a full disk knows it before any time has passed', async () => {
   const room = await roomWith(0);
   room.start();
   await turns(1);
-  expect([room.isFull, room.logTakes(2 * SMALL_SEGMENT)]).toEqual([true, false]);
+  expect([room.isFull, room.logTakes(2 * SMALL_SEGMENT, 0)]).toEqual([true, false]);
 });
 
-test.each([0, 300])('what is replayed %i ms after the first look is owed to the store', async (delay_ms) => {
+test('a node that starts within the margin above its headroom counts as full, as it may have before', async () => {
+  const room = await roomWith(SMALL_SEGMENT / 2);
+  room.start();
+  await turns(1);
+  expect([room.isFull, room.spareBytes]).toEqual([true, 0]);
+});
+
+test.each([0, 300])('what is replayed %i ms after the first poll is owed to the store', async (delay_ms) => {
   let replayed = 0;
   const rig = new Rig(1);
   const room = await roomWith(100 * SMALL_SEGMENT, () => replayed, rig);
@@ -46,5 +53,5 @@ test.each([0, 300])('what is replayed %i ms after the first look is owed to the 
   rig.clock.advance(delay_ms);
   await turns(1);
   replayed = 99 * SMALL_SEGMENT;
-  expect(room.logTakes(2 * SMALL_SEGMENT)).toBe(false);
+  expect(room.logTakes(2 * SMALL_SEGMENT, 0)).toBe(false);
 });

@@ -1,0 +1,65 @@
+/** What the stores in memory for tests have in common: no read is cold, nothing is merged, and no scrub finds damage. */
+import type { ColdReads } from './cold-reads.ts';
+import type { ByteKey, KeyRange, KeyWalker, ScrubbedPart } from './ordered-store.ts';
+
+export abstract class PlainStore {
+  damaged: readonly KeyRange[] = [];
+  readonly isUnchecked = false;
+  readonly coldReads: ColdReads = {
+    misses: 0,
+    stalls: 0,
+    waits: 0,
+    areLikely: false,
+    interruptWith: () => null,
+    whenRead: () => ({ cancel: () => undefined }),
+    prefetch: () => true,
+  };
+  readonly keyWalker: KeyWalker = {
+    walkKeys: (lo, hi, visit) => {
+      const keys = this.keys(lo, hi);
+      let at = 0;
+      const skip = (most: number, end = hi): number => {
+        const first = at;
+        while (at - first < most && (keys[at] ?? end) < end) at += 1;
+        return at - first;
+      };
+      while (at < keys.length && visit(keys[at++] as ByteKey, { skip }));
+    },
+  };
+
+  protected abstract keys(lo: ByteKey, hi: ByteKey): ByteKey[];
+
+  count(lo: ByteKey, hi: ByteKey): number {
+    return this.keys(lo, hi).length;
+  }
+
+  keyAt(lo: ByteKey, hi: ByteKey, index: number): ByteKey | undefined {
+    return this.keys(lo, hi)[index];
+  }
+
+  async freeBytes(): Promise<number> {
+    return Number.POSITIVE_INFINITY;
+  }
+
+  async scrub(): Promise<ScrubbedPart> {
+    return { next: null, bytes: 0, damaged: [] };
+  }
+
+  wantRoom(): void {}
+
+  setWriteLag(): void {}
+
+  watchDamage(): void {}
+
+  async compact(): Promise<void> {}
+
+  garbageBytes(): number {
+    return 0;
+  }
+
+  sizeBytes(): number {
+    return 0;
+  }
+
+  async close(): Promise<void> {}
+}
