@@ -60,7 +60,7 @@ describe('errors of the system become cause and cure', () => {
     const failed = Object.assign(systemError('WAL_WRITE_FAILED'), { cause: systemError('EIO') });
     expect(folderError(failed, '/data')).toMatchObject({ code: 'DISK_FAILED' });
     const store = Object.assign(systemError('STORE_WRITE_FAILED'), {
-      cause: Object.assign(new Error('of LMDB'), { code: 28 }),
+      cause: systemError('ENOSPC'),
     });
     expect(folderError(store, '/data')).toMatchObject({ code: 'DISK_FULL' });
   });

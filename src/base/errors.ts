@@ -193,15 +193,12 @@ export function describeError(error: unknown): { code: ErrorCode; text: string; 
   return { code: 'INTERNAL', text, cure: 'Run again with --log-level=debug and report what it prints.' };
 }
 
-/** LMDB gives the system's number; these are the same on every Unix. */
-const ERRNO_BY_NUMBER: Readonly<Record<number, string>> = { 5: 'EIO', 28: 'ENOSPC' };
 /** The code of an exceeded quota, for which Node.js has no name. */
 export const UNNAMED_EDQUOT = `Unknown system error -${constants.errno.EDQUOT}`;
 
 /** The system's error code (EADDRINUSE, ENOSPC ...), or an empty string. */
 export function errnoOf(error: unknown): string {
   if (!(error instanceof Error) || !('code' in error)) return '';
-  if (typeof error.code === 'number') return ERRNO_BY_NUMBER[error.code] ?? '';
   if (error.code === UNNAMED_EDQUOT) return 'EDQUOT';
   return typeof error.code === 'string' ? error.code : '';
 }

@@ -118,6 +118,15 @@ test('the caller writes when the thread cannot start', async () => {
   expect(warnings).toHaveLength(1);
 });
 
+test('code that was installed since the start is not run, and that is said once', async () => {
+  const warnings: string[] = [];
+  await open(workerWith(''), (error) => warnings.push(String(error)));
+  workerWith('process.exit(3)');
+  for (const value of ['first', 'second']) await flush(value);
+  expectAll('second');
+  expect(warnings).toEqual([expect.stringContaining('the package was changed')]);
+});
+
 test('when the thread dies, the write fails and nothing of it is stored', async () => {
   await open(workerWith('if (order.steps) process.exit(3)'));
   await expect(flush('first')).rejects.toThrow(/writing the store .* failed: the store thread has ended: exit code 3/);
