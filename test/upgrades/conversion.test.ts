@@ -8,6 +8,7 @@ import { lookAtStore } from '../../src/node/open-store.ts';
 import { MARKS } from '../../src/storage/conversion/later-writes.ts';
 import { readProgress } from '../../src/storage/conversion/progress.ts';
 import { SPACE_LEFT_BYTES } from '../../src/storage/free-space.ts';
+import { countIn } from '../../src/storage/lsm/store-rig.test-support.ts';
 import { adminOf } from '../support/asking.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
@@ -104,7 +105,7 @@ describe.skipIf(!hasRelease)(`a folder of 0.4${needsRelease}`, () => {
     await node.stop();
     const left = await lookAtStore(store, async ({ sorted }) => ({
       progress: readProgress(sorted),
-      marks: sorted.count(MARKS.lo, MARKS.hi),
+      marks: countIn(sorted, MARKS.lo, MARKS.hi),
     }));
     expect(left?.progress?.passed).toBeGreaterThan(0);
     expect(left?.marks).toBeGreaterThan(0);

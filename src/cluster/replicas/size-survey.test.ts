@@ -5,7 +5,6 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import { SlotLoad } from '../routing/slot-load.ts';
 import { Rpc } from '../transport/rpc.ts';
-import { ManualClock } from '../transport/world.test-support.ts';
 import { LOAD_WINDOW_MS } from '../view.ts';
 import { SizeSurvey } from './size-survey.ts';
 
