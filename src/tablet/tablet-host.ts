@@ -268,6 +268,7 @@ export class TabletHost {
     for (const tablet of this.#tablets.values()) tablet.abandon();
     this.#turns.runCompletions();
     this.#senders.abortAll();
+    this.#snapshots.abortAll();
     this.#sweeper.stop();
     this.waitNoMore();
     await this.#retention.stop();

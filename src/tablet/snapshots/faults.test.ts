@@ -435,3 +435,16 @@ it('a store that breaks while the part of a snapshot is removed ends the node', 
   await rig.until(() => behind.failures.length > 0, 3_000);
   expect(behind.failures).toEqual([broken]);
 });
+
+it('a snapshot that is under way when its node stops writes nothing afterwards', async () => {
+  const rig = await threeOfWhichOneIsBehind();
+  const three = rig.station(3);
+  rig.chunkDelay_ms = () => 200;
+  await rig.start(three);
+  await rig.until(() => three.tablet.installing);
+  await rig.pass(50);
+  await three.host.stop();
+  const stored = new Map(three.store.entries);
+  await rig.pass(2_000);
+  expect([three.host.counters.snapshotsInstalled, three.store.entries]).toEqual([0, stored]);
+});

@@ -102,6 +102,11 @@ export class SnapshotTraffic {
     this.#receivers.get(tablet)?.installer.abort();
   }
 
+  /** The node stops. A snapshot that ended later would find the log closed. */
+  abortAll(): void {
+    for (const { installer } of this.#receivers.values()) installer.abort();
+  }
+
   #beginInstall(tablet: Tablet, message: Message, snapshot: SnapshotMeta): SnapshotSink | null {
     const { store, queue, turns, senders, sweeper, fit } = this.#options;
     if (this.#receivers.has(tablet.id)) return null;
