@@ -61,7 +61,7 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   ),
   inTests(
     'without a free byte',
-    mistake('reserve-is-not-held', 'reserve.ts', 'Math.max(bytes, this.#pieceBytesMin) : 0', '0 : 0'),
+    mistake('reserve-is-not-held', 'reserve.ts', 'Math.max(bytes, PIECES_MIN * this.#pieceBytesMin) : 0', '0 : 0'),
   ),
   inTests('without a free byte', mistake('deletions-take-all-room', 'lsm-store.ts', 'if (left < 0)', 'if (false)')),
   inTests(

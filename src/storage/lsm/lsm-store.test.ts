@@ -23,6 +23,7 @@ import {
 const SIZES = { blockBytes: 512, fileBytes: 32 * 1024, runsMax: 5, quiet_ms: 1_000 };
 const VALUE_BYTES = 100;
 const ENTRY_BYTES = VALUE_BYTES + 11;
+const SMALLEST_RESERVE_BYTES = 4 * 1024;
 const prng = new Prng(1);
 
 const key = (number: number): string => keyOf(0, number >> 4, `${number}`.padStart(5, '0'));
@@ -208,7 +209,7 @@ describe('disk space', () => {
     const rig = await loaded(3_000);
     await rig.write(write);
     await rig.quiet();
-    expect(rig.store.sizeBytes()).toBeLessThan(150 * ENTRY_BYTES);
+    expect(rig.store.sizeBytes()).toBeLessThan(150 * ENTRY_BYTES + SMALLEST_RESERVE_BYTES);
     expect(scanned(rig.store)).toEqual(sorted(rig.expected));
   });
 
@@ -218,7 +219,7 @@ describe('disk space', () => {
     await rig.store.compact();
     await rig.write({ entries: [[key(50), 'small']] });
     await rig.quiet();
-    expect(rig.store.sizeBytes()).toBeLessThan(150 * ENTRY_BYTES);
+    expect(rig.store.sizeBytes()).toBeLessThan(150 * ENTRY_BYTES + SMALLEST_RESERVE_BYTES);
   });
 
   test('keys whose next changes wait for their write are not quiet, and are not rewritten for a few', async () => {

@@ -23,6 +23,8 @@ const WHOLE_PART = 7 / 8;
 const PIECE_PART_MIN = 1 / 256;
 const PIECE_PART_MAX = 1 / 8;
 const PIECE_BYTES_MIN = 1024;
+/** Even the smallest store needs some files and manifests to delete, and only then does the log free its segments. */
+const PIECES_MIN = 4;
 /** More than file systems compress at once. */
 const NOISE_BYTES = 256 * 1024;
 const PIECE_NAME = /^(\d+)-(\d+)\.reserve$/;
@@ -150,8 +152,7 @@ export class Reserve {
     const { fileBytes, state } = this.#options;
     const isAmple = usableBytes >= AMPLE_FILES * fileBytes;
     const bytes = isAmple ? Math.min(this.#fullBytes, AMPLE_PART * state.bytes) : this.#fullBytes;
-    // Even the smallest store needs a file and a manifest to delete, and only then does the log free its segments.
-    return state.bytes > state.manifestBytes ? Math.max(bytes, this.#pieceBytesMin) : 0;
+    return state.bytes > state.manifestBytes ? Math.max(bytes, PIECES_MIN * this.#pieceBytesMin) : 0;
   }
 
   async #take(bytes: number): Promise<boolean> {
