@@ -1,4 +1,4 @@
-import { mkdtemp, rm, symlink } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -46,7 +46,8 @@ test('a node that waits for its store leaves its log as it is, so that a lost en
   const { wal } = await Wal.open({ ...log, segmentBytes: 64 * 1024 });
   wal.appendHardState(1, { term: 1, vote: 0, commit: 0 });
   await wal.close();
-  await symlink('away', join(dataFolder, 'store'));
+  await mkdir(join(dataFolder, 'store'));
+  await symlink('away', join(dataFolder, 'store', 'manifest'));
 
   const open = vi.spyOn(Wal, 'open');
   const started = node.start().catch((error: unknown) => error);
