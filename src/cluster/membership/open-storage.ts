@@ -26,12 +26,14 @@ export interface OpenStorageOptions extends Pick<ClusterOptions, 'clock' | 'logg
 
 export async function openWhenReadable(options: OpenStorageOptions): Promise<OpenedStorage> {
   const { clock, logger, openStorage, others, members, isStopped } = options;
-  const until_ms = clock.monotonic_ms() + READ_PATIENCE_MS;
+  let until_ms: number | undefined;
   let givesUpUnread = false;
   for (let attempt = 0; ; attempt += 1) {
     try {
       return await openStorage(others.length > 0, { givesUpUnread });
     } catch (error) {
+      // Counted from the first failure, since a conversion may have taken hours before it.
+      until_ms ??= clock.monotonic_ms() + READ_PATIENCE_MS;
       const isOverdue = clock.monotonic_ms() >= until_ms;
       const mayBeRebuilt = isFileFault(error) && !givesUpUnread && members.length >= OTHERS_MIN;
       if (!(isOverdue ? mayBeRebuilt : isFileFault(error) || isShortage(error))) throw error;
