@@ -221,6 +221,7 @@ function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConve
       const { clusterVersion = FIRST_VERSION } = cluster.identity;
       await conversion.run({
         canRebuild,
+        isRecovering: isChecked,
         givesUpUnread,
         clusterVersion,
         markSortedFiles: () => cluster.markSortedFiles(),

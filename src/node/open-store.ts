@@ -58,6 +58,8 @@ export interface StoreOpening {
   readonly isReadOnly?: boolean;
   /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
   readonly givesUpUnread?: boolean;
+  /** A conversion that meets a damaged value fails, and keeps the LMDB file. */
+  readonly refusesDamage?: boolean;
   /** Called before each step of a conversion, which it ends by throwing. */
   readonly beforeStep?: (percent: number) => void;
 }
@@ -102,7 +104,7 @@ export async function lookAtStore<T>(folder: string, look: (files: StoreFiles) =
 }
 
 async function openConverted(folder: string, logger: Logger, opening: StoreOpening): Promise<LsmStore> {
-  const { isChecked = false, hasThread, isReadOnly = false, beforeStep = () => undefined } = opening;
+  const { isChecked = false, hasThread, isReadOnly = false, refusesDamage, beforeStep = () => undefined } = opening;
   const open = (): Promise<LsmStore> =>
     openLsmStore(folder, {
       isReadOnly,
@@ -115,7 +117,7 @@ async function openConverted(folder: string, logger: Logger, opening: StoreOpeni
   const files = { disk: new RealDisk(), folder, sorted: await open() };
   try {
     if (!(await needsConversion(files))) return files.sorted;
-    await convert({ ...files, clock: new RealClock(), nextTurn, beforeStep });
+    await convert({ ...files, clock: new RealClock(), nextTurn, refusesDamage, beforeStep });
   } catch (error) {
     await files.sorted.close();
     const isOfDisk = isStateFault(error) || isFileFault(error) || error instanceof ReadBackError;

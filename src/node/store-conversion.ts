@@ -14,10 +14,12 @@ import { LMDB_NAMES } from '../storage/conversion/lmdb-file.ts';
 import { DamagedError, isDiskFull, StoreFullError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import { freeSpace } from '../storage/free-space.ts';
-import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER, SURVEY_FOLDER } from './open-store.ts';
+import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER, type StoreOpening, SURVEY_FOLDER } from './open-store.ts';
 
 const LOG_INTERVAL_MS = 10_000;
 const MAKE_ROOM = 'No data was changed. Free some space on that volume or enlarge it, and try again.';
+const USE_OLDER =
+  'Nothing was removed, so the older release may still serve the other data. Below cluster version 5, run "folkmoot downgrade" before you start it. To go on with this release, restore a backup, or run "folkmoot recover", which takes what still reads well.';
 
 export interface StoreConversionOptions {
   readonly dataFolder: string;
@@ -27,6 +29,8 @@ export interface StoreConversionOptions {
 
 export interface StartFacts {
   readonly canRebuild: boolean;
+  /** `folkmoot recover` has already decided what becomes of damaged replicas. */
+  readonly isRecovering: boolean;
   readonly givesUpUnread: boolean;
   /** As `node.json` has it. */
   readonly clusterVersion: number;
@@ -61,7 +65,8 @@ export class StoreConversion {
     await this.#running;
   }
 
-  async #run({ canRebuild, givesUpUnread, clusterVersion, markSortedFiles }: StartFacts): Promise<void> {
+  async #run(facts: StartFacts): Promise<void> {
+    const { canRebuild, isRecovering, givesUpUnread, clusterVersion, markSortedFiles } = facts;
     const { dataFolder, logger, holdClusterVersion = SORTED_FILES_VERSION } = this.#options;
     await rm(join(dataFolder, SURVEY_FOLDER), { recursive: true, force: true });
     const [store, spare] = [join(dataFolder, STORE_FOLDER), join(dataFolder, SPARE_FOLDER)];
@@ -76,16 +81,17 @@ export class StoreConversion {
         );
       }
     }
-    if (ofStore !== null) await this.#convert(store, canRebuild, givesUpUnread);
+    if (ofStore !== null)
+      await this.#convert(store, canRebuild, { givesUpUnread, refusesDamage: !canRebuild && !isRecovering });
     if (ofSpare === null) return;
-    await this.#convert(spare, false, false).catch((error: unknown) => {
+    await this.#convert(spare, false, {}).catch((error: unknown) => {
       // Only a recovery needs the spare replicas, and it meets the same error.
-      if (errnoOf(error) !== 'UNRECOVERABLE') throw error;
-      logger.warn({ path: spare }, 'the spare replicas are damaged, and were not converted');
+      if (errnoOf(error) !== 'UNRECOVERABLE' && !isFileFault(error)) throw error;
+      logger.warn({ path: spare }, 'the spare replicas are damaged or unreadable, and were not converted');
     });
   }
 
-  async #convert(folder: string, canRebuild: boolean, givesUpUnread: boolean): Promise<void> {
+  async #convert(folder: string, canRebuild: boolean, opening: StoreOpening): Promise<void> {
     const { logger } = this.#options;
     let logAt_ms = 0;
     const beforeStep = (percent: number): void => {
@@ -96,10 +102,12 @@ export class StoreConversion {
       logger.info({ path: folder, percent }, 'converting the store to sorted files; the node serves when that is done');
     };
     try {
-      const { store } = await openStore(folder, canRebuild, logger, { givesUpUnread, beforeStep });
+      const { store } = await openStore(folder, canRebuild, logger, { ...opening, beforeStep });
       logger.info({ path: folder, size_bytes: store.sizeBytes() }, 'the store is in sorted files now');
       await store.close();
     } catch (error) {
+      if (errnoOf(error) === 'UNRECOVERABLE')
+        throw new FolkmootError('UNRECOVERABLE', (error as Error).message, USE_OLDER, { cause: error });
       if (!(error instanceof StoreFullError || isDiskFull(error))) throw error;
       await needRoom(folder, (await roomToConvert(folder)) ?? 0);
       throw new FolkmootError('DISK_FULL', `the disk has filled up while ${folder} was converted`, MAKE_ROOM);

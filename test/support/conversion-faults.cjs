@@ -2,12 +2,13 @@
 //   KILL_AT_CHANGE=N    the process is killed before its Nth rename or removal in a store, or of node.json
 //   UNREADABLE_LMDB=RE  reads of data.mdb fail with ENOMEM while its folder has a file whose name matches
 //   FREE_BYTES=N        every disk seems to have so much free space
+//   FULL_UNTIL_FREED=1  whole files cannot be written until a file with contents has been removed
 //   WITHOUT_LMDB=1      the package is not installed
 const fs = require('node:fs');
 const Module = require('node:module');
 const { dirname } = require('node:path');
 
-const { KILL_AT_CHANGE, UNREADABLE_LMDB, FREE_BYTES, WITHOUT_LMDB } = process.env;
+const { KILL_AT_CHANGE, UNREADABLE_LMDB, FREE_BYTES, FULL_UNTIL_FREED, WITHOUT_LMDB } = process.env;
 
 function before(holder, name, hook) {
   const original = holder[name];
@@ -42,6 +43,16 @@ if (FREE_BYTES) {
     const counts = await statfs(path);
     return { ...counts, bavail: Math.floor(FREE_BYTES / counts.bsize) };
   };
+}
+
+if (FULL_UNTIL_FREED) {
+  let isFull = true;
+  before(fs.promises, 'unlink', (path) => {
+    if (fs.statSync(path, { throwIfNoEntry: false })?.size > 0) isFull = false;
+  });
+  before(fs, 'writev', () => {
+    if (isFull) throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });
+  });
 }
 
 if (WITHOUT_LMDB) {

@@ -93,6 +93,33 @@ describe.skipIf(!hasRelease)(`a folder of 0.4${needsRelease}`, () => {
     await node.serve(old);
   });
 
+  test('keeps its LMDB file when a value is damaged and no other node has it', async () => {
+    // So large a store is not checked when 0.4 starts.
+    const { node, old, store } = await nodeOfOldRelease(700);
+    expect(flipIn(join(store, 'data.mdb'), node.expected.get('key:0') as string)).toBeGreaterThan(0);
+    node.expected.delete('key:0');
+    const refused = node.start(HELD);
+    await expect(refused.ready()).rejects.toThrow();
+    expect(await refused.ended).toMatchObject(refusal(/key [0-9a-f]+ is damaged.*older release.*folkmoot downgrade/s));
+    expect(await node.offline(['downgrade'])).toMatchObject({ code: 0 });
+    await node.serve(old);
+
+    expect(await node.offline(['recover', '1', '--force', '--yes'])).toMatchObject({ code: 0 });
+    node.expected.clear();
+    await node.serve(HELD);
+    expect(isConverted(node.data)).toBe(true);
+  });
+
+  onLinux('goes back from an unfinished conversion on a disk without a free byte', async () => {
+    const { node, old, store } = await nodeOfOldRelease(400);
+    node.start({ ...HELD, env: withFaults({ UNREADABLE_LMDB: '\\.run$' }) });
+    await expect.poll(() => readdirSync(store).some((name) => name.endsWith('.reserve')), POLL).toBe(true);
+    await node.stop();
+    const env = withFaults({ FULL_UNTIL_FREED: 1 });
+    expect(await node.offline(['downgrade'], { env })).toMatchObject({ code: 0 });
+    await node.serve(old);
+  });
+
   onLinux('that 0.5 has half migrated keeps what was written and deleted meanwhile', async () => {
     const { node, store } = await nodeOfOldRelease(300);
     const stuck = { script: await buildRelease('0.5'), env: withFaults({ UNREADABLE_LMDB: '\\.run$' }) };

@@ -57,6 +57,8 @@ export interface ConversionOptions extends StoreFiles {
   readonly clock: Pick<Clock, 'monotonic_ms' | 'after'>;
   readonly nextTurn: () => Promise<unknown>;
   readonly stepBytes?: number;
+  /** Nobody could rebuild a replica. So a damaged entry ends the conversion, and the LMDB file stays for the older release. */
+  readonly refusesDamage?: boolean | undefined;
   /** Called before each attempt at a step. It ends the conversion by throwing. */
   readonly beforeStep: (percent: number) => void;
 }
@@ -92,6 +94,9 @@ export async function convert(options: ConversionOptions): Promise<void> {
   }
   assert((readProgress(sorted)?.cursor ?? END) === END, 'the LMDB file is needed until all of it is copied');
   if (progress?.damaged.some((key) => key >= RECORDS_FIRST)) throw new DamagedError('a record of a replica is damaged');
+  const [damaged] = progress?.damaged ?? [];
+  if (options.refusesDamage && damaged !== undefined)
+    throw new DamagedError(`the value of key ${Buffer.from(damaged, 'latin1').toString('hex')} is damaged`);
   for (const name of LMDB_NAMES) await disk.remove(`${folder}/${name}`);
   if (progress === null) return;
   await sorted.writeDamage(setOf(progress.damaged.map((key) => gapAround(sorted, key))).toArray());
@@ -113,7 +118,7 @@ async function progressOf(files: StoreFiles): Promise<Progress | null> {
   return stored ?? { cursor: '', passed: 0, total, damaged: [], writes: 0 };
 }
 
-/** Each step has the whole patience for reads that fail: that of the node's start has run out after a long conversion. */
+/** Each step has the whole patience for reads that fail: the node's start has it only once, however long the conversion takes. */
 async function patiently(options: ConversionOptions, from: Progress, later: LaterWrites | null): Promise<Progress> {
   const { clock, beforeStep } = options;
   for (let until_ms: number | undefined; ; ) {
