@@ -38,7 +38,7 @@ export const DISK_MUTATIONS: readonly Mutation[] = [
   {
     name: 'new-leader-drops-what-may-be-committed',
     testFile: 'src/raft/drop-uncommitted.test.ts',
-    edits: [{ file: 'src/raft/election.ts', find: ' || core.log.committed < core.termStartIndex', replace: '' }],
+    edits: [{ file: 'src/raft/raft.ts', find: 'core.log.committed < core.termStartIndex', replace: 'false' }],
   },
   {
     name: 'writes-use-the-reserve',

@@ -73,15 +73,14 @@ export function renewLeadership(core: RaftCore, above: Term = 0): void {
 
 /**
  * The leader campaigns for the next term, which it begins without the entries that have not committed. It knows which those are: it has
- * committed an entry of its own term, only it commits in that term, and no other term lies between the two. False when it cannot.
+ * committed an entry of its own term, only it commits in that term, and no other term lies between the two.
  */
-export function dropUncommitted(core: RaftCore): boolean {
-  if (!core.isLeader || core.log.committed < core.termStartIndex) return false;
-  if (core.votesWithheld || !isFit(core)) return false;
+export function dropUncommitted(core: RaftCore): void {
+  // A leader that may not campaign stays, because it still serves reads.
+  if (!core.isLeader || core.votesWithheld || !isFit(core)) return;
   core.becomeFollower(core.term, 0);
   startVote(core, 0);
   core.termWithoutUncommitted = core.term;
-  return true;
 }
 
 function mayCampaign(core: RaftCore): boolean {

@@ -206,8 +206,10 @@ export class Raft {
    * a majority that lacks the entries may elect one of its own.
    */
   dropUncommitted(): void {
-    if (dropUncommitted(this.#core)) this.#core.invariants();
-    else this.abdicate();
+    const core = this.#core;
+    if (core.log.committed < core.termStartIndex) this.abdicate();
+    else dropUncommitted(core);
+    core.invariants();
   }
 
   /** Ticks would bring nothing but heartbeats, until a message or proposal comes or support changes. */

@@ -106,8 +106,11 @@ export class DiskRoom {
 
   /** What the log's files still take when this part of the reserve is left alone. Negative past that point. */
   logBytesAbove(reservePart: number): number {
-    const { roomBytes, segmentBytes } = this.#options.wal;
-    return roomBytes - Math.max(reservePart, RELEASES_PART) * Math.min(RESERVE_BYTES_MAX, segmentBytes / 4);
+    return this.#options.wal.roomBytes - Math.max(reservePart, RELEASES_PART) * this.reserveBytes;
+  }
+
+  get reserveBytes(): number {
+    return Math.min(RESERVE_BYTES_MAX, this.#options.wal.segmentBytes / 4);
   }
 
   /** The reserve is used up. */

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { ConfChangeType } from '../../raft/types.ts';
-import { Outcome, Probe, put, Rig, type Station, TABLET, turns } from '../host-rig.test-support.ts';
+import { ConfChangeType, EntryType } from '../../raft/types.ts';
+import { get, Outcome, Probe, put, Rig, type Station, TABLET, turns } from '../host-rig.test-support.ts';
 import { replicaId } from '../replica-id.ts';
 import { SnapshotSender } from '../snapshots/sender.ts';
 
@@ -10,6 +10,9 @@ const SMALL_STORE_BYTES = (KEYS / 3) * VALUE.length;
 
 const deleteAll = (): Probe => new Probe((transaction) => void transaction.deleteRange('k', 'l'));
 
+const removal = (key: string): Probe =>
+  Object.assign(new Probe((transaction) => void transaction.delete(key)), { usesReserve: true });
+
 async function writeKeys(rig: Rig, leader: Station): Promise<void> {
   for (let n = 0; n < KEYS; n++) expect((await rig.run(leader, put(`k${n}`, VALUE))).outcome).toBe(Outcome.done);
 }
@@ -18,6 +21,21 @@ function tellWhoIsFull(rig: Rig): void {
   const stations = rig.stations.filter(({ isUp }) => isUp);
   const nodes = stations.filter(({ host }) => host.fullReason !== '').map(({ node }) => node);
   for (const { host, node } of stations) host.fullNodes = new Set(nodes.filter((other) => other !== node));
+}
+
+/** Station 1 leads and has stored `a`. Then another program fills the disks of `full`, and all nodes hear of it. */
+async function withFilledDisks(rig: Rig, full: readonly number[]): Promise<Station> {
+  await rig.found(rig.stations.map(({ node }) => node));
+  const leader = await rig.elect(1);
+  await rig.run(leader, put('a', 'kept'));
+  await rig.until(() => rig.stations.every(({ store }) => store.count('a', 'b') === 1));
+  for (const node of full) {
+    rig.station(node).store.capacity = 0;
+    rig.station(node).disk.capacity = 2 * 64 * 1024;
+  }
+  await rig.until(() => full.every((node) => rig.station(node).host.fullReason !== ''));
+  tellWhoIsFull(rig);
+  return leader;
 }
 
 /** Station 3 has no room for most of what the others have committed, in its store or its log. */
@@ -220,8 +238,7 @@ it('removals that free nothing leave room for an election', async () => {
   station.store.capacity = 0;
   await rig.run(station, put('a', 'kept'));
   await rig.until(() => station.host.fullReason !== '');
-  const remove = () => Object.assign(new Probe((transaction) => void transaction.delete('b')), { usesReserve: true });
-  while ((await rig.run(station, remove())).outcome !== Outcome.full) await rig.until(() => station.tablet.serving);
+  while ((await rig.run(station, removal('b'))).outcome !== Outcome.full) await rig.until(() => station.tablet.serving);
   for (let restarts = 0; restarts < 3; restarts++) {
     rig.crash(1);
     rig.silentUntil_ms = rig.clock.monotonic_ms() + 600;
@@ -322,4 +339,67 @@ it('full voters that cannot reach each other do not use up their reserve with el
   rig.leader().tablet.transferLeadership(replicaId(1, 1));
   await rig.until(() => first.tablet.serving);
   expect((await rig.run(first, Object.assign(deleteAll(), { usesReserve: true }))).outcome).toBe(Outcome.done);
+});
+
+it.each([1, 2, 3])('the leader of %i voters serves reads while a full disk has stopped its log', async (count) => {
+  const rig = new Rig(count);
+  const leader = await withFilledDisks(rig, []);
+  // A file system that copies what it writes has no room even within a file.
+  for (const { disk } of rig.stations) {
+    Object.defineProperty(disk, 'failNextWrite', { get: () => 'ENOSPC', set: () => undefined });
+  }
+  leader.tablet.submit(put('k', VALUE));
+  await rig.until(() => rig.stations.every(({ host }) => host.fullReason !== ''));
+  tellWhoIsFull(rig);
+  await rig.pass(6_000);
+  expect((await rig.run(leader, get('a'))).seen).toBe('kept');
+});
+
+it('a removal that is too large for the full followers makes way for a smaller one, however often it is sent', async () => {
+  const rig = new Rig(3);
+  const leader = await withFilledDisks(rig, [2, 3]);
+  const { term } = leader.tablet.raft;
+  for (let outcome: Outcome | null = null; outcome !== Outcome.unknown; ) {
+    expect(leader.tablet.raft.term).toBeLessThan(term + 4);
+    const large = new Probe((transaction) => {
+      for (let n = 0; n < 700; n++) transaction.delete('k'.repeat(100) + n);
+      return undefined;
+    });
+    ({ outcome } = await rig.run(leader, Object.assign(large, { usesReserve: true })));
+    await rig.until(() => leader.tablet.serving && leader.tablet.inFlightBytes === 0);
+  }
+  expect((await rig.run(leader, removal('a'))).outcome).toBe(Outcome.done);
+});
+
+it('a leader serves reads when removals have used up their part of the reserve, on its followers first', async () => {
+  const rig = new Rig(3);
+  const leader = await withFilledDisks(rig, [1, 2, 3]);
+  // Another tablet holds the logs, and has used more of the followers'.
+  for (const { wal, node } of rig.stations) {
+    const data = Buffer.alloc(node === 1 ? 1 : 3_000);
+    wal?.appendEntry(TABLET + 1, { index: 1, term: 1, type: EntryType.normal, data });
+  }
+  for (let n = 0; n < 200; n++) {
+    leader.tablet.submit(removal('k'.repeat(700) + n));
+    await rig.pass(50);
+  }
+  await rig.until(() => leader.tablet.serving);
+  expect((await rig.run(leader, get('a'))).seen).toBe('kept');
+});
+
+it('a follower whose store is slow takes no more than its memory holds, also while the majority is full', async () => {
+  const overlayBytesMax = 32 * 1024;
+  const rig = new Rig(3, { overlayBytesMax });
+  await rig.found([1, 2, 3]);
+  const leader = await rig.elect(1);
+  const slow = rig.station(2);
+  slow.store.write = () => new Promise(() => undefined);
+  for (let n = 0; n < 200; n++) {
+    while ((await rig.run(leader, put(`k${n}`, VALUE))).outcome !== Outcome.done) await rig.pass(50);
+  }
+  const { heldBytes } = slow.tablet.overlay;
+  expect(heldBytes).toBeLessThan(100 * VALUE.length);
+  slow.host.fullNodes = new Set([1, 3]);
+  await rig.pass(3_000);
+  expect(slow.tablet.overlay.heldBytes).toBe(heldBytes);
 });

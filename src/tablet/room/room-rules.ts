@@ -22,7 +22,7 @@ const REMOVALS_LEAVE_PART = 1 / 2;
 const AMPLE_ENTRY_BYTES = 2 ** 31;
 /** Longer than two polls of the disk are apart. */
 const EXHAUSTED_SILENCE_MS = 600;
-/** How long writes stand still before their leader drops them. It doubles with each attempt, since the terms of failed ones use up the reserve. */
+/** How long entries stand still before their leader drops them. It doubles with each attempt, since their terms use up the reserve. */
 const STUCK_MS = 1_000;
 
 export interface RoomRulesOptions {
@@ -50,7 +50,7 @@ export class RoomRules {
   #commonBytesMax: number | null = null;
   /** Entries that leaders and followers here have taken since the last turn, which the log does not have yet. */
   readonly #accepted = { turns: 0, bytes: 0 };
-  /** Since when a leader's writes stand still, and where. */
+  /** Since when a leader's entries stand still, and where. */
   readonly #stuck = new WeakMap<Tablet, { term: number; commitIndex: LogIndex; since_ms: number; attempts: number }>();
 
   constructor(options: RoomRulesOptions) {
@@ -79,7 +79,7 @@ export class RoomRules {
       else if (handsOver) tablet.room.entryBytesMax = AMPLE_ENTRY_BYTES;
       else tablet.room.entryBytesMax = room.logBytesAbove(isMetadata ? 0 : REMOVALS_LEAVE_PART);
       if (room.isExhausted) this.#withholdVotes(tablet);
-      if (!hasMajority) this.#dropStuckWrites(tablet);
+      if (!hasMajority) this.#dropStuckEntries(tablet);
     }
   }
 
@@ -117,7 +117,9 @@ export class RoomRules {
     if (bytes === 0) return false;
     const onlyRemoves = message.context === ONLY_REMOVALS;
     if (!onlyRemoves && !isWaitedFor(tablet.id)) {
+      // A store that has room frees memory by itself.
       const lacksMemory = !tablet.throttle.hasMemory && isBehindLeaders();
+      if (lacksMemory && !room.isFull) return true;
       const lacksStore = !room.storeTakes(this.#acceptedBytes + bytes);
       if (lacksStore) room.refused(bytes);
       // A leader without a majority evaluates no more writes, and its removals commit only after those that it has made.
@@ -134,23 +136,33 @@ export class RoomRules {
   }
 
   /**
-   * No reserve covers every write, since one value may be larger than all that the followers have free. None of the writes was
+   * No reserve covers every entry, since one may be larger than all that the followers have free. None of the entries was
    * acknowledged, and no removal could commit behind them.
    */
-  #dropStuckWrites(tablet: Tablet): void {
+  #dropStuckEntries(tablet: Tablet): void {
     const { raft } = tablet;
     const { term, commitIndex } = raft;
-    if (!raft.isLeader || commitIndex >= tablet.lastWriteIndex) return;
+    if (!raft.isLeader || !this.#hasEntriesInTheWay(tablet)) return;
     const now_ms = this.#options.clock.monotonic_ms();
     const stuck = this.#stuck.get(tablet);
     if (stuck?.term !== term || stuck.commitIndex !== commitIndex) {
-      const attempts = stuck?.commitIndex === commitIndex ? stuck.attempts : 0;
+      // The empty entry with which each term begins is no progress.
+      const attempts = stuck !== undefined && commitIndex - stuck.commitIndex <= term - stuck.term ? stuck.attempts : 0;
       this.#stuck.set(tablet, { term, commitIndex, since_ms: now_ms, attempts });
     } else if (now_ms - stuck.since_ms >= STUCK_MS * 2 ** stuck.attempts) {
       stuck.attempts += 1;
       raft.dropUncommitted();
       this.#options.markDirty(tablet);
     }
+  }
+
+  /**
+   * Removals that fit into the reserve are left to wait while their leader serves, since an election may fail and cost the reads too. A
+   * leader that has given a batch back serves nothing until all that is in flight has ended.
+   */
+  #hasEntriesInTheWay({ raft, lastWriteIndex, inFlightBytes, serving }: Tablet): boolean {
+    const waitingBytesMax = serving ? (1 - REMOVALS_LEAVE_PART) * this.#options.room.reserveBytes : 0;
+    return raft.commitIndex < lastWriteIndex || inFlightBytes > waitingBytesMax;
   }
 
   /** Beside a full voter, one that is down has no room either: the writes would only stand in the way of removals. */
