@@ -231,7 +231,7 @@ export class Tablet extends ReplicaState {
     work.begin(this.raft);
     try {
       operation.execute(transaction);
-      if (usesReserve && transaction.wrote && this.#openBytes > transaction.roomBytes) {
+      if (transaction.wrote && this.#openBytes > transaction.roomBytes) {
         throw new RefusedError('the log has no room for the entry', Outcome.full);
       }
     } catch (error) {

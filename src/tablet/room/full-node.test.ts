@@ -230,15 +230,21 @@ it('a follower whose disk another program has filled still reaches a deletion', 
   expect(rig.snapshotsOpened).toBe(0);
 });
 
-it('removals that free nothing leave room for an election', async () => {
-  const rig = new Rig(1);
+it.each([
+  ['removals that free nothing', false],
+  ['changes of the metadata', true],
+])('%s leave room for an election', async (_, isMetadata) => {
+  const rig = new Rig(1, { isMetadata: () => isMetadata, segmentBytes: 256 * 1024 });
   await rig.found([1]);
   const station = await rig.elect(1);
-  station.disk.capacity = 2 * 64 * 1024;
+  station.disk.capacity = 2 * 256 * 1024;
   station.store.capacity = 0;
   await rig.run(station, put('a', 'kept'));
   await rig.until(() => station.host.fullReason !== '');
-  while ((await rig.run(station, removal('b'))).outcome !== Outcome.full) await rig.until(() => station.tablet.serving);
+  for (let n = 0; (await rig.run(station, removal('b'))).outcome !== Outcome.full; n++) {
+    expect(n).toBeLessThan(2_000);
+    await rig.until(() => station.tablet.serving);
+  }
   for (let restarts = 0; restarts < 3; restarts++) {
     rig.crash(1);
     rig.silentUntil_ms = rig.clock.monotonic_ms() + 600;

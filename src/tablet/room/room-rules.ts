@@ -18,6 +18,8 @@ export const ONLY_REMOVALS = 1;
  * could then neither be elected to serve reads nor drop a table.
  */
 const REMOVALS_LEAVE_PART = 1 / 2;
+/** The metadata leaves this part to elections. Its changes go on while the disk is full, and a tablet without a leader serves no reads. */
+const METADATA_LEAVES_PART = 1 / 4;
 /** Above the largest entry that a frame takes, so that the limit of a roomy disk does not change with each poll. */
 const AMPLE_ENTRY_BYTES = 2 ** 31;
 /** Longer than two polls of the disk are apart. */
@@ -77,7 +79,7 @@ export class RoomRules {
       tablet.room.takesWrites = isMetadata || (hasMajority && (!room.isFull || handsOver));
       if (!room.isFull) tablet.room.entryBytesMax = bytes_max;
       else if (handsOver) tablet.room.entryBytesMax = AMPLE_ENTRY_BYTES;
-      else tablet.room.entryBytesMax = room.logBytesAbove(isMetadata ? 0 : REMOVALS_LEAVE_PART);
+      else tablet.room.entryBytesMax = room.logBytesAbove(isMetadata ? METADATA_LEAVES_PART : REMOVALS_LEAVE_PART);
       if (room.isExhausted) this.#withholdVotes(tablet);
       if (!hasMajority) this.#dropStuckEntries(tablet);
     }
@@ -90,7 +92,7 @@ export class RoomRules {
   admit(tablet: Tablet, bytes: number, onlyRemoves: boolean): boolean {
     const { room, turns, isWaitedFor } = this.#options;
     const accepted = this.#acceptedBytes + bytes;
-    const reservePart = isWaitedFor(tablet.id) ? 0 : onlyRemoves ? REMOVALS_LEAVE_PART : 1;
+    const reservePart = isWaitedFor(tablet.id) ? METADATA_LEAVES_PART : onlyRemoves ? REMOVALS_LEAVE_PART : 1;
     if (!room.logTakes(accepted, reservePart)) {
       room.refused(bytes);
       return false;
