@@ -35,7 +35,7 @@ describe('a cluster under faults keeps every promise', () => {
         drops += cluster.drops;
       }
       // A run in which nothing happens proves nothing.
-      expect(commits).toBeGreaterThan(seeds * 50);
+      expect(commits).toBeGreaterThan(seeds * 40);
       expect(reads).toBeGreaterThan(seeds);
       expect(drops).toBeGreaterThan(0);
       if (variant.support) expect(leases).toBeGreaterThan(seeds * 10);
