@@ -11,7 +11,7 @@ import { FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import type { Spares } from '../cluster/membership/recovery/spare-keeper.ts';
-import { convert, needsConversion, type StoreFiles } from '../storage/conversion/convert.ts';
+import { type ConversionOptions, convert, needsConversion, type StoreFiles } from '../storage/conversion/convert.ts';
 import { DamagedError, isStateFault, StoreOpenError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import type { LsmStore } from '../storage/lsm/lsm-store.ts';
@@ -58,8 +58,7 @@ export interface StoreOpening {
   readonly isReadOnly?: boolean;
   /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
   readonly givesUpUnread?: boolean;
-  /** A conversion that meets a damaged value fails, and keeps the LMDB file. */
-  readonly refusesDamage?: boolean;
+  readonly checkDamage?: ConversionOptions['checkDamage'];
   /** Called before each step of a conversion, which it ends by throwing. */
   readonly beforeStep?: (percent: number) => void;
 }
@@ -104,7 +103,7 @@ export async function lookAtStore<T>(folder: string, look: (files: StoreFiles) =
 }
 
 async function openConverted(folder: string, logger: Logger, opening: StoreOpening): Promise<LsmStore> {
-  const { isChecked = false, hasThread, isReadOnly = false, refusesDamage, beforeStep = () => undefined } = opening;
+  const { isChecked = false, hasThread, isReadOnly = false, checkDamage, beforeStep = () => undefined } = opening;
   const open = (): Promise<LsmStore> =>
     openLsmStore(folder, {
       isReadOnly,
@@ -117,7 +116,7 @@ async function openConverted(folder: string, logger: Logger, opening: StoreOpeni
   const files = { disk: new RealDisk(), folder, sorted: await open() };
   try {
     if (!(await needsConversion(files))) return files.sorted;
-    await convert({ ...files, clock: new RealClock(), nextTurn, refusesDamage, beforeStep });
+    await convert({ ...files, clock: new RealClock(), nextTurn, checkDamage, beforeStep });
   } catch (error) {
     await files.sorted.close();
     const isOfDisk = isStateFault(error) || isFileFault(error) || error instanceof ReadBackError;

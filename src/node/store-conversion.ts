@@ -9,14 +9,18 @@ import { bytesText } from '../base/count.ts';
 import { errnoOf, FolkmootError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { SORTED_FILES_VERSION } from '../cluster/cluster-version.ts';
+import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { bytesToConvert } from '../storage/conversion/convert.ts';
 import { LMDB_NAMES } from '../storage/conversion/lmdb-file.ts';
 import { DamagedError, isDiskFull, StoreFullError } from '../storage/errors.ts';
 import { isFileFault } from '../storage/failed-reads.ts';
 import { freeSpace } from '../storage/free-space.ts';
+import type { ByteKey, OrderedStore } from '../storage/ordered-store.ts';
+import { readMetas } from '../tablet/tablet-meta.ts';
 import { lookAtStore, openStore, SPARE_FOLDER, STORE_FOLDER, type StoreOpening, SURVEY_FOLDER } from './open-store.ts';
 
 const LOG_INTERVAL_MS = 10_000;
+const REBUILD_VOTERS_MIN = 3;
 const MAKE_ROOM = 'No data was changed. Free some space on that volume or enlarge it, and try again.';
 const USE_OLDER =
   'Nothing was removed, so the older release may still serve the other data. Below cluster version 5, run "folkmoot downgrade" before you start it. To go on with this release, restore a backup, or run "folkmoot recover", which takes what still reads well.';
@@ -81,8 +85,12 @@ export class StoreConversion {
         );
       }
     }
-    if (ofStore !== null)
-      await this.#convert(store, canRebuild, { givesUpUnread, refusesDamage: !canRebuild && !isRecovering });
+    const checkDamage = (key: ByteKey, sorted: OrderedStore): void => {
+      if (isRecovering || (canRebuild && !hasTooFewVoters(sorted))) return;
+      const what = `the value of key ${Buffer.from(key, 'latin1').toString('hex')} is damaged in ${store}`;
+      throw new FolkmootError('UNRECOVERABLE', `${what}, and too few other nodes have it for a rebuild`, USE_OLDER);
+    };
+    if (ofStore !== null) await this.#convert(store, canRebuild, { givesUpUnread, checkDamage });
     if (ofSpare === null) return;
     await this.#convert(spare, false, {}).catch((error: unknown) => {
       // Only a recovery needs the spare replicas, and it meets the same error.
@@ -106,8 +114,6 @@ export class StoreConversion {
       logger.info({ path: folder, size_bytes: store.sizeBytes() }, 'the store is in sorted files now');
       await store.close();
     } catch (error) {
-      if (errnoOf(error) === 'UNRECOVERABLE')
-        throw new FolkmootError('UNRECOVERABLE', (error as Error).message, USE_OLDER, { cause: error });
       if (!(error instanceof StoreFullError || isDiskFull(error))) throw error;
       await needRoom(folder, (await roomToConvert(folder)) ?? 0);
       throw new FolkmootError('DISK_FULL', `the disk has filled up while ${folder} was converted`, MAKE_ROOM);
@@ -121,6 +127,14 @@ export class StoreConversion {
     if (this.#isStopped)
       throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
   }
+}
+
+/** True with a replication factor of 1 or 2, where no group has a majority without this node. */
+function hasTooFewVoters(store: OrderedStore): boolean {
+  const counts = [...readMetas(store).metas]
+    .map(([tablet, meta]) => (tablet === METADATA_TABLET ? 0 : (meta?.confState.voters.length ?? 0)))
+    .filter((count) => count > 0);
+  return counts.length > 0 && counts.every((count) => count < REBUILD_VOTERS_MIN);
 }
 
 /** The free space that the conversion of a store needs. Null when its folder has nothing of LMDB. */

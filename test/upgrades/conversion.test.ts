@@ -174,6 +174,26 @@ test.skipIf(!hasRelease)(
   },
 );
 
+test('a damaged value of a cluster without a second replica leaves the LMDB file in place', async () => {
+  const options = { 'hold-cluster-version': 4, 'replication-factor': 1 };
+  const cluster = await createCalmCluster({ nodes: 3, tablets: 3, options });
+  onTestFinished(() => cluster.close());
+  const [first] = cluster.nodes as [ClusterNode];
+  const client = connectRedis({ host: first.host, port: first.ports.redisSingle }, DEADLINE_MS);
+  onTestFinished(() => client.close());
+  const value = findableValue();
+  for (const key of ['a', 'b', 'c']) await client.send('SET', key, value);
+  const downgrade = () => folkmoot('downgrade', `--data=${first.dataFolder}`);
+  await cluster.stop(first);
+  expect(await downgrade()).toMatchObject({ code: 0 });
+  const file = join(first.dataFolder, 'store', 'data.mdb');
+  expect(flipIn(file, value)).toBeGreaterThan(0);
+  const before = readFileSync(file);
+  await expect(cluster.start(first)).rejects.toThrow(/is damaged/);
+  expect(await downgrade()).toMatchObject({ code: 0 });
+  expect(readFileSync(file).equals(before)).toBe(true);
+});
+
 test('a value that is damaged in LMDB costs one replica, and one in sorted files stops a downgrade', async () => {
   const cluster = await createCalmCluster({ nodes: 3, tablets: 3, options: { 'hold-cluster-version': 4 } });
   onTestFinished(() => cluster.close());

@@ -57,8 +57,8 @@ export interface ConversionOptions extends StoreFiles {
   readonly clock: Pick<Clock, 'monotonic_ms' | 'after'>;
   readonly nextTurn: () => Promise<unknown>;
   readonly stepBytes?: number;
-  /** Nobody could rebuild a replica. So a damaged entry ends the conversion, and the LMDB file stays for the older release. */
-  readonly refusesDamage?: boolean | undefined;
+  /** Called with the first damaged key when all is copied. It keeps the LMDB file for the older release by throwing. */
+  readonly checkDamage?: ((key: ByteKey, sorted: OrderedStore) => void) | undefined;
   /** Called before each attempt at a step. It ends the conversion by throwing. */
   readonly beforeStep: (percent: number) => void;
 }
@@ -95,8 +95,7 @@ export async function convert(options: ConversionOptions): Promise<void> {
   assert((readProgress(sorted)?.cursor ?? END) === END, 'the LMDB file is needed until all of it is copied');
   if (progress?.damaged.some((key) => key >= RECORDS_FIRST)) throw new DamagedError('a record of a replica is damaged');
   const [damaged] = progress?.damaged ?? [];
-  if (options.refusesDamage && damaged !== undefined)
-    throw new DamagedError(`the value of key ${Buffer.from(damaged, 'latin1').toString('hex')} is damaged`);
+  if (damaged !== undefined) options.checkDamage?.(damaged, sorted);
   for (const name of LMDB_NAMES) await disk.remove(`${folder}/${name}`);
   if (progress === null) return;
   await sorted.writeDamage(setOf(progress.damaged.map((key) => gapAround(sorted, key))).toArray());
