@@ -58,6 +58,16 @@ export const DISK_MUTATIONS: readonly Mutation[] = [
     edits: [{ file: RULES, find: 'REMOVALS_LEAVE_PART = 1 / 2', replace: 'REMOVALS_LEAVE_PART = 0' }],
   },
   {
+    name: 'metadata-stops-with-the-removals',
+    testFile: FULL_NODE,
+    edits: [{ file: RULES, find: 'METADATA_LEAVES_PART = 1 / 4', replace: 'METADATA_LEAVES_PART = 1 / 2' }],
+  },
+  {
+    name: 'metadata-uses-up-the-reserve',
+    testFile: FULL_NODE,
+    edits: [{ file: RULES, find: 'METADATA_LEAVES_PART = 1 / 4', replace: 'METADATA_LEAVES_PART = 0' }],
+  },
+  {
     name: 'votes-use-up-the-log',
     testFile: FULL_NODE,
     edits: [{ file: ROOM, find: 'RELEASES_PART = 1 / 8', replace: 'RELEASES_PART = 0' }],

@@ -274,7 +274,7 @@ describe('a value that only its leader has room for', () => {
       while ((await direct.send('SET', `{${tag}}old`, 'value')) instanceof RespError) tag += 1;
       expect(await client.send('SET', `{${tag}}kept`, 'value')).toBe('OK');
 
-      expect(await client.send('SET', `{${tag}}huge`, randomText(50_000_000))).toBeInstanceOf(RespError);
+      expect(await client.send('SET', `{${tag}}huge`, randomText(20_000_000))).toBeInstanceOf(RespError);
       await expect.poll(() => client.send('DEL', `{${tag}}old`)).toBeTypeOf('number');
       await expect.poll(() => client.send('SET', `{${tag}}new`, 'value')).toBe('OK');
       const exists = (name: string) => client.send('EXISTS', `{${tag}}${name}`);

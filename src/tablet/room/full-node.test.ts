@@ -254,6 +254,21 @@ it.each([
   expect([station.host.fullReason, rig.appliedAt(1, 'a')]).toEqual([expect.stringContaining('full'), 'kept']);
 });
 
+it('removals that free nothing leave room for a change of the metadata, such as a dropped table', async () => {
+  let isMetadata = false;
+  const rig = new Rig(1, { isMetadata: () => isMetadata });
+  await rig.found([1]);
+  const station = await rig.elect(1);
+  station.disk.capacity = 2 * 64 * 1024;
+  station.store.capacity = 0;
+  await rig.run(station, put('a', 'kept'));
+  await rig.until(() => station.host.fullReason !== '');
+  while ((await rig.run(station, removal('b'))).outcome !== Outcome.full) await rig.until(() => station.tablet.serving);
+  isMetadata = true;
+  await rig.pass(300);
+  expect((await rig.run(station, put('table', 'dropped'.repeat(100)))).outcome).toBe(Outcome.done);
+});
+
 it('a full node takes a snapshot of the metadata, from which it learns what it may remove', async () => {
   const rig = new Rig(3, { retainedLogBytes: 1_024, isMetadata: () => true });
   await rig.found([1, 2, 3]);
