@@ -22,6 +22,11 @@ function copy(from: string, to: string): void {
   cpSync(from, to, { recursive: true, filter: (path) => !/process\.lock/.test(path) });
 }
 
+/** Before it reads `node.json`, release 0.5 tries the disk with this piece of reserve, and so removes one that a kill has left. */
+function withoutProbe(data: string): unknown {
+  return { ...digestsOf(data), 'store/0-1048576.reserve': undefined };
+}
+
 /** Read from a copy, which that converts. */
 async function spareEntries({ data }: LoneNode): Promise<string[]> {
   copy(join(data, 'store.spare'), `${data}.spare`);
@@ -50,7 +55,7 @@ async function checkWhatIsLeft(node: LoneNode, spares: readonly string[]): Promi
     if (isClosed) {
       expect(await node.offline(RECOVER, { script })).toMatchObject(REFUSAL);
       expect(await node.start({ script }).ended).toMatchObject(REFUSAL);
-      expect(digestsOf(data)).toEqual(digestsOf(left));
+      expect(withoutProbe(data)).toEqual(withoutProbe(left));
     } else {
       expect(await node.offline(RECOVER, { script })).toMatchObject({ code: 0 });
       await node.serve({ script });
