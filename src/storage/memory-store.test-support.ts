@@ -81,8 +81,8 @@ export class MemoryStore extends PlainStore implements OrderedStore {
     return Math.max(0, this.capacity - [...this.entries.values()].reduce((sum, { length }) => sum + length, 0));
   }
 
-  async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
-    const keys = ranges.flatMap(({ lo, hi }) => this.keys(lo, hi));
+  async estimateBytes(ranges: Iterable<KeyRange>): Promise<number> {
+    const keys = [...ranges].flatMap(({ lo, hi }) => this.keys(lo, hi));
     return keys.reduce((sum, key) => sum + key.length + (this.entries.get(key) as Buffer).length, 0);
   }
 }

@@ -34,6 +34,12 @@ export interface KeyFinder {
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined;
 }
 
+/**
+ * The ascending ranges that somebody owns of `content`, or null when that is not known. Its seeks ascend, each range lies before the
+ * seek that follows it, and those that need no seek lie before the first.
+ */
+export type RangesIn = (content: KeyFinder) => readonly KeyRange[] | null;
+
 /** Stands at a key of an ascending walk. */
 export interface KeySkipper {
   /** Passes up to `most` further keys before `end`, as far as that is cheaper than visiting them, and returns how many. */
@@ -85,8 +91,10 @@ export interface OrderedStore extends KeyFinder {
   watchDamage(listener: (range: KeyRange) => void): void;
   /** Gives free room in the store back to the disk, while it is in use. Resolves when that is done. */
   compact(): Promise<void>;
-  /** About the bytes of the keys and values in `ranges`, from a sample of bounded size. Never rejects. */
-  estimateBytes(ranges: readonly KeyRange[]): Promise<number>;
+  /** About the bytes of the keys and values in `ranges`, from a sample of bounded size. It works in short stretches, and never rejects. */
+  estimateBytes(ranges: Iterable<KeyRange>): Promise<number>;
+  /** What `rangesIn` makes of the store, found in short stretches. There may be ranges besides whose keys are all deleted. */
+  findRanges(rangesIn: RangesIn): Promise<readonly KeyRange[] | null>;
   /** Bytes on disk, for metrics. */
   sizeBytes(): number;
   close(): Promise<void>;

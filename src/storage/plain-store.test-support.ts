@@ -1,6 +1,6 @@
 /** What the stores in memory for tests have in common: no read is cold, nothing is merged, and no scrub finds damage. */
 import type { ColdReads } from './cold-reads.ts';
-import type { ByteKey, KeyRange, KeyWalker, ScrubbedPart } from './ordered-store.ts';
+import type { ByteKey, KeyRange, KeyWalker, RangesIn, ScrubbedPart } from './ordered-store.ts';
 
 export abstract class PlainStore {
   damaged: readonly KeyRange[] = [];
@@ -28,6 +28,12 @@ export abstract class PlainStore {
   };
 
   protected abstract keys(lo: ByteKey, hi: ByteKey): ByteKey[];
+
+  abstract firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined;
+
+  async findRanges(rangesIn: RangesIn): Promise<readonly KeyRange[] | null> {
+    return rangesIn(this);
+  }
 
   count(lo: ByteKey, hi: ByteKey): number {
     return this.keys(lo, hi).length;

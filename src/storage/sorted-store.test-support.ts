@@ -90,7 +90,7 @@ export class SortedStore extends PlainStore implements OrderedStore {
     }
   }
 
-  async estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
+  async estimateBytes(ranges: Iterable<KeyRange>): Promise<number> {
     let bytes = 0;
     for (const { lo, hi } of ranges) {
       this.#scan(lo, hi, false, (key, value) => {

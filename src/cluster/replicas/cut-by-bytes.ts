@@ -8,7 +8,7 @@ import type { Slot } from '../view.ts';
 const SIDE_PART_MIN = 1 / 4;
 
 type Span = Pick<TabletRecord, 'slotFirst' | 'slotLast' | 'sections'>;
-type Store = Pick<OrderedStore, 'firstKey' | 'estimateBytes'>;
+type Store = Pick<OrderedStore, 'findRanges' | 'estimateBytes'>;
 
 /**
  * The first slot of the second half; null when the store has nothing to go by. A slot with more than half of the bytes ends the
@@ -16,8 +16,9 @@ type Store = Pick<OrderedStore, 'firstKey' | 'estimateBytes'>;
  */
 export async function cutByBytes(tablet: Span, store: Store): Promise<Slot | null> {
   const { slotFirst, slotLast, sections = [] } = tablet;
+  const whole = (await store.findRanges((content) => slotRanges(slotFirst, slotLast, content))) ?? [];
   const bytesOf = (first: Slot, last: Slot): Promise<number> =>
-    store.estimateBytes(rangesOf(tablet, first, last, store));
+    store.estimateBytes(rangesOf(tablet, first, last, whole));
   let [low, high] = [slotFirst, slotLast];
   let [below, within, above] = [0, 0, 0];
   while (low < high) {
@@ -37,17 +38,19 @@ export async function cutByBytes(tablet: Span, store: Store): Promise<Slot | nul
 }
 
 /**
+ * What these slots have of the tablet's ranges, made as the store takes them.
+ *
  * Without what the doors have under the first slot of a section. Most of that is about the rows of all its slots, and follows them in a
  * split: counted, large indexes would have one slot after the other cut off.
  */
-function rangesOf({ slotFirst, sections = [] }: Span, first: Slot, last: Slot, store: Store): KeyRange[] {
-  const anchors = [slotFirst, ...sections].filter((slot) => first <= slot && slot <= last);
-  return slotRanges(first, last, store).flatMap((range) => {
-    const space = Buffer.from(range.lo, 'latin1').readUInt32BE(0);
-    if (space < CQL_SPACE_FIRST) return [range];
-    const ends = [...anchors.map((slot) => slotKey(space, slot)), range.hi];
-    return [range.lo, ...anchors.map((slot) => slotKey(space, slot + 1))]
-      .map((lo, i) => ({ lo, hi: ends[i] as string }))
-      .filter(({ lo, hi }) => lo < hi);
-  });
+function* rangesOf(tablet: Span, first: Slot, last: Slot, whole: readonly KeyRange[]): Generator<KeyRange> {
+  const anchors = [tablet.slotFirst, ...(tablet.sections ?? [])].filter((slot) => first <= slot && slot <= last);
+  for (const { lo } of whole) {
+    const space = Buffer.from(lo, 'latin1').readUInt32BE(0);
+    let from = first;
+    for (const end of [...(space < CQL_SPACE_FIRST ? [] : anchors), last + 1]) {
+      if (from < end) yield { lo: slotKey(space, from), hi: slotKey(space, end) };
+      from = end + 1;
+    }
+  }
 }

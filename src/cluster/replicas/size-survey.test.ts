@@ -42,3 +42,26 @@ test('a new leader reports the whole of a steady load, or none yet', async () =>
   }
   expect([...rates]).toEqual([undefined, RATE]);
 });
+
+test('a long estimate holds no answer up, is made once, and is told later', async () => {
+  const timers = new Map<number, () => void>();
+  const after = (delay_ms: number, callback: () => void) => {
+    timers.set(delay_ms, callback);
+    return { cancel: () => undefined };
+  };
+  const clock = { monotonic_ms: () => 0, after } as unknown as Clock;
+  const tablet = { id: 2, raft: { isLeader: true, term: 1 }, overlay: { flushedIndex: 1 }, ranges: () => [] };
+  const ends: ((bytes: number) => void)[] = [];
+  const store = Object.assign(new MemoryStore(), { estimateBytes: () => new Promise((end) => ends.push(end)) });
+  const host = { all: () => [tablet], roomBytes: 7, snapshotBytesSent: () => 0 };
+  const survey = surveyOf(clock, host, store, new SlotLoad());
+  for (const _survey of [1, 2]) {
+    const asked = survey.ask();
+    await new Promise((resolve) => setImmediate(resolve));
+    timers.get(Math.min(...timers.keys()))?.();
+    expect(await asked).toMatchObject({ free: new Map([[1, 7]]), tablets: new Map() });
+  }
+  expect(ends).toHaveLength(1);
+  ends[0]?.(100);
+  expect((await survey.ask()).tablets.get(2)).toBe(100);
+});

@@ -16,7 +16,7 @@ import { LOAD_WINDOW_MS, type NodeId, type Slot, type SlotSpan, type TabletId } 
 import { cutByBytes } from './cut-by-bytes.ts';
 
 const TIMEOUT_MS = 2_000;
-/** Estimates that are not made within this are made for a later survey. */
+/** An answer waits so long for estimates, and none is begun later. The others are for a later survey. */
 const MEASURING_MS = 300;
 /** A tablet that is written to is estimated again after so long. */
 const AGE_MS_MAX = 5_000;
@@ -58,8 +58,9 @@ export interface SizeSurveyOptions {
 export class SizeSurvey {
   readonly #options: SizeSurveyOptions;
   readonly #estimates = new WeakMap<Tablet, { bytes: number; index: number; at_ms: number }>();
-
   readonly #ledSince = new WeakMap<Tablet, { term: number; at_ms: number }>();
+  /** Surveys that come meanwhile share it. */
+  #measuring: Promise<void> | null = null;
 
   constructor(options: SizeSurveyOptions) {
     this.#options = options;
@@ -95,7 +96,8 @@ export class SizeSurvey {
     const store = this.#options.store();
     const unflushed = this.#options.host()?.get(id)?.overlay.bytes ?? 0;
     try {
-      return store === undefined ? 0 : unflushed + (await store.estimateBytes(slotRanges(slotFirst, slotLast, store)));
+      const ranges = await store?.findRanges((content) => slotRanges(slotFirst, slotLast, content));
+      return store && ranges ? unflushed + (await store.estimateBytes(ranges)) : 0;
     } catch {
       // Others deal with a store that is damaged or closed.
       return 0;
@@ -107,7 +109,7 @@ export class SizeSurvey {
     const store = this.#options.store();
     if (host === null || store === undefined) return null;
     const led = [...host.all()].filter(({ id, raft }) => id !== METADATA_TABLET && raft.isLeader);
-    await this.#measure(led, store);
+    await this.#measureAWhile(led, store);
     const tablets = led.flatMap((tablet) => {
       const stored = this.#estimates.get(tablet)?.bytes;
       return stored === undefined ? [] : [{ id: tablet.id, bytes: stored, sent: host.snapshotBytesSent(tablet.id) }];
@@ -135,6 +137,18 @@ export class SizeSurvey {
     this.#ledSince.set(tablet, since);
     const record = metadata().tablets.get(id);
     return record === undefined || now_ms - since.at_ms < 3 * LOAD_WINDOW_MS ? [] : [{ id, ...load.of(record) }];
+  }
+
+  /** A node whose answer comes too late counts as silent, so a long estimate goes on behind the answer. */
+  #measureAWhile(tablets: readonly Tablet[], store: OrderedStore): Promise<void> {
+    this.#measuring ??= this.#measure(tablets, store).finally(() => {
+      this.#measuring = null;
+    });
+    const measuring = this.#measuring;
+    return new Promise((resolve, reject) => {
+      const timer = this.#options.clock.after(MEASURING_MS, resolve);
+      measuring.finally(() => timer.cancel()).then(resolve, reject);
+    });
   }
 
   /** The oldest estimates first. */

@@ -5,7 +5,6 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
-import { withoutStalls } from '../cold-reads.ts';
 import { isDiskFull, StorageVersionError, StoreFullError, StoreOpenError } from '../errors.ts';
 import { READ_PATIENCE_MS } from '../failed-reads.ts';
 import {
@@ -14,6 +13,7 @@ import {
   type KeyWalker,
   type MayRest,
   type OrderedStore,
+  type RangesIn,
   rangeOfKey,
   type ScrubbedPart,
   type StoreChange,
@@ -43,7 +43,7 @@ import { Reserve } from './reserve.ts';
 import { type Retry, retryWith } from './retry.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
-import { estimateBytes } from './store-size.ts';
+import { StoreSize } from './store-size.ts';
 import { StoreState } from './store-state.ts';
 
 export const STORE_SIZES: StoreSizes = {
@@ -102,6 +102,7 @@ export class LsmStore implements OrderedStore {
   readonly #reader: StoreReader;
   readonly #merger: Merger;
   readonly #scrub: Scrub;
+  readonly #size: StoreSize;
   readonly #reserve: Reserve;
   readonly #retry: Retry;
   #writing: Promise<void> | null = null;
@@ -116,6 +117,8 @@ export class LsmStore implements OrderedStore {
     this.#merger = new Merger({ ...options, state, files, reserve: this.#reserve });
     this.#reader = new StoreReader(state, files, (stripe) => this.#merger.wantClean(stripe));
     this.coldReads = new ColdQueue(files, this.#reader, options.clock);
+    const stripes = (): readonly Stripe[] => (this.#isClosed ? [] : state.stripes);
+    this.#size = new StoreSize({ ...options, stripes, files, reader: this.#reader, coldReads: this.coldReads });
     this.#scrub = new Scrub(options.disk, options.folder, state, files.gone);
     this.isUnchecked = state.bytes > options.checkedBytesMax;
   }
@@ -377,10 +380,13 @@ export class LsmStore implements OrderedStore {
     return Math.max(0, bytes - manifestBytes - Math.max(0, used));
   }
 
-  estimateBytes(ranges: readonly KeyRange[]): Promise<number> {
-    return withoutStalls(this.coldReads, () =>
-      this.#isClosed ? 0 : estimateBytes(this.#state.stripes, this.#files, this.#reader, ranges),
-    );
+  estimateBytes(ranges: Iterable<KeyRange>): Promise<number> {
+    return this.#size.estimate(ranges);
+  }
+
+  async findRanges(rangesIn: RangesIn): Promise<readonly KeyRange[] | null> {
+    const ranges = await this.#size.findRanges(rangesIn);
+    return this.#isClosed ? null : ranges;
   }
 
   sizeBytes(): number {
