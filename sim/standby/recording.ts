@@ -2,7 +2,7 @@
 import type { Capture } from '../../src/backup/capture.ts';
 import type { ObjectRef, Seal } from '../../src/backup/repository/types.ts';
 import type { Prng } from '../../src/base/prng.ts';
-import { STREAM_VERSION } from '../../src/cluster/backup/stream.ts';
+import { StreamVersion } from '../../src/cluster/backup/stream.ts';
 import { NEWEST_VERSION } from '../../src/cluster/cluster-version.ts';
 import { sectionsOf } from '../../src/cluster/view.ts';
 import { SimWorld } from '../cluster/sim-world.ts';
@@ -68,7 +68,7 @@ export class Recording implements BackupRecorder {
     const parent = capture === this.#capture || this.#prng.chance(0.5) ? this.seals.at(-1) : undefined;
     this.#capture = capture;
     const detail = {
-      version: STREAM_VERSION,
+      version: StreamVersion.slices,
       tablets: capture.tablets.flatMap(sectionsOf),
       positions: capture.positions,
     };

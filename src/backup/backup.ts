@@ -4,7 +4,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { describeError, FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
 import type { TargetName } from '../cluster/backup/schedules.ts';
-import { STREAM_VERSION } from '../cluster/backup/stream.ts';
+import { isStreamVersion } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
 import { admitsStandbys, askGeneration, tellSupersession } from './generation.ts';
@@ -243,7 +243,9 @@ async function prune({ writer, retention, report }: Run): Promise<void> {
 async function savedProgress({ writer }: Run): Promise<{ name: string; saved: TabletsPart } | null> {
   const found = await writer.loadProgress();
   const saved = found?.progress as TabletsPart | undefined;
-  return found !== null && saved?.detail.version === STREAM_VERSION ? { name: found.chain, saved } : null;
+  return found !== null && saved !== undefined && isStreamVersion(saved.detail.version)
+    ? { name: found.chain, saved }
+    : null;
 }
 
 async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPart }> {

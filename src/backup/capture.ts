@@ -41,6 +41,8 @@ export interface CaptureOptions {
   /** The cluster's tablets now. Asked when one has to be copied and may have been split or merged. */
   readonly findTablets: () => Promise<readonly TabletSpan[]>;
   readonly positions: readonly Position[];
+  /** Whether bases may be slices, which readers of earlier releases do not know. */
+  readonly takesSlices: () => boolean;
   /** Adds records to the stream. */
   readonly write: (records: Buffer) => Promise<void>;
   /** No replica has the log any more that the stream needs next: the tablet is copied again. */
@@ -102,12 +104,17 @@ export class Capture {
 
   /** Copies a few slices of a base. */
   async copy(): Promise<void> {
-    const { cluster, write } = this.#options;
+    const { cluster, write, takesSlices } = this.#options;
     const [span] = this.uncopied;
     if (span === undefined) return;
     const position = this.#positions.get(span.id);
     if (position === undefined) await this.#claimLogs(span.id);
-    const request: BaseRequest = { tablet: span.id, from: position?.next ?? '', index: position?.log.index ?? 0 };
+    const request: BaseRequest = {
+      tablet: span.id,
+      from: position?.next ?? '',
+      index: position?.log.index ?? 0,
+      takesSlices: takesSlices(),
+    };
     const answer = await cluster.ask<BaseResult>('base', request, { leaderOf: span.id }).catch((error: unknown) => {
       if (describeError(error).code !== 'NOT_FOUND') throw error;
     });

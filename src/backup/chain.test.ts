@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { FolkmootError } from '../base/errors.ts';
 import { NO_DATA } from '../cluster/backup/messages.ts';
-import { METADATA_SPAN, STREAM_VERSION, type TabletSpan } from '../cluster/backup/stream.ts';
+import { METADATA_SPAN, StreamVersion, type TabletSpan } from '../cluster/backup/stream.ts';
 import type { BaseRequest, LogRequest } from '../cluster/backup/tablet-reads.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { SealAttempts } from './seal-attempts.ts';
@@ -41,7 +41,7 @@ async function copiedOnResuming(saved: readonly TabletSpan[], now: readonly Tabl
     signal: new AbortController().signal,
   } as unknown as ChainOptions;
   const positions = cutsOf(saved).map((log) => ({ log, next: null }));
-  const detail = { version: STREAM_VERSION, tablets: saved, positions };
+  const detail = { version: StreamVersion.slices, tablets: saved, positions };
   await new Chain(options, { name: 'test', saved: { objects: [], detail } }).seal();
   return copied;
 }

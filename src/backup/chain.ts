@@ -6,7 +6,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { isRetriable } from '../cluster/backup/messages.ts';
 import type { LastSeal } from '../cluster/backup/records.ts';
 import { type Moment, versionOfCuts } from '../cluster/backup/seal.ts';
-import { STREAM_VERSION } from '../cluster/backup/stream.ts';
+import { recordsOf, StreamVersion } from '../cluster/backup/stream.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { sectionsOf, type TabletId } from '../cluster/view.ts';
 import { Capture } from './capture.ts';
@@ -71,6 +71,8 @@ export class Chain {
   readonly #objects: ObjectRef[];
   #records: Buffer[] = [];
   #recordBytes = 0;
+  /** Of the records so far. */
+  #version: number;
   #followed_ms = Number.NEGATIVE_INFINITY;
   /** How often each tablet has had to be copied again since the last seal. */
   readonly #copies = new Map<TabletId, number>();
@@ -81,6 +83,7 @@ export class Chain {
     this.#parent = parent ?? null;
     this.#objects = [...(saved?.objects ?? [])];
     const detail = (parent === undefined ? saved : tabletsPartOf(parent))?.detail;
+    this.#version = detail?.version ?? StreamVersion.keys;
     const now = options.link.tablets;
     const followed = detail === undefined ? now : joinSections(detail.tablets);
     const tablets = canLeadTo(followed, now) ? followed : now;
@@ -91,6 +94,7 @@ export class Chain {
       tablets,
       findTablets: () => options.link.refresh().then(() => options.link.tablets),
       positions: detail?.positions.filter(({ log }) => !foreign.has(log.tablet)) ?? [],
+      takesSlices: () => options.link.clusterVersion >= ClusterVersion.v0_6,
       write: (records) => this.#write(records),
       fellBehind: (tablet) => this.#fellBehind(tablet),
     });
@@ -278,7 +282,12 @@ export class Chain {
 
   async #storePiece(): Promise<void> {
     if (this.#recordBytes === 0) return;
-    this.#objects.push(await this.#options.repository.put(this.#name, 'tablets', Buffer.concat(this.#records)));
+    const piece = Buffer.concat(this.#records);
+    let sliceBytes = 0;
+    for (const record of recordsOf(piece)) if ('slice' in record) sliceBytes += (record.slice as Buffer).length;
+    if (sliceBytes > 0) this.#version = StreamVersion.slices;
+    const isCompressed = 2 * sliceBytes > PIECE_BYTES;
+    this.#objects.push(await this.#options.repository.put(this.#name, 'tablets', piece, isCompressed));
     this.#records = [];
     this.#recordBytes = 0;
   }
@@ -286,7 +295,7 @@ export class Chain {
   async #part(): Promise<TabletsPart> {
     await this.#storePiece();
     const { tablets, positions } = this.#capture;
-    const detail = { version: STREAM_VERSION, tablets: tablets.flatMap(sectionsOf), positions };
+    const detail = { version: this.#version, tablets: tablets.flatMap(sectionsOf), positions };
     return { objects: [...this.#objects], detail };
   }
 }

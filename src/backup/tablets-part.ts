@@ -1,6 +1,6 @@
 /** What a seal says about tablets. Its objects are the pieces of the stream since the seal before, in order. */
 import { FolkmootError } from '../base/errors.ts';
-import { STREAM_VERSION, type TabletSpan } from '../cluster/backup/stream.ts';
+import { isStreamVersion, type TabletSpan } from '../cluster/backup/stream.ts';
 import type { Position } from './capture.ts';
 import type { Seal, SealPart } from './repository/types.ts';
 
@@ -14,7 +14,7 @@ export type TabletsPart = SealPart<{
 
 export function tabletsPartOf({ parts, name, writtenBy }: Seal): TabletsPart {
   const part = parts['tablets'] as TabletsPart | undefined;
-  if (part?.detail.version === STREAM_VERSION) return part;
+  if (part !== undefined && isStreamVersion(part.detail.version)) return part;
   throw new FolkmootError(
     'WRONG_VERSION',
     `${name} was written by Folkmoot ${writtenBy}, in a format that this version cannot read`,

@@ -1,10 +1,10 @@
 /**
- * Runs the store's large flushes and merges on a thread of their own (store-worker.ts), and decides between their steps when the
+ * Runs the store's large flushes, merges and ingestions on a thread of their own (store-worker.ts), and decides between their steps when the
  * next may begin. The thread starts with the first large job, and ends when it has had none for a while.
  */
 import { Worker } from 'node:worker_threads';
 import { threshold } from '../base/thresholds.ts';
-import { StoreDamagedError, StoreReadError } from '../storage/errors.ts';
+import { DamagedError, StoreDamagedError, StoreReadError } from '../storage/errors.ts';
 import { sizeOf } from '../storage/lsm/changes.ts';
 import type { FlushJob, JobRunner, MergeJob } from '../storage/lsm/jobs.ts';
 import type { Amount, StoredFile } from '../storage/lsm/layout.ts';
@@ -22,17 +22,20 @@ const COPY_BYTES_MAX = 128 * 1024 * 1024;
  * An answer takes a turn of the serving thread, so a merge that asked after each step would be slowest when it is needed most. A flush
  * always asks, since the read caches are corrected between its steps.
  */
-const HURRIED_MERGE_STEPS = 64;
+const HURRIED_STEPS = 64;
 const UNUSED_MS = 30_000;
 const YOUNG_GENERATION_MIB = 12;
 
-/** What the tables of a flush have become in shared memory. */
+/** Where the tables of a flush, or the slices of an ingestion, are in shared memory. */
 export interface SharedTables {
   readonly memory: SharedArrayBuffer;
   readonly places: readonly { readonly at: number; readonly end: number }[];
 }
 
-type Order = { readonly flush: FlushJob; readonly tables: SharedTables } | { readonly merge: MergeJob };
+export type Order =
+  | { readonly flush: FlushJob; readonly tables: SharedTables }
+  | { readonly merge: MergeJob }
+  | { readonly ingest: FlushJob; readonly slices: SharedTables };
 
 /** Jobs are told apart by their numbers. After its first step, a job waits to hear how many `steps` it may take; 0 ends it. */
 export type ToWorker = { readonly job: number } & (Order | { readonly steps: number });
@@ -54,7 +57,7 @@ export class StoreThread implements JobRunner {
   #running: Promise<RunningThread | null> | null = null;
   #jobs = 0;
   #timer: NodeJS.Timeout | undefined;
-  /** Used again, since the garbage collector does not count shared memory. There is one flush at a time. */
+  /** Used again, since the garbage collector does not count shared memory. There is one flush or ingestion at a time. */
   #memory = new SharedArrayBuffer(0);
 
   /** `local` gets the small jobs, and all when no thread can start. */
@@ -78,6 +81,16 @@ export class StoreThread implements JobRunner {
     const locally = (): Promise<StoredFile[]> => this.#local.merge(job, mayRest);
     if (!isLargeMerge(job.inputs.flatMap(({ runs }) => runs))) return locally();
     return this.#onThread(locally, (thread) => thread.run(job.number, { merge: job }, new Rests(mayRest)));
+  }
+
+  ingest(job: FlushJob, slices: readonly Buffer[]): Promise<StoredFile[]> {
+    const locally = (): Promise<StoredFile[]> => this.#local.ingest(job, slices);
+    const bytes = slices.reduce((sum, { length }) => sum + length, 0);
+    if (bytes < LARGE_MERGE_BYTES.value || bytes > COPY_BYTES_MAX || !this.#reserve(bytes)) return locally();
+    return this.#onThread(locally, async (thread) => {
+      const rests = new Rests(undefined);
+      return thread.run(job.number, { ingest: job, slices: await this.#shareSlices(slices, rests) }, rests);
+    });
   }
 
   /** Not during a job. */
@@ -135,6 +148,19 @@ export class StoreThread implements JobRunner {
     await rests.afterCopying();
     return { memory, places };
   }
+
+  async #shareSlices(slices: readonly Buffer[], rests: Rests): Promise<SharedTables> {
+    const memory = this.#memory;
+    const places = [];
+    let at = 0;
+    for (const slice of slices) {
+      new Uint8Array(memory).set(slice, at);
+      places.push({ at, end: at + slice.length });
+      at += slice.length;
+      await rests.afterCopying();
+    }
+    return { memory, places };
+  }
 }
 
 /** The stored bytes alone say little about the work: a block may hold a hundred entries, or a megabyte. */
@@ -178,14 +204,14 @@ class RunningThread {
         throw error;
       });
       done = answer.entries;
-      answer = await this.answerOf(job, { steps: 'merge' in order && !mayRest ? HURRIED_MERGE_STEPS : 1 });
+      answer = await this.answerOf(job, { steps: 'flush' in order || mayRest ? 1 : HURRIED_STEPS });
     }
     if ('files' in answer) return answer.files;
     const { message, code, damage } = answer.failure;
     if (damage !== undefined && code === 'STORE_READ_FAILED')
       throw new StoreReadError(damage.path, damage.lo, damage.hi, 'a merge could not read it');
     if (damage !== undefined) throw new StoreDamagedError(damage.path, damage.lo, damage.hi, 'found by a merge');
-    throw Object.assign(new Error(message), { code });
+    throw code === 'STORAGE_DAMAGED' ? new DamagedError(message) : Object.assign(new Error(message), { code });
   }
 
   answerOf(job: number, message?: Order | { readonly steps: number }): Promise<Answer> {

@@ -3,13 +3,14 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type MessagePort, parentPort } from 'node:worker_threads';
 import { hidesKeys } from '../storage/errors.ts';
 import { ascending } from '../storage/lsm/changes.ts';
-import { type FlushJob, type Pause, runFlush, runMerge } from '../storage/lsm/jobs.ts';
+import { type FlushJob, type Pause, runFlush, runIngest, runMerge } from '../storage/lsm/jobs.ts';
 import { setOf } from '../storage/lsm/key-ranges.ts';
+import type { StoredFile } from '../storage/lsm/layout.ts';
 import { CellOrder } from '../storage/overlay/cell-order.ts';
 import { KeyTable } from '../storage/overlay/key-table.ts';
 import { TableChanges } from '../storage/overlay/table-changes.ts';
 import { RealDisk } from './real-disk.ts';
-import type { FromWorker, JobFailure, SharedTables, ToWorker } from './store-thread.ts';
+import type { FromWorker, JobFailure, Order, SharedTables, ToWorker } from './store-thread.ts';
 
 const port = parentPort as MessagePort;
 const disk = new RealDisk();
@@ -35,6 +36,14 @@ function changesOf({ deleted }: FlushJob, { memory, places }: SharedTables): Tab
   return new TableChanges(tables.map((table) => ({ table, order: new CellOrder(table), ranges })));
 }
 
+function run(order: Order, pause: Pause): Promise<StoredFile[]> {
+  if ('merge' in order) return runMerge(disk, order.merge, pause);
+  if ('flush' in order) return runFlush(disk, order.flush, ascending(changesOf(order.flush, order.tables)), pause);
+  const { memory, places } = order.slices;
+  const slices = places.map(({ at, end }) => Buffer.from(memory, at, end - at));
+  return runIngest(disk, order.ingest, slices, pause);
+}
+
 function failureOf(error: Error): JobFailure {
   const failure = { message: error.message, code: (error as NodeJS.ErrnoException).code };
   return hidesKeys(error) ? { ...failure, damage: { path: error.path, lo: error.lo, hi: error.hi } } : failure;
@@ -47,11 +56,7 @@ port.on('message', (message: ToWorker) => {
     paused.delete(job);
     return;
   }
-  const work =
-    'merge' in message
-      ? runMerge(disk, message.merge, pauseOf(job))
-      : runFlush(disk, message.flush, ascending(changesOf(message.flush, message.tables)), pauseOf(job));
-  work.then(
+  run(message, pauseOf(job)).then(
     (files) => say({ job, files }),
     (error: Error) => say({ job, failure: failureOf(error) }),
   );

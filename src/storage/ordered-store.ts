@@ -54,6 +54,40 @@ export interface KeyWalker {
   walkKeys(lo: ByteKey, hi: ByteKey, visit: (key: ByteKey, rest: KeySkipper) => boolean): void;
 }
 
+/** Where a block was in its file, which its checksum includes. */
+export interface BlockPlace {
+  readonly position: number;
+  readonly bytes: number;
+  /** Of a block that is one value, and so lacks its key. */
+  readonly key: ByteKey | null;
+}
+
+/** Some blocks of a run. */
+export interface RunBlocks {
+  /** The keys for which they count, ascending. */
+  readonly shown: readonly KeyRange[];
+  readonly salt: number;
+  readonly blocks: readonly BlockPlace[];
+  /** The blocks, one after the other. */
+  readonly stored: Buffer;
+}
+
+/** The first part of a range. */
+export interface Step {
+  readonly end: ByteKey;
+  /** What its blocks weigh, and their keys and values before compression. */
+  readonly bytes: number;
+  readonly rawBytes: number;
+}
+
+/** The store's blocks as they are on the disk, for slices (`slices/`). Both calls throw what reads throw. */
+export interface BlockSource {
+  /** A step of at most about `bytes`. Null when the first keys have to be scanned instead. */
+  stepOf(range: KeyRange, bytes: number): Step | null;
+  /** The blocks of ascending parts of one step, oldest run first and checked. What a deleted range hides is not read. */
+  read(ranges: readonly KeyRange[]): RunBlocks[];
+}
+
 export interface OrderedStore extends KeyFinder {
   /** What was found damaged when the store was opened. Reading a key of it throws `DamagedError`. */
   readonly damaged: readonly KeyRange[];
@@ -61,6 +95,7 @@ export interface OrderedStore extends KeyFinder {
   readonly isUnchecked: boolean;
   readonly keyWalker: KeyWalker;
   readonly coldReads: ColdReads;
+  readonly blocks: BlockSource;
   /** The value, owned by the caller, or undefined. Throws `DamagedError`: what is there is not what was written. All reads may throw `StoreReadError`. */
   get(key: ByteKey): Buffer | undefined;
   /** Visits the entries with lo <= key < hi, ascending, or descending from hi when `reverse`. Throws `DamagedError`. */
@@ -77,6 +112,11 @@ export interface OrderedStore extends KeyFinder {
     inSteps?: boolean,
     mayRest?: MayRest,
   ): Promise<void>;
+  /**
+   * As `write`: the ranges of these slices, which ascend, become just what the slices say. Rejects with `DamagedError`, and has then
+   * changed nothing, when one of their blocks is wrong.
+   */
+  ingest(slices: readonly Buffer[], trailer: readonly (readonly [ByteKey, Uint8Array | null])[]): Promise<void>;
   /** What puts may take of the disk. */
   freeBytes(): Promise<number>;
   /** While the node is full, all that is deleted is to give its space back, whatever that costs. */

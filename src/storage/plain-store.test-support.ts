@@ -1,6 +1,18 @@
 /** What the stores in memory for tests have in common: no read is cold, nothing is merged, and no scrub finds damage. */
 import type { ColdReads } from './cold-reads.ts';
-import type { ByteKey, KeyRange, KeyWalker, RangesIn, ScrubbedPart } from './ordered-store.ts';
+import type {
+  BlockSource,
+  ByteKey,
+  KeyRange,
+  KeyWalker,
+  OrderedStore,
+  RangesIn,
+  ScrubbedPart,
+  StoreChange,
+} from './ordered-store.ts';
+import { rangesOfSlice } from './slices/slice.ts';
+import { batchesOfSlice } from './slices/slice-batches.ts';
+import { decodeWriteBatch } from './write-batch.ts';
 
 export abstract class PlainStore {
   damaged: readonly KeyRange[] = [];
@@ -26,6 +38,19 @@ export abstract class PlainStore {
       while (at < keys.length && visit(keys[at++] as ByteKey, { skip }));
     },
   };
+
+  readonly blocks: BlockSource = { stepOf: () => null, read: () => [] };
+
+  abstract write(...write: Parameters<OrderedStore['write']>): Promise<void>;
+
+  async ingest(...[slices, trailer]: Parameters<OrderedStore['ingest']>): Promise<void> {
+    const changes: StoreChange[] = [];
+    const put = (key: ByteKey, source: Buffer, from: number, to: number) =>
+      void changes.push({ key, source, from, to });
+    for (const batch of slices.flatMap(batchesOfSlice))
+      decodeWriteBatch(batch, { put, range: () => undefined, delete: () => undefined });
+    await this.write(slices.flatMap(rangesOfSlice), changes, trailer);
+  }
 
   protected abstract keys(lo: ByteKey, hi: ByteKey): ByteKey[];
 

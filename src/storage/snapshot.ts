@@ -4,13 +4,15 @@
  * applies the log from `startIndex` + 1 ends in the right state, because write batches may be applied again. It is
  * consistent only from the `appliedIndex` of the last chunk on: before that it must not answer reads.
  *
- * A chunk, version 1:
+ * A chunk of version 1 has keys:
  *
  *   u32 crc of what follows | u8 version | u8 flags (1 = last) | u16 zero | u48 chunk number | u48 applied index
  *   | u32 entries | entries x ( varint key length, key, varint value length, value )
  *   last chunk: | u48 all entries | u48 all bytes of keys and values
  *
- * Version log: 1 = first.
+ * One of version 2 has no entries, and a slice (slices/slice.ts) in their place, which counts as one entry of its length.
+ *
+ * Version log: 1 = first; 2 with cluster version 6.
  */
 import { crc32 } from 'node:zlib';
 import { assert } from '../base/assert.ts';
@@ -18,15 +20,24 @@ import { viewOf } from '../base/view-of.ts';
 import { DamagedError } from './errors.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
 import type { Overlay } from './overlay/overlay.ts';
+import { readSlice, type SliceLimits } from './slices/read-slice.ts';
 import { type ByteCursor, getVarint, putVarint } from './varint.ts';
 
-const SNAPSHOT_CHUNK_VERSION = 1;
+const ChunkVersion = { keys: 1, slice: 2 } as const;
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;
 export let SNAPSHOT_CHUNK_ENTRIES = 1_000;
 
 /** For the simulator: with few entries to a chunk a small state takes many, and something happens between them. */
 export function limitSnapshotChunks(entries: number): void {
   SNAPSHOT_CHUNK_ENTRIES = entries;
+}
+
+/** Passing so many bytes of blocks takes about as long as scanning one key. */
+const SLICE_BYTES_PER_ENTRY = 512;
+
+/** A slice holds the thread no longer than a chunk of keys does. */
+export function sliceLimits(): SliceLimits {
+  return { entries: SNAPSHOT_CHUNK_ENTRIES, bytes: SLICE_BYTES_PER_ENTRY * SNAPSHOT_CHUNK_ENTRIES };
 }
 
 const HEADER_BYTES = 24;
@@ -44,6 +55,8 @@ export interface SnapshotChunk {
   /** The newest entry whose writes the chunk may show. */
   readonly appliedIndex: number;
   readonly entries: readonly (readonly [ByteKey, Buffer])[];
+  /** In place of entries. */
+  readonly slice: Buffer | null;
   /** Null but for the last chunk. */
   readonly totals: SnapshotTotals | null;
   readonly last: boolean;
@@ -60,7 +73,48 @@ export interface SnapshotPosition {
   readonly from: ByteKey;
 }
 
-export class SnapshotReader {
+/** Gives the chunks of one snapshot. */
+export interface ChunkSource {
+  /** True when the last chunk has been given. */
+  readonly done: boolean;
+  /** About the bytes of the keys and values that have been given. */
+  readonly rawBytes: number;
+  /** `consistentIndex`: the state may show entries up to this one, although they have not been applied to it yet. It changes nothing when it throws. */
+  next(consistentIndex?: number): Buffer;
+}
+
+/** Chunks of version 2. */
+export class SliceSnapshotReader implements ChunkSource {
+  rawBytes = 0;
+  readonly #overlay: Overlay;
+  readonly #ranges: readonly KeyRange[];
+  #from: ByteKey | null = '';
+  #totals: SnapshotTotals = { entries: 0, bytes: 0 };
+
+  constructor(overlay: Overlay, ranges: readonly KeyRange[]) {
+    this.#overlay = overlay;
+    this.#ranges = ranges.toSorted((a, b) => (a.lo < b.lo ? -1 : 1));
+  }
+
+  get done(): boolean {
+    return this.#from === null;
+  }
+
+  next(consistentIndex = 0): Buffer {
+    assert(this.#from !== null, 'no chunk comes after the last one');
+    assert(!this.#overlay.isClosed, 'a snapshot is not read from a replica that has left');
+    const { slice, rawBytes, next } = readSlice(this.#overlay, this.#ranges, this.#from, sliceLimits());
+    const { entries: number, bytes } = this.#totals;
+    this.#totals = { entries: number + 1, bytes: bytes + slice.length };
+    this.#from = next;
+    this.rawBytes += rawBytes;
+    const newestIndex = Math.max(this.#overlay.appliedIndex, consistentIndex);
+    return encodeSnapshotChunk(number, newestIndex, slice, next === null ? this.#totals : null);
+  }
+}
+
+/** Chunks of version 1. They have no hidden values, and every release reads them. */
+export class SnapshotReader implements ChunkSource {
   /** The log must be kept from the entry after this one until the receiver has caught up. */
   readonly startIndex: number;
   readonly #overlay: Overlay;
@@ -84,9 +138,12 @@ export class SnapshotReader {
     this.#bytes = position?.bytes ?? 0;
   }
 
-  /** True when the last chunk has been given. */
   get done(): boolean {
     return this.#done;
+  }
+
+  get rawBytes(): number {
+    return this.#bytes;
   }
 
   get position(): SnapshotPosition {
@@ -100,7 +157,6 @@ export class SnapshotReader {
     };
   }
 
-  /** `consistentIndex`: the state may show entries up to this one, although they have not been applied to it yet. */
   next(consistentIndex = 0): Buffer {
     assert(!this.#done, 'no chunk comes after the last one');
     assert(!this.#overlay.isClosed, 'a snapshot is not read from a replica that has left');
@@ -142,19 +198,20 @@ export class SnapshotReader {
 export function encodeSnapshotChunk(
   number: number,
   appliedIndex: number,
-  entries: readonly (readonly [ByteKey, Uint8Array])[],
+  content: readonly (readonly [ByteKey, Uint8Array])[] | Buffer,
   totals: SnapshotTotals | null,
 ): Buffer {
-  let size = HEADER_BYTES + (totals === null ? 0 : TOTALS_BYTES);
+  const [slice, entries] = Buffer.isBuffer(content) ? [content, []] : [null, content];
+  let size = HEADER_BYTES + (slice?.length ?? 0) + (totals === null ? 0 : TOTALS_BYTES);
   for (const [key, value] of entries) size += 10 + key.length + value.length;
   const out = Buffer.allocUnsafeSlow(size);
-  out[4] = SNAPSHOT_CHUNK_VERSION;
+  out[4] = slice === null ? ChunkVersion.keys : ChunkVersion.slice;
   out[5] = totals === null ? 0 : FLAG_LAST;
   out.writeUInt16LE(0, 6);
   out.writeUIntLE(number, 8, 6);
   out.writeUIntLE(appliedIndex, 14, 6);
   out.writeUInt32LE(entries.length, 20);
-  let at = HEADER_BYTES;
+  let at = HEADER_BYTES + (slice?.copy(out, HEADER_BYTES) ?? 0);
   for (const [key, value] of entries) {
     at = putVarint(out, at, key.length);
     at += out.latin1Write(key, at, key.length);
@@ -178,7 +235,7 @@ export function decodeSnapshotChunk(data: Uint8Array): SnapshotChunk {
   const bytes = viewOf(buffer, byteOffset, data.byteLength);
   if (bytes.length < HEADER_BYTES) damaged('too short');
   if (crc32(bytes.subarray(4)) !== bytes.readUInt32LE(0)) damaged('wrong checksum');
-  if (bytes[4] !== SNAPSHOT_CHUNK_VERSION) damaged('unknown version');
+  if (bytes[4] !== ChunkVersion.keys && bytes[4] !== ChunkVersion.slice) damaged('unknown version');
   const flags = bytes[5] as number;
   if (flags > FLAG_LAST || bytes.readUInt16LE(6) !== 0) damaged('unknown flags');
   const last = flags === FLAG_LAST;
@@ -187,7 +244,8 @@ export function decodeSnapshotChunk(data: Uint8Array): SnapshotChunk {
   if (end < HEADER_BYTES || count * 2 > end - HEADER_BYTES) damaged('a count is too large');
 
   const entries: (readonly [ByteKey, Buffer])[] = [];
-  const cursor: ByteCursor = { at: HEADER_BYTES };
+  const slice = bytes[4] === ChunkVersion.slice ? bytes.subarray(HEADER_BYTES, end) : null;
+  const cursor: ByteCursor = { at: HEADER_BYTES + (slice?.length ?? 0) };
   for (let i = 0; i < count; i += 1) {
     const keyLength = getVarint(bytes, cursor, end);
     if (keyLength < 0 || keyLength > KEY_BYTES_MAX || keyLength > end - cursor.at) damaged('cut off in a key');
@@ -203,6 +261,7 @@ export function decodeSnapshotChunk(data: Uint8Array): SnapshotChunk {
     number: bytes.readUIntLE(8, 6),
     appliedIndex: bytes.readUIntLE(14, 6),
     entries,
+    slice,
     totals: last ? { entries: bytes.readUIntLE(end, 6), bytes: bytes.readUIntLE(end + 6, 6) } : null,
     last,
   };
@@ -231,7 +290,8 @@ export class SnapshotReceiver {
     const chunk = decodeSnapshotChunk(data);
     if (chunk.number !== this.#chunks) damaged('a chunk is missing or comes twice');
     this.#chunks += 1;
-    this.#entries += chunk.entries.length;
+    this.#entries += chunk.slice === null ? chunk.entries.length : 1;
+    this.#bytes += chunk.slice?.length ?? 0;
     for (const [key, value] of chunk.entries) this.#bytes += key.length + value.length;
     if (chunk.totals !== null) {
       if (chunk.totals.entries !== this.#entries || chunk.totals.bytes !== this.#bytes) damaged('the totals are wrong');

@@ -32,6 +32,7 @@ async function begin() {
     cluster: link,
     name: 'test',
     tablets: link.tablets,
+    takesSlices: () => true,
     findTablets: () => link.refresh().then(() => link.tablets),
     positions: [],
     write: async (records) => {

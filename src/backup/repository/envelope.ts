@@ -9,17 +9,18 @@
  * Each file has the salt of its key, so the passphrase is all that it takes to read it.
  *
  * Version log: 1, the first. 2, for seals of cluster version 3, and 3 for those of version 4: the form is the same, but an
- * earlier release would misread the data.
+ * earlier release would misread the data. 4, with cluster version 6: content that is compressed already stands in place of the Brotli stream.
  */
 import { createCipheriv, createDecipheriv, createHash, randomBytes, scryptSync } from 'node:crypto';
 import { promisify } from 'node:util';
 import { brotliCompress, brotliDecompress, constants } from 'node:zlib';
 import { FolkmootError } from '../../base/errors.ts';
-import { ClusterVersion, NEWEST_VERSION } from '../../cluster/cluster-version.ts';
+import { ClusterVersion } from '../../cluster/cluster-version.ts';
 
 /** A file has the lowest format that can hold it, so that earlier releases read what they can. */
 export const FIRST_FORMAT = 1;
-const BACKUP_FORMAT = sealFormat(NEWEST_VERSION);
+export const PLAIN_FORMAT = 4;
+const BACKUP_FORMAT = PLAIN_FORMAT;
 
 const MAGIC = Buffer.from('FMBK');
 const VERSION_AT = 4;
@@ -49,7 +50,10 @@ export class Envelope {
   }
 
   async wrap(name: string, content: Uint8Array, format = FIRST_FORMAT): Promise<Buffer> {
-    const compressed = await promisify(brotliCompress)(content, { ...COMPRESSION, ...chunksFor(content) });
+    const compressed =
+      format === PLAIN_FORMAT
+        ? content
+        : await promisify(brotliCompress)(content, { ...COMPRESSION, ...chunksFor(content) });
     const body = this.isEncrypted ? this.#encrypt(name, compressed) : [compressed];
     const file = Buffer.concat([MAGIC, Buffer.of(format, Number(this.isEncrypted)), ...body, Buffer.alloc(SUM_BYTES)]);
     file.write(computeChecksum(name, file), file.length - SUM_BYTES, 'hex');
@@ -62,10 +66,11 @@ export class Envelope {
     // Anybody who can write to the target can make a file without encryption.
     if (file[CIPHER_AT] !== Number(this.isEncrypted)) throw damaged(name, 'is not encrypted like the others');
     const body = file.subarray(BODY_AT, -SUM_BYTES);
-    return promisify(brotliDecompress)(this.isEncrypted ? this.#decrypt(name, body) : body, chunksFor(body));
+    const plain = this.isEncrypted ? this.#decrypt(name, body) : body;
+    return file[VERSION_AT] === PLAIN_FORMAT ? plain : promisify(brotliDecompress)(plain, chunksFor(body));
   }
 
-  #encrypt(name: string, plain: Buffer): Buffer[] {
+  #encrypt(name: string, plain: Uint8Array): Buffer[] {
     const salt = this.#salt ?? randomBytes(SALT_BYTES);
     const nonce = randomBytes(NONCE_BYTES);
     const cipher = createCipheriv('aes-256-gcm', this.#key(salt), nonce).setAAD(Buffer.from(name));

@@ -2,7 +2,7 @@
 import { decodeText } from '../../base/decode-text.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type History, NO_HISTORY } from '../../cluster/backup/schedules.ts';
-import { checkFormat, damaged, Envelope, FIRST_FORMAT } from './envelope.ts';
+import { checkFormat, damaged, Envelope, FIRST_FORMAT, PLAIN_FORMAT } from './envelope.ts';
 import { DESCRIPTION, Files, objectName } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { checkDescribed, checkHistory } from './history.ts';
@@ -58,7 +58,8 @@ export async function repositoryOn(
   return {
     location: target.location,
     isEncrypted: envelope.isEncrypted,
-    put: (chain, label, bytes) => files.put(objectName(chain, label), bytes),
+    put: (chain, label, bytes, isCompressed) =>
+      files.put(objectName(chain, label), bytes, isCompressed ? PLAIN_FORMAT : FIRST_FORMAT),
     get: (object) => files.get(object),
     seals: () => files.seals(),
     chains: () => files.chains(),

@@ -9,6 +9,7 @@ import { kindOfKey } from '../../cluster/standby/followed-metadata.ts';
 import type { Share } from '../../cluster/standby/section-requests.ts';
 import { SLOT_COUNT, type Slot } from '../../cluster/view.ts';
 import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
+import { batchesOfSlice } from '../../storage/slices/slice-batches.ts';
 import { decodeWriteBatch, encodeWriteBatch, walkWriteBatch } from '../../storage/write-batch.ts';
 import type { ObjectRef } from '../repository/types.ts';
 
@@ -47,6 +48,7 @@ export function cutRound(
   for (const piece of pieces) {
     for (const record of recordsOf(piece)) {
       if (Buffer.isBuffer(record)) round.addBatch(record);
+      else if ('slice' in record) for (const batch of batchesOfSlice(record.slice)) round.addBatch(batch);
       else round.addBase(record);
     }
   }

@@ -3,29 +3,43 @@
  *
  *   u8 kind | u32 length, big-endian | body
  *
- *   kind 1   a write batch (storage/write-batch.ts): a log entry, or a slice of a tablet's base
+ *   kind 1   a write batch (storage/write-batch.ts): a log entry, or a part of a tablet's base
  *   kind 2   a base begins, so all keys of the tablet are dropped: `TabletSpan` as JSON
+ *   kind 3   a part of a base as a slice (storage/slices/slice.ts)
  *
- * Version log: 1 = first.
+ * Version log: 1 = first; 2 adds kind 3, with cluster version 6.
  */
 import { DamagedError } from '../../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
+import { batchesOfSlice } from '../../storage/slices/slice-batches.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import { METADATA_RANGE, METADATA_TABLET } from '../metadata/metadata.ts';
 import { slotRanges } from '../routing/key-spaces.ts';
 import type { TabletView } from '../view.ts';
 
-export const STREAM_VERSION = 1;
-const Kind = { batch: 1, base: 2 } as const;
+export const StreamVersion = { keys: 1, slices: 2 } as const;
+const Kind = { batch: 1, base: 2, slice: 3 } as const;
 const HEADER_BYTES = 5;
 
 export type TabletSpan = Pick<TabletView, 'id' | 'slotFirst' | 'slotLast' | 'sections'>;
+
+export interface SliceRecord {
+  readonly slice: Buffer;
+}
+
+export function isStreamVersion(version: unknown): boolean {
+  return version === StreamVersion.keys || version === StreamVersion.slices;
+}
 
 /** It has no slots. */
 export const METADATA_SPAN: TabletSpan = { id: METADATA_TABLET, slotFirst: 0, slotLast: -1 };
 
 export function batchRecords(batches: readonly Uint8Array[]): Buffer {
   return records(Kind.batch, batches);
+}
+
+export function sliceRecords(slices: readonly Buffer[]): Buffer {
+  return records(Kind.slice, slices);
 }
 
 export function baseRecord(span: TabletSpan): Buffer {
@@ -45,12 +59,15 @@ function records(kind: number, bodies: readonly Uint8Array[]): Buffer {
 
 /** The records as write batches. The caller applies each to `content` before it takes the next. Throws `DamagedError`. */
 export function* writeBatchesOf(piece: Buffer, content: KeyFinder): Generator<Buffer> {
-  for (const record of recordsOf(piece))
-    yield Buffer.isBuffer(record) ? record : encodeWriteBatch(rangesOf(record, content), [], []);
+  for (const record of recordsOf(piece)) {
+    if (Buffer.isBuffer(record)) yield record;
+    else if ('slice' in record) yield* batchesOfSlice(record.slice);
+    else yield encodeWriteBatch(rangesOf(record, content), [], []);
+  }
 }
 
-/** A write batch, or the tablet whose base begins. Throws `DamagedError`. */
-export function* recordsOf(piece: Buffer): Generator<Buffer | TabletSpan> {
+/** A write batch, a slice, or the tablet whose base begins. Throws `DamagedError`. */
+export function* recordsOf(piece: Buffer): Generator<Buffer | SliceRecord | TabletSpan> {
   for (let at = 0; at < piece.length; ) {
     const kind = piece[at];
     const from = at + HEADER_BYTES;
@@ -59,6 +76,7 @@ export function* recordsOf(piece: Buffer): Generator<Buffer | TabletSpan> {
     const body = piece.subarray(from, at);
     if (kind === Kind.batch) yield body;
     else if (kind === Kind.base) yield JSON.parse(body.toString()) as TabletSpan;
+    else if (kind === Kind.slice) yield { slice: body };
     else throw new DamagedError(`a record of the backup has the unknown kind ${kind}`);
   }
 }

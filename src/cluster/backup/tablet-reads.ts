@@ -1,22 +1,24 @@
 /**
- * Reads tablets for a backup: their keys in slices, and their applied log. A request says where to go on, so any replica can
+ * Reads tablets for a backup: their keys part by part, and their applied log. A request says where to go on, so any replica can
  * answer it.
  */
 import { type Entry, EntryType } from '../../raft/types.ts';
 import { unlessCold, withoutStalls } from '../../storage/cold-reads.ts';
-import type { ByteKey } from '../../storage/ordered-store.ts';
-import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES } from '../../storage/snapshot.ts';
+import { type ByteKey, common, type KeyRange } from '../../storage/ordered-store.ts';
+import { readSlice } from '../../storage/slices/read-slice.ts';
+import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES, sliceLimits } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import type { Handover } from './handover.ts';
 import type { LogKeeper, ReadableLog } from './log-keeper.ts';
 import { type Answer, isRetriable, malformed, NO_DATA, unavailable } from './messages.ts';
 import { type BackupNode, inTime, type Requests } from './requests.ts';
 import type { Cut } from './seal.ts';
-import { batchRecords } from './stream.ts';
+import { batchRecords, sliceRecords } from './stream.ts';
 
-const SLICES_MAX = 8;
+const PARTS_MAX = 8;
 const LOG_BYTES_MAX = 2 * 1_048_576;
 const LOGS_BYTES_MAX = 32 * 1_048_576;
 const REPLICA_PATIENCE_MS = 20_000;
@@ -26,6 +28,8 @@ export interface BaseRequest {
   readonly from: ByteKey;
   /** How far the stream has the log. An older state would undo those entries. */
   readonly index: number;
+  /** Said only from cluster version 6 on. */
+  readonly takesSlices?: boolean;
 }
 
 export interface BaseResult {
@@ -130,31 +134,51 @@ function readLog(node: BackupNode, logs: LogKeeper, { after, through, bytes_max 
   return { result: { last, hasMore: index < end }, data: batchRecords(batches) };
 }
 
-async function readBase(node: BackupNode, { tablet, from, index }: BaseRequest): Promise<Answer<BaseResult>> {
+async function readBase(node: BackupNode, request: BaseRequest): Promise<Answer<BaseResult>> {
+  const { tablet, from, index } = request;
   const { raft, appliedTerm, overlay } = replicaAt(node, tablet, index);
   const start = { tablet, index: raft.appliedIndex, term: appliedTerm };
-  const batches: Buffer[] = [];
+  // Readers go through the metadata key by key in any case.
+  const isSliced = request.takesSlices === true && tablet !== METADATA_TABLET;
+  const parts: Buffer[] = [];
   let next: ByteKey | null = String(from);
-  for (let bytes = 0; next !== null && batches.length < SLICES_MAX && bytes < SLICES_MAX * SNAPSHOT_CHUNK_BYTES; ) {
+  for (let bytes = 0; next !== null && parts.length < PARTS_MAX && bytes < PARTS_MAX * SNAPSHOT_CHUNK_BYTES; ) {
     const lo: ByteKey = next;
-    const slice: Slice = await withoutStalls(overlay.coldReads, (waits) =>
-      readSlice(replicaAt(node, tablet, start.index), lo, waits),
+    const part: Part = await withoutStalls(overlay.coldReads, (waits) =>
+      readPart(replicaAt(node, tablet, start.index), lo, waits, isSliced ? asSlice : asBatch),
     );
-    batches.push(slice.batch);
-    bytes += slice.batch.length;
-    next = slice.next;
+    parts.push(part.bytes);
+    bytes += part.bytes.length;
+    next = part.next;
     await giveWay(node);
   }
-  return { result: { start, next }, data: batchRecords(batches) };
+  return { result: { start, next }, data: isSliced ? sliceRecords(parts) : batchRecords(parts) };
 }
 
-interface Slice {
-  readonly batch: Buffer;
+interface Part {
+  readonly bytes: Buffer;
   readonly next: ByteKey | null;
 }
 
+type PartReader = (tablet: Tablet, ranges: readonly KeyRange[], from: ByteKey) => Part;
+
 /** Undefined when it has to wait for the disk. */
-function readSlice(tablet: Tablet, from: ByteKey, waits: number): Slice | undefined {
+function readPart(tablet: Tablet, from: ByteKey, waits: number, read: PartReader): Part | undefined {
+  const ranges = tablet.ranges(tablet.overlay)?.toSorted((a, b) => (a.lo < b.lo ? -1 : 1));
+  let part: Part | undefined;
+  const isRead = tablet.readLocal(() => {
+    part = unlessCold(tablet.overlay.coldReads, waits, () => read(tablet, ranges ?? [], from));
+  });
+  if (!isRead || ranges === undefined) throw unavailable(`the replica of tablet ${tablet.id} cannot be read now`);
+  return part;
+}
+
+const asSlice: PartReader = ({ overlay }, ranges, from) => {
+  const { slice, next } = readSlice(overlay, ranges, from, sliceLimits());
+  return { bytes: slice, next };
+};
+
+const asBatch: PartReader = ({ overlay }, ranges, from) => {
   const entries: { key: ByteKey }[] = [];
   const values: Buffer[] = [];
   let bytes = 0;
@@ -167,19 +191,12 @@ function readSlice(tablet: Tablet, from: ByteKey, waits: number): Slice | undefi
     if (entries.length >= SNAPSHOT_CHUNK_ENTRIES || bytes >= SNAPSHOT_CHUNK_BYTES) next = `${key}\0`;
     return next === null;
   };
-  const ranges = tablet.ranges(tablet.overlay)?.toSorted((a, b) => (a.lo < b.lo ? -1 : 1));
-  let slice: Slice | undefined;
-  const isRead = tablet.readLocal((transaction) => {
-    slice = unlessCold(tablet.overlay.coldReads, waits, () => {
-      for (const { lo, hi } of ranges ?? []) {
-        if (next === null && from < hi) transaction.scan(from > lo ? from : lo, hi, false, visit);
-      }
-      return { batch: encodeWriteBatch([], entries, values), next };
-    });
-  });
-  if (!isRead || ranges === undefined) throw unavailable(`the replica of tablet ${tablet.id} cannot be read now`);
-  return slice;
-}
+  for (const range of ranges) {
+    const left = common(range, { lo: from, hi: range.hi });
+    if (next === null && left !== null) overlay.scan(left.lo, left.hi, false, false, visit);
+  }
+  return { bytes: encodeWriteBatch([], entries, values), next };
+};
 
 /** Serves the clients that have asked meanwhile. */
 async function giveWay({ clock }: BackupNode): Promise<void> {

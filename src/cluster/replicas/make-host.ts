@@ -70,12 +70,12 @@ export function makeHost(from: {
     },
     snapshotPace: new MovePace({
       clock: options.clock,
-      bytes_per_second: transport.options.bulk_bytes_per_second,
       worked_ms: options.worked_ms ?? (() => 0),
       metadata: from.metadata,
       isSound: from.isSound,
     }),
     mayLimitSnapshots: () => (from.metadata().cluster?.version ?? 1) >= ClusterVersion.v0_4,
+    maySendSlices: () => (from.metadata().cluster?.version ?? 1) >= ClusterVersion.v0_6,
     support: options.liveness,
     workListener: options.liveness,
     rangesOf: from.rangesOf,

@@ -5,7 +5,6 @@ import { EMPTY_METADATA, type NodeRecord, type TabletRecord } from '../metadata/
 import { onNodes } from '../metadata/tablet-record.ts';
 import { MovePace } from './move-pace.ts';
 
-const MIB = 1024 ** 2;
 const [first, second, third, newcomer] = [replicaId(1, 1), replicaId(2, 1), replicaId(3, 1), replicaId(4, 1)];
 const replicas = [first, second, third];
 const whole: TabletRecord = {
@@ -24,7 +23,6 @@ function paceOf(tablets: readonly TabletRecord[], unsound = 0) {
   const nodes = new Map([1, 2, 3, 4].map((id) => [id, { id } as NodeRecord]));
   const pace = new MovePace({
     clock: { monotonic_ms: () => time.now_ms } as Clock,
-    bytes_per_second: 16 * MIB,
     worked_ms: () => time.worked_ms,
     metadata: () => ({ ...EMPTY_METADATA, nodes, tablets: new Map(tablets.map((each) => [each.id, each])) }),
     isSound: (node) => node !== unsound,
@@ -45,9 +43,27 @@ test('it rests while the node is busy with other work than the copying', () => {
   const restAfterSecond = (worked_ms: number, copying_ms: number): number => {
     time.now_ms += 1_000;
     time.worked_ms += worked_ms;
-    return pace.rest_ms(MIB / 4, copying_ms);
+    return pace.rest_ms(copying_ms);
   };
   expect(restAfterSecond(900, 800)).toBe(0);
-  expect(restAfterSecond(900, 100)).toBeGreaterThan(100);
+  expect(restAfterSecond(900, 100)).toBeGreaterThan(0);
   expect(restAfterSecond(100, 0)).toBe(0);
 });
+
+test.each([0.2, 1, 5])(
+  'beside clients, chunks of %s ms take a sixth of the time, however many they are',
+  (chunk_ms) => {
+    const { time, pace } = paceOf([moving]);
+    let copied_ms = 0;
+    while (time.now_ms < 60_000) {
+      const spent_ms = chunk_ms + (time.now_ms < 1_000 ? 1_000 : 0);
+      time.now_ms += spent_ms;
+      time.worked_ms += spent_ms;
+      copied_ms += chunk_ms;
+      const rest_ms = pace.rest_ms(chunk_ms);
+      time.now_ms += rest_ms;
+      time.worked_ms += rest_ms;
+    }
+    expect(copied_ms / time.now_ms).toBeCloseTo(1 / 6, 1);
+  },
+);

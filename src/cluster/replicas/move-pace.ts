@@ -1,7 +1,6 @@
 /** Copies that only even the cluster out yield to clients. Repairs do not, nor does anything that a repair might wait for. */
 import type { Clock } from '../../base/clock.ts';
 import type { ReplicaId } from '../../raft/types.ts';
-import { SNAPSHOT_CHUNK_BYTES } from '../../storage/snapshot.ts';
 import type { SnapshotPace } from '../../tablet/peers/peer-link.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { BulkPacer } from '../transport/bulk.ts';
@@ -9,15 +8,14 @@ import type { NodeId, TabletId } from '../view.ts';
 
 /** A node whose main thread works for less of the time, the copying aside, has room for it. */
 const BUSY_UTILIZATION = 0.25;
-/** The part of the byte limit that is left to a busy node. */
-const BUSY_PART = 1 / 16;
+/** The share of its main thread's time that a busy node gives to all its copies together. */
+const BUSY_SHARE = 1 / 6;
 const LOOK_MS = 250;
 /** A chunk holds whole values. No rest is as long as a huge one would ask: a repair may have become due. */
-const CHUNK_BYTES_MAX = 2 * SNAPSHOT_CHUNK_BYTES;
+const COPYING_MS_MAX = 20;
 
 export interface MovePaceOptions {
   readonly clock: Clock;
-  readonly bytes_per_second: number;
   /** For how long this node's main thread has worked so far. */
   readonly worked_ms: () => number;
   readonly metadata: () => Metadata;
@@ -33,7 +31,8 @@ export class MovePace implements SnapshotPace {
 
   constructor(options: MovePaceOptions) {
     this.#options = options;
-    this.#pacer = new BulkPacer(options.clock, options.bytes_per_second * BUSY_PART);
+    // It counts milliseconds of work in place of bytes.
+    this.#pacer = new BulkPacer(options.clock, 1_000 * BUSY_SHARE);
   }
 
   mayWait(tablet: TabletId, to: ReplicaId): boolean {
@@ -45,7 +44,7 @@ export class MovePace implements SnapshotPace {
     return isNew && !this.#checked.lacksReplicas && [...metadata.nodes.keys()].every(this.#options.isSound);
   }
 
-  rest_ms(bytes: number, copying_ms: number): number {
+  rest_ms(copying_ms: number): number {
     const now_ms = this.#options.clock.monotonic_ms();
     const look = this.#look;
     look.copying_ms += copying_ms;
@@ -54,7 +53,7 @@ export class MovePace implements SnapshotPace {
       const utilization = (worked_ms - look.worked_ms - look.copying_ms) / (now_ms - look.at_ms);
       this.#look = { at_ms: now_ms, worked_ms, copying_ms: 0, isBusy: utilization >= BUSY_UTILIZATION };
     }
-    return this.#look.isBusy ? this.#pacer.spend_ms(Math.min(bytes, CHUNK_BYTES_MAX)) : 0;
+    return this.#look.isBusy ? this.#pacer.spend_ms(Math.min(copying_ms, COPYING_MS_MAX)) : 0;
   }
 }
 

@@ -68,6 +68,11 @@ export function isCompressed(stored: Buffer): boolean {
   return stored[stored.length - TRAILER_BYTES] === LZ4;
 }
 
+/** How long the contents of a block are that has been checked. */
+export function plainBytesOf(stored: Buffer): number {
+  return isCompressed(stored) ? stored.readUInt32LE(0) : stored.length - TRAILER_BYTES;
+}
+
 /** The contents, which may be a view of `stored`; null when it is damaged. */
 export function openBlock(stored: Buffer, salt: number, position: number): Buffer | null {
   const body = checkedBody(stored, salt, position);

@@ -1,7 +1,7 @@
 /** Makes the bytes of one file from entries that ascend: blocks, and then their index. */
 import { assert } from '../../base/assert.ts';
 import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from '../ordered-store.ts';
-import { ENTRY_HEADER_BYTES_MAX, putEntry, resealBlock, saltOf, sealBlock } from './block.ts';
+import { ENTRY_HEADER_BYTES_MAX, plainBytesOf, putEntry, resealBlock, saltOf, sealBlock } from './block.ts';
 import { IndexBuilder } from './index-builder.ts';
 import { KeyBytes, PREFIX_BYTES } from './key-bytes.ts';
 import { setOf } from './key-ranges.ts';
@@ -90,12 +90,24 @@ export class FileBuilder {
     }
     assert(count > 1 && key.length === last.length, 'a copied block is what its index says');
     totals.entries += count;
+    this.#copyStored(first, last, stored);
+    return count;
+  }
+
+  /** As `copyBlock`, of a block that is one value. */
+  copyValue(key: ByteKey, stored: Buffer): void {
+    this.#nextKey(key, true);
+    this.#totals.entries += 1;
+    this.#totals.rawBytes += key.length + plainBytesOf(stored);
+    this.#copyStored(key, key, stored);
+  }
+
+  #copyStored(first: ByteKey, last: ByteKey, stored: Buffer): void {
     this.#blockFirst = first;
     this.#last = last;
-    for (const piece of resealBlock(stored, this.#salt, totals.bytes)) this.#copy(piece);
-    totals.bytes += stored.length;
+    for (const piece of resealBlock(stored, this.#salt, this.#totals.bytes)) this.#copy(piece);
+    this.#totals.bytes += stored.length;
     this.#indexBlock(stored.length);
-    return count;
   }
 
   /** Returns what it shares with the key before. */

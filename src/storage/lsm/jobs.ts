@@ -1,18 +1,21 @@
 /**
- * The two kinds of work that make files: a flush and a merge. They know nothing of the store's state, and so run on any thread. Their
- * files count only once the manifest names them.
+ * The three kinds of work that make files: a flush, a merge, and the ingestion of slices. They know nothing of the store's state, and so
+ * run on any thread. Their files count only once the manifest names them.
  */
 import type { Disk } from '../../base/disk.ts';
 import { viewOf } from '../../base/view-of.ts';
 import { hidesKeys } from '../errors.ts';
 import { type ByteKey, common, type KeyRange, type MayRest, type StoreChange } from '../ordered-store.ts';
-import { COMPRESSED_BYTES_MAX } from './block.ts';
+import { decodeSlice } from '../slices/slice.ts';
+import { type LayerVisitor, layerCount, visitLayer } from '../slices/slice-entries.ts';
+import { COMPRESSED_BYTES_MAX, plainBytesOf } from './block.ts';
 import { BufferedFile } from './buffered-file.ts';
 import { FileBuilder } from './file-builder.ts';
 import { clipped, setOf } from './key-ranges.ts';
 import { type MergeInput, RECORDS_FIRST, type StoredFile, weightOf } from './layout.ts';
 import { MergedRuns } from './merged-runs.ts';
 import { OpenFiles } from './open-files.ts';
+import type { WholeBlock } from './run-cursor.ts';
 
 /** About a millisecond or two. */
 const STEP_BYTES = 512 * 1024;
@@ -46,6 +49,7 @@ export type Pause = (entries: number) => Promise<void>;
 export interface JobRunner {
   flush(job: FlushJob, changes: Iterable<StoreChange>, mayRest: MayRest): Promise<StoredFile[]>;
   merge(job: MergeJob, mayRest: MayRest): Promise<StoredFile[]>;
+  ingest(job: FlushJob, slices: readonly Buffer[]): Promise<StoredFile[]>;
   close(): Promise<void>;
 }
 
@@ -73,6 +77,34 @@ export async function runFlush(
 function partOf(source: Uint8Array, from: number, to: number): Buffer {
   if (to - from === source.length && Buffer.isBuffer(source)) return source;
   return viewOf(source.buffer, source.byteOffset + from, to - from);
+}
+
+/** Makes a file of each layer, oldest first. Only their indexes and filters are new. Rejects with `DamagedError`. */
+export async function runIngest(
+  disk: Disk,
+  job: FlushJob,
+  encoded: readonly Buffer[],
+  pause: Pause,
+): Promise<StoredFile[]> {
+  const slices = encoded.map(decodeSlice);
+  const depths = slices.reduce((most, slice) => Math.max(most, layerCount(slice)), 0);
+  // They come about a file at a time, and a small rest would become a run of its own.
+  const output = new Output(disk, { ...job, fileBytes: 2 * job.fileBytes }, pause);
+  output.delete(job.deleted);
+  for (let depth = 0; depth < depths; depth += 1) {
+    const visitor: LayerVisitor = {
+      entry: (key, value) => (value === null && depth === 0 ? output.pass(0) : output.add(key, value)),
+      takeBlock: (block, count) => output.takeBlock(block, count),
+      takeValue: (key, stored) => output.takeValue(key, stored),
+    };
+    for (const slice of slices) {
+      const [first] = slice.ranges;
+      if (first !== undefined && output.isFull) await output.endFile(first.lo);
+      for (const _ of visitLayer(slice, depth, visitor)) if (output.isPauseDue) await output.pause();
+    }
+    await output.endLayer();
+  }
+  return output.files;
 }
 
 /** Rejects with `StoreDamagedError` when an input is damaged where nothing hides it, and with `StoreReadError`. */
@@ -175,9 +207,31 @@ class Output {
     return block === null ? this.add(key, value) : this.pass(0, this.#builder.copyBlock(block));
   }
 
+  /** Copies a block of `count` values, unless it is so small that it should join its neighbours. */
+  takeBlock(block: WholeBlock, count: number): boolean {
+    this.#builder ??= this.#newFile();
+    const wish = this.#builder.blockWish;
+    if (count < 2 || (plainBytesOf(block.stored) < wish.bytes && count < wish.entries)) return false;
+    this.pass(0, this.#builder.copyBlock(block));
+    return true;
+  }
+
+  /** As `takeBlock`, of a block that is one value. */
+  takeValue(key: ByteKey, stored: Buffer): boolean {
+    this.#builder ??= this.#newFile();
+    if (plainBytesOf(stored) < this.#builder.blockWish.bytes) return false;
+    this.#builder.copyValue(key, stored);
+    this.pass(stored.length);
+    return true;
+  }
+
   pass(bytes: number, entries = 1): boolean {
     this.#entries += entries;
     this.#cost += entries * ENTRY_COST_BYTES + bytes;
+    return this.isPauseDue;
+  }
+
+  get isPauseDue(): boolean {
     return this.#cost >= STEP_BYTES;
   }
 
@@ -195,6 +249,13 @@ class Output {
     this.#builder = null;
     await this.#disk.writeFile(`${this.#job.folder}/${file.name}`, pieces);
     this.files.push(file);
+  }
+
+  /** The next files lie above those so far, and begin again at the first key. */
+  async endLayer(): Promise<void> {
+    await this.endFile(RECORDS_FIRST);
+    this.#from = '';
+    this.#deleted.length = 0;
   }
 
   #newFile(): FileBuilder {

@@ -231,7 +231,9 @@ export function withMerged(
   for (const input of inputs) {
     const at = firstAfter(stripes, input.lo);
     const stripe = stripes[at];
-    assert(at >= from && stripe?.lo === input.lo, 'the inputs of a merge ascend, and each is of a stripe');
+    // Slices that were taken in meanwhile have cut the stripe.
+    if (stripe?.lo !== input.lo || stripe.hi !== input.hi) continue;
+    assert(at >= from, 'the inputs of a merge ascend');
     parts.push(stripes.slice(from, at), stripesAfter(stripe, input, outputsOf(input)));
     from = at + 1;
   }
@@ -241,7 +243,6 @@ export function withMerged(
 }
 
 function stripesAfter(stripe: Stripe, input: MergeInput, outputs: readonly Run[]): Stripe[] {
-  assert(stripe.hi === input.hi, 'only merges move the bounds of stripes, one at a time');
   assert(input.runs.length > 0 && ascends(outputs), 'a merge makes of some runs others that do not overlap');
   const first = stripe.runs.indexOf(input.runs[0] as Run);
   // A deleted range has taken one away meanwhile, and may not have been stored, as it hid nothing else.

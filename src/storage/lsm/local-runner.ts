@@ -2,7 +2,7 @@
 import type { Disk } from '../../base/disk.ts';
 import type { MayRest, StoreChange } from '../ordered-store.ts';
 import { ascending } from './changes.ts';
-import { type FlushJob, type JobRunner, type MergeJob, type Pause, runFlush, runMerge } from './jobs.ts';
+import { type FlushJob, type JobRunner, type MergeJob, type Pause, runFlush, runIngest, runMerge } from './jobs.ts';
 import type { StoredFile } from './layout.ts';
 
 export class LocalRunner implements JobRunner {
@@ -20,6 +20,15 @@ export class LocalRunner implements JobRunner {
 
   merge(job: MergeJob, mayRest: MayRest): Promise<StoredFile[]> {
     return runMerge(this.#disk, job, this.#pauseOf(mayRest));
+  }
+
+  ingest(job: FlushJob, slices: readonly Buffer[]): Promise<StoredFile[]> {
+    return runIngest(
+      this.#disk,
+      job,
+      slices,
+      this.#pauseOf(() => false),
+    );
   }
 
   close(): Promise<void> {

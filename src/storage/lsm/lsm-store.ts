@@ -5,9 +5,10 @@
 import { AssertionError, assert } from '../../base/assert.ts';
 import type { Clock } from '../../base/clock.ts';
 import type { Disk } from '../../base/disk.ts';
-import { isDiskFull, StorageVersionError, StoreFullError, StoreOpenError } from '../errors.ts';
+import { DamagedError, hidesKeys, isDiskFull, StorageVersionError, StoreFullError, StoreOpenError } from '../errors.ts';
 import { READ_PATIENCE_MS } from '../failed-reads.ts';
 import {
+  type BlockSource,
   type ByteKey,
   type KeyRange,
   type KeyWalker,
@@ -35,16 +36,18 @@ import {
   withoutCovered,
   worthDeleting,
 } from './layout.ts';
-import { Merger, type StoreSizes } from './merger.ts';
+import { Merger, STRIPE_PART_MIN, type StoreSizes } from './merger.ts';
 import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
 import { ReadBackError, readBack } from './read-back.ts';
+import { replacedBy, withEmptied } from './replaced-ranges.ts';
 import { Reserve } from './reserve.ts';
 import { type Retry, retryWith } from './retry.ts';
 import { Scrub } from './scrub.ts';
 import { StoreReader } from './store-reader.ts';
 import { StoreSize } from './store-size.ts';
 import { StoreState } from './store-state.ts';
+import { StoredBlocks } from './stored-blocks.ts';
 
 export const STORE_SIZES: StoreSizes = {
   blockBytes: 2 * 1024,
@@ -85,6 +88,8 @@ export interface LsmStoreOptions {
 interface Write {
   readonly deleted: readonly KeyRange[];
   readonly layers: readonly (TableChanges | readonly StoreChange[])[];
+  /** Their files lie below all others, and the runs within `emptied` go. */
+  readonly ingested?: { readonly slices: readonly Buffer[]; readonly emptied: readonly KeyRange[] };
   readonly records: readonly StoreChange[];
   /** Sees the new files before they count. When it rejects, they never do. */
   readonly check?: (made: readonly StoredFile[]) => Promise<void>;
@@ -96,6 +101,7 @@ export class LsmStore implements OrderedStore {
   damaged: readonly KeyRange[] = [];
   isUnchecked: boolean;
   readonly coldReads: ColdQueue;
+  readonly blocks: BlockSource;
   readonly #options: LsmStoreOptions;
   readonly #state: StoreState;
   readonly #files: OpenFiles;
@@ -119,6 +125,7 @@ export class LsmStore implements OrderedStore {
     this.coldReads = new ColdQueue(files, this.#reader, options.clock);
     const stripes = (): readonly Stripe[] => (this.#isClosed ? [] : state.stripes);
     this.#size = new StoreSize({ ...options, stripes, files, reader: this.#reader, coldReads: this.coldReads });
+    this.blocks = new StoredBlocks(state, files);
     this.#scrub = new Scrub(options.disk, options.folder, state, files.gone);
     this.isUnchecked = state.bytes > options.checkedBytesMax;
   }
@@ -203,6 +210,16 @@ export class LsmStore implements OrderedStore {
     await this.#run(writeOf(ranges, entries, trailer), inSteps, mayRest);
   }
 
+  async ingest(slices: readonly Buffer[], trailer: Trailer): Promise<void> {
+    const { large, small } = replacedBy(slices, STRIPE_PART_MIN * this.#options.sizes.fileBytes);
+    const write = writeOf(small, [], trailer);
+    await this.#run(
+      slices.length === 0 ? write : { ...write, ingested: { slices, emptied: large } },
+      false,
+      () => false,
+    );
+  }
+
   /** As `write`, of puts that ascend. Its files are read back before they count; when they differ, it rejects with `ReadBackError`. */
   writeChecked(puts: readonly StoreChange[], trailer: Trailer, nextTurn: () => Promise<unknown>): Promise<void> {
     const { disk, folder, sizes } = this.#options;
@@ -237,14 +254,15 @@ export class LsmStore implements OrderedStore {
   async #run(write: Write, inSteps: boolean, mayRest: MayRest): Promise<void> {
     assert(!this.#isClosed && this.#writing === null, 'one write at a time, on an open store');
     assert(!this.#options.isReadOnly, 'a store that was opened for reading is not written');
-    const [changes = []] = write.layers;
     this.#writing = this.#retry(() => this.#write(write, inSteps, mayRest));
     try {
       await this.#writing;
     } catch (error) {
       if (error instanceof AssertionError || error instanceof StoreFullError || error instanceof ReadBackError)
         throw error;
-      if (isDiskFull(error)) throw new StoreFullError(this.#options.folder, sizeOf(changes).bytes, error);
+      if (isDiskFull(error)) throw new StoreFullError(this.#options.folder, bytesOfWrite(write), error);
+      // The slices are at fault, and not this store.
+      if (write.ingested !== undefined && error instanceof DamagedError && !hidesKeys(error)) throw error;
       throw this.#state.fail(error);
     } finally {
       this.#writing = null;
@@ -255,9 +273,9 @@ export class LsmStore implements OrderedStore {
   async #write(write: Write, inSteps: boolean, mayRest: MayRest): Promise<void> {
     if (this.#state.failure !== null) throw this.#state.failure;
     const [changes = []] = write.layers;
-    const { count, bytes } = sizeOf(changes);
+    const bytes = bytesOfWrite(write);
     const remove = (removal: Write): Promise<void> => this.#reserve.lend(0, () => this.#commit(removal, mayRest));
-    if (count === 0) return remove(write);
+    if (sizeOf(changes).count === 0 && write.ingested === undefined) return remove(write);
     await this.#merger.holdBack();
     try {
       if (bytes <= (await this.freeBytes())) return await this.#commit(write, mayRest);
@@ -265,6 +283,7 @@ export class LsmStore implements OrderedStore {
       // A quota, or another program has been quicker.
       if (!isDiskFull(error)) throw error;
     }
+    if (write.ingested !== undefined) throw new StoreFullError(this.#options.folder, bytes);
     const { deletions, areAll } = await this.#deletionsOf(changes, inSteps);
     if (areAll) return remove({ ...write, layers: write.layers.with(0, deletions) });
     if (inSteps)
@@ -314,14 +333,16 @@ export class LsmStore implements OrderedStore {
     return this.#reader.firstKey(lo, hi) !== undefined;
   }
 
-  async #commit({ deleted, layers, records, check }: Write, mayRest: MayRest): Promise<void> {
+  async #commit({ deleted, layers, ingested, records, check }: Write, mayRest: MayRest): Promise<void> {
     const { folder, sizes, runner, clock } = this.#options;
     const state = this.#state;
     const stored = worthDeleting(state.stripes, clipped(deleted, { lo: '', hi: RECORDS_FIRST }));
     const flush = async (job: () => number): Promise<StoredFile[]> => {
       const made: StoredFile[] = [];
+      if (ingested !== undefined)
+        made.push(...(await runner.ingest({ ...sizes, folder, number: job(), deleted: stored }, ingested.slices)));
       for (const [at, changes] of layers.entries()) {
-        const own = at === 0 ? stored : [];
+        const own = at === 0 && ingested === undefined ? stored : [];
         if (own.length + sizeOf(changes).count === 0) continue;
         made.push(...(await runner.flush({ ...sizes, folder, number: job(), deleted: own }, changes, mayRest)));
       }
@@ -329,6 +350,7 @@ export class LsmStore implements OrderedStore {
       return made;
     };
     if (
+      ingested === undefined &&
       stored.length + records.length === 0 &&
       layers.every((changes) => sizeOf(changes).count === 0) &&
       (deleted.at(-1)?.hi ?? '') <= RECORDS_FIRST
@@ -338,7 +360,10 @@ export class LsmStore implements OrderedStore {
       stripes: made.reduce(
         (stripes, file) =>
           withFlushed(stripes, file, (stripe) => flushedRun(this.#files, file, stripe), clock.monotonic_ms()),
-        withoutCovered(state.stripes, stored),
+        (ingested?.emptied ?? []).reduce(
+          (stripes, range) => withEmptied(this.#files, stripes, range),
+          withoutCovered(state.stripes, stored),
+        ),
       ),
       records: changedRecords(state.records, deleted, records),
     }));
@@ -414,6 +439,10 @@ function writeOf(ranges: readonly KeyRange[], entries: Iterable<StoreChange>, tr
     layers: [changes instanceof TableChanges ? changes : inFiles(changes), inFiles(last)],
     records: [...(changes instanceof TableChanges ? [] : changes), ...last].filter(isRecord),
   };
+}
+
+function bytesOfWrite({ layers: [changes = []], ingested }: Write): number {
+  return (ingested?.slices ?? []).reduce((sum, { length }) => sum + length, sizeOf(changes).bytes);
 }
 
 function changedRecords(

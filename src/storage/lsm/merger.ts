@@ -20,7 +20,7 @@ const HURRY_DEPTH = 1.5;
 const SLOW_DEPTH = 2;
 const STALL_DEPTH = 3;
 /** Runs of this part of a file get stripes of their own, where they do not overlap. Neighbours that hold less become one stripe. */
-const STRIPE_PART_MIN = 1 / 4;
+export const STRIPE_PART_MIN = 1 / 4;
 /** With less room than an eighth of the store, within so many files, garbage does not wait until its stripe is quiet. */
 const PRESSED_PART = 1 / 8;
 const PRESSED_FILES = { min: 8, max: 64 };

@@ -1,7 +1,7 @@
 /** Reads one file. Every block is checked as it is read, and one that is wrong is an error for the keys that the index gives it. */
 import { unpooled } from '../../base/slab.ts';
 import { hidesKeys, StoreDamagedError, StoreReadError } from '../errors.ts';
-import { type ByteKey, common, type KeyRange, rangeOfKey } from '../ordered-store.ts';
+import { type BlockPlace, type ByteKey, common, type KeyRange, type RunBlocks, rangeOfKey } from '../ordered-store.ts';
 import type { RangeSet } from '../overlay/range-set.ts';
 import { checkedBody, openBlock, saltOf } from './block.ts';
 import { type BlockCache, NOT_CACHED, stage } from './block-cache.ts';
@@ -149,6 +149,45 @@ export class SortedFile {
     return this.#source.read(this.#file, from, stored, 0) && checkedBody(stored, this.#salt, from) !== null
       ? stored
       : null;
+  }
+
+  /** The blocks that may have a key of these ranges, which ascend. An error is for the `wanted` keys. */
+  storedBlocks(shown: readonly KeyRange[]): RunBlocks {
+    const blocks = this.#placesOf(shown);
+    const stored = Buffer.allocUnsafe(blocks.reduce((sum, { bytes }) => sum + bytes, 0));
+    const fail = (): never => {
+      throw this.#damaged(this.wanted, 'a block cannot be read');
+    };
+    // Neighbours are read together.
+    let [from, at] = [0, 0];
+    for (const [number, { position, bytes }] of blocks.entries()) {
+      at += bytes;
+      if (blocks[number + 1]?.position === position + bytes) continue;
+      const part = stored.subarray(from, at);
+      if (!this.#source.read(this.#file, position + bytes - part.length, part, READAHEAD_FACTOR * part.length)) fail();
+      from = at;
+    }
+    at = 0;
+    for (const { position, bytes } of blocks) {
+      if (checkedBody(stored.subarray(at, at + bytes), this.#salt, position) === null) fail();
+      at += bytes;
+    }
+    return { shown, salt: this.#salt, blocks, stored };
+  }
+
+  #placesOf(ranges: readonly KeyRange[]): BlockPlace[] {
+    const { index } = this;
+    const places: BlockPlace[] = [];
+    let block = 0;
+    for (const range of ranges) {
+      const [first, end] = index.blocksOf(range);
+      for (block = Math.max(block, first); block < end; block += 1) {
+        const position = index.positionOf(block);
+        const key = index.isOneValue(block) ? index.firstKey(block) : null;
+        places.push({ position, bytes: index.endOf(block) - position, key });
+      }
+    }
+    return places;
   }
 
   /** In blocks. */

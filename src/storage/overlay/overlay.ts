@@ -138,6 +138,15 @@ export class Overlay {
     return this.#store.coldReads;
   }
 
+  get blocks(): OrderedStore['blocks'] {
+    return this.#store.blocks;
+  }
+
+  /** What is committed and lies above the store's `blocks`. Valid until anything is applied or scanned. */
+  appliedCells({ lo, hi }: KeyRange): MergedCells {
+    return this.#above({ lo, hi, reverse: false }, false);
+  }
+
   /** As `ColdReads.prefetch`. */
   prefetch(key: ByteKey): boolean {
     const hashed = sought.of(key);

@@ -23,7 +23,7 @@ export interface SnapshotStream {
 export interface SnapshotPace {
   mayWait(tablet: number, to: ReplicaId): boolean;
   /** After a chunk that took `copying_ms` to read and to send. */
-  rest_ms(bytes: number, copying_ms: number): number;
+  rest_ms(copying_ms: number): number;
 }
 
 /** The receiving side of a snapshot. */

@@ -12,6 +12,8 @@ import type { DiskRoom } from '../room/disk-room.ts';
 import { storedBytes } from '../room/stored-bytes.ts';
 import type { Tablet } from '../tablet.ts';
 
+/** `context` of a refused append that asks for a snapshot of at most `index` bytes, and of the one that answers it. From cluster version 4. */
+export const SNAPSHOT_FITTING = 2;
 /** Of what a replica holds and what is free. The rest is for errors of the estimates. */
 export const FITTING_SHARE = 3 / 4;
 /** Each question has both sides read a sample of their stores. */

@@ -2,7 +2,7 @@
  * Replaces a replica's state by the content of a snapshot. Steps, each durable before the next, so that a crash in between
  * leaves a replica that knows that it is not whole:
  *   1. the replica is marked as installing, and emptied (replica-sweeper.ts);
- *   2. write the chunks;
+ *   2. write the chunks, which have keys or slices;
  *   3. write the new applied index and members, without the mark.
  *
  * Chunks that find no room end the snapshot.
@@ -50,6 +50,10 @@ export class SnapshotInstaller implements SnapshotSink {
   #consistentIndex = 0;
   #over = false;
   #gathered = new Generation();
+  #slices: Buffer[] = [];
+  #slicesBytes = 0;
+  /** The write under way. The next chunks are gathered meanwhile. */
+  #writing: Promise<void> = Promise.resolve();
 
   constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
@@ -80,7 +84,10 @@ export class SnapshotInstaller implements SnapshotSink {
       finished(false);
       return;
     }
-    assert(this.#gathered.table.size === 0, 'the last chunk takes all others with it into the store');
+    assert(
+      this.#gathered.table.size + this.#slices.length === 0,
+      'the last chunk takes all others with it into the store',
+    );
     const { queue, store, metaKey, metaWhenInstalled } = this.#options;
     queue
       .run(() => store.write([], [], [[metaKey, metaWhenInstalled(this.#consistentIndex)]]))
@@ -105,13 +112,27 @@ export class SnapshotInstaller implements SnapshotSink {
     if (this.#over) return;
     const decoded = this.#receiver.accept(chunk);
     this.#consistentIndex = Math.max(this.#consistentIndex, decoded.appliedIndex);
-    const gathered = this.#gathered;
-    for (const [key, value] of decoded.entries) gathered.put(key, value);
-    const bytes_max = Math.min(GATHERED_BYTES.value, ROOM_PART * this.#options.roomBytes());
-    if (!decoded.last && gathered.table.copyBytes < bytes_max) return;
-    this.#gathered = new Generation();
-    // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
-    await this.#options.queue.run(() => (this.#over ? Promise.resolve() : this.#store(new TableChanges([gathered]))));
+    for (const [key, value] of decoded.entries) this.#gathered.put(key, value);
+    if (decoded.slice !== null) this.#slices.push(decoded.slice);
+    this.#slicesBytes += decoded.slice?.length ?? 0;
+    const bytes = decoded.slice === null ? this.#gathered.table.copyBytes : this.#slicesBytes;
+    if (!decoded.last && bytes < Math.min(GATHERED_BYTES.value, ROOM_PART * this.#options.roomBytes())) return;
+    await this.#writing;
+    this.#writing = this.#writeGathered();
+    if (decoded.last) await this.#writing;
+    else this.#writing.catch((error: unknown) => this.#fail(error));
+  }
+
+  #writeGathered(): Promise<void> {
+    const { queue, store } = this.#options;
+    const [gathered, slices] = [this.#gathered, this.#slices];
+    [this.#gathered, this.#slices, this.#slicesBytes] = [new Generation(), [], 0];
+    assert(gathered.table.size === 0 || slices.length === 0, 'a snapshot has keys or slices');
+    return queue.run(async () => {
+      // Another snapshot may have begun while this waited for its turn: what is over writes nothing into its successor's state.
+      if (this.#over) return;
+      await (slices.length > 0 ? store.ingest(slices, []) : this.#store(new TableChanges([gathered])));
+    });
   }
 
   async #store(changes: TableChanges): Promise<void> {

@@ -17,6 +17,8 @@ it('two snapshots travel at a time, not counting those to silent nodes', async (
   const peers = { openSnapshot: (node: number) => opened.push(node) && { write: nothing } } as unknown as PeerLink;
   const support = { supportFor: () => 1, supportFrom: (node: number) => Number(!silent.has(node)) };
   const sender = new SnapshotSender({
+    maySendSlices: () => true,
+    isWaitedFor: () => false,
     clock: rig.clock,
     peers,
     support,
@@ -47,6 +49,8 @@ it('a snapshot that may wait rests between its chunks, but not while an urgent o
   const written: (() => void)[] = [];
   const write = (node: number) => (_chunk: Uint8Array, next: () => void) => node === 2 && written.push(next);
   const sender = new SnapshotSender({
+    maySendSlices: () => true,
+    isWaitedFor: () => false,
     clock: rig.clock,
     peers: { openSnapshot: (node: number) => ({ write: write(node), abort: nothing }) } as unknown as PeerLink,
     support: { supportFor: () => 1, supportFrom: () => 1 },

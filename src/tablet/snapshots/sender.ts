@@ -11,12 +11,13 @@ import type { Logger } from '../../base/log.ts';
 import type { Message } from '../../raft/types.ts';
 import { unlessCold } from '../../storage/cold-reads.ts';
 import { isStateFault, type StateFault } from '../../storage/errors.ts';
-import { SnapshotReader } from '../../storage/snapshot.ts';
+import { SliceSnapshotReader, SnapshotReader } from '../../storage/snapshot.ts';
 import type { PeerLink, SnapshotPace, SnapshotStream, SupportSource } from '../peers/peer-link.ts';
 import { RaftFrameWriter } from '../peers/raft-frame.ts';
 import { nodeOf } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
 import type { HostCounters } from '../tablet-host-options.ts';
+import { SNAPSHOT_FITTING } from './fit.ts';
 
 /** Snapshots on their way from this node at the same time; more wait, because they share one disk and one network. */
 const CONCURRENT_MAX = 2;
@@ -32,12 +33,15 @@ interface Transfer {
   stream: SnapshotStream | null;
   /** Until when the stream is waited for. */
   deadline_ms: number;
+  /** Of keys and values, as the size of the tablet is. */
   sentBytes: number;
   rest?: Timer | undefined;
 }
 
 export interface SnapshotSenderOptions {
   readonly snapshotPace?: SnapshotPace | undefined;
+  readonly maySendSlices: () => boolean;
+  readonly isWaitedFor: (tablet: number) => boolean;
   readonly clock: Clock;
   readonly peers: PeerLink;
   readonly support: SupportSource;
@@ -176,7 +180,7 @@ export class SnapshotSender {
     transfer.stream = stream;
     this.#running.push(transfer);
     assert(transfer.index <= tablet.overlay.appliedIndex, 'a snapshot has all that its index says');
-    const reader = new SnapshotReader(tablet.overlay, ranges);
+    const reader = new (this.#sendsSlices(transfer) ? SliceSnapshotReader : SnapshotReader)(tablet.overlay, ranges);
     stream.onClosed = (complete) => this.#closed(transfer, complete);
     const { clock } = this.#options;
     let waits = 0;
@@ -205,11 +209,11 @@ export class SnapshotSender {
         return;
       }
       transfer.deadline_ms += chunk.length / SLOW_BYTES_PER_MS;
-      transfer.sentBytes += chunk.length;
+      transfer.sentBytes = reader.rawBytes;
       this.#options.counters.snapshotBytesSent += chunk.length;
       let copying_ms = 0;
       stream.write(chunk, () => {
-        const rest_ms = reader.done ? 0 : this.#rest_ms(chunk.length, copying_ms);
+        const rest_ms = reader.done ? 0 : this.#rest_ms(copying_ms);
         if (rest_ms === 0) pump();
         else transfer.rest = clock.after(rest_ms, pump);
       });
@@ -218,11 +222,17 @@ export class SnapshotSender {
     pump();
   }
 
+  /** Blocks also hold what newer runs hide, for which a full node has no room. The metadata has to reach full nodes too. */
+  #sendsSlices({ tablet, message }: Transfer): boolean {
+    const { maySendSlices, isWaitedFor } = this.#options;
+    return maySendSlices() && message.context !== SNAPSHOT_FITTING && !isWaitedFor(tablet.id);
+  }
+
   /** None rests while an urgent one is on its way, or waits for a place. */
-  #rest_ms(bytes: number, copying_ms: number): number {
+  #rest_ms(copying_ms: number): number {
     const pace = this.#options.snapshotPace;
     if (pace === undefined) return 0;
     const mayWait = ({ tablet, message }: Transfer): boolean => pace.mayWait(tablet.id, message.to);
-    return this.#running.every(mayWait) && this.#queue.every(mayWait) ? pace.rest_ms(bytes, copying_ms) : 0;
+    return this.#running.every(mayWait) && this.#queue.every(mayWait) ? pace.rest_ms(copying_ms) : 0;
   }
 }

@@ -16,14 +16,12 @@ import type { Tablet } from '../tablet.ts';
 import type { HostCounters, TabletHostEvents } from '../tablet-host-options.ts';
 import { encodeTabletMeta, metaKey, SOUND } from '../tablet-meta.ts';
 import type { TurnDriver } from '../turn-driver.ts';
-import type { SnapshotFit } from './fit.ts';
+import { SNAPSHOT_FITTING, type SnapshotFit } from './fit.ts';
 import { SnapshotInstaller } from './installer.ts';
 import type { SnapshotSender } from './sender.ts';
 
 /** `context` of a refused append from a replica that needs a whole snapshot, whatever the leader's log still holds. */
 export const SNAPSHOT_WANTED = 1;
-/** The same for one of at most `index` bytes, and `context` of the snapshot that answers it (snapshots/fit.ts). From cluster version 4. */
-const SNAPSHOT_FITTING = 2;
 
 export function asksForSnapshot({ type, reject, context }: Message): boolean {
   return type === MessageType.appendResponse && reject && (context === SNAPSHOT_WANTED || context === SNAPSHOT_FITTING);
