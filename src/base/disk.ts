@@ -18,6 +18,8 @@ export interface Disk {
   writeFile(path: string, pieces: readonly Uint8Array[]): Promise<void>;
   /** Opens a file that nobody changes any more, without waiting for a turn of the event loop. */
   openToRead(path: string): ReadOnlyFile;
+  /** Reads a part of such a file from the device, past the kernel's cache. Fewer bytes at its end, and null where that cannot be done. */
+  readDirect?(path: string, position: number, length: number): Promise<Buffer | null>;
   /** Whole contents of a small file. */
   readFile(path: string): Promise<Buffer>;
   /** Replaces a small file atomically and durably (write aside, sync, rename, sync the folder). */

@@ -1,11 +1,11 @@
 /** On the real disk, whose files are dropped from the kernel's cache. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { Prng } from '../base/prng.ts';
 import { withoutStalls } from '../storage/cold-reads.ts';
 import type { LsmStore } from '../storage/lsm/lsm-store.ts';
-import { storeChange } from '../storage/ordered-store.ts';
+import { type ScrubbedPart, storeChange } from '../storage/ordered-store.ts';
 import { openLsmStore } from './open-lsm-store.ts';
 import { RealDisk } from './real-disk.ts';
 
@@ -79,4 +79,37 @@ test.each([false, true])('a long scan begins anew only a few times; reverse: %s'
 test('a read that may not be interrupted is counted', () => {
   for (let number = 0; number < KEYS; number += 100) expect(store.get(key(number))).toEqual(values[number]);
   expect(store.coldReads.stalls > 0).toBe(isCold);
+});
+
+test('the scrub reads the device under files that are cached, and caches none that are not', async () => {
+  const deviceBytes = (): number => Number(/^read_bytes: (\d+)/m.exec(readFileSync('/proc/self/io', 'latin1'))?.[1]);
+  const pass = async (): Promise<void> => {
+    for (let from: string | null = ''; from !== null; ) {
+      const part: ScrubbedPart = await store.scrub(from, 1_500_000);
+      expect([part.damaged, part.unread]).toEqual([[], undefined]);
+      from = part.next;
+    }
+  };
+  const [path = ''] = dropCache();
+  await pass();
+  if (!isCold) return;
+  const file = new RealDisk().openToRead(path);
+  expect(file.readCached?.(1_000_000, Buffer.alloc(1_000))).toBe(false);
+  file.close();
+  const { length } = readFileSync(path);
+  const before = deviceBytes();
+  await pass();
+  expect(deviceBytes() - before).toBeGreaterThanOrEqual(length);
+});
+
+test('a direct read gives the bytes of a plain one, wherever it begins and ends', async () => {
+  const [path = ''] = dropCache();
+  const whole = readFileSync(path);
+  const places = [0, 1, 4_096, 5_000, 2 ** 20 + 7, whole.length - 1, whole.length, whole.length + 9_000];
+  for (const from of places) {
+    for (const to of places.filter((place) => place >= from)) {
+      const direct = await new RealDisk().readDirect(path, from, to - from);
+      expect(direct?.equals(whole.subarray(from, to)) ?? !isCold).toBe(true);
+    }
+  }
 });

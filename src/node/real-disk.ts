@@ -23,6 +23,7 @@ import { assert } from '../base/assert.ts';
 import type { Disk, DiskFile, ReadOnlyFile } from '../base/disk.ts';
 import { bytesIn } from '../base/insertions.ts';
 import { freeSpace, noSpace } from '../storage/free-space.ts';
+import { readDirect } from './direct-read.ts';
 import { type PageCache, pageCache } from './page-cache.ts';
 
 /** Linux caches a file in pieces as large as the writes that made them, and walks through a whole piece for each later write. */
@@ -116,6 +117,10 @@ export class RealDisk implements Disk {
 
   openToRead(path: string): ReadOnlyFile {
     return new RealReadOnlyFile(fs.openSync(path, 'r'));
+  }
+
+  readDirect(path: string, position: number, length: number): Promise<Buffer | null> {
+    return readDirect(path, position, length);
   }
 
   async readFile(path: string): Promise<Buffer> {

@@ -9,6 +9,7 @@ import type { ReplicaId } from '../raft/types.ts';
 import type { KeyFinder, KeyRange, OrderedStore } from '../storage/ordered-store.ts';
 import type { WalRecovery } from '../storage/wal/types.ts';
 import type { Wal } from '../storage/wal/wal.ts';
+import type { BookmarkFile } from './flush/scrub-bookmark.ts';
 import type { WorkListener } from './long-work.ts';
 import type { PeerLink, SnapshotPace, SupportSource } from './peers/peer-link.ts';
 import type { Tablet, TabletLimits } from './tablet.ts';
@@ -57,6 +58,8 @@ export interface TabletHostOptions {
   readonly retainedLogBytes: number;
   /** Left out: a replica that lacks more than the memory holds gets a snapshot. */
   readonly backlog?: BacklogOptions | undefined;
+  /** Where the scrub notes how far it has come. */
+  readonly scrubBookmark: BookmarkFile;
   /** Memory for values read from the store, for the whole node. */
   readonly readCacheBytes: number;
   readonly limits: TabletLimits;

@@ -97,6 +97,7 @@ export function makeHost(from: {
       folder: `${options.folder}/backlog`,
       bytesMax: options.backlogBytesMax ?? Number.POSITIVE_INFINITY,
     },
+    scrubBookmark: { disk: options.disk, path: `${options.folder}/scrub-position` },
     readCacheBytes: options.readCacheBytes,
     limits: {
       batchBytesMax: BATCH_BYTES_MAX,

@@ -142,6 +142,7 @@ export async function startHost(
     flushChangesMax: 500,
     walBytesMax: 1_024 * MEBIBYTE,
     retainedLogBytes: MEBIBYTE,
+    scrubBookmark: { disk: new MemoryDisk(), path: '/scrub-position' },
     readCacheBytes: MEBIBYTE,
     limits: {
       batchBytesMax: MEBIBYTE,

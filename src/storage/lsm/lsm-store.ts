@@ -163,7 +163,7 @@ export class LsmStore implements OrderedStore {
     const { clock, isCheckFinal } = this.#options;
     const until_ms = clock.monotonic_ms() + (isCheckFinal ? READ_PATIENCE_MS : 0);
     for (;;) {
-      const part = await this.scrub(from, CHECK_PART_BYTES);
+      const part = await this.#scrub.part(from, CHECK_PART_BYTES, 'cache');
       if (part.unread === undefined || clock.monotonic_ms() >= until_ms) return part;
       await new Promise<void>((resolve) => clock.after(CHECK_RETRY_MS, resolve));
     }
@@ -390,7 +390,7 @@ export class LsmStore implements OrderedStore {
   }
 
   scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
-    return this.#scrub.part(from, bytes);
+    return this.#scrub.part(from, bytes, 'device');
   }
 
   compact(): Promise<void> {

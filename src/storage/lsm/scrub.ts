@@ -17,10 +17,13 @@ const PAGES_BYTES = 64 * 1024;
 
 /** Why there are no bytes to go by: they are wrong or gone, or their read has failed. */
 type Fault = 'damaged' | 'unread';
+/** Only the device tells whether it still has the bytes. Its reads also leave the kernel's cache to the clients. */
+type Source = 'device' | 'cache';
 type Indexes = ReadonlyMap<StoredFile, FileIndex | Fault>;
 
 /** One call of `part`. */
 interface Check {
+  readonly source: Source;
   readonly indexes: Map<StoredFile, FileIndex | Fault>;
   bytes: number;
 }
@@ -30,7 +33,7 @@ export class Scrub {
   readonly #folder: string;
   readonly #state: StoreState;
   readonly #gone: WeakSet<StoredFile>;
-  /** Where the last part has ended within its stripe, and the indexes of that. A part that begins elsewhere reads them anew. */
+  /** Where the last part has ended, and its indexes: the next stripe shares most files. A part that begins elsewhere reads them anew. */
   #last: { readonly end: ByteKey; readonly indexes: Indexes } | null = null;
 
   constructor(disk: Disk, folder: string, state: StoreState, gone: WeakSet<StoredFile>) {
@@ -41,10 +44,10 @@ export class Scrub {
   }
 
   /** What deleted ranges hide is no damage. */
-  async part(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+  async part(from: ByteKey, bytes: number, source: Source): Promise<ScrubbedPart> {
     const stripe = this.#state.stripes[firstAfter(this.#state.stripes, from)] as Stripe;
     const known = this.#last?.end === from ? this.#last.indexes : undefined;
-    const check: Check = { indexes: new Map(), bytes: 0 };
+    const check: Check = { source, indexes: new Map(), bytes: 0 };
     const { indexes } = check;
     for (const { file } of stripe.runs) {
       const index = known?.get(file);
@@ -64,8 +67,8 @@ export class Scrub {
     const [damaged, unread] = [setOf(found.damaged).toArray(), setOf(found.unread).toArray()];
     if (damaged.length + unread.length > 0 && !this.#isCurrent(stripe))
       return { next: from, bytes: check.bytes, damaged: [] };
-    this.#last = range.hi === stripe.hi ? null : { end: range.hi, indexes };
     const next = range.hi === RECORDS_FIRST ? null : range.hi;
+    this.#last = next === null ? null : { end: next, indexes };
     return { next, bytes: check.bytes, damaged, ...(unread.length > 0 && { unread }) };
   }
 
@@ -108,8 +111,7 @@ export class Scrub {
   async #read(check: Check, stored: StoredFile, from: number, to: number): Promise<Buffer | Fault> {
     check.bytes += to - from;
     try {
-      const file = this.#disk.openToRead(`${this.#folder}/${stored.name}`);
-      const bytes = await file.read(from, to - from).finally(() => file.close());
+      const bytes = await this.#readFrom(check.source, `${this.#folder}/${stored.name}`, from, to - from);
       return bytes.length === to - from ? bytes : 'damaged';
     } catch (error) {
       if (!isFileFault(error)) throw error;
@@ -117,6 +119,14 @@ export class Scrub {
       this.#gone.add(stored);
       return 'damaged';
     }
+  }
+
+  async #readFrom(source: Source, path: string, position: number, length: number): Promise<Buffer> {
+    const direct =
+      source === 'device' && this.#disk.readDirect && (await this.#disk.readDirect(path, position, length));
+    if (direct) return direct;
+    const file = this.#disk.openToRead(path);
+    return await file.read(position, length).finally(() => file.close());
   }
 
   /** By a listing that has succeeded, and is that of a store. */

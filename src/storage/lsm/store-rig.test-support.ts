@@ -113,6 +113,7 @@ export class StoreRig {
     const changes = new Set<unknown>(['writeFile', 'replaceFile', 'remove']);
     return new Proxy(this.disk, {
       get: (disk, name: keyof Disk) => {
+        if (name === 'readDirect') return undefined;
         const call = (disk[name] as (...all: unknown[]) => unknown).bind(disk);
         if (!changes.has(name)) return call;
         return async (path: string, ...rest: unknown[]) => {

@@ -69,3 +69,37 @@ it('damaged keys of no replica are deleted once the metadata says whose they are
   await rig.until(() => kept().length < 4, 2_000);
   expect(kept()).toEqual(['key', own]);
 });
+
+it('a node that restarts every few seconds completes a pass, and then begins a whole one', async () => {
+  const seconds = 8;
+  const begins: string[] = [];
+  // Each part takes a quarter of a second, and its key is as long as its number.
+  const scrub: OrderedStore['scrub'] = async (from) => {
+    begins.push(from);
+    return { next: from.length + 1 < 4 * seconds ? `${from}k` : null, bytes: 2 * 1024 ** 2, damaged: [] };
+  };
+  const rig = await restartedWith(scrub);
+  for (let lives = 1; rig.station(3).host.counters.scrubs === 0; lives += 1) {
+    expect(lives).toBeLessThan(2 * seconds);
+    rig.crash(3);
+    Object.assign(rig.station(3).store, { isUnchecked: true, scrub });
+    await rig.start(rig.station(3));
+    await rig.pass(2_000);
+  }
+  await rig.pass(500);
+  expect(new Set(begins).size).toBe(4 * seconds);
+  expect(begins[begins.findLastIndex((from) => from.length + 1 === 4 * seconds) + 1]).toBe('');
+});
+
+it('the pace takes a terabyte in less than a day, also where each part waits 20 ms for the disk', async () => {
+  const slowly = (rig: Rig): undefined => {
+    const scrub: OrderedStore['scrub'] = (_from, bytes) =>
+      new Promise((resolve) => rig.clock.after(20, () => resolve({ next: 'k', bytes, damaged: [] })));
+    Object.assign(rig.station(3).store, { scrub, sizeBytes: () => 1e12 });
+  };
+  const rig = await restartedWith(findsKey, slowly);
+  await rig.pass(5_000);
+  const hours = 1e12 / (rig.station(3).host.counters.scrubbedBytes / 5) / 3_600;
+  expect(hours).toBeGreaterThan(15);
+  expect(hours).toBeLessThan(20);
+});

@@ -1,14 +1,14 @@
 /**
- * Has the store checked in the background, at a pace: after a start that did not check it, and once a day. A replica with a damaged
- * value is given up, and so rebuilt from its peers. That waits until they are all there: until then it is a vote that may be needed,
- * and a read of that value is refused anyway. A part that cannot be read is tried again, and after the patience its owners are watched
- * (failed-reads.ts).
+ * Has the store checked in the background, at a pace: after a start that did not check it, and once a day. A pass that a restart
+ * has interrupted is finished first, so that every key has its turn. A replica with a damaged value is given up, and so rebuilt from its
+ * peers. That waits until they are all there: until then it is a vote that may be needed, and a read of that value is refused anyway. A part
+ * that cannot be read is tried again, and after the patience its owners are watched (failed-reads.ts).
  *
  * What a merge could not read is checked ahead of its turn. Damage to sorted files also covers keys of no replica, which no rebuild
  * would ever remove. They are deleted here.
  */
 
-import type { Timer } from '../../base/clock.ts';
+import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Job, Scheduler } from '../../base/scheduler.ts';
 import { DamagedError, isNoRoom } from '../../storage/errors.ts';
@@ -26,16 +26,23 @@ import { nodeOf } from '../replica-id.ts';
 import type { Tablet } from '../tablet.ts';
 import type { HostCounters, TabletHostEvents, TabletHostOptions } from '../tablet-host-options.ts';
 import { META_HI, readMetas } from '../tablet-meta.ts';
+import { type BookmarkFile, ScrubBookmark } from './scrub-bookmark.ts';
 import type { StoreQueue } from './store-queue.ts';
 
-const PART_BYTES = 256 * 1024;
-const BYTES_PER_SECOND = 8 * 1024 * 1024;
+/** From the beginning of one pass to that of the next. */
 const PASS_INTERVAL_MS = 24 * 60 * 60 * 1_000;
+/** The pace is set for a pass of this length. The rest of the day is for what is read twice, and for a disk or a node that is busy. */
+const PASS_SECONDS = 16 * 60 * 60;
+const BYTES_PER_SECOND = { min: 8 * 1024 * 1024, max: 64 * 1024 * 1024 };
+/** A faster pace has larger parts, so that the latency of the disk does not bound it. */
+const PARTS_PER_SECOND = 32;
 const RETRY_MS = 1_000;
 /** The last spaces hold no slots, and what the node keeps there for itself must not go unnoticed. */
 const OWN_SPACES: KeyRange = { lo: '\xff\xff\xff\xf0', hi: META_HI };
 
 export interface StoreScrubberOptions {
+  readonly clock: Pick<Clock, 'monotonic_ms'>;
+  readonly scrubBookmark: BookmarkFile;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   readonly store: OrderedStore;
@@ -61,22 +68,26 @@ export class StoreScrubber {
   readonly #suspects: KeyRange[] = [];
   /** Damaged ranges whose keys without an owner are still to be deleted. */
   readonly #unhealed: KeyRange[] = [];
-  /** Where the pass goes on. */
-  #from: ByteKey = '';
+  readonly #bookmark: ScrubBookmark;
+  /** Where the pass goes on; null until the bookmark has told. */
+  #from: ByteKey | null = '';
+  /** When the pass after this one is due. */
+  #nextPass_ms = 0;
   /** The attempts in a row in which a read has failed. */
   #failures = 0;
   #isInPass = false;
   #isChecking = false;
-  readonly #pass: Job = { name: 'scrub', run: () => this.#beginPass() };
+  readonly #pass: Job = { name: 'scrub', run: () => this.#beginPass('') };
   #isStopped = false;
 
   constructor(options: StoreScrubberOptions) {
     this.#options = options;
+    this.#bookmark = new ScrubBookmark(options.scrubBookmark, options.clock);
   }
 
   start(): Timer {
     const { store, scheduler, logger } = this.#options;
-    if (store.isUnchecked) this.#beginPass();
+    if (store.isUnchecked) this.#beginPass(null);
     else scheduler.plan(this.#pass, PASS_INTERVAL_MS);
     for (const range of store.damaged) this.#planHealing(range);
     store.watchDamage((range) => {
@@ -96,7 +107,9 @@ export class StoreScrubber {
     };
   }
 
-  #beginPass(): void {
+  #beginPass(from: ByteKey | null): void {
+    this.#from = from;
+    this.#nextPass_ms = this.#options.clock.monotonic_ms() + PASS_INTERVAL_MS;
     this.#isInPass = true;
     this.#plan(0);
   }
@@ -109,26 +122,42 @@ export class StoreScrubber {
   }
 
   async #scrub(): Promise<void> {
-    const { counters, logger } = this.#options;
-    const [suspect] = this.#suspects;
     this.#isChecking = true;
-    const part = await this.#checkPart(suspect?.lo ?? this.#from).catch((error: unknown) => error as Error);
+    const delay_ms = await this.#step();
     this.#isChecking = false;
-    if (this.#isStopped) return;
+    if (!this.#isStopped) this.#plan(delay_ms);
+  }
+
+  /** Resolves with the time until the next one. */
+  async #step(): Promise<number> {
+    const { clock, counters, logger, store } = this.#options;
+    if (this.#from === null) {
+      this.#from = await this.#bookmark.read();
+      // The keys before the bookmark have not been checked since the start.
+      if (this.#from !== '') this.#nextPass_ms = clock.monotonic_ms();
+      return 0;
+    }
+    const [suspect] = this.#suspects;
+    const begin_ms = clock.monotonic_ms();
+    const bytes_per_second = paceOf(store.sizeBytes());
+    const part = await this.#checkPart(suspect?.lo ?? this.#from, Math.ceil(bytes_per_second / PARTS_PER_SECOND)).catch(
+      (error: unknown) => error as Error,
+    );
+    if (this.#isStopped) return 0;
     const hasFailed = !(part instanceof Error) && part.unread !== undefined;
     this.#failures = hasFailed ? this.#failures + 1 : 0;
     if (part instanceof Error || (hasFailed && this.#failures * RETRY_MS <= READ_PATIENCE_MS)) {
       const error = part instanceof Error ? String(part) : 'a read has failed';
       logger.warn({ error }, 'the store could not be scrubbed; trying again');
-      this.#plan(RETRY_MS);
-    } else {
-      this.#failures = 0;
-      for (const range of part.unread ?? []) this.#noteUnread(range);
-      counters.scrubbedBytes += part.bytes;
-      this.#giveUpReplicas();
-      this.#advance(suspect, part.next);
-      this.#plan((part.bytes * 1_000) / BYTES_PER_SECOND);
+      return RETRY_MS;
     }
+    this.#failures = 0;
+    for (const range of part.unread ?? []) this.#noteUnread(range);
+    counters.scrubbedBytes += part.bytes;
+    this.#giveUpReplicas();
+    this.#advance(suspect, part.next);
+    if (suspect === undefined) await this.#bookmark.move(part.next ?? '');
+    return begin_ms + (part.bytes * 1_000) / bytes_per_second - clock.monotonic_ms();
   }
 
   #advance(suspect: KeyRange | undefined, next: ByteKey | null): void {
@@ -141,12 +170,12 @@ export class StoreScrubber {
     if (next !== null) return;
     this.#isInPass = false;
     this.#options.counters.scrubs += 1;
-    this.#options.scheduler.plan(this.#pass, PASS_INTERVAL_MS);
+    this.#options.scheduler.plan(this.#pass, this.#nextPass_ms - this.#options.clock.monotonic_ms());
   }
 
   /** Finding the owner of a damaged key reads the store, too. */
-  async #checkPart(from: ByteKey): Promise<ScrubbedPart> {
-    const part = await this.#options.store.scrub(from, PART_BYTES);
+  async #checkPart(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    const part = await this.#options.store.scrub(from, bytes);
     if (!this.#isStopped) for (const range of part.damaged) this.#note(range);
     return part;
   }
@@ -236,6 +265,11 @@ export class StoreScrubber {
     const isThere = (voter: number): boolean => this.#options.support.supportFrom(nodeOf(voter)) !== 0;
     return others.length * 2 > confState.voters.length && others.every(isThere);
   }
+}
+
+/** In bytes a second. */
+function paceOf(storeBytes: number): number {
+  return Math.min(Math.max(storeBytes / PASS_SECONDS, BYTES_PER_SECOND.min), BYTES_PER_SECOND.max);
 }
 
 function hexOf(key: ByteKey): string {
