@@ -18,7 +18,7 @@ x-node: &node
   shm_size: 256mb
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  ulimits: { nofile: 65536 }
+  ulimits: { nofile: 262144 }
   stop_grace_period: 60s
   healthcheck:
     test:

@@ -63,7 +63,7 @@ const CLOSED = 'The connection is closed.';
 
 const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
   'The cluster': [
-    ['tablets', count(TABLETS_MAX)],
+    ['tablets', count(TABLETS_MAX), 'No more are split. From half as many on, tablets grow beyond `--split-bytes`.'],
     [
       'the changes of one atomic Redis or CQL write, which are one log entry',
       bytes(ENTRY_BYTES_MAX),

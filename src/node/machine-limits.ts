@@ -1,5 +1,4 @@
-/** What the machine, its control group or `ulimit` allow this process, and what a node makes of that. */
-import { readFileSync } from 'node:fs';
+/** The memory that the machine or its control group allow this process, and what a node makes of that. */
 import { getHeapStatistics } from 'node:v8';
 import type { OptionName } from '../base/options.ts';
 import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
@@ -10,8 +9,6 @@ import type { NodeOptions } from './node-api.ts';
 const MIB = 1_024 * 1_024;
 /** From here on the defaults fit. */
 const AMPLE_MEMORY_BYTES = 3_072 * MIB;
-/** For log, store, peers, the admin port and connections to PostgreSQL; half of the limit where that is less. */
-const OWN_FILES = 512;
 /** For V8 to mark and sweep while the node works. */
 const BUSY_COLLECTION_MS = 100;
 
@@ -53,15 +50,4 @@ export function fittedToMemory(
   };
   options.logger.info({ memory_bytes, ...sizes }, 'default limits are lowered to fit the memory');
   return { ...options, ...sizes, requestWindow_bytes_min };
-}
-
-/** Connections of clients that the limit of open files has room for. Node.js has raised the soft limit to the hard one. */
-export function clientFiles_max(): number {
-  try {
-    const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1]);
-    return Number.isNaN(limit) ? Number.POSITIVE_INFINITY : Math.max(limit - OWN_FILES, Math.floor(limit / 2));
-  } catch {
-    // Only Linux tells.
-    return Number.POSITIVE_INFINITY;
-  }
 }

@@ -32,9 +32,10 @@ import { serveVitals } from './checkups.ts';
 import { delayedNetwork } from './delayed-network.ts';
 import { DiskUsage } from './disk-usage.ts';
 import { makeDoors } from './doors.ts';
+import { fileSharesHere } from './file-limits.ts';
 import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
-import { clientBuffer_bytes_max, clientFiles_max, processMemory } from './machine-limits.ts';
+import { clientBuffer_bytes_max, processMemory } from './machine-limits.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { nameOf, parseMember } from './node-address.ts';
 import type { NodeOptions } from './node-api.ts';
@@ -140,7 +141,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
     cluster,
     groups,
     clock: cluster.clock,
-    budget: new ConnectionBudget(clientFiles_max(), logger),
+    budget: new ConnectionBudget(fileSharesHere(options.clients_max).clients, logger),
     memory: clientMemory,
     prng,
     certificates,
@@ -227,7 +228,9 @@ function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConve
         markSortedFiles: () => cluster.markSortedFiles(),
       });
       const disk = new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms);
-      return await openStorage(options, disk, prng.fork(), canRebuild, { isChecked, givesUpUnread, hasThread: true });
+      const descriptorsMax = fileSharesHere(options.clients_max).store;
+      const opening = { isChecked, givesUpUnread, hasThread: true, descriptorsMax };
+      return await openStorage(options, disk, prng.fork(), canRebuild, opening);
     },
     recoverSections,
     divideOffline,

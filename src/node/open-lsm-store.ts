@@ -8,6 +8,7 @@ import { LocalRunner } from '../storage/lsm/local-runner.ts';
 import { LsmStore, STORE_SIZES } from '../storage/lsm/lsm-store.ts';
 import type { StoreSizes } from '../storage/lsm/merger.ts';
 import type { StoreThreadCode } from '../storage/thread/thread-code.ts';
+import { STORE_FILES_MIN } from './file-limits.ts';
 import { pageCache } from './page-cache.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
@@ -15,14 +16,13 @@ import { StoreThread } from './store-thread.ts';
 
 /** What does not fit is read again from the kernel's cache, or the disk. */
 const INDEX_BYTES_MAX = PROCESS_MEMORY_BYTES / 8;
-/** Half of those that a node keeps for itself (machine-limits.ts). */
-const DESCRIPTORS_MAX = 256;
 const CHECKED_BYTES_MAX = 32 * 1024 * 1024;
 /** About eight times what a node holds unflushed (machine-limits.ts). */
 const SIZES: StoreSizes = { ...STORE_SIZES, largeStoreBytes: Math.min(PROCESS_MEMORY_BYTES / 4, 2 * 1024 ** 3) };
 
 export interface LsmOpening {
   readonly checkedBytesMax?: number;
+  readonly descriptorsMax?: number | undefined;
   readonly isCheckFinal?: boolean;
   /** Without it, everything is written by the caller's thread. */
   readonly threadCode?: StoreThreadCode;
@@ -48,7 +48,7 @@ export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<
     sizes,
     freeBytes: async () => (await freeSpace(folder)).bytes,
     indexBytesMax: INDEX_BYTES_MAX,
-    descriptorsMax: DESCRIPTORS_MAX,
+    descriptorsMax: opening.descriptorsMax ?? STORE_FILES_MIN,
     checkedBytesMax,
     isCheckFinal: opening.isCheckFinal === true,
     isReadOnly,

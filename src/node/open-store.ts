@@ -54,6 +54,8 @@ export interface StoreOpening {
   readonly isChecked?: boolean;
   /** Large writes are made by a thread of their own. */
   readonly hasThread?: boolean;
+  /** So many of its files stay open. */
+  readonly descriptorsMax?: number;
   /** Nothing in the folder is changed, so it must be there, and an LMDB file in it is not read. */
   readonly isReadOnly?: boolean;
   /** Reads have failed for long, and the other nodes are well: a store that still cannot be opened counts as damaged. */
@@ -108,6 +110,7 @@ async function openConverted(folder: string, logger: Logger, opening: StoreOpeni
     openLsmStore(folder, {
       isReadOnly,
       isCheckFinal: isChecked,
+      descriptorsMax: opening.descriptorsMax,
       ...(isChecked && { checkedBytesMax: Number.POSITIVE_INFINITY }),
       ...(hasThread && { threadCode: threadCodeOf(logger) }),
     });

@@ -69,7 +69,7 @@ export const CLUSTER_OPTIONS = {
     max: 1024 ** 4,
     placeholder: 'BYTES',
     description:
-      'Split a tablet when it grows beyond this size. With 0, tablets are split and merged only by `folkmoot tablets`. Use the same value on all nodes.',
+      'Split a tablet when it grows beyond this size. From 1,000 tablets on, the size doubles with each further 100. With 0, tablets are split and merged only by `folkmoot tablets`. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

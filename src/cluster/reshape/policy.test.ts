@@ -89,6 +89,16 @@ test('tablets follow their data, and are merged only after an hour, back to thos
   expect([...settle(shrunk, 100 * GIB, 7 * HOUR_MS).tablets.values()].filter(({ sections }) => sections)).toEqual([]);
 });
 
+test('ten nodes of a terabyte leave tablets to spare, none of which is large beside its node', () => {
+  // With three replicas, and files that take half of their keys and values.
+  const bytes = (10 * 2e12) / 3;
+  const grown = settle(formed(10, 1_000), bytes);
+  expect(grown.tablets.size).toBeLessThan(1_400);
+  const widest = Math.max(...spans(grown).map(([first, last]) => last - first + 1));
+  expect((bytes * widest) / 16_384).toBeLessThan(8 * GIB);
+  expect(settle(grown, bytes, 2 * HOUR_MS).tablets.size).toBe(grown.tablets.size);
+});
+
 test('a hot slot gets a tablet of its own, and is then left alone', () => {
   const load = new SlotLoad();
   for (const _window of [1, 2]) {

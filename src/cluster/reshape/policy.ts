@@ -1,7 +1,7 @@
 /**
  * Which tablet to split or merge next, as a pure function. In order:
  *
- *  1. one that is too large;
+ *  1. one that is too large, which among very many tablets means larger than `splitBytes`;
  *  2. one that has more requests than half of what a node should have;
  *  3. the widest, while there are too few for every node to lead some;
  *  4. two small and quiet neighbours, while there are more than enough without those that operators have split off.
@@ -22,6 +22,9 @@ export const MERGE_AFTER_MS = 3_600_000;
 /** Requests a second: about a quarter of a core. */
 const SPLIT_RATE = 5_000;
 const MERGE_PART = 1 / 4;
+/** From so many tablets on they grow larger, so that the data uses up neither `TABLETS_MAX` nor the splits for load and for new nodes. */
+const GROWING_FROM_TABLETS = TABLETS_MAX / 2;
+const TABLETS_A_DOUBLING = TABLETS_MAX / 20;
 
 export interface ReshapeConditions {
   readonly sizes: Sizes;
@@ -51,7 +54,7 @@ export function planReshape(state: Metadata, conditions: ReshapeConditions): Res
   const divisible = tablets.length < TABLETS_MAX ? tablets.filter((each) => hasCut(each) && mayChange(each)) : [];
 
   const largest = greatest(divisible, bytesOf);
-  if (largest !== undefined && bytesOf(largest) > splitBytes) {
+  if (largest !== undefined && bytesOf(largest) > splitBytes * growthAmong(tablets.length)) {
     return { sources: [largest.id], at: cutOf(largest), ...(mayDivide && { isTooLarge: true }) };
   }
 
@@ -90,6 +93,10 @@ export function planReshape(state: Metadata, conditions: ReshapeConditions): Res
     ([left, right]) => Number(isOnSameNodes(left, right)) / 2 - widthOf(left) - widthOf(right),
   );
   return pair === undefined ? null : { sources: [pair[0].id, pair[1].id] };
+}
+
+function growthAmong(tablets: number): number {
+  return 2 ** (Math.max(0, tablets - GROWING_FROM_TABLETS) / TABLETS_A_DOUBLING);
 }
 
 /** Never fewer than the cluster was formed with; for each later node as many as the first ones had, up to a few. */

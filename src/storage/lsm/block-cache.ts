@@ -42,6 +42,12 @@ export class BlockCache {
     this.bytesMax = bytesMax;
   }
 
+  /** Forgets all blocks, and gives their memory back. */
+  clear(): void {
+    this.#use(new ArrayBuffer(0));
+    this.#oldest = this.#end;
+  }
+
   has(position: number): boolean {
     return position >= this.#oldest;
   }
@@ -70,6 +76,12 @@ export class BlockCache {
     return position;
   }
 
+  #use(memory: ArrayBuffer): void {
+    this.memory = memory;
+    this.bytes = Buffer.from(memory);
+    this.view = new DataView(memory);
+  }
+
   #take(bytes: number): number {
     const needed = bytes + LZ4_SLACK_BYTES;
     let size = this.bytes.length;
@@ -77,9 +89,7 @@ export class BlockCache {
       const grows = needed > size || 2 * size <= this.bytesMax;
       if (grows) {
         size = 2 ** Math.ceil(Math.log2(Math.max(2 * size, needed)));
-        this.memory = new ArrayBuffer(size);
-        this.bytes = Buffer.from(this.memory);
-        this.view = new DataView(this.memory);
+        this.#use(new ArrayBuffer(size));
       }
       this.#end = Math.ceil(this.#end / size) * size;
       if (grows) this.#oldest = this.#end;

@@ -5,6 +5,7 @@ import { isSystemError } from '../failed-reads.ts';
 import type { KeyRange } from '../ordered-store.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockTable } from './block-table.ts';
+import { IndexMemory, type IndexShare } from './index-memory.ts';
 import type { StoredFile } from './layout.ts';
 import { type FileSource, SortedFile } from './sorted-file.ts';
 
@@ -15,9 +16,6 @@ const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 const PLACE_BYTES = 256;
 /** Single keys have the read cache above the store. Their blocks go to memory so small that it stays in the processor's cache. */
 const PROBED_BYTES = 16 * 1024;
-/** The cache of pages grows to this multiple of the pages of the files in use. Those are compressed, and the pages of removed files stay a while. */
-const PAGES_FACTOR = 4;
-const PAGES_BYTES_MAX = 1024 * 1024 * 1024;
 const READAHEAD_BYTES_MAX = 2 * 1024 * 1024;
 /** Whether more than this is in the kernel's cache is not found out by copying it. */
 const probe = Buffer.allocUnsafeSlow(16 * 1024);
@@ -32,14 +30,14 @@ export interface Miss {
 export interface OpenFilesOptions {
   readonly disk: Pick<Disk, 'openToRead'>;
   readonly folder: string;
-  /** Half of it is for the pages of indexes, and half for their roots. */
+  /** For the roots of indexes and their pages. */
   readonly indexBytesMax: number;
   readonly descriptorsMax: number;
 }
 
 interface Loaded {
   readonly file: SortedFile;
-  readonly pagesBytes: number;
+  readonly share: IndexShare;
   isUsed: boolean;
 }
 
@@ -47,7 +45,6 @@ export class OpenFiles implements FileSource {
   readonly scanned: BlockCache;
   readonly scannedAt: BlockTable;
   readonly probed = new BlockCache(PROBED_BYTES);
-  readonly indexes = new BlockCache(0);
   /** Reads that the kernel's cache could not serve, those of them for which the thread stood still, and the last one that was interrupted. */
   misses = 0;
   stalls = 0;
@@ -60,13 +57,17 @@ export class OpenFiles implements FileSource {
   /** Both by name, and oldest first. */
   readonly #loaded = new Map<string, Loaded>();
   readonly #descriptors = new Map<string, ReadOnlyFile>();
-  #loadedBytes = 0;
-  #pagesBytes = 0;
+  readonly #memory: IndexMemory;
 
   constructor(options: OpenFilesOptions) {
     this.#options = options;
+    this.#memory = new IndexMemory(options.indexBytesMax);
     this.scanned = new BlockCache(Math.min(SCANNED_BYTES_MAX, SCANNED_PART * options.indexBytesMax));
     this.scannedAt = new BlockTable(Math.max(1, this.scanned.bytesMax / PLACE_BYTES));
+  }
+
+  get indexes(): BlockCache {
+    return this.#memory.emptiestCache;
   }
 
   loaded(stored: StoredFile): SortedFile | undefined {
@@ -85,23 +86,18 @@ export class OpenFiles implements FileSource {
 
   #load(stored: StoredFile, wanted: KeyRange): SortedFile {
     const file = new SortedFile(stored, this, wanted);
-    const loaded = { file, pagesBytes: stored.rootAt - stored.indexAt, isUsed: false };
-    this.#count(loaded, 1);
+    const { cache } = file.index.pages;
+    const share = { rootBytes: file.memoryBytes, pagesBytes: stored.rootAt - stored.indexAt, cache };
+    this.#memory.count(share, 1);
     // One that was used since it was last here gets a second chance.
     for (const [name, oldest] of this.#loaded) {
-      if (this.#loadedBytes <= this.#options.indexBytesMax / 2) break;
+      if (!this.#memory.hasTooManyRoots) break;
       this.#loaded.delete(name);
       if (oldest.isUsed) this.#loaded.set(name, { ...oldest, isUsed: false });
-      else this.#count(oldest, -1);
+      else this.#memory.count(oldest.share, -1);
     }
-    this.#loaded.set(stored.name, loaded);
+    this.#loaded.set(stored.name, { file, share, isUsed: false });
     return file;
-  }
-
-  #count({ file, pagesBytes }: Loaded, sign: number): void {
-    this.#loadedBytes += sign * file.memoryBytes;
-    this.#pagesBytes += sign * pagesBytes;
-    this.indexes.bytesMax = Math.min(PAGES_FACTOR * this.#pagesBytes, this.#options.indexBytesMax / 2, PAGES_BYTES_MAX);
   }
 
   pathOf({ name }: StoredFile): string {
@@ -209,7 +205,7 @@ export class OpenFiles implements FileSource {
   /** The file is to be removed. An open descriptor would keep its space. */
   forget({ name }: StoredFile): void {
     const loaded = this.#loaded.get(name);
-    if (loaded !== undefined) this.#count(loaded, -1);
+    if (loaded !== undefined) this.#memory.count(loaded.share, -1);
     this.#loaded.delete(name);
     this.#closeDescriptor(name);
   }

@@ -13,7 +13,7 @@ import { clipped, setOf, touches } from './key-ranges.ts';
 import type { Run, StoredFile } from './layout.ts';
 
 export interface FileSource {
-  /** For the blocks of scans, those of single keys, and the pages of indexes. */
+  /** For the blocks of scans, those of single keys, and the pages of the index that is opened next. */
   readonly scanned: BlockCache;
   readonly probed: BlockCache;
   readonly indexes: BlockCache;
