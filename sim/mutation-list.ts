@@ -7,6 +7,7 @@ import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 import { SEARCH_MUTATIONS } from './search-mutations.ts';
+import { SLICE_MUTATIONS } from './slice-mutations.ts';
 import { STANDBY_MUTATIONS } from './standby-mutations.ts';
 import { STORE_MUTATIONS } from './store-mutations.ts';
 
@@ -751,4 +752,5 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BATCH_MUTATIONS,
   ...PLACEMENT_MUTATIONS,
   ...STANDBY_MUTATIONS,
+  ...SLICE_MUTATIONS,
 ];

@@ -17,7 +17,8 @@ export function drawScenario(seed: number): Scenario {
   const focus = focusOf(seed);
   const storeSizes = drawStoreSizes(prng.fork());
   const coldShare = new Prng(seed + 1).pick([0, 0.05, 0.3]);
-  const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, ...focus.shape(random) }));
+  const heldUntil_ms = seed < STANDBY_SEED_FIRST ? new Prng(seed + 3).pick([0, 0, 0, 0, 2_000, Infinity]) : 0;
+  const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, heldUntil_ms, ...focus.shape(random) }));
   const schedule = drawSchedule(prng.fork(), swarm, focus);
   if (seed >= READ_ERRORS_SEED_FIRST && seed < STANDBY_SEED_FIRST)
     schedule.push(...drawReadErrors(new Prng(seed + 2), swarm));
