@@ -7,6 +7,7 @@ import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
 import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
 import { Service, SLOT_COUNT } from '../src/cluster/view.ts';
 import { READ_PATIENCE_MS } from '../src/storage/failed-reads.ts';
+import { STORE_SIZES } from '../src/storage/lsm/lsm-store.ts';
 import type { OrderedStore } from '../src/storage/ordered-store.ts';
 import { Outcome } from '../src/tablet/operation.ts';
 import { nodeOf, replicaId } from '../src/tablet/replica-id.ts';
@@ -717,6 +718,40 @@ test('a node whose metadata rots while a snapshot of it is installed is rebuilt 
     },
     { flushInterval_ms: 200 },
   );
+});
+
+test('a value that rots on the leader does not reach a new replica', async () => {
+  const value = 'a value that is a block of its own';
+  const shape = { nodes: 4, flushInterval_ms: 200, storeSizes: { ...STORE_SIZES, blockBytes: 16 } };
+  await play(({ world, leader }) => {
+    const { scheduler, slots } = world;
+    new ClientAttempt(
+      world,
+      slots[0] as number,
+      { ...WRITE, kind: 'set', value },
+      leader.number,
+      1_000,
+      () => undefined,
+    );
+    world.run(scheduler.now_ms + 3_000);
+    const { id, confState } = firstTablet(world);
+    const { main, cluster } = leader.process as NodeProcess;
+    const store = cluster.storage?.store as OrderedStore;
+    let key = '';
+    store.scan('', metaKey(0), false, (each, stored) => {
+      key = each;
+      return !stored.includes(value);
+    });
+    leader.wasDamaged = true;
+    leader.store.rotValue(key, value);
+    expect(leader.store.isRotten).toBe(true);
+    const free = world.machines.find(({ nodeId }) => !confState.voters.map(nodeOf).includes(nodeId)) as Machine;
+    const addition = { type: 'addReplica', tablet: id, node: free.nodeId } as const;
+    scheduler.enter(EventKind.fault, main, () => void cluster.administration.request(addition).catch(() => undefined));
+    world.run(scheduler.now_ms + 20_000);
+    expect(free.process?.cluster.host?.get(id)?.overlay.getApplied(key)?.includes(value)).toBe(true);
+    expect(whyNotConverged(world)).toBeNull();
+  }, shape);
 });
 
 /** Every read of a key goes to a file. */

@@ -25,7 +25,11 @@ export const SLICE_MUTATIONS: readonly Mutation[] = [
     'slice-lacks-the-overlay',
     edit('storage/slices/read-slice.ts', 'this.#addChange(key, cells.take(key));', 'cells.take(key);'),
   ),
-  inSeeds('damaged-block-of-a-slice-is-not-checked', SENDER_CHECKS_NO_BLOCK, RECEIVER_CHECKS_NO_VALUE),
+  {
+    name: 'damaged-block-of-a-slice-is-not-checked',
+    lasting: 'does not reach a new replica',
+    edits: [SENDER_CHECKS_NO_BLOCK, RECEIVER_CHECKS_NO_VALUE],
+  },
   inSeeds('slices-go-to-older-nodes', edit('tablet/snapshots/sender.ts', 'return maySendSlices() && ', 'return ')),
   inTests('sender-of-a-slice-checks-no-block', SENDER_CHECKS_NO_BLOCK),
   inTests('receiver-of-a-slice-checks-no-value', RECEIVER_CHECKS_NO_VALUE),

@@ -94,6 +94,15 @@ export class SimLsmStore {
     }
   }
 
+  /** Flips a bit wherever the sorted files have this value of the key as plain bytes. */
+  rotValue(key: ByteKey, value: string): void {
+    for (const [path, { data }] of this.#disk.files) {
+      const at = path.endsWith('.run') ? data.indexOf(value) : -1;
+      if (at >= 0) data.writeUInt8(data.readUInt8(at) ^ 1, at);
+    }
+    this.#rotten.push(key);
+  }
+
   /** As a process would find it that started now. */
   #durable() {
     const manifest = decodeManifest((this.#disk.files.get(MANIFEST) as { data: Buffer }).data, 0);
