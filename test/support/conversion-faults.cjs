@@ -4,11 +4,12 @@
 //   FREE_BYTES=N        every disk seems to have so much free space
 //   FULL_UNTIL_FREED=1  whole files cannot be written until a file with contents has been removed
 //   WITHOUT_LMDB=1      the package is not installed
+//   NO_SORTED_FILES=1   the first sorted file is never written
 const fs = require('node:fs');
 const Module = require('node:module');
 const { dirname } = require('node:path');
 
-const { KILL_AT_CHANGE, UNREADABLE_LMDB, FREE_BYTES, FULL_UNTIL_FREED, WITHOUT_LMDB } = process.env;
+const { KILL_AT_CHANGE, UNREADABLE_LMDB, FREE_BYTES, FULL_UNTIL_FREED, WITHOUT_LMDB, NO_SORTED_FILES } = process.env;
 
 function before(holder, name, hook) {
   const original = holder[name];
@@ -53,6 +54,11 @@ if (FULL_UNTIL_FREED) {
   before(fs, 'writev', () => {
     if (isFull) throw Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' });
   });
+}
+
+if (NO_SORTED_FILES) {
+  const { open } = fs;
+  fs.open = (path, ...rest) => (/\.run$/.test(path) ? undefined : open(path, ...rest));
 }
 
 if (WITHOUT_LMDB) {

@@ -44,6 +44,10 @@ export class LoneNode {
     expect(await this.#nodes.stop(0)).toEqual([0]);
   }
 
+  async kill(): Promise<void> {
+    await this.#nodes.kill(0);
+  }
+
   /** Starts the node, checks all keys, and stops it. */
   async serve(launch: Launch = {}, meanwhile?: () => Promise<void>): Promise<RunningCommand> {
     const command = this.start(launch);

@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ClusterNode } from 'folkmoot/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { lookAtStore } from '../../src/node/open-store.ts';
 import { MARKS } from '../../src/storage/conversion/later-writes.ts';
@@ -67,6 +68,22 @@ describe.skipIf(!hasRelease)(`a folder of 0.4${needsRelease}`, () => {
     const inSortedFiles = digestsOf(node.data);
     expect(await node.offline(['downgrade'], { env })).toMatchObject(lack);
     expect(digestsOf(node.data)).toEqual(inSortedFiles);
+  });
+
+  test('that 0.5 has no room to migrate, or is migrating, is named by doctor', async () => {
+    const { node } = await nodeOfOldRelease();
+    const script = await buildRelease('0.5');
+    const findings = async (): Promise<string[]> => {
+      const { stdout } = await folkmoot('doctor', '--json', `--host=${node.address.host}:${node.address.ports.admin}`);
+      return (JSON.parse(stdout) as DoctorReport).findings.map(({ code }) => code);
+    };
+    await node.start({ script, env: withFaults({ FREE_BYTES: SPACE_LEFT_BYTES + 1024 * 1024 }) }).ready();
+    await expect.poll(findings, POLL).toContain('upgrade-lacks-room');
+    await node.stop();
+    await node.start({ script, env: withFaults({ NO_SORTED_FILES: 1 }) }).ready();
+    await expect.poll(findings, POLL).toContain('store-migrating');
+    await node.kill();
+    await node.serve();
   });
 
   test('is converted without the package lmdb, which only the way back asks for', async () => {
