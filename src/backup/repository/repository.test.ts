@@ -128,10 +128,22 @@ describe('a folder', () => {
     expect(await repository.readSeal(seal)).toEqual(seal);
   });
 
+  test('what is compressed already is stored as it is, but never without its encryption', async () => {
+    const content = Buffer.from('secret '.repeat(1_000));
+    for (const passphrase of [undefined, 'open sesame']) {
+      const location = newFolder();
+      const repository = await openRepository({ target: location, passphrase }, { create: true });
+      const object = await repository.put('chain', 'blocks', content, true);
+      expect(object.storedBytes).toBeGreaterThan(content.length);
+      expect(readFileSync(join(location, object.name)).includes('secret')).toBe(passphrase === undefined);
+      expect(await repository.get(object)).toEqual(content);
+    }
+  });
+
   test('a newer format, and a file in place of the folder, are refused', async () => {
     const target = newFolder();
-    writeFileSync(join(target, 'folkmoot-backup.json'), '{"format": 4}');
-    await refuses(openRepository({ target }, { create: true }), 'BACKUP_TOO_NEW', 'format 4');
+    writeFileSync(join(target, 'folkmoot-backup.json'), '{"format": 5}');
+    await refuses(openRepository({ target }, { create: true }), 'BACKUP_TOO_NEW', 'format 5');
     await refuses(openRepository({ target: join(target, 'folkmoot-backup.json') }), 'BACKUP_TARGET_REFUSED', 'ENOTDIR');
   });
 

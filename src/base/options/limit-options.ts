@@ -59,7 +59,7 @@ export const LIMIT_OPTIONS = {
     max: 16 * 1_024 * MIB,
     placeholder: 'BYTES',
     description:
-      'The maximum rate at which this node copies replicas to other nodes. While the node is busy, copies for rebalancing get a sixteenth of this rate.',
+      'The maximum rate at which this node copies replicas to other nodes, in bytes as they are stored. While the node is busy, copies for rebalancing also get at most a sixth of its time.',
     commands: LOCAL,
     reloadable: false,
   },

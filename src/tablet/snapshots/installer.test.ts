@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
-import { StoreFullError, StoreWriteError } from '../../storage/errors.ts';
+import { DamagedError, StoreFullError, StoreWriteError } from '../../storage/errors.ts';
 import { MemoryStore } from '../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../storage/overlay/overlay.ts';
 import { TableChanges } from '../../storage/overlay/table-changes.ts';
-import { encodeSnapshotChunk, SnapshotReader } from '../../storage/snapshot.ts';
+import { encodeSnapshotChunk, SliceSnapshotReader, SnapshotReader } from '../../storage/snapshot.ts';
 import { encodeWriteBatch } from '../../storage/write-batch.ts';
 import { StoreQueue } from '../flush/store-queue.ts';
 import { RoomWaits } from '../room/room-waits.ts';
@@ -83,3 +83,25 @@ test.each([
     expect(write.mock.calls[0]?.[1]).toBeInstanceOf(TableChanges);
   },
 );
+
+test('slices are gathered while those before are written, and a write that fails then ends the snapshot', async () => {
+  const overlay = new Overlay(new MemoryStore());
+  const keys = ['a1', 'a2', 'a3'].map((key) => ({ key }));
+  const values = keys.map(() => Buffer.alloc(600_000));
+  overlay.applyEncoded(encodeWriteBatch([], keys, values), 1);
+  const reader = new SliceSnapshotReader(overlay, [{ lo: 'a', hi: 'b' }]);
+  const store = new MemoryStore();
+  let fail: (error: Error) => void = () => undefined;
+  const failing = new Promise<void>((_, reject) => {
+    fail = reject;
+  });
+  const ingest = vi.spyOn(store, 'ingest').mockReturnValueOnce(failing);
+  const sink = installer(store, new StoreQueue(new RoomWaits()), vi.fn(), 8 * 1_000_000);
+  const send = () => new Promise((resolve) => sink.chunk(reader.next(), resolve));
+  expect([await send(), await send(), await send()]).toEqual([undefined, undefined, undefined]);
+  const last = send();
+  fail(new DamagedError('a block has a wrong checksum'));
+  expect(await last).toBeInstanceOf(DamagedError);
+  expect(await new Promise((resolve) => sink.end(resolve))).toBe(false);
+  expect([reader.done, ingest.mock.calls.length, store.entries.size]).toEqual([true, 1, 0]);
+});

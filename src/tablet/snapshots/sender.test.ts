@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../base/log.ts';
 import { MessageType } from '../../raft/types.ts';
-import { SNAPSHOT_CHUNK_BYTES } from '../../storage/snapshot.ts';
+import { decodeSnapshotChunk, SNAPSHOT_CHUNK_BYTES } from '../../storage/snapshot.ts';
 import { put, Rig } from '../host-rig.test-support.ts';
 import type { PeerLink } from '../peers/peer-link.ts';
 import { replicaId } from '../replica-id.ts';
+import { SNAPSHOT_FITTING } from './fit.ts';
 import { SnapshotSender } from './sender.ts';
 
 it('two snapshots travel at a time, not counting those to silent nodes', async () => {
@@ -79,4 +80,32 @@ it('a snapshot that may wait rests between its chunks, but not while an urgent o
   sender.abort(tablet);
   await rig.pass(200);
   expect(written).toHaveLength(4);
+});
+
+it.each([
+  ['slices', { maySend: true, isMetadata: false, context: 0 }],
+  ['keys to older nodes', { maySend: false, isMetadata: false, context: 0 }],
+  ['keys to a full node', { maySend: true, isMetadata: false, context: SNAPSHOT_FITTING }],
+  ['keys of the metadata', { maySend: true, isMetadata: true, context: 0 }],
+])('sends %s', async (name, { maySend, isMetadata, context }) => {
+  const rig = new Rig(1);
+  await rig.found([1]);
+  const { tablet, host } = await rig.elect(1);
+  const chunks: Uint8Array[] = [];
+  const sender = new SnapshotSender({
+    maySendSlices: () => maySend,
+    isWaitedFor: () => isMetadata,
+    clock: rig.clock,
+    peers: { openSnapshot: () => ({ write: (chunk: Uint8Array) => chunks.push(chunk) }) } as unknown as PeerLink,
+    support: { supportFor: () => 1, supportFrom: () => 1 },
+    logger: silentLogger,
+    counters: host.counters,
+    report: () => undefined,
+    damaged: () => undefined,
+  });
+  const snapshot = { index: 1, term: 1, confState: tablet.confState };
+  const unused = { logTerm: 0, index: 0, commit: 0, reject: false, rejectHint: 0, entries: [] };
+  const route = { from: tablet.replica, to: replicaId(2, 1), term: 2 };
+  sender.start(tablet, { ...unused, ...route, type: MessageType.snapshot, context, snapshot });
+  expect(chunks.map((chunk) => decodeSnapshotChunk(chunk).slice !== null)).toEqual([name === 'slices']);
 });
