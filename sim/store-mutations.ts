@@ -42,8 +42,8 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
   mistake(
     'files-go-before-the-manifest',
     'store-state.ts',
-    'await this.#replaceManifest(stored);',
-    'for (const { name } of unused) await this.#remove(name); await this.#replaceManifest(stored);',
+    'const parts = await this.manifest.write(',
+    'await this.#remove(unused.map(({ name }) => name)); const parts = await this.manifest.write(',
   ),
   mistake('damaged-block-counts-as-empty', 'sorted-file.ts', 'this.#fail(block, rangeOfKey(text));', 'undefined;'),
   mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),

@@ -6,7 +6,7 @@ import type { Clock } from '../../src/base/clock.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { LocalRunner } from '../../src/storage/lsm/local-runner.ts';
 import { LsmStore } from '../../src/storage/lsm/lsm-store.ts';
-import { decodeManifest, MANIFEST_NAME } from '../../src/storage/lsm/manifest.ts';
+import { decodeManifest, MANIFEST_NAME, type Manifest } from '../../src/storage/lsm/manifest.ts';
 import type { StoreSizes } from '../../src/storage/lsm/merger.ts';
 import { OpenFiles } from '../../src/storage/lsm/open-files.ts';
 import { StoreReader } from '../../src/storage/lsm/store-reader.ts';
@@ -43,8 +43,8 @@ export class SimLsmStore {
     this.#shape = shape;
     const timing = { sync_ms: shape.storeSync_ms, syncJitter_ms: shape.storeSyncJitter_ms };
     this.#disk = new SimDisk(scheduler, prng.fork(), { ...shape, ...timing }, volume);
-    this.#disk.onReplaced = (_, contents) => {
-      for (const [key, value] of decodeManifest(contents, 0).records) this.onPut(key, value);
+    this.#disk.onReplaced = () => {
+      for (const [key, value] of this.#manifest().records) this.onPut(key, value);
     };
   }
 
@@ -105,10 +105,15 @@ export class SimLsmStore {
 
   /** As a process would find it that started now. */
   #durable() {
-    const manifest = decodeManifest((this.#disk.files.get(MANIFEST) as { data: Buffer }).data, 0);
+    const manifest = this.#manifest();
     const disk = { openToRead: (path: string) => this.#disk.reader(null, path) };
     const files = new OpenFiles({ disk, folder: FOLDER, indexBytesMax: Infinity, descriptorsMax: Infinity });
     return { stripes: manifest.stripes, files, reader: new StoreReader(manifest, files, () => undefined) };
+  }
+
+  #manifest(): Manifest {
+    const read = (name: string): Buffer | undefined => this.#disk.files.get(`${FOLDER}/${name}`)?.data;
+    return decodeManifest(read(MANIFEST_NAME) as Buffer, 0, read);
   }
 
   lose(): void {
@@ -128,7 +133,7 @@ export class SimLsmStore {
     this.#disk.crash(false);
   }
 
-  async open(lane: Lane, clock: Clock): Promise<OrderedStore> {
+  async open(lane: Lane, clock: Clock, mayEditManifest: () => boolean): Promise<OrderedStore> {
     const { storeSizes, storeDescriptors, coldShare } = this.#shape;
     const own = this.#disk.forProcess(lane);
     const prng = this.#prng.fork();
@@ -148,6 +153,7 @@ export class SimLsmStore {
       indexBytesMax: storeSizes.fileBytes,
       descriptorsMax: storeDescriptors,
       checkedBytesMax: Number.POSITIVE_INFINITY,
+      mayEditManifest,
     });
     if (coldShare > 0)
       addColdKeys(

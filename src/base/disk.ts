@@ -26,8 +26,8 @@ export interface Disk {
   replaceFile(path: string, contents: Uint8Array): Promise<void>;
   /** Renames durably. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file or a whole folder; a missing one is fine. */
-  remove(path: string): Promise<void>;
+  /** Removes a file or a whole folder; a missing one is fine. With `isDurable` false, a crash may bring it back. */
+  remove(path: string, isDurable?: boolean): Promise<void>;
 }
 
 /** Both reads give fewer bytes at the end of the file. */

@@ -34,6 +34,11 @@ export const SORTED_FILES_VERSION: ClusterVersion = ClusterVersion.v0_5;
 /** That of release 0.1, which did not store it. */
 export const FIRST_VERSION = 1;
 
+/** Whether the store of a node with this identity may use the manifest's edits, which release 0.5 refuses. */
+export function hasManifestEdits({ clusterVersion = FIRST_VERSION }: { readonly clusterVersion?: number }): boolean {
+  return clusterVersion >= ClusterVersion.v0_6;
+}
+
 export function clusterVersionOf({ upgrade }: ClusterView): number {
   return upgrade?.from ?? NEWEST_VERSION;
 }

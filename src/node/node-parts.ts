@@ -12,7 +12,7 @@ import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timin
 import { Prng } from '../base/prng.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
-import { FIRST_VERSION } from '../cluster/cluster-version.ts';
+import { FIRST_VERSION, hasManifestEdits } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
@@ -229,7 +229,8 @@ function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConve
       });
       const disk = new WatchedDisk(new RealDisk(), liveness, () => faults.diskDelay_ms);
       const descriptorsMax = fileSharesHere(options.clients_max).store;
-      const opening = { isChecked, givesUpUnread, hasThread: true, descriptorsMax };
+      const mayEditManifest = (): boolean => hasManifestEdits(cluster.identity);
+      const opening = { isChecked, givesUpUnread, hasThread: true, descriptorsMax, mayEditManifest };
       return await openStorage(options, disk, prng.fork(), canRebuild, opening);
     },
     recoverSections,

@@ -31,6 +31,7 @@ export interface LsmOpening {
   readonly disk?: Disk;
   /** Nothing on the disk changes. The folder must be there. */
   readonly isReadOnly?: boolean;
+  readonly mayEditManifest?: (() => boolean) | undefined;
 }
 
 export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<LsmStore> {
@@ -52,5 +53,6 @@ export function openLsmStore(folder: string, opening: LsmOpening = {}): Promise<
     checkedBytesMax,
     isCheckFinal: opening.isCheckFinal === true,
     isReadOnly,
+    mayEditManifest: opening.mayEditManifest,
   });
 }

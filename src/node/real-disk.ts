@@ -145,8 +145,9 @@ export class RealDisk implements Disk {
     if (dirname(from) !== dirname(to)) await syncFolder(dirname(from));
   }
 
-  async remove(path: string): Promise<void> {
+  async remove(path: string, isDurable = true): Promise<void> {
     await fs.promises.unlink(path).catch(() => fs.promises.rm(path, { recursive: true, force: true }));
+    if (!isDurable) return;
     try {
       await syncFolder(dirname(path));
     } catch (error) {

@@ -68,7 +68,7 @@ async function openToRead(folder: string, copy: string): Promise<OrderedStore> {
     if (!(await needsConversion({ disk: new RealDisk(), folder, sorted: store }))) return store;
     await store.close();
     await needRoom(folder, (await roomToConvert(folder)) ?? 0);
-    names = (await readdir(folder)).filter((name) => /^(manifest|data\.mdb)$|\.run$/.test(name));
+    names = (await readdir(folder)).filter((name) => /^(manifest|data\.mdb)$|\.(run|edits)$/.test(name));
   }
   await mkdir(copy, { recursive: true, mode: 0o700 });
   for (const name of names) await symlink(resolve(folder, name), join(copy, name));

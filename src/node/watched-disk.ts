@@ -54,8 +54,8 @@ export class WatchedDisk implements Disk {
     return this.#disk.rename(from, to);
   }
 
-  remove(path: string): Promise<void> {
-    return this.#disk.remove(path);
+  remove(path: string, isDurable?: boolean): Promise<void> {
+    return this.#disk.remove(path, isDurable);
   }
 }
 

@@ -51,7 +51,8 @@ export function flipInStore(node: ClusterNode, value: string): number {
 
 /** The metadata has the highest keys, and so the last block of a sorted file. Returns how many files have it. */
 export function flipInMetadata(node: ClusterNode): number {
-  const files = [...filesOf(decodeManifest(readFileSync(manifestOf(node)), 0).stripes).keys()];
+  const read = (name: string): Buffer => readFileSync(join(node.dataFolder, 'store', name));
+  const files = [...filesOf(decodeManifest(read('manifest'), 0, read).stripes).keys()];
   const hit = files.filter(({ extents, indexAt }) => indexAt > 0 && extents.at(-1)?.lo.startsWith(METADATA_SPACE));
   for (const { name, indexAt } of hit) flipBit(join(node.dataFolder, 'store', name), indexAt - 1);
   return hit.length;

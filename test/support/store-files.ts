@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 /** Whether the store of a data folder has nothing but sorted files. */
 export function isConverted(dataFolder: string, store = 'store'): boolean {
-  const others = readdirSync(join(dataFolder, store)).filter((name) => !/\.(run|reserve|new)$/.test(name));
+  const others = readdirSync(join(dataFolder, store)).filter((name) => !/\.(run|edits|reserve|new)$/.test(name));
   return others.join() === 'manifest';
 }
 

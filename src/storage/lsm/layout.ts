@@ -118,10 +118,41 @@ function count(use: FileUse, file: StoredFile, bytes: number, runs: number): voi
   use.runs.set(file, (use.runs.get(file) ?? 0) + runs);
 }
 
+/** Stripes that take the place of others with the same keys. */
+export interface Splice {
+  /** The place of the first that goes. */
+  readonly at: number;
+  readonly gone: readonly Stripe[];
+  readonly come: readonly Stripe[];
+}
+
+/** Ascending, and each as short as it can be. Stripes that both layouts have are not looked into. */
+export function splicesOf(before: readonly Stripe[], after: readonly Stripe[]): Splice[] {
+  const splices: Splice[] = [];
+  let at = 0;
+  for (let old = 0; old < before.length; old += 1, at += 1) {
+    if (before[old] === after[at]) continue;
+    const [firstOld, first] = [old, at];
+    for (;;) {
+      const [gone, come] = [before[old], after[at]];
+      assert(gone !== undefined && come !== undefined, 'the stripes cover all keys but the records');
+      if (gone.hi === come.hi) break;
+      if (gone.hi < come.hi) old += 1;
+      else at += 1;
+    }
+    splices.push({ at: firstOld, gone: before.slice(firstOld, old + 1), come: after.slice(first, at + 1) });
+  }
+  assert(at === after.length, 'no stripe has keys of records');
+  return splices;
+}
+
 export interface LayoutChange {
+  readonly splices: readonly Splice[];
   /** The files that only the new layout uses, and those that only the old one does. */
   readonly added: readonly StoredFile[];
   readonly dropped: readonly StoredFile[];
+  /** By how much the bytes in use of a file have grown. */
+  readonly growth: ReadonlyMap<StoredFile, number>;
   /** The new layout takes the old one's place, and its `filesOf` is made from that one's. */
   apply(): void;
 }
@@ -133,25 +164,17 @@ export function changeOf(before: readonly Stripe[], after: readonly Stripe[]): L
   const note = ({ runs }: Stripe, sign: number): void => {
     for (const { file, bytes } of runs) count(difference, file, sign * bytes, sign);
   };
-  let old = 0;
-  let isInStep = true;
-  for (let at = 0; at < after.length; at += 1) {
-    const stripe = after[at] as Stripe;
-    if (isInStep && before[old] === stripe) {
-      old += 1;
-      continue;
-    }
-    assert(stripe.lo === (after[at - 1]?.hi ?? ''), 'each stripe begins where the one before ends');
-    for (; old < before.length && (before[old] as Stripe).lo < stripe.lo; old += 1) note(before[old] as Stripe, -1);
-    isInStep = before[old] === stripe;
-    if (isInStep) old += 1;
-    else {
+  const splices = splicesOf(before, after);
+  for (const { gone, come } of splices) {
+    let { lo } = gone[0] as Stripe;
+    for (const stripe of gone) note(stripe, -1);
+    for (const stripe of come) {
+      assert(stripe.lo === lo, 'each stripe begins where the one before ends');
       assertStripe(stripe);
       note(stripe, 1);
+      lo = stripe.hi;
     }
   }
-  for (const stripe of before.slice(old)) note(stripe, -1);
-  assert(after.at(-1)?.hi === RECORDS_FIRST, 'the stripes cover all keys but the records');
   const files = [...difference.runs.keys()];
   const dropped = files.filter((file) => use.runs.get(file) === -(difference.runs.get(file) as number));
   const apply = (): void => {
@@ -164,7 +187,7 @@ export function changeOf(before: readonly Stripe[], after: readonly Stripe[]): L
     knownUse.delete(before);
     knownUse.set(after, use);
   };
-  return { added: files.filter((file) => !use.runs.has(file)), dropped, apply };
+  return { splices, added: files.filter((file) => !use.runs.has(file)), dropped, growth: difference.bytes, apply };
 }
 
 /** The parts of deleted ranges in which a stripe may have keys. The others need not be stored. */
@@ -237,9 +260,7 @@ export function withMerged(
     parts.push(stripes.slice(from, at), stripesAfter(stripe, input, outputsOf(input)));
     from = at + 1;
   }
-  const merged: Stripe[] = [];
-  for (const part of [...parts, stripes.slice(from)]) for (const stripe of part) merged.push(stripe);
-  return merged;
+  return ([] as Stripe[]).concat(...parts, stripes.slice(from));
 }
 
 function stripesAfter(stripe: Stripe, input: MergeInput, outputs: readonly Run[]): Stripe[] {
@@ -293,6 +314,27 @@ export function withCuts(stripes: readonly Stripe[], bytes: number): readonly St
     });
   });
   return cut.length === stripes.length ? stripes : cut;
+}
+
+/** Gives `move` each stretch of `some` stripes together with their neighbours. It returns the same list where it changes nothing. */
+export function withMovedNear(
+  stripes: readonly Stripe[],
+  some: readonly Stripe[],
+  move: (stretch: readonly Stripe[]) => readonly Stripe[],
+): readonly Stripe[] {
+  const places = some.map(({ lo }) => firstAfter(stripes, lo)).sort((a, b) => a - b);
+  const parts: (readonly Stripe[])[] = [];
+  let from = 0;
+  for (let at = 0; at < places.length; at += 1) {
+    const first = Math.max(0, (places[at] as number) - 1);
+    while ((places[at + 1] ?? Infinity) <= (places[at] as number) + 2) at += 1;
+    const stretch = stripes.slice(first, (places[at] as number) + 2);
+    const moved = move(stretch);
+    if (moved === stretch) continue;
+    parts.push(stripes.slice(from, first), moved);
+    from = first + stretch.length;
+  }
+  return parts.length === 0 ? stripes : ([] as Stripe[]).concat(...parts, stripes.slice(from));
 }
 
 function hasLargeRuns({ runs }: Stripe, bytes: number): boolean {

@@ -41,9 +41,23 @@ function forSeeds(runs: number, run: (rig: StoreRig, prng: Prng) => Promise<void
       runsMax: prng.pick([1, 2, 5]),
       quiet_ms: 1_000,
     };
-    await run(await new StoreRig(sizes).open(), prng);
+    const rig = new StoreRig(sizes);
+    // The cluster version rises after so many writes, or never.
+    let left = prng.pick([0, 0, 3, 8, Infinity]);
+    const write = rig.write.bind(rig);
+    rig.mayEditManifest = left === 0;
+    rig.write = (each) => {
+      rig.mayEditManifest = left-- <= 0;
+      if (!rig.mayEditManifest) expect(rig.partFiles).toEqual([]);
+      return write(each);
+    };
+    await run(await rig.open(), prng);
   });
   return fc.assert(property, { numRuns: runs * Number(process.env['STORE_RUNS'] ?? 1) });
+}
+
+function bytesOn({ files }: MemoryDisk): number {
+  return [...files.values()].reduce((sum, { visible }) => sum + visible.length, 0);
 }
 
 /** Lets writes and merges overtake each other. */
@@ -94,7 +108,7 @@ test('a power cut at any change of the disk leaves each write whole or undone', 
       expect(allowed.map((contents) => JSON.stringify(sorted(contents)))).toContain(JSON.stringify(scanned(store)));
       await store.close();
       expect(started.runFiles).toHaveLength(filesOf(store.stripes).size);
-      expect([...disk.files.values()].reduce((sum, { visible }) => sum + visible.length, 0)).toBe(store.sizeBytes());
+      expect(bytesOn(disk)).toBe(store.sizeBytes());
     }
   }));
 
@@ -109,7 +123,7 @@ test('a flipped bit, a short file or a missing one gives an error or the right a
       if (round === 0 && rig.disk.files.size > 1) rig.disk.files.delete(path);
       else if (round === 1) contents.visible = contents.visible.subarray(0, at);
       else rig.disk.flipBit(path, at, prng.below(8));
-      if (path.endsWith('manifest')) {
+      if (/(manifest|\.edits)$/.test(path)) {
         await expect(rig.open()).rejects.toSatisfy(
           (error) => error instanceof StoreOpenError && error.cause instanceof DamagedError,
         );
@@ -211,6 +225,7 @@ test('a write that finds no room changes nothing, wherever the disk fills up', (
     }
     await rig.store.close();
     expect(rig.runFiles).toHaveLength(filesOf(rig.store.stripes).size);
+    expect(bytesOn(rig.disk)).toBe(rig.store.sizeBytes());
     expect(scanned((await rig.open()).store)).toEqual(sorted(rig.expected));
   }));
 

@@ -664,8 +664,9 @@ test.each([
     });
     const none = { has: () => false, get: () => 0 };
     const facts = { ...SIZES, resting: none, damaged: none, wanted: none, rewritten: none, failures: { get: () => 1 } };
-    const room = { usableBytes: 10_000, spareBytes, isShort: true, quietBefore_ms: 0 };
-    expect(planMerge([{ ...range, written_ms: 0, runs }], { ...facts, ...room })[0]?.runs).toHaveLength(count);
+    const room = { usableBytes: 10_000, spareBytes, isShort: true, quietBefore_ms: 0, slackBytes: 0 };
+    const used = new Map(runs.map(({ file, bytes }) => [file, bytes]));
+    expect(planMerge([{ ...range, written_ms: 0, runs }], { ...facts, ...room, used })[0]?.runs).toHaveLength(count);
   },
 );
 
@@ -699,7 +700,7 @@ test('the store of a later version is left alone', async () => {
   await rig.store.close();
   await rig.disk.replaceFile(
     `${FOLDER}/manifest`,
-    Buffer.concat(sealBlock(Buffer.of(3), saltOf('manifest'), 0, false)),
+    Buffer.concat(sealBlock(Buffer.of(4), saltOf('manifest'), 0, false)),
   );
   await expect(rig.open()).rejects.toThrow(StorageVersionError);
   expect(rig.runFiles).toHaveLength(1);

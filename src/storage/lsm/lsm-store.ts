@@ -82,6 +82,8 @@ export interface LsmStoreOptions {
   readonly isCheckFinal?: boolean;
   /** Nothing on the disk changes: there is no merge, what a crash has left stays, and nobody may write. */
   readonly isReadOnly?: boolean;
+  /** Whether a large manifest may get edits, which release 0.5 refuses. One that has some goes on getting them. */
+  readonly mayEditManifest?: (() => boolean) | undefined;
 }
 
 /** What one write does. The files of each list of changes lie above those of the list before. */
@@ -132,12 +134,12 @@ export class LsmStore implements OrderedStore {
 
   /** Rejects with `StoreOpenError`, whose cause is a `DamagedError` when the manifest is not what was written. */
   static async open(options: LsmStoreOptions): Promise<LsmStore> {
-    const { disk, folder, clock } = options;
+    const { disk, folder, clock, mayEditManifest = () => false } = options;
     const files = new OpenFiles(options);
     const retry = retryWith(clock, () => files.close());
     try {
       if (!options.isReadOnly) await StoreState.prepare(disk, folder);
-      const state = await StoreState.read({ disk, folder, files, retry }, clock.monotonic_ms());
+      const state = await StoreState.read({ disk, folder, files, retry, mayEditManifest }, clock.monotonic_ms());
       const store = new LsmStore(options, state, files, retry);
       await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers().then(() => store.#reserve.open()));
       if (!store.isUnchecked) await store.#check();
@@ -326,7 +328,7 @@ export class LsmStore implements OrderedStore {
     const { usableBytes, putBytes } = await this.#reserve.room();
     // There is nothing to spare then, and the disk may take them all the same.
     if (usableBytes === 0) return Number.POSITIVE_INFINITY;
-    return Math.max(putBytes, DELETIONS_PART * (usableBytes - this.#state.manifestBytes));
+    return Math.max(putBytes, DELETIONS_PART * (usableBytes - this.#state.manifest.headBytes));
   }
 
   #hasKeys({ lo, hi }: KeyRange): boolean {
@@ -397,12 +399,9 @@ export class LsmStore implements OrderedStore {
     return this.#merger.compact();
   }
 
-  /** What deletions hide, and the parts of files that are not in use. Overwritten values are not known before they are merged. */
+  /** Overwritten values are not known before they are merged. */
   garbageBytes(): number {
-    const { stripes, bytes, manifestBytes } = this.#state;
-    let used = 0;
-    for (const { runs } of stripes) for (const run of runs) used += run.bytes - run.hiddenBytes;
-    return Math.max(0, bytes - manifestBytes - Math.max(0, used));
+    return this.#state.garbageBytes;
   }
 
   estimateBytes(ranges: Iterable<KeyRange>): Promise<number> {
@@ -421,6 +420,7 @@ export class LsmStore implements OrderedStore {
   async close(): Promise<void> {
     await this.#writing?.catch(() => undefined);
     await this.#merger.stop();
+    await this.#state.removed();
     assert(this.#writing === null, 'no write begins while a store closes');
     this.coldReads.close();
     this.#isClosed = true;

@@ -1,32 +1,49 @@
 /**
- * The one file that says what the store is: its stripes, their runs, and the records of replicas (docs/internals/store-format.md).
- * It is replaced as a whole. A file that it does not name is garbage.
+ * What says what the store is: its stripes, their runs, and the records of replicas (docs/internals/store-format.md). The file `manifest`
+ * has all of that, or it counts files of edits (manifest-files.ts). It is replaced as a whole. A file that is not named so is garbage.
  *
- * Version log: 1, first.
+ * Version log: 1, first. 2, release 0.5. 3, edits; from cluster version 6 on, and only for a large manifest.
  */
-import { assert } from '../../base/assert.ts';
+import { crc32 } from 'node:zlib';
 import { unpooled } from '../../base/slab.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { DamagedError, StorageVersionError } from '../errors.ts';
-import type { ByteKey } from '../ordered-store.ts';
 import { openBlock, saltOf, sealBlock, TRAILER_BYTES } from './block.ts';
 import { FieldReader, FieldWriter } from './fields.ts';
-import { type Run, runOf, type StoredFile, type Stripe, stripeOf } from './layout.ts';
+import { type Run, type StoredFile, type Stripe, stripeOf } from './layout.ts';
+import {
+  type Contents,
+  EditReader,
+  readFiles,
+  readRecords,
+  readRunBody,
+  writeFile,
+  writeRecord,
+  writeRunBody,
+} from './manifest-edits.ts';
 
 export const MANIFEST_NAME = 'manifest';
-const VERSION = 2;
+const Version = { whole: 2, edits: 3 } as const;
 const SALT = saltOf(MANIFEST_NAME);
-const NUMBER_MAX = 2 ** 32 - 1;
 const STRETCH_ITEMS = threshold('storage.manifest-stretch-items', 32);
 
-export interface Manifest {
+export interface Manifest extends Contents {
   /** Above the number of every job whose files are in use. */
   readonly nextJob: number;
-  readonly stripes: readonly Stripe[];
-  readonly records: ReadonlyMap<ByteKey, Buffer>;
 }
 
-/** Little changes from one manifest to the next, so it keeps the bytes of what it has encoded. */
+/** The edits of a manifest: those in its parts, and then those of `tail`. */
+export interface EditLog {
+  /** The job that has written the list. The parts are named after it. */
+  readonly generation: number;
+  readonly parts: number;
+  readonly partsBytes: number;
+  /** Of the parts' own checksums. A part that no commit has counted leaves its name to another, and must not pass for that. */
+  readonly checksum: number;
+  readonly tail: Buffer;
+}
+
+/** For a whole manifest. Little changes from one manifest to the next, so it keeps the bytes of what it has encoded. */
 export class ManifestEncoder {
   readonly #files = new ListEncoder(writeFile);
   readonly #stripes = new ListEncoder(writeStripe);
@@ -34,10 +51,10 @@ export class ManifestEncoder {
   /** `files` are those of the runs, in any order. */
   encode({ nextJob, stripes, records }: Manifest, files: readonly StoredFile[]): Buffer {
     const stored = Buffer.concat([
-      bytesOf((out) => writeHead(out, nextJob)),
+      bytesOf((out) => writeHead(out, Version.whole, nextJob)),
       ...this.#files.encode(files),
       ...this.#stripes.encode(stripes),
-      bytesOf((out) => writeRecords(out, records)),
+      bytesOf((out) => out.list([...records], (record) => writeRecord(out, record))),
       Buffer.alloc(TRAILER_BYTES),
     ]);
     const [contents, trailer] = sealBlock(stored.subarray(0, -TRAILER_BYTES), SALT, 0, false);
@@ -110,57 +127,102 @@ function bytesOf(write: (out: FieldWriter) => void): Buffer {
   return out.finish();
 }
 
-function writeHead(out: FieldWriter, nextJob: number): void {
-  out.number(VERSION);
+function writeHead(out: FieldWriter, version: number, nextJob: number): void {
+  out.number(version);
   out.text(String(nextJob));
-}
-
-function writeFile(out: FieldWriter, file: StoredFile): void {
-  out.text(file.name);
-  for (const number of [file.bytes, file.indexAt, file.rootAt, file.largestBytes]) out.number(number);
-  out.list(file.extents, (extent) => out.range(extent));
 }
 
 function writeStripe(out: FieldWriter, stripe: Stripe): void {
   out.range(stripe);
   out.list(stripe.runs, (run) => {
     out.range(run);
-    out.text(run.file.name);
-    for (const amount of [run.bytes, run.rawBytes, run.entries, run.hiddenBytes])
-      out.number(Math.min(amount, NUMBER_MAX));
+    writeRunBody(out, run);
   });
 }
 
-function writeRecords(out: FieldWriter, records: Manifest['records']): void {
-  out.list([...records], ([key, value]) => {
-    out.text(key);
-    out.bytes(value);
-  });
+export function emptyLog(generation: number): EditLog {
+  return { generation, parts: 0, partsBytes: 0, checksum: 0, tail: Buffer.alloc(0) };
 }
 
-/** Its stripes count as written at `now_ms`. */
-export function decodeManifest(stored: Buffer, now_ms: number): Manifest {
-  const contents = openBlock(stored, SALT, 0);
+/** The next part. `edits` begin with the tail. */
+export function withPart(before: EditLog, edits: Buffer): { log: EditLog; name: string; pieces: Buffer[] } {
+  const { generation, parts, partsBytes, checksum } = before;
+  const name = partName(generation, parts);
+  const pieces = sealBlock(edits, saltOf(name), 0, false);
+  const counted = { parts: parts + 1, partsBytes: partsBytes + edits.length + TRAILER_BYTES };
+  return { log: { ...emptyLog(generation), ...counted, checksum: crc32(pieces[1], checksum) }, name, pieces };
+}
+
+export function partNamesOf(log: EditLog | null): string[] {
+  return log === null ? [] : Array.from({ length: log.parts }, (_, part) => partName(log.generation, part));
+}
+
+function partName(generation: number, part: number): string {
+  return `${generation}-${part}.edits`;
+}
+
+/** The file `manifest` of one with edits. */
+export function encodeLog(nextJob: number, log: EditLog): Buffer {
+  const contents = bytesOf((out) => {
+    writeHead(out, Version.edits, nextJob);
+    out.text(String(log.generation));
+    for (const number of [log.parts, log.partsBytes, log.checksum]) out.number(number);
+    out.bytes(log.tail);
+  });
+  return Buffer.concat(sealBlock(contents, SALT, 0, false));
+}
+
+/** Null for a whole manifest. */
+export function logOf(head: Buffer): EditLog | null {
+  return openHead(head).log;
+}
+
+function openHead(head: Buffer): { fields: FieldReader; nextJob: number; log: EditLog | null } {
+  const contents = openBlock(head, SALT, 0);
   if (contents === null) throw new DamagedError('its manifest has a wrong checksum');
   const fields = new FieldReader(contents);
   const version = fields.number();
-  if (version !== VERSION) throw new StorageVersionError('the manifest of the store', version, VERSION);
+  if (version !== Version.whole && version !== Version.edits)
+    throw new StorageVersionError('the manifest of the store', version, Version.edits);
   const nextJob = Number(fields.text());
-  const files = fields.list(
-    (): StoredFile => ({
-      name: fields.text(),
-      bytes: fields.number(),
-      indexAt: fields.number(),
-      rootAt: fields.number(),
-      largestBytes: fields.number(),
-      extents: fields.list(() => fields.range()),
-    }),
-  );
-  const byName = new Map(files.map((file) => [file.name, file]));
-  assert(byName.size === files.length, 'each file has a name of its own');
-  const amount = () => ({ bytes: fields.number(), rawBytes: fields.number(), entries: fields.number() });
-  const run = (): Run => runOf(fields.range(), byName.get(fields.text()) as StoredFile, amount(), fields.number());
-  const stripes = fields.list(() => stripeOf(fields.range(), { runs: fields.list(run), written_ms: now_ms }));
-  const records = new Map(fields.list(() => [fields.text(), Buffer.from(fields.bytes())] as const));
+  if (version === Version.whole) return { fields, nextJob, log: null };
+  const generation = Number(fields.text());
+  const counted = { parts: fields.number(), partsBytes: fields.number(), checksum: fields.number() };
+  return { fields, nextJob, log: { generation, ...counted, tail: fields.bytes() } };
+}
+
+/** Its stripes count as written at `now_ms`. `partOf` gives the contents of a file beside it, if that is there. */
+export function decodeManifest(head: Buffer, now_ms: number, partOf: (name: string) => Buffer | undefined): Manifest {
+  const { fields, nextJob, log } = openHead(head);
+  const { stripes, records } = log === null ? readWhole(fields, now_ms) : readEdits(log, now_ms, partOf);
   return { nextJob, stripes, records };
+}
+
+function readWhole(fields: FieldReader, now_ms: number): Contents {
+  const byName = new Map<string, StoredFile>();
+  readFiles(fields, byName);
+  const stripes = fields.list(() => {
+    const { lo, hi } = fields.range();
+    // Most runs have the bounds of their stripe, and need no strings of their own.
+    const shared = (key: string): string => (key === lo ? lo : key === hi ? hi : key);
+    const run = (): Run => readRunBody(fields, shared(fields.text()), shared(fields.text()), byName);
+    return stripeOf({ lo, hi }, { runs: fields.list(run), written_ms: now_ms });
+  });
+  return { stripes, records: new Map(readRecords(fields)) };
+}
+
+function readEdits(log: EditLog, now_ms: number, partOf: (name: string) => Buffer | undefined): Contents {
+  let checksum = 0;
+  const parts = partNamesOf(log).map((name) => {
+    const stored = partOf(name);
+    if (stored === undefined) throw new DamagedError(`its manifest lacks the part ${name}`);
+    const edits = openBlock(stored, saltOf(name), 0);
+    if (edits === null) throw new DamagedError(`its manifest has a wrong checksum in the part ${name}`);
+    checksum = crc32(stored.subarray(-TRAILER_BYTES), checksum);
+    return edits;
+  });
+  if (checksum !== log.checksum) throw new DamagedError('its manifest has a part that belongs to another');
+  const reader = new EditReader(now_ms);
+  for (const edits of [...parts, log.tail]) reader.apply(edits);
+  return reader;
 }

@@ -3,7 +3,7 @@
  * runs are merged among themselves, which bounds the blocks that a seek reads.
  */
 import { byKey } from './changes.ts';
-import { bytesOf, filesOf, type MergeInput, type Run, type StoredFile, type Stripe } from './layout.ts';
+import { bytesOf, type MergeInput, type Run, type StoredFile, type Stripe } from './layout.ts';
 import type { Room } from './reserve.ts';
 
 /** What may lie above the oldest run or be hidden in it, as a share of it. An overwrite then rewrites 1 + 1 / 0.7 times its bytes there. */
@@ -28,6 +28,11 @@ const EXTRA_RUNS_MAX = 8;
 export interface MergeFacts extends Pick<Room, 'usableBytes' | 'spareBytes'> {
   readonly runsMax: number;
   readonly fileBytes: number;
+  readonly blockBytes: number;
+  /** Each file that is in use, with the bytes of it that are. */
+  readonly used: ReadonlyMap<StoredFile, number>;
+  /** As `slackOf` gives it. */
+  readonly slackBytes: number;
   /** Stripes that were last written before this count as quiet. */
   readonly quietBefore_ms: number;
   /** Any deletion is worth a merge. */
@@ -52,12 +57,12 @@ export function extraRuns(storeBytes: number, largeStoreBytes = Number.POSITIVE_
   return Math.min(EXTRA_RUNS_MAX, Math.max(0, Math.ceil(Math.log2(storeBytes / largeStoreBytes))));
 }
 
-/** The inputs of the next merge, ascending; none when all is well, or nothing fits on the disk. */
+/** The inputs of the next merge of some of these stripes, ascending; none when all is well, or nothing fits on the disk. */
 export function planMerge(stripes: readonly Stripe[], facts: MergeFacts): MergeInput[] {
-  const used = filesOf(stripes);
+  const { used } = facts;
   const wishes = [];
   for (const stripe of stripes) {
-    const count = countToMerge(stripe, used, slackOf(stripes, facts), facts);
+    const count = countToMerge(stripe, facts);
     const { lo, hi, runs } = stripe;
     if (count === 0 || facts.resting.has(stripe)) continue;
     const input = { lo, hi, runs: runs.slice(0, count), isFull: count === runs.length };
@@ -82,14 +87,16 @@ export function planMerge(stripes: readonly Stripe[], facts: MergeFacts): MergeI
   return chosen.sort(byKey).map(({ input }) => input);
 }
 
-/** Whether any stripe is to be merged, if there is room. */
-export function wantsMerge(stripes: readonly Stripe[], facts: MergeFacts): boolean {
-  const used = filesOf(stripes);
-  return stripes.some((stripe) => countToMerge(stripe, used, slackOf(stripes, facts), facts) > 0);
+/** Tells whether a stripe is to be merged, if there is room and all of it can be read: now, once it is quiet, or not as it is. */
+export function urgencyBy(facts: MergeFacts): (stripe: Stripe) => 'now' | 'quiet' | 'none' {
+  const now = { ...facts, usableBytes: Number.POSITIVE_INFINITY, damaged: { has: () => false } };
+  const quiet = { ...now, quietBefore_ms: Number.POSITIVE_INFINITY };
+  return (stripe) => (countToMerge(stripe, now) > 0 ? 'now' : countToMerge(stripe, quiet) > 0 ? 'quiet' : 'none');
 }
 
-function slackOf(stripes: readonly Stripe[], { fileBytes, spareBytes }: MergeFacts): number {
-  return SLACK_PART * Math.min(fileBytes, spareBytes / stripes.length);
+/** The garbage that a busy stripe may keep in any case. It goes by halves, since all stripes are looked at again when it shrinks. */
+export function slackOf(stripes: number, fileBytes: number, spareBytes: number): number {
+  return SLACK_PART * fileBytes * 2 ** Math.min(0, Math.floor(Math.log2(spareBytes / stripes / fileBytes)));
 }
 
 /** About the room that a merge takes while it runs. */
@@ -128,6 +135,11 @@ export function depthOf(stripes: readonly Stripe[], facts: Pick<MergeFacts, 'dam
   return most;
 }
 
+/** As `depthOf`, of one stripe without damage. */
+export function soundDepthOf({ runs }: Stripe): number {
+  return Math.ceil(runs.length / runsFactorOf(runs));
+}
+
 function runsFactorOf(runs: readonly Run[]): number {
   const entries = runs.reduce((sum, run) => sum + run.entries, 0);
   return bytesOf(runs) >= LARGE_ENTRY_BYTES * Math.max(entries, runs.length) ? LARGE_RUNS_FACTOR : 1;
@@ -138,17 +150,13 @@ export function isCompact({ runs }: Stripe, used: ReadonlyMap<StoredFile, number
   return runs.length <= 1 && hiddenBy(runs) === 0 && !runs.some((run) => pinsFile(run, used, fileBytes));
 }
 
-function countToMerge(
-  stripe: Stripe,
-  used: ReadonlyMap<StoredFile, number>,
-  slackBytes: number,
-  facts: MergeFacts,
-): number {
+function countToMerge(stripe: Stripe, facts: MergeFacts): number {
+  const { used } = facts;
   const { runs } = stripe;
   if (isCompact(stripe, used, facts.fileBytes)) return 0;
   const most = mergeable(runs, facts);
   const isQuiet = stripe.written_ms <= facts.quietBefore_ms;
-  const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, slackBytes, facts);
+  const isFullDue = most === runs.length && needsFullMerge(runs, isQuiet, facts);
   const runsMax = most > facts.runsMax ? facts.runsMax * runsFactorOf(runs) : facts.runsMax;
   const fewest = most - runsMax + 1;
   // Under a quota the free space says too much. Fewer runs may fit then, or only all of them, so the two take turns.
@@ -176,8 +184,8 @@ function countPaidFor(runs: readonly Run[], { rewritten, spareBytes }: MergeFact
   return count;
 }
 
-function needsFullMerge(runs: readonly Run[], isQuiet: boolean, slackBytes: number, facts: MergeFacts): boolean {
-  const { wanted, isShort } = facts;
+function needsFullMerge(runs: readonly Run[], isQuiet: boolean, facts: MergeFacts): boolean {
+  const { wanted, isShort, slackBytes } = facts;
   const oldest = runs.at(-1) as Run;
   if (wanted.has(oldest) || (isShort && hiddenBy(runs) > 0)) return true;
   const newer = runs.slice(0, -1);
@@ -194,10 +202,12 @@ function mergeable(runs: readonly Run[], { damaged, fileBytes }: Pick<MergeFacts
   return runs.findIndex((run) => damaged.has(run) || run.bytes >= fileBytes);
 }
 
-/** Most of its file is no longer in use. */
 function pinsFile({ file }: Run, used: ReadonlyMap<StoredFile, number>, fileBytes: number): boolean {
-  const unused = file.indexAt - (used.get(file) ?? 0);
-  return unused >= Math.max(file.indexAt / 2, SMALL_PART * fileBytes);
+  return isMostlyUnused(file, used.get(file) ?? 0, fileBytes);
+}
+
+export function isMostlyUnused(file: StoredFile, usedBytes: number, fileBytes: number): boolean {
+  return file.indexAt - usedBytes >= Math.max(file.indexAt / 2, SMALL_PART * fileBytes);
 }
 
 function hiddenBy(runs: readonly Run[]): number {

@@ -1,13 +1,23 @@
-/** Runs merges in the background, one at a time, for as long as the policy wants any (merge-policy.ts). */
+/** Runs merges in the background, one at a time, for as long as the policy wants any (merge-policy.ts). Between them it renews the manifest's list. */
 import { AssertionError } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { hidesKeys, isDiskFull, type StoreDamagedError, StoreReadError } from '../errors.ts';
 import type { KeyRange } from '../ordered-store.ts';
 import type { JobRunner } from './jobs.ts';
-import { overlapping } from './key-ranges.ts';
-import { filesOf, type MergeInput, type Run, type Stripe, withCuts, withJoined, withMerged } from './layout.ts';
-import { depthOf, extraRuns, isCompact, type MergeFacts, planMerge, wantsMerge, writtenBy } from './merge-policy.ts';
+import { firstAfter, overlapping } from './key-ranges.ts';
+import {
+  filesOf,
+  type MergeInput,
+  type Run,
+  type Stripe,
+  withCuts,
+  withJoined,
+  withMerged,
+  withMovedNear,
+} from './layout.ts';
+import { MergeAgenda, STRIPES_A_TURN } from './merge-agenda.ts';
+import { depthOf, extraRuns, isCompact, type MergeFacts, planMerge, slackOf, writtenBy } from './merge-policy.ts';
 import { mergedRuns } from './new-runs.ts';
 import type { OpenFiles } from './open-files.ts';
 import type { Reserve, Room } from './reserve.ts';
@@ -28,7 +38,6 @@ const DAMAGED_QUIETS = 4;
 const RETRY_MS = 1_000;
 /** A merge that finds no room again and again waits twice as long each time, up to this. */
 const RETRY_MS_MAX = 60_000;
-const ENDLESS: Room = { freeBytes: Infinity, usableBytes: Infinity, spareBytes: Infinity, putBytes: Infinity };
 
 export interface StoreSizes {
   readonly blockBytes: number;
@@ -57,6 +66,9 @@ export class Merger {
   /** Of the last so many milliseconds it is not known yet which stripes were written. */
   writeLag_ms = 0;
   readonly #options: MergerOptions;
+  readonly #agenda: MergeAgenda;
+  /** After the manifest's list has found no room. */
+  #listRestsUntil_ms = 0;
   /** Runs that a merge could not read. The error may pass, or a deleted range hide the damage, so each is tried again after a rest. */
   #unread: WeakMap<Run, { readonly at_ms: number; readonly rest_ms: number }> | null = null;
   readonly #damaged = {
@@ -84,6 +96,8 @@ export class Merger {
 
   constructor(options: MergerOptions) {
     this.#options = options;
+    this.#agenda = new MergeAgenda(options.state, options.sizes.fileBytes);
+    options.state.watcher = { changed: (change) => this.#agenda.changed(change), freed: () => void this.wake() };
   }
 
   /** Looks for work. Resolves after one merge with true, or with false when there is none that can be done. */
@@ -94,11 +108,21 @@ export class Merger {
   }
 
   /** Scans of the stripe pass too many deletions. */
-  wantClean({ runs }: Stripe): void {
-    const oldest = runs.at(-1);
+  wantClean(stripe: Stripe): void {
+    const oldest = stripe.runs.at(-1);
     if (oldest === undefined || this.#wanted.has(oldest)) return;
-    this.#wanted.add(oldest);
+    this.#want(stripe);
     void this.wake();
+  }
+
+  #want(stripe: Stripe): void {
+    this.#wanted.add(stripe.runs.at(-1) as Run);
+    if (this.#isPresent(stripe)) this.#agenda.lookAgain(stripe);
+  }
+
+  #isPresent(stripe: Stripe): boolean {
+    const { stripes } = this.#options.state;
+    return stripes[firstAfter(stripes, stripe.lo)] === stripe;
   }
 
   wantRoom(isWanted: boolean): void {
@@ -137,12 +161,16 @@ export class Merger {
       await this.#turn;
       this.#unread = null;
       for (let stripes = left((run) => before.has(run)); stripes.length > 0; stripes = left((run) => before.has(run))) {
-        for (const { runs } of stripes) this.#wanted.add(runs.at(-1) as Run);
-        const hasMerged = (await this.wake()) || (await this.wake());
-        // A turn may only have cut them.
-        if (!hasMerged && left((run) => before.has(run)).some((stripe) => stripes.includes(stripe)))
-          throw this.#whyNot(stripes);
+        for (const stripe of stripes) this.#want(stripe);
+        for (const stripe of stripes) {
+          while (this.#isPresent(stripe) && !isCompact(stripe, filesOf(state.stripes), sizes.fileBytes)) {
+            const hasMerged = (await this.wake()) || (await this.wake());
+            // A turn may only have cut it.
+            if (!hasMerged && this.#isPresent(stripe)) throw this.#whyNot(stripes);
+          }
+        }
       }
+      await state.removed();
     } finally {
       this.#compactions -= 1;
     }
@@ -172,18 +200,15 @@ export class Merger {
   }
 
   async #takeTurn(): Promise<boolean> {
-    const { state, sizes, reserve } = this.#options;
+    const { state, reserve } = this.#options;
     const isOver = (): boolean => this.#isStopped || state.failure !== null;
     this.#timer?.cancel();
     this.#isStale = false;
+    if (!isOver() && state.manifest.isListDue) await this.#renewList();
     if (!isOver()) await reserve.adjust();
     const room = await reserve.room();
-    const leastBytes = STRIPE_PART_MIN * sizes.fileBytes;
-    await state.moveBounds((stripes) =>
-      withJoined(withCuts(stripes, leastBytes), leastBytes, SLOW_DEPTH * sizes.runsMax),
-    );
-    const inputs = isOver() ? [] : planMerge(state.stripes, this.#facts(room));
-    const hasMerged = inputs.length > 0 && (await this.#merge(inputs, room));
+    const { inputs, planned } = await this.#plan(room, isOver);
+    const hasMerged = inputs.length > 0 && (await this.#merge(inputs, planned, room));
     // What a merge has borrowed in vain is not left to others.
     if (inputs.length > 0 && !hasMerged && !isOver()) await reserve.adjust();
     this.#turn = null;
@@ -193,14 +218,54 @@ export class Merger {
     return hasMerged;
   }
 
+  /** The old list and its edits give back more than the new one borrows. The first one does so by the room that each commit needed. */
+  async #renewList(): Promise<void> {
+    const { state, reserve, clock } = this.#options;
+    const { freeBytes, usableBytes } = await reserve.room();
+    const { listBytes } = state.manifest;
+    if (listBytes > usableBytes || clock.monotonic_ms() < this.#listRestsUntil_ms) return;
+    try {
+      await reserve.lend(listBytes - freeBytes, () => state.rewriteManifest());
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      if (!isDiskFull(error) && !mayPass(error)) state.fail(error);
+      this.#listRestsUntil_ms = clock.monotonic_ms() + RETRY_MS_MAX;
+    }
+  }
+
+  /** Cuts and joins the stripes that have changed, and finds the inputs of the next merge in the stripes `planned`. */
+  async #plan(room: Room, isOver: () => boolean): Promise<{ inputs: MergeInput[]; planned: readonly Stripe[] }> {
+    const { state, sizes, clock } = this.#options;
+    const agenda = this.#agenda;
+    const nextTurn = (): Promise<void> => new Promise((resolve) => clock.after(0, resolve));
+    const leastBytes = STRIPE_PART_MIN * sizes.fileBytes;
+    const move = (stretch: readonly Stripe[]): readonly Stripe[] =>
+      withJoined(withCuts(stretch, leastBytes), leastBytes, SLOW_DEPTH * sizes.runsMax);
+    const facts = this.#facts(room);
+    agenda.expect(facts);
+    do {
+      let seen: Stripe[] = [];
+      await state.moveBounds((stripes) => {
+        seen = agenda.seeSome(facts);
+        return withMovedNear(stripes, seen, move);
+      });
+      if (seen.length === STRIPES_A_TURN.value) await nextTurn();
+    } while (agenda.hasUnseen && !isOver());
+    for (const { stripes, isLast } of agenda.due(facts)) {
+      if (isOver()) break;
+      const inputs = planMerge(stripes, facts);
+      if (inputs.length > 0) return { inputs, planned: state.stripes };
+      if (!isLast) await nextTurn();
+    }
+    return { inputs: [], planned: state.stripes };
+  }
+
   /** Until a stripe has become quiet, damage is tried again, or the disk may have room for what did not fit. */
   #sleep(): void {
-    const { state, clock, sizes } = this.#options;
-    const facts = this.#facts(ENDLESS);
-    const isWantedBy = (quietBefore_ms: number): boolean => wantsMerge(state.stripes, { ...facts, quietBefore_ms });
-    const hasDamage = this.#unread !== null && state.stripes.some(({ runs }) => runs.some(this.#damaged.has));
-    if (!hasDamage && !isWantedBy(Number.POSITIVE_INFINITY)) return;
-    this.#timer = clock.after(isWantedBy(facts.quietBefore_ms) ? RETRY_MS : sizes.quiet_ms / 2, () => void this.wake());
+    const { clock, sizes } = this.#options;
+    const { hasDue, hasUnseen, hasWaiting } = this.#agenda;
+    const isSoon = hasDue || hasUnseen;
+    if (isSoon || hasWaiting) this.#timer = clock.after(isSoon ? RETRY_MS : sizes.quiet_ms / 2, () => void this.wake());
   }
 
   #facts({ freeBytes, usableBytes, spareBytes }: Room): MergeFacts {
@@ -216,6 +281,9 @@ export class Merger {
     };
     return {
       fileBytes,
+      blockBytes: sizes.blockBytes,
+      used: filesOf(state.stripes),
+      slackBytes: slackOf(state.stripes.length, fileBytes, spareBytes),
       runsMax: sizes.runsMax + extraRuns(state.bytes, sizes.largeStoreBytes),
       usableBytes,
       spareBytes,
@@ -230,9 +298,12 @@ export class Merger {
   }
 
   /** False when it is no use to go on at once. */
-  async #merge(inputs: readonly MergeInput[], { freeBytes, usableBytes }: Room): Promise<boolean> {
+  async #merge(
+    inputs: readonly MergeInput[],
+    planned: readonly Stripe[],
+    { freeBytes, usableBytes }: Room,
+  ): Promise<boolean> {
     const { folder, sizes, state, files, runner, reserve } = this.#options;
-    const planned = state.stripes;
     const mayRest = (): boolean => {
       if (this.#isStopped) throw new Error('the store is closed');
       return this.#compactions === 0 && this.#runsMost() <= HURRY_DEPTH * sizes.runsMax;
@@ -309,8 +380,12 @@ export class Merger {
   /** Without the extra ones of a large store. */
   #runsMost(): number {
     const { state, sizes } = this.#options;
+    const extra = extraRuns(state.bytes, sizes.largeStoreBytes);
+    const { depth } = this.#agenda;
+    // Damage only makes it less, and up to here nobody asks by how much.
+    if (this.#unread === null || depth - extra <= sizes.runsMax) return depth - extra;
     if (this.#depth?.of !== state.stripes)
       this.#depth = { of: state.stripes, runs: depthOf(state.stripes, { ...sizes, damaged: this.#damaged }) };
-    return this.#depth.runs - extraRuns(state.bytes, sizes.largeStoreBytes);
+    return this.#depth.runs - extra;
   }
 }

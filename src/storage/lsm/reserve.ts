@@ -44,7 +44,7 @@ export interface ReserveOptions {
   readonly folder: string;
   readonly fileBytes: number;
   readonly freeBytes: () => Promise<number>;
-  readonly state: Pick<StoreState, 'bytes' | 'manifestBytes'>;
+  readonly state: Pick<StoreState, 'bytes' | 'manifest'>;
 }
 
 interface Piece {
@@ -142,17 +142,16 @@ export class Reserve {
     if (this.bytes >= wanted) this.#lentBytes = 0;
   }
 
-  /** A new manifest is written beside the old one. */
   get #fullBytes(): number {
     const { fileBytes, state } = this.#options;
-    return Math.min(FULL_FILES * fileBytes + state.manifestBytes, state.bytes);
+    return Math.min(FULL_FILES * fileBytes, state.bytes - state.manifest.bytes) + state.manifest.roomBytes;
   }
 
   #wantedBytes(usableBytes: number): number {
     const { fileBytes, state } = this.#options;
     const isAmple = usableBytes >= AMPLE_FILES * fileBytes;
     const bytes = isAmple ? Math.min(this.#fullBytes, AMPLE_PART * state.bytes) : this.#fullBytes;
-    return state.bytes > state.manifestBytes ? Math.max(bytes, PIECES_MIN * this.#pieceBytesMin) : 0;
+    return state.bytes > state.manifest.bytes ? Math.max(bytes, PIECES_MIN * this.#pieceBytesMin) : 0;
   }
 
   async #take(bytes: number): Promise<boolean> {

@@ -95,7 +95,7 @@ export const rollBack: Fault = async ({ cluster, reach, node, say }) => {
 
 /** Those of a log or a store that hold data. */
 async function filesOf(folder: string): Promise<string[]> {
-  const names = (await readdir(folder)).filter((name) => /\.(log|run)$|^manifest$/.test(name));
+  const names = (await readdir(folder)).filter((name) => /\.(log|run|edits)$|^manifest$/.test(name));
   return names.sort().map((name) => join(folder, name));
 }
 
