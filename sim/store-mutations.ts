@@ -14,6 +14,8 @@ const inTests = (lasting: string, mutation: Mutation, testFile = 'src/storage/ls
   testFile,
 });
 
+const EDITS = 'manifest-files.ts';
+const LARGE_TESTS = 'src/storage/lsm/large-store.test.ts';
 const SCRUBBER = '../../tablet/flush/store-scrubber.ts';
 const SCRUBBER_TESTS = 'src/tablet/flush/store-scrubber.test.ts';
 
@@ -44,6 +46,31 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     'store-state.ts',
     'const parts = await this.manifest.write(',
     'await this.#remove(unused.map(({ name }) => name)); const parts = await this.manifest.write(',
+  ),
+  mistake('manifest-loses-an-edit', EDITS, 'Buffer.concat([before.tail, ...edits])', 'Buffer.concat(edits)'),
+  mistake('new-list-loses-the-edits-beside-it', EDITS, 'log, since);', 'log, []);'),
+  mistake('edit-keeps-removed-records', 'manifest-edits.ts', 'removed.push(key);', 'removed.length = 0;'),
+  mistake('start-removes-the-parts', 'store-state.ts', 'new Set(this.manifest.partNames)', 'new Set<string>()'),
+  mistake('edits-come-too-early', EDITS, ' && this.#options.mayEdit()', ''),
+  mistake(
+    'flush-skips-a-stripe',
+    'flushed-file.ts',
+    'this.#keyFrom(stripe.hi)',
+    'this.#keyFrom(stripeAt(state.stripes, stripe.hi)?.hi ?? stripe.hi)',
+  ),
+  inTests('last part', mistake('any-part-passes', 'manifest.ts', 'checksum !== log.checksum', 'false'), LARGE_TESTS),
+  inTests(
+    'scattered keys',
+    mistake('manifest-eats-the-reserve', 'reserve.ts', ': Infinity) + state.manifest.roomBytes', ': Infinity)'),
+    LARGE_TESTS,
+  ),
+  inTests(
+    'while writes go on',
+    mistake('large-values-hide-unseen', 'flushed-file.ts', 'if (bytes > 0)', 'if (bytes < 0)'),
+  ),
+  inTests(
+    'wants room',
+    mistake('agenda-overlooks-a-full-disk', 'merge-agenda.ts', '(isShort && !last.isShort)', 'false'),
   ),
   mistake('damaged-block-counts-as-empty', 'sorted-file.ts', 'this.#fail(block, rangeOfKey(text));', 'undefined;'),
   mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),

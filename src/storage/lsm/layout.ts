@@ -48,7 +48,7 @@ export interface Amount {
 
 export interface Run extends KeyRange, Amount {
   readonly file: StoredFile;
-  /** About what its deletions hide of the runs below. */
+  /** About what its deletions hide of the runs below, and by how much large values there exceed those that replace them. */
   readonly hiddenBytes: number;
 }
 
@@ -210,7 +210,7 @@ export function withoutCovered(stripes: readonly Stripe[], deleted: readonly Key
     return range !== undefined && range.lo <= lo && hi <= range.hi;
   };
   return withChanged(stripes, deleted, (stripe) => {
-    const runs = stripe.runs.filter((run) => !extentsOf(run).every(isCovered));
+    const runs = isCovered(stripe) ? [] : stripe.runs.filter((run) => !extentsOf(run).every(isCovered));
     return runs.length === stripe.runs.length ? stripe : stripeOf(stripe, { ...stripe, runs });
   });
 }
@@ -230,14 +230,14 @@ function withChanged(
   return changed;
 }
 
-/** With a file on top. `runIn` gives its run for a stripe, or null where it says nothing that matters. */
+/** With a file on top, which says nothing outside the ascending `ranges`. `runIn` gives its run for a stripe, or null where it says nothing that matters. */
 export function withFlushed(
   stripes: readonly Stripe[],
-  file: StoredFile,
+  ranges: readonly KeyRange[],
   runIn: (stripe: Stripe) => Run | null,
   now_ms: number,
 ): readonly Stripe[] {
-  return withChanged(stripes, file.extents, (stripe) => {
+  return withChanged(stripes, ranges, (stripe) => {
     const run = runIn(stripe);
     return run === null ? stripe : stripeOf(stripe, { runs: [run, ...stripe.runs], written_ms: now_ms });
   });

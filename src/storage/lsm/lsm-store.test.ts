@@ -281,6 +281,66 @@ describe('disk space', () => {
     expect(written / (115 * value.length)).toBeLessThan(3.5);
   });
 
+  describe('large values among small ones', () => {
+    const sizes = { ...SIZES, fileBytes: 1024 * 1024 };
+    const large = numbers(0, 12).map((number) => 100 * number + 50);
+    const value = noise(130_000);
+
+    async function mixed(): Promise<StoreRig> {
+      const rig = await new StoreRig(sizes).open({ indexBytesMax: Infinity });
+      await rig.write({ entries: [...puts(numbers(0, 1_200)), ...large.map((at): Change => [key(at), value])] });
+      await rig.store.compact();
+      return rig;
+    }
+
+    test.each([puts, deletions])('are not rewritten for a few small changes (%#)', async (changes) => {
+      const rig = await mixed();
+      const files = rig.runFiles;
+      for (const number of numbers(0, 10)) await rig.write({ entries: changes([120 * number + 1, 120 * number + 2]) });
+      await rig.quiet();
+      await rig.quiet();
+      expect(rig.runFiles).toEqual(expect.arrayContaining(files));
+    });
+
+    test.each([puts, deletions])('give their space back while writes go on (%#)', async (changes) => {
+      const rig = await mixed();
+      await rig.write({ entries: changes(large) }).then(() => rig.merged());
+      expect(rig.store.sizeBytes()).toBeLessThan(2 * 1_200 * ENTRY_BYTES);
+      expect(scanned(rig.store)).toEqual(sorted(rig.expected));
+    });
+
+    test('count as garbage once, however often their keys are written afterwards', async () => {
+      const rig = await mixed();
+      for (const changes of [deletions, puts, deletions]) await rig.write({ entries: changes([250]) });
+      expect(rig.store.garbageBytes() / value.length).toBeCloseTo(1, 1);
+    });
+
+    test('are found without a stall when their index is not in memory', async () => {
+      const rig = await mixed();
+      await rig.store.close();
+      const open = rig.disk.openToRead.bind(rig.disk);
+      const old = rig.runFiles;
+      vi.spyOn(rig.disk, 'openToRead').mockImplementation((path) => {
+        const file = open(path);
+        if (!old.includes(path)) return file;
+        const read: typeof file.read = (position, length) => {
+          cached.push({ path, from: position, to: position + length });
+          return file.read(position, length);
+        };
+        const readCached: typeof file.readCached = (position, into) =>
+          cached.some((part) => part.path === path && part.from <= position && position + into.length <= part.to) &&
+          file.readNow(position, into) === into.length;
+        return { ...file, read, readCached };
+      });
+      const cached: { path: string; from: number; to: number }[] = [];
+      rig.mayMerge = false;
+      const { store } = await rig.open({ indexBytesMax: Infinity, checkedBytesMax: 0 });
+      await rig.whileTimePasses(rig.write({ entries: deletions(large) }));
+      expect([store.coldReads.misses > 0, store.coldReads.stalls]).toEqual([true, 0]);
+      expect(store.garbageBytes()).toBeGreaterThan(large.length * value.length);
+    });
+  });
+
   test('changes beside a large value do not rewrite it', async () => {
     const rig = await loaded(100);
     await rig.write({ entries: [[key(50), 'x'.repeat(2_000_000)]] });
@@ -310,9 +370,10 @@ describe('disk space', () => {
     };
     await expect(rig.write(write)).rejects.toThrow(StoreFullError);
     await rig.merged();
-    rig.onChange = vi.fn();
+    const changed: string[] = [];
+    rig.onChange = (_, __, path) => changed.push(path);
     await expect(rig.write(write)).rejects.toThrow(StoreFullError);
-    expect(rig.onChange).not.toHaveBeenCalled();
+    expect(changed.filter((path) => !path.endsWith('.reserve'))).toEqual([]);
   });
 
   test('a merge that needs more room than was estimated lets others go first', async () => {

@@ -24,8 +24,9 @@ import {
 import { TableChanges } from '../overlay/table-changes.ts';
 import { sizeOf } from './changes.ts';
 import { ColdQueue } from './cold-queue.ts';
+import { FlushedFile } from './flushed-file.ts';
 import type { JobRunner } from './jobs.ts';
-import { clipped, hullOf, setOf } from './key-ranges.ts';
+import { clipped, firstAfter, hullOf, setOf } from './key-ranges.ts';
 import {
   RECORDS_FIRST,
   type Run,
@@ -36,8 +37,8 @@ import {
   withoutCovered,
   worthDeleting,
 } from './layout.ts';
+import type { Contents } from './manifest-edits.ts';
 import { Merger, STRIPE_PART_MIN, type StoreSizes } from './merger.ts';
-import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
 import { ReadBackError, readBack } from './read-back.ts';
 import { replacedBy, withEmptied } from './replaced-ranges.ts';
@@ -247,7 +248,7 @@ export class LsmStore implements OrderedStore {
       runOf(hullOf(clipped(extents, stripe)) as KeyRange, file, { bytes, rawBytes: bytes, entries: 1 }, 0);
     await state.update(make, (made) => ({
       stripes: made.reduce(
-        (stripes, file) => withFlushed(stripes, file, (stripe) => runIn(file, stripe), clock.monotonic_ms()),
+        (stripes, file) => withFlushed(stripes, extents, (stripe) => runIn(file, stripe), clock.monotonic_ms()),
         state.stripes,
       ),
     }));
@@ -306,6 +307,7 @@ export class LsmStore implements OrderedStore {
     const deletions: StoreChange[] = [];
     let areAll = true;
     let looked = 0;
+    let stripe: Stripe | undefined;
     for (const change of changes) {
       if (change.source !== null) {
         areAll = false;
@@ -317,6 +319,11 @@ export class LsmStore implements OrderedStore {
       left -= change.key.length + DELETION_HEADER_BYTES;
       if (left < 0) return { deletions, areAll: false };
       deletions.push(change);
+      const { stripes, manifest } = this.#state;
+      const before = stripe;
+      stripe = stripes[firstAfter(stripes, change.key)];
+      // Scattered deletions take less than their runs do in the manifest.
+      if (stripe !== before && stripe !== undefined) left -= manifest.roomOfRunIn(stripe);
     }
     return { deletions, areAll };
   }
@@ -358,17 +365,22 @@ export class LsmStore implements OrderedStore {
       (deleted.at(-1)?.hi ?? '') <= RECORDS_FIRST
     )
       return;
-    await state.update(flush, (made) => ({
-      stripes: made.reduce(
-        (stripes, file) =>
-          withFlushed(stripes, file, (stripe) => flushedRun(this.#files, file, stripe), clock.monotonic_ms()),
+    const flushed: FlushedFile[] = [];
+    const study = async (made: readonly StoredFile[]): Promise<void> => {
+      const ground = { state, files: this.#files, coldReads: this.coldReads, clock, blockBytes: sizes.blockBytes };
+      for (const file of made) flushed.push(await FlushedFile.study(file, ground));
+    };
+    const change = (): Contents => ({
+      stripes: flushed.reduce(
+        (stripes, file) => file.putOn(stripes, clock.monotonic_ms()),
         (ingested?.emptied ?? []).reduce(
           (stripes, range) => withEmptied(this.#files, stripes, range),
           withoutCovered(state.stripes, stored),
         ),
       ),
       records: changedRecords(state.records, deleted, records),
-    }));
+    });
+    await state.update(flush, change, study);
   }
 
   /** What puts may take. */

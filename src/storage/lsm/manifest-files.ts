@@ -15,7 +15,7 @@ import { assert } from '../../base/assert.ts';
 import type { Disk } from '../../base/disk.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { isDiskFull, StoreReadError } from '../errors.ts';
-import { filesOf, type LayoutChange } from './layout.ts';
+import { filesOf, type LayoutChange, type Stripe } from './layout.ts';
 import {
   type EditLog,
   emptyLog,
@@ -35,6 +35,8 @@ const HEAD_BYTES = threshold('storage.manifest-head-bytes', 16 * 1024, 128);
 const PIECE_FACTOR = 16;
 /** The list is written anew when it takes so many times its size together with the edits. */
 const GROWTH_MAX = 2;
+/** Without its bounds. */
+const RUN_BYTES = 32;
 
 export interface ManifestFilesOptions {
   readonly disk: Disk;
@@ -62,6 +64,8 @@ export class ManifestFiles {
   #recordsBytes: number;
   /** While the list is written anew, the edits that it lacks. */
   #since: Buffer[] | null = null;
+  /** About what the stripes will take that were cut since the last commit. */
+  #cutBytes = 0;
   #isWriting = false;
 
   /** `change` leads from no runs to those of the manifest. */
@@ -87,12 +91,17 @@ export class ManifestFiles {
 
   /** What it may come to take besides while the list keeps its size: for edits, and then for the new list beside the old one. */
   get roomBytes(): number {
-    if (this.#stored.log === null) return this.headBytes;
+    if (this.#stored.log === null) return this.headBytes + this.#cutBytes;
     return this.headBytes + this.listBytes + Math.max(0, this.#bytesMax - this.bytes);
   }
 
   get #bytesMax(): number {
     return GROWTH_MAX * this.listBytes + HEAD_BYTES.value;
+  }
+
+  /** About what one more run takes of `bytes` and `roomBytes` together. */
+  roomOfRunIn({ lo, hi }: Stripe): number {
+    return (GROWTH_MAX + 1) * (RUN_BYTES + lo.length + hi.length);
   }
 
   get isListDue(): boolean {
@@ -107,6 +116,8 @@ export class ManifestFiles {
   /** Bounds have moved. The next edit says so. */
   moved(change: LayoutChange): void {
     this.#layoutBytes += growthBy(change);
+    for (const { come } of change.splices)
+      for (const stripe of come.slice(1)) this.#cutBytes += this.roomOfRunIn(stripe);
   }
 
   /** `change` leads from the stripes `before` to those of `manifest`. Resolves with the parts that are to be removed. */
@@ -122,6 +133,7 @@ export class ManifestFiles {
     this.#since?.push(edit ?? editBetween(last, manifest, change.added));
     this.#layoutBytes = layoutBytes;
     this.#recordsBytes = recordsBytes;
+    this.#cutBytes = 0;
     return isWhole ? partNamesOf(log) : [];
   }
 
@@ -133,20 +145,22 @@ export class ManifestFiles {
   }
 
   /**
-   * Writes the list anew, piece by piece and beside commits, as a generation that no manifest has had. `inTurn` runs the last step
+   * Writes the list anew, piece by piece and beside commits, as a generation that no manifest has had. `inTurn` runs a step
    * between two commits, and gives it the next job. Resolves with the parts that are to be removed.
    */
   async writeList(
     generation: number,
-    inTurn: (step: (nextJob: number) => Promise<string[]>) => Promise<string[]>,
+    inTurn: <T>(step: (nextJob: number) => Promise<T>) => Promise<T>,
   ): Promise<string[]> {
     assert(this.#since === null, 'one list is written at a time');
     const since: Buffer[] = [];
-    this.#since = since;
     let log = emptyLog(generation);
     try {
-      for (const piece of editsOfList(this.#stored.manifest, PIECE_FACTOR * HEAD_BYTES.value))
-        log = await this.#writePart(log, piece);
+      const listed = await inTurn(async () => {
+        this.#since = since;
+        return this.#stored.manifest;
+      });
+      for (const piece of editsOfList(listed, PIECE_FACTOR * HEAD_BYTES.value)) log = await this.#writePart(log, piece);
       return await inTurn(async (nextJob) => {
         const old = this.partNames;
         await this.#append({ ...this.#stored.manifest, nextJob }, log, since);

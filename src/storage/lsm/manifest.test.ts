@@ -35,7 +35,7 @@ test('a commit looks only into stripes near its change, and gives what a fresh s
     looks = 0;
     const file = fileOf(2, at);
     const before = stripes;
-    stripes = withFlushed(before, file, (stripe) => runOf(stripe, file, AMOUNT, 0), 0);
+    stripes = withFlushed(before, file.extents, (stripe) => runOf(stripe, file, AMOUNT, 0), 0);
     changeOf(before, stripes).apply();
     const stored = encoded(encoder, stripes);
     expect(looks).toBeLessThan(100);

@@ -22,6 +22,8 @@ const LARGE_RUNS_FACTOR = 6;
 const HIDDEN_SHARE = 1 / 4;
 /** A file of which no more is in use is as good as gone. */
 const LEFT_SHARE = 1 / 4;
+/** A file with a block of so many times the usual size has large values. Flushes find out which of its values they replace. */
+const LARGE_BLOCKS = 8;
 /** More would save few merges, and each costs a read a look into its filter. */
 const EXTRA_RUNS_MAX = 8;
 
@@ -104,10 +106,14 @@ export function writtenBy({ runs, isFull }: Pick<MergeInput, 'runs' | 'isFull'>)
   return Math.max(0, bytesOf(runs) - (isFull ? hiddenBy(runs) : 0));
 }
 
-/** A deletion is reckoned as one of an average entry, but may be that of the largest. */
+/** A deletion that is reckoned as one of an average entry may be that of the largest. */
 function leastWrittenBy(input: Pick<MergeInput, 'runs' | 'isFull'>): number {
   const { runs, isFull } = input;
   return writtenBy(input) - (isFull && hiddenBy(runs) > 0 ? largestBelow(runs) : 0);
+}
+
+export function hasLargeValues({ largestBytes }: StoredFile, blockBytes: number): boolean {
+  return largestBytes >= LARGE_BLOCKS * blockBytes;
 }
 
 /** The largest block that the newest run may hide. */
@@ -185,15 +191,17 @@ function countPaidFor(runs: readonly Run[], { rewritten, spareBytes }: MergeFact
 }
 
 function needsFullMerge(runs: readonly Run[], isQuiet: boolean, facts: MergeFacts): boolean {
-  const { wanted, isShort, slackBytes } = facts;
+  const { wanted, isShort, slackBytes, blockBytes } = facts;
   const oldest = runs.at(-1) as Run;
   if (wanted.has(oldest) || (isShort && hiddenBy(runs) > 0)) return true;
   const newer = runs.slice(0, -1);
   const garbage = bytesOf(newer) + hiddenBy(runs);
   if (!isQuiet) return garbage >= Math.max(GARBAGE_SHARE * oldest.bytes, slackBytes);
-  // Each change may hide one of the largest values.
+  // Each change may hide one of the largest values of which it is not known.
+  const unknownOf = (file: StoredFile): number => (hasLargeValues(file, blockBytes) ? blockBytes : file.largestBytes);
+  const unknownBytes = runs.slice(1).reduce((most, { file }) => Math.max(most, unknownOf(file)), 0);
   const changes = newer.reduce((sum, { entries }) => sum + entries, 0);
-  return Math.max(garbage, changes * largestBelow(runs)) >= QUIET_GARBAGE_SHARE * oldest.bytes;
+  return Math.max(garbage, changes * unknownBytes) >= QUIET_GARBAGE_SHARE * oldest.bytes;
 }
 
 /** Above a damaged run no merge cuts the stripe, so large runs are left as they are. */

@@ -14,22 +14,28 @@ const TOMBSTONE_BYTES = 16;
 /** Such an index is one read, and its root says little. */
 const FEW_PAGES = 8;
 
+/** What the entries of a run replace of the large values below it, and the most that any other entry can. */
+export interface Replaced {
+  readonly largeBytes: number;
+  readonly entryBytesMax: number;
+}
+
+const UNKNOWN: Replaced = { largeBytes: 0, entryBytesMax: Number.POSITIVE_INFINITY };
+
 /** Null when the file of a flush has no entry for the stripe, and deletes nothing of it. */
-export function flushedRun(files: OpenFiles, stored: StoredFile, stripe: Stripe): Run | null {
+export function flushedRun(files: OpenFiles, stored: StoredFile, stripe: Stripe, replaced = UNKNOWN): Run | null {
   const found = contentsOf(files, stored, stripe);
   if (found === null) return null;
   const { run, tombstones, deleted } = found;
   const { runs: older } = stripe;
   const deletes = deleted.some((range) => older.some((each) => concerns(each, range)));
   if (run.entries === 0 && !deletes) return null;
-  const entryBytes =
-    bytesOf(older) /
-    Math.max(
-      1,
-      older.reduce((sum, { entries }) => sum + entries, 0),
-    );
+  const olderBytes = bytesOf(older);
+  const olderEntries = older.reduce((sum, { entries }) => sum + entries, 0);
+  const entryBytes = Math.min(replaced.entryBytesMax, olderBytes / Math.max(1, olderEntries));
   const inRanges = older.reduce((sum, each) => sum + bytesWithin(files, each, deleted), 0);
-  return runOf(run, stored, run, Math.ceil(tombstones * (TOMBSTONE_BYTES + entryBytes) + inRanges));
+  const inKeys = tombstones * (TOMBSTONE_BYTES + entryBytes) + Math.min(olderBytes, replaced.largeBytes);
+  return runOf(run, stored, run, Math.ceil(inKeys + inRanges));
 }
 
 /** The runs that take the place of the input's. */

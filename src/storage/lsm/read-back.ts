@@ -30,7 +30,8 @@ export async function readBack(
   const files = new OpenFiles(options);
   try {
     let stripes: readonly Stripe[] = options.bounds.map((range) => stripeOf(range, { runs: [], written_ms: 0 }));
-    for (const file of made) stripes = withFlushed(stripes, file, (stripe) => flushedRun(files, file, stripe), 0);
+    for (const file of made)
+      stripes = withFlushed(stripes, file.extents, (stripe) => flushedRun(files, file, stripe), 0);
     for (const file of made) checkPages(files.open(file, file.extents[0] as KeyRange).index.pages);
     const reader = new StoreReader({ stripes, records: new Map() }, files, () => undefined);
     await compare(reader, (stripes.at(-1) as Stripe).hi, puts, options.nextTurn);

@@ -17,7 +17,7 @@ const FULL_FILES = 2;
 /** While the disk has room for so many files, a small store holds only this part of its own size. */
 const AMPLE_FILES = 64;
 const AMPLE_PART = 1 / 32;
-/** Down to this part of the full size, the reserve counts as whole. */
+/** Down to this part of the room for merges, the reserve counts as whole. None of the manifest's may be missing. */
 const WHOLE_PART = 7 / 8;
 /** In parts of a file. */
 const PIECE_PART_MIN = 1 / 256;
@@ -87,7 +87,7 @@ export class Reserve {
     return {
       freeBytes,
       usableBytes,
-      spareBytes: Math.max(0, usableBytes - WHOLE_PART * this.#fullBytes),
+      spareBytes: Math.max(0, usableBytes - WHOLE_PART * this.#mergeBytes - this.#options.state.manifest.roomBytes),
       putBytes: Math.max(0, Math.min(freeBytes, usableBytes - this.#fullBytes)),
     };
   }
@@ -142,15 +142,19 @@ export class Reserve {
     if (this.bytes >= wanted) this.#lentBytes = 0;
   }
 
-  get #fullBytes(): number {
+  get #mergeBytes(): number {
     const { fileBytes, state } = this.#options;
-    return Math.min(FULL_FILES * fileBytes, state.bytes - state.manifest.bytes) + state.manifest.roomBytes;
+    return Math.min(FULL_FILES * fileBytes, state.bytes - state.manifest.bytes);
+  }
+
+  get #fullBytes(): number {
+    return this.#mergeBytes + this.#options.state.manifest.roomBytes;
   }
 
   #wantedBytes(usableBytes: number): number {
     const { fileBytes, state } = this.#options;
     const isAmple = usableBytes >= AMPLE_FILES * fileBytes;
-    const bytes = isAmple ? Math.min(this.#fullBytes, AMPLE_PART * state.bytes) : this.#fullBytes;
+    const bytes = Math.min(this.#mergeBytes, isAmple ? AMPLE_PART * state.bytes : Infinity) + state.manifest.roomBytes;
     return state.bytes > state.manifest.bytes ? Math.max(bytes, PIECES_MIN * this.#pieceBytesMin) : 0;
   }
 
