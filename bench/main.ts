@@ -15,6 +15,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   store: 'rates, device bytes and disk space with ten million keys, beside Redis Cluster and Kvrocks',
   cold: 'reads and overwrites with little memory and slow volumes, beside Kvrocks',
   large: 'fifty million keys and rows on nodes of 1 GiB, from loading to a restore',
+  terabyte: 'stalls and writes of a node with the layout of a terabyte, in sparse files',
   conversion: 'CPU of converting a store from LMDB, and of the way back',
   'small-memory': 'a store larger than the memory of its node',
   'memory-budget': 'many clients with large values, on nodes with little memory',
