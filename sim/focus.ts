@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../src/base/prng.ts';
 import type { FaultKind } from './faults/fault.ts';
-import { STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
+import { BASES_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
 export const FOCUS_NAMES = [
@@ -22,6 +22,7 @@ export const FOCUS_NAMES = [
   'reshapes',
   'filling',
   'standby',
+  'bases',
   ...PARTS,
 ] as const;
 /** Those whose seeds are expensive come less often. */
@@ -72,6 +73,7 @@ export function focusOf(seed: number): Focus {
 }
 
 export function focusNameOf(seed: number): FocusName {
+  if (seed >= BASES_SEED_FIRST) return 'bases';
   if (seed >= STANDBY_SEED_FIRST) return 'standby';
   return ROTATION[seed % ROTATION.length] as FocusName;
 }
@@ -165,6 +167,14 @@ function standbyShape(prng: Prng): Partial<Swarm> {
   };
 }
 
+function basesShape(prng: Prng): Partial<Swarm> {
+  const shape = standbyShape(prng);
+  const role = prng.chance(0.7) ? ({ pairRole: 'restored', clients: 0 } as const) : {};
+  // With a short log, replicas that lag get snapshots beside the files.
+  const log = prng.chance(0.5) ? { retainedLogBytes: 1_024, flushInterval_ms: 100 } : {};
+  return { ...shape, ...role, ...log, copiesLargeBases: true };
+}
+
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35, reshapes: 0.5 },
   redis: doorFocus('redis'),
@@ -187,6 +197,25 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     ],
     otherShare: 0,
     adds: ['transfer', 'cutLink'],
+    reshapes: 0.8,
+  },
+  bases: {
+    shape: basesShape,
+    kinds: [
+      'crash',
+      'crashAtChange',
+      'powerCutAll',
+      'pause',
+      'partitionOne',
+      'clog',
+      'loseReplies',
+      'moveReplica',
+      'addNode',
+      'diskFull',
+      'diskStall',
+    ],
+    otherShare: 0,
+    adds: ['transfer', 'moveReplica', 'crash'],
     reshapes: 0.8,
   },
   machines: {

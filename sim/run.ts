@@ -18,6 +18,7 @@ import type { SlotOperation } from './load/slot-operation.ts';
 import { canDoWithout, describeReplicas, whyLeaderless, whyNotConverged } from './oracles/convergence.ts';
 import { Violation } from './oracles/violation.ts';
 import { drawScenario } from './scenario.ts';
+import { RestoreLoad } from './standby/restore-load.ts';
 import { StandbyLoad } from './standby/standby-load.ts';
 import { applySizes, type Swarm } from './swarm.ts';
 import { requireMicrotaskCheckpoint } from './world/microtasks.ts';
@@ -136,7 +137,8 @@ class Run {
   #run(): void {
     const world = this.#world;
     const { swarm } = world;
-    const standby = swarm.pairRole === undefined ? null : new StandbyLoad(world, this.#prng.fork());
+    const Load = swarm.pairRole === 'restored' ? RestoreLoad : StandbyLoad;
+    const standby = swarm.pairRole === undefined ? null : new Load(world, this.#prng.fork());
     world.start();
     standby?.start();
     this.#injector.start();

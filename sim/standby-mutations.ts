@@ -1,9 +1,13 @@
 /** Mistakes in following and promotion. */
 import type { Mutation } from './mutation.ts';
-import { STANDBY_SEED_FIRST } from './swarm.ts';
+import { BASES_SEED_FIRST, STANDBY_SEED_FIRST } from './swarm.ts';
 
 function mistake(name: string, file: string, find: string, replace: string): Mutation {
   return { name, firstSeed: STANDBY_SEED_FIRST, edits: [{ file: `src/cluster/standby/${file}`, find, replace }] };
+}
+
+function inBases(name: string, file: string, find: string, replace: string): Mutation {
+  return { ...mistake(name, file, find, replace), firstSeed: BASES_SEED_FIRST };
 }
 
 export const STANDBY_MUTATIONS: readonly Mutation[] = [
@@ -16,6 +20,22 @@ export const STANDBY_MUTATIONS: readonly Mutation[] = [
     'this.#catalog.enforce(STANDBY_SECTION, version)',
     'Promise.resolve(version).then(() => undefined)',
   ),
+  inBases('replica-without-files-counts-as-loaded', 'base-loading.ts', 'answers.every((isTaken) => isTaken)', 'true'),
+  inBases(
+    'late-files-are-taken',
+    'base-loading.ts',
+    'cursor.step === step && cursor.round < round && cursor.base !== undefined',
+    'true',
+  ),
+  inBases('new-base-keeps-old-keys', 'base-loading.ts', ') dropKeys(transaction, span);', ') queue.touch();'),
+  {
+    name: 'files-lie-below-a-deleted-range',
+    firstSeed: BASES_SEED_FIRST,
+    edits: [
+      { file: 'src/tablet/replicas/file-intake.ts', find: 'await flush(id);', replace: '' },
+      { file: 'src/tablet/replicas/file-intake.ts', find: 'overlay.flushedIndex < appliedIndex', replace: 'false' },
+    ],
+  },
   {
     name: 'promotion-takes-errors-for-silence',
     firstSeed: STANDBY_SEED_FIRST,

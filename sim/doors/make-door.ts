@@ -5,6 +5,8 @@ import { ACCESS_SECTION } from '../../src/cluster/access/access-records.ts';
 import type { Door } from '../../src/doors/common/door.ts';
 import { makeCqlDoor } from '../../src/doors/cql/make-door.ts';
 import { ROW_LOADER } from '../../src/doors/cql/restore/row-items.ts';
+import { SCHEMA_RESTORER } from '../../src/doors/cql/restore/schema-restorer.ts';
+import { CQL_SECTION } from '../../src/doors/cql/schema/records.ts';
 import { RedisDoor } from '../../src/doors/redis/door.ts';
 import type { NodeProcess } from '../cluster/machine.ts';
 import type { World } from '../cluster/world.ts';
@@ -28,6 +30,7 @@ export function makeDoor(world: World, { cluster, machine, main }: NodeProcess):
       serverOn(world.network.forProcess(main), onSocket),
   };
   cluster.backup.loaders.set('cql', ROW_LOADER);
+  cluster.backup.restorers.set(CQL_SECTION, SCHEMA_RESTORER);
   if (door === 'cql') return makeCqlDoor({ ...shared, port: DOOR_PORTS.cql, clients_max: 10_000 });
   const redis = new RedisDoor({
     ...shared,

@@ -33,7 +33,7 @@ const NEW_CHAIN_SHARE = 0.05;
 
 /** A share of the seeds of every focus, and half of those in which the tablets change most. */
 export function hasBackup(seed: number): boolean {
-  if (focusNameOf(seed) === 'standby') return false;
+  if (['standby', 'bases'].includes(focusNameOf(seed))) return false;
   return seed % 11 === 2 || (seed % 2 === 0 && focusNameOf(seed) === 'reshapes');
 }
 

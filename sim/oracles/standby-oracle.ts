@@ -17,7 +17,12 @@ import {
   readStandbyRecord,
   type StandbyRecord,
 } from '../../src/cluster/catalog/standby-record.ts';
-import { METADATA_SPACE, METADATA_TABLET, readMetadata } from '../../src/cluster/metadata/metadata.ts';
+import {
+  METADATA_SPACE,
+  METADATA_TABLET,
+  readMetadata,
+  type TabletRecord,
+} from '../../src/cluster/metadata/metadata.ts';
 import { isOwnKeyOfTablet } from '../../src/cluster/routing/key-spaces.ts';
 import { FIRST_PRIMARY } from '../../src/cluster/standby/transitions.ts';
 import type { SlotSpan } from '../../src/cluster/view.ts';
@@ -94,7 +99,20 @@ export class StandbyOracle {
       this.#checkState([METADATA_TABLET, ...tablets.map(({ id }) => id)], staged);
       return;
     }
-    const term = Math.max(...this.#detailOf(staged).positions.map(({ log }) => log.term));
+    this.#checkTerms(tablets, staged);
+  }
+
+  /** Of a whole restore that is about to open the doors. It has not taken the users yet, so the catalog is left out. */
+  checkRestored(seal: number): void {
+    const tablets = [...readMetadata(this.#metadata()).tablets.values()];
+    const ids = tablets.map(({ id }) => id);
+    this.#checkState(ids, seal, this.sections.length);
+    this.#checkTerms(tablets, seal);
+  }
+
+  #checkTerms(tablets: readonly TabletRecord[], seal: number): void {
+    const world = this.#world;
+    const term = Math.max(...this.#detailOf(seal).positions.map(({ log }) => log.term));
     const old = tablets.find(
       ({ id, origin }) => Math.max(origin?.term ?? 0, ...world.raft.record(id).leaders.keys()) <= term,
     );
@@ -110,11 +128,11 @@ export class StandbyOracle {
     }
   }
 
-  #checkState(tablets: readonly number[], seal: number): void {
+  #checkState(tablets: readonly number[], seal: number, count = this.#states.length): void {
     const hashes = this.#hashes(tablets.flatMap((id) => [...this.#world.raft.record(id).model.values]));
-    const wrong = hashes.findIndex(
-      (hash, section) => hash !== this.#states[section]?.[this.#placeAt(section, seal)]?.hash,
-    );
+    const wrong = hashes
+      .slice(0, count)
+      .findIndex((hash, section) => hash !== this.#states[section]?.[this.#placeAt(section, seal)]?.hash);
     if (wrong >= 0)
       this.#world.fail(
         'standby-state',

@@ -1,21 +1,30 @@
 /**
  * The state of a tablet as its committed log makes it, kept entry by entry, with a hash for every index. The hash is a sum over
  * keys, so that it can be compared with what any replica has applied at any index.
+ *
+ * The slices of a base that a section takes as files count from the moment at which one replica has them. While such a base is open the
+ * replicas may differ, and there is no hash.
  */
+import { RESTORE_SPACE, slotKey } from '../../src/cluster/routing/key-spaces.ts';
 import type { SlotSpan } from '../../src/cluster/view.ts';
 import type { ByteKey } from '../../src/storage/ordered-store.ts';
+import { batchesOfSlice } from '../../src/storage/slices/slice-batches.ts';
 import { decodeWriteBatch } from '../../src/storage/write-batch.ts';
 import type { DurableEntry } from './durable-log.ts';
 
 const ENTRY_NORMAL = 0;
+const CURSOR_SPACE = slotKey(RESTORE_SPACE, 0).slice(0, 4);
 const FNV_PRIME = 0x01000193;
 
 export class TabletModel {
   readonly values = new Map<ByteKey, Buffer>();
   /** By index; the first ones are those of a log that begins with an imaginary entry. */
-  readonly hashes: number[] = [0, 0];
+  readonly hashes: (number | undefined)[] = [0, 0];
   readonly #onPut: (key: ByteKey, value: Buffer) => void;
+  /** By the key of the section's cursor. */
+  readonly #openBases = new Map<ByteKey, { readonly name: string; readonly index: number }>();
   #hash = 0;
+  #index = 1;
 
   constructor(onPut: (key: ByteKey, value: Buffer) => void) {
     this.#onPut = onPut;
@@ -27,10 +36,23 @@ export class TabletModel {
       const slot = (key.charCodeAt(4) << 8) | key.charCodeAt(5);
       if (slotFirst <= slot && slot <= slotLast) this.#set(key, value);
     }
-    this.hashes[1] = this.#hash;
+    this.#noteHash();
+  }
+
+  /** A replica that has applied `index` takes these slices of one section. If it lags, they may be of a base that is over. */
+  ingest(slices: readonly Buffer[], index: number): void {
+    const put = (key: ByteKey, bytes: Buffer, from: number, to: number): void => {
+      const own = CURSOR_SPACE + key.slice(4, 6);
+      const cursors = [...this.values.keys()].filter((other) => isCursor(other) && other <= `${own}c`);
+      const base = this.#openBases.get(cursors.sort().at(-1) ?? '');
+      if (base !== undefined && base.index <= index) this.#set(key, bytes.subarray(from, to));
+    };
+    for (const batch of slices.flatMap(batchesOfSlice))
+      decodeWriteBatch(batch, { put, range: () => undefined, delete: () => undefined });
   }
 
   apply(index: number, entry: DurableEntry): void {
+    this.#index = index;
     if (entry.type === ENTRY_NORMAL && entry.data.length > 0) {
       decodeWriteBatch(entry.data, {
         range: (lo, hi) => {
@@ -44,7 +66,18 @@ export class TabletModel {
         delete: (key) => this.#set(key, null),
       });
     }
-    this.hashes[index] = this.#hash;
+    this.#noteHash();
+  }
+
+  #noteHash(): void {
+    this.hashes[this.#index] = this.#openBases.size === 0 ? this.#hash : undefined;
+  }
+
+  #noteCursor(key: ByteKey, value: Buffer): void {
+    const { step, base } = JSON.parse(value.toString()) as { step: number; base?: { round: number } };
+    const name = `${step} ${base?.round}`;
+    if (base === undefined) this.#openBases.delete(key);
+    else if (this.#openBases.get(key)?.name !== name) this.#openBases.set(key, { name, index: this.#index });
   }
 
   #set(key: ByteKey, value: Buffer | null): void {
@@ -53,9 +86,15 @@ export class TabletModel {
     if (value === null) this.values.delete(key);
     else {
       this.values.set(key, value);
+      if (isCursor(key)) this.#noteCursor(key, value);
       this.#hash += hashOf(key, value);
     }
   }
+}
+
+/** Of a section's chunks (cluster/standby/chunk-queue.ts). */
+function isCursor(key: ByteKey): boolean {
+  return key.length === 7 && key.endsWith('c') && key.startsWith(CURSOR_SPACE);
 }
 
 /** What one entry adds to the hash of a state: sums of a million of them stay exact. */

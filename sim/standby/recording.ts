@@ -13,6 +13,7 @@ import { PRIMARY_FOCUS } from '../focus.ts';
 import { BackupLoad, type BackupRecorder } from '../load/backup-load.ts';
 import { Violation } from '../oracles/violation.ts';
 import { applySizes, drawSwarm } from '../swarm.ts';
+import { EventKind } from '../world/scheduler.ts';
 import { PairLoad } from './pair-load.ts';
 
 const LAST_SEAL_MS = 40_000;
@@ -25,12 +26,14 @@ export class Recording implements BackupRecorder {
   readonly seals: (Seal & { readonly at_ms: number })[] = [];
   readonly objects: Buffer[] = [];
   readonly #prng: Prng;
+  readonly #hasLargeBases: boolean;
   readonly #unsealed: ObjectRef[] = [];
   #capture: Capture | undefined;
 
   constructor(standby: SimWorld, prng: Prng) {
     this.#prng = prng;
-    const { door } = standby.swarm;
+    const { door, copiesLargeBases = false } = standby.swarm;
+    this.#hasLargeBases = copiesLargeBases;
     const swarm = drawSwarm(prng, (random) => ({ ...PRIMARY_FOCUS.shape(random), ...(door && { door, clients: 0 }) }));
     // The histories of the standby's own clients begin with empty slots.
     do this.world = new SimWorld(swarm, prng.fork());
@@ -47,7 +50,10 @@ export class Recording implements BackupRecorder {
     applySizes(swarm);
     world.start();
     injector.start();
-    new BackupLoad(world, this.#prng.fork(), this).start();
+    const backup = new BackupLoad(world, this.#prng.fork(), this);
+    const start_ms = this.#hasLargeBases ? swarm.faultsFrom_ms + (this.#prng.fraction() * swarm.safety_ms) / 2 : 0;
+    if (start_ms === 0) backup.start();
+    else world.scheduler.plan(start_ms, EventKind.client, null, () => backup.start());
     world.spawn(new PairLoad(new ClientMachine(world, this.#prng.fork())).write(() => true));
     world.run(swarm.faultsFrom_ms + swarm.safety_ms);
     injector.heal(new Set());
@@ -58,7 +64,7 @@ export class Recording implements BackupRecorder {
 
   written(records: Buffer): void {
     if (records.length === 0) return;
-    const bytes = this.#prng.chance(0.2) ? LARGE_BYTES : records.length;
+    const bytes = this.#prng.chance(this.#hasLargeBases ? 0.5 : 0.2) ? LARGE_BYTES : records.length;
     this.#unsealed.push({ name: String(this.objects.push(records) - 1), bytes, storedBytes: bytes, sha256: '' });
   }
 

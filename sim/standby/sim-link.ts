@@ -18,8 +18,11 @@ export class SimLink implements Asker {
   awake: Promise<unknown> = Promise.resolve();
   readonly #machine: ClientMachine;
   readonly #beforeEach: () => void;
+  readonly #lateErrors: RegExp | undefined;
 
-  constructor(machine: ClientMachine, beforeEach: () => void) {
+  /** `lateErrors`: what a request may be refused with that nobody waits for any more. */
+  constructor(machine: ClientMachine, beforeEach: () => void, lateErrors?: RegExp) {
+    this.#lateErrors = lateErrors;
     this.#machine = machine;
     this.#beforeEach = beforeEach;
   }
@@ -46,7 +49,8 @@ export class SimLink implements Asker {
     const { process } = prng.pick(world.machines);
     if (!process?.alive || process.cluster.host === null) return undefined;
     return askNode<Result>(world.scheduler, process, [name, args, options]).catch((error: Error) => {
-      if (!isRetriable(error)) world.fail('standby-request', `${name}: ${error.stack}`);
+      if (!isRetriable(error) && !this.#lateErrors?.test(error.message))
+        world.fail('standby-request', `${name}: ${error.stack}`);
       return undefined;
     });
   }

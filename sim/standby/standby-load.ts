@@ -6,7 +6,7 @@ import { StandbyLink } from '../../src/backup/standby/standby-link.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import { isRetriable } from '../../src/cluster/backup/messages.ts';
 import { slotRanges } from '../../src/cluster/routing/key-spaces.ts';
-import { keysOf } from '../../src/cluster/standby/section-requests.ts';
+import { keysOf } from '../../src/cluster/standby/chunks.ts';
 import type { RoutedOperation, SlotSpan } from '../../src/cluster/view.ts';
 import { Outcome } from '../../src/tablet/operation.ts';
 import type { NodeProcess } from '../cluster/machine.ts';

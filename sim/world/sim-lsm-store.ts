@@ -32,6 +32,8 @@ interface StoreShape extends DiskShape {
 export class SimLsmStore {
   /** Told of each record that may outlast a crash from now on. */
   onPut: (key: ByteKey, value: Buffer) => void = () => undefined;
+  /** Told of slices before the store takes them. */
+  onIngest: (slices: readonly Buffer[]) => void = () => undefined;
   readonly #prng: Prng;
   readonly #shape: StoreShape;
   readonly #disk: SimDisk;
@@ -155,6 +157,11 @@ export class SimLsmStore {
       checkedBytesMax: Number.POSITIVE_INFINITY,
       mayEditManifest,
     });
+    const ingest = store.ingest.bind(store);
+    store.ingest = (slices, ...rest) => {
+      this.onIngest(slices);
+      return ingest(slices, ...rest);
+    };
     if (coldShare > 0)
       addColdKeys(
         store.coldReads,

@@ -3,18 +3,30 @@ import { FolkmootError } from '../base/errors.ts';
 import { VERSION } from '../base/package.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { wellKnownUsers } from '../cluster/access/restored-users.ts';
-import type { RestorePlan, RestoreRecord } from '../cluster/backup/records.ts';
-import { type BeginRequest, type FinishRequest, notEmpty } from '../cluster/backup/restore-steps.ts';
+import { BACKUP_SECTION, FINISHED_KEY, type RestorePlan, type RestoreRecord } from '../cluster/backup/records.ts';
+import {
+  type BeginRequest,
+  type FinishRequest,
+  notEmpty,
+  type PublishRequest,
+  type SectionContent,
+  type Sections,
+} from '../cluster/backup/restore-steps.ts';
 import { releaseOf } from '../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
+import { tablesIn } from '../doors/cql/restore/schema-restorer.ts';
+import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { checkCovered, gapBefore } from './covered-time.ts';
 import { megabytes, Progress } from './progress.ts';
 import type { Seal, SealRef } from './repository/types.ts';
+import { copyTablets } from './restore-copy.ts';
 import { checkNamed, chooseMoves, reportCounts, reportMissingIndexes } from './restored-keys.ts';
-import { describeSelection, Selected, type Selection } from './selection.ts';
+import { describeSelection, Selected, type Selection, type Source, storedKeys, wholeSections } from './selection.ts';
 import type { SqlRestore } from './sql-part.ts';
 import { type Stage, type StageOptions, withStage } from './stage.ts';
+import { surveyBackup } from './survey.ts';
+import { bytesOfObjects, isCopiedAsFiles, objectsOfTablets } from './tablets-part.ts';
 import { bytesOfSources, Upload } from './upload.ts';
 
 export interface RestoreOptions extends StageOptions {
@@ -44,14 +56,16 @@ export async function restore(options: RestoreOptions): Promise<SealRef> {
 async function restoreSeal(options: RestoreOptions, seal: SealRef, open: RestorePlan | undefined): Promise<void> {
   const { repository, selection, report } = options;
   const what = describeSelection(selection);
-  const plan: RestorePlan = { seal: seal.name, what, isWhole: selection.kind === 'whole', version: VERSION };
-  if (!plan.isWhole) checkCovered(options.time_ms, seal);
+  const isWhole = selection.kind === 'whole';
+  if (!isWhole) checkCovered(options.time_ms, seal);
   const gap = gapBefore(options.time_ms, seal);
   if (gap !== null) report(gap);
   const lineage = await repository.lineage(seal);
   checkVersion(options.link, lineage);
   await repository.checkPresent(lineage);
-  const needsEmpty = plan.isWhole && !open?.isWhole;
+  const isCopy = isWhole && isCopiedAsFiles(lineage);
+  const plan: RestorePlan = { seal: seal.name, what, isWhole, version: VERSION, ...(isCopy && { isCopy }) };
+  const needsEmpty = isWhole && !open?.isWhole;
   if (needsEmpty) {
     await checkEmpty(options, lineage);
     if (options.isDryRun) await options.sql?.verify(lineage);
@@ -59,13 +73,14 @@ async function restoreSeal(options: RestoreOptions, seal: SealRef, open: Restore
   const subject = `${what} as of ${new Date(seal.time_ms).toISOString()}`;
   if (options.isDryRun) {
     report(`would restore ${subject}`);
-    await withStage(options, lineage, (stage) => preview(options, stage));
+    await (isCopy ? previewCopy(options, lineage) : withStage(options, lineage, (stage) => preview(options, stage)));
     return;
   }
   const resumes = open?.what === what && open.seal === seal.name;
   if (open?.isWhole === false && !resumes) report(`giving up the unfinished restore of ${open.what}`);
   report(`${resumes ? 'resuming the restore of' : 'restoring'} ${subject}`);
-  const bytes = await withStage(options, lineage, (stage) => carryOut(options, plan, stage, lineage, needsEmpty));
+  const run: Run = { options, plan, lineage, needsEmpty };
+  const bytes = await (isCopy ? copy(run) : withStage(options, lineage, (stage) => load(run, stage)));
   report(`restored ${subject} (${megabytes(bytes)} of keys and rows)`);
 }
 
@@ -106,20 +121,55 @@ async function preview(options: RestoreOptions, stage: Stage): Promise<void> {
     return;
   }
   const selected = new Selected(stage, selection);
-  report(`CQL tables: ${selected.tableCount}; ${megabytes(bytesOf(selected, stage))} of keys and rows`);
+  report(describeContent(selected.tableCount, bytesOf(selected, stage)));
+}
+
+async function previewCopy(options: RestoreOptions, lineage: readonly Seal[]): Promise<void> {
+  const tables = tablesIn((await surveyBackup(options, lineage)).section(CQL_SECTION));
+  options.report(describeContent(tables.length, bytesOfObjects(objectsOfTablets(lineage))));
+}
+
+function describeContent(tables: number, bytes: number): string {
+  return `CQL tables: ${tables}; ${megabytes(bytes)} of keys and rows`;
 }
 
 function bytesOf(selected: Selected, { tablets }: Stage): number {
   return bytesOfSources(Object.values(selected.sources()).flat(), tablets);
 }
 
-async function carryOut(
-  options: RestoreOptions,
-  plan: RestorePlan,
-  stage: Stage,
-  lineage: readonly Seal[],
-  needsEmpty: boolean,
-): Promise<number> {
+/** Of a restore that changes the cluster. */
+interface Run {
+  readonly options: RestoreOptions;
+  readonly plan: RestorePlan;
+  readonly lineage: readonly Seal[];
+  /** The cluster was found empty, and has no unfinished whole restore. */
+  readonly needsEmpty: boolean;
+}
+
+/** Stores the backup's keys as they are, the bases as files. Resolves with the bytes. */
+async function copy(run: Run): Promise<number> {
+  const { options, lineage } = run;
+  const { link, report } = options;
+  const catalog = await surveyBackup(options, lineage);
+  const sections = wholeSections(catalog);
+  const { number } = await begin(run, sections);
+  const progress = new Progress(report, 'loading', bytesOfObjects(objectsOfTablets(lineage)));
+  await copyTablets(options, lineage, { number, tabletCount: catalog.tabletCount }, progress);
+  const marks = Object.fromEntries(Object.keys(sections).map((name) => [name, catalog.marks(name)]));
+  await step(link, 'restore-publish', { number, sections, marks } satisfies PublishRequest);
+  if (options.compares) {
+    await withStage(options, lineage, async (stage) => {
+      await link.refresh();
+      await compare(options, new Upload(link, number), [storedKeys(stage)], stage.estimatedBytes);
+    });
+  }
+  await finish(run, number, catalog.section(ACCESS_SECTION));
+  return progress.done;
+}
+
+/** Writes the keys anew, through the doors' loaders. Resolves with the bytes. */
+async function load(run: Run, stage: Stage): Promise<number> {
+  const { options, plan } = run;
   const { link, selection, report } = options;
   const moves = selection.kind === 'keys' ? await chooseMoves(link, stage, selection) : undefined;
   if (selection.kind === 'keys') checkNamed(selection, moves ?? []);
@@ -127,15 +177,7 @@ async function carryOut(
   const { sections } = selected;
   // Counting would be one more pass over all data.
   const total = plan.isWhole ? stage.estimatedBytes : bytesOf(selected, stage);
-  if (needsEmpty) await options.sql?.prepare(lineage);
-  // Again, since the doors were open while the backup was read.
-  if (needsEmpty) await checkEmpty(options, lineage);
-  const request: BeginRequest = {
-    plan: { ...plan, ...(moves && { moves }) },
-    sections,
-    onlyResumes: plan.isWhole && !needsEmpty,
-  };
-  const record = await step<RestoreRecord>(link, 'restore-begin', request);
+  const record = await begin({ ...run, plan: { ...plan, ...(moves && { moves }) } }, sections);
   const { number } = record;
   // From here on no tablet is split or merged.
   await link.refresh();
@@ -143,28 +185,51 @@ async function carryOut(
   const upload = new Upload(link, number);
   const progress = new Progress(report, 'loading', total);
   await upload.load(before, progress);
-  await step(link, 'restore-publish', { number, sections });
+  await step(link, 'restore-publish', { number, sections } satisfies PublishRequest);
   await upload.load(after, progress);
-  const bytes = progress.done;
   if (upload.kept > 0) report(`keys that exist were left as they are: ${upload.kept}; --replace overwrites them`);
   if (selection.kind === 'keys') await reportMissingIndexes(options, stage, moves ?? []);
-  if (plan.isWhole && options.compares) {
-    const count = await upload.differences([...before, ...after], new Progress(report, 'comparing', bytes));
-    if (count > 0) {
-      throw new FolkmootError(
-        'DATA_DAMAGED',
-        `${count} restored records differ from the backup`,
-        'Restore into another cluster, and report this.',
-      );
-    }
-  }
-  if (plan.isWhole) await options.sql?.restore(lineage);
-  const access = plan.isWhole ? stage.section(ACCESS_SECTION) : [];
-  const finish: FinishRequest = { number, access, wellKnown: await wellKnownUsers(new Map(access)) };
-  const locked = await step<string[]>(link, 'restore-finish', finish);
+  if (plan.isWhole && options.compares) await compare(options, upload, [...before, ...after], progress.done);
+  await finish(run, number, plan.isWhole ? stage.section(ACCESS_SECTION) : []);
+  return progress.done;
+}
+
+async function begin({ options, plan, lineage, needsEmpty }: Run, sections: Sections): Promise<RestoreRecord> {
+  if (needsEmpty) await options.sql?.prepare(lineage);
+  const own = plan.isCopy && new Map(await step<SectionContent>(options.link, 'restore-section', BACKUP_SECTION));
+  // Again, since the doors were open while the backup was read.
+  if (needsEmpty) await checkEmpty(options, lineage);
+  const request: BeginRequest = {
+    plan,
+    sections,
+    onlyResumes: plan.isWhole && !needsEmpty,
+    ...(own && { lastFinished: Number(own.get(FINISHED_KEY) ?? 0) }),
+  };
+  return step<RestoreRecord>(options.link, 'restore-begin', request);
+}
+
+async function compare(
+  { report }: RestoreOptions,
+  upload: Upload,
+  sources: readonly Source[],
+  bytes: number,
+): Promise<void> {
+  const count = await upload.differences(sources, new Progress(report, 'comparing', bytes));
+  if (count === 0) return;
+  throw new FolkmootError(
+    'DATA_DAMAGED',
+    `${count} restored records differ from the backup`,
+    'Restore into another cluster, and report this.',
+  );
+}
+
+async function finish({ options, plan, lineage }: Run, number: number, access: SectionContent): Promise<void> {
+  const { link, sql, report } = options;
+  if (plan.isWhole) await sql?.restore(lineage);
+  const request: FinishRequest = { number, access, wellKnown: await wellKnownUsers(new Map(access)) };
+  const locked = await step<string[]>(link, 'restore-finish', request);
   if (locked.length > 0)
     report(`the well-known log-ins of folkmoot up were left out: ${locked.join(', ')}; see folkmoot user passwd`);
-  return bytes;
 }
 
 async function step<Result>(link: ClusterLink, name: string, args: unknown): Promise<Result> {

@@ -1,8 +1,11 @@
 /** What a restore takes from a backup: everything, one keyspace, or the Redis keys that match a pattern. */
-import type { Item } from '../cluster/backup/items.ts';
+import { entriesIn, type Item } from '../cluster/backup/items.ts';
+import { AS_STORED } from '../cluster/backup/loading.ts';
 import type { RestoreRecord } from '../cluster/backup/records.ts';
 import type { Sections } from '../cluster/backup/restore-steps.ts';
 import type { TabletSpan } from '../cluster/backup/stream.ts';
+import { isOwnKeyOfTablet, slotRanges } from '../cluster/routing/key-spaces.ts';
+import { keysOf } from '../cluster/standby/chunks.ts';
 import { finishOpenWork } from '../doors/cql/restore/open-work.ts';
 import { RowItems } from '../doors/cql/restore/row-items.ts';
 import { oneKeyspace, type Spaces, tablesIn } from '../doors/cql/restore/schema-restorer.ts';
@@ -46,6 +49,28 @@ export function describeSelection(selection: Selection): string {
   return `keyspace ${selection.name}${selection.as === selection.name ? '' : ` as ${selection.as}`}`;
 }
 
+/** Those that a whole restore publishes. */
+export function wholeSections(catalog: Pick<Stage, 'sectionNames' | 'section'>): Sections {
+  // The numbers of databases are replaced also by a backup that has never seen SWAPDB.
+  const names = [
+    CQL_SECTION,
+    DATABASES_SECTION,
+    ...catalog.sectionNames().filter((name) => COPIED_SECTIONS.test(name)),
+  ];
+  return Object.fromEntries(names.map((name) => [name, catalog.section(name)]));
+}
+
+/** All keys as they are stored, but those that are about a tablet itself. */
+export function storedKeys(stage: Stage): Source {
+  function* items({ slotFirst, slotLast }: TabletSpan): Generator<Item> {
+    for (const { lo, hi } of slotRanges(slotFirst, slotLast, keysOf(stage.begin()))) {
+      if (isOwnKeyOfTablet(lo)) continue;
+      for (const [key, value] of entriesIn(stage.begin(), lo, hi)) yield { slot: slotFirst, key, value };
+    }
+  }
+  return { door: AS_STORED, replaces: true, items };
+}
+
 export class Selected {
   readonly sections: Sections = {};
   readonly #stage: Stage;
@@ -59,15 +84,9 @@ export class Selected {
     if (selection.kind === 'keys') return;
     const schema = stage.section(CQL_SECTION);
     finishOpenWork(stage, schema);
-    // The numbers of databases are replaced also by a backup that has never seen SWAPDB.
-    const names = [
-      CQL_SECTION,
-      DATABASES_SECTION,
-      ...stage.sectionNames().filter((name) => COPIED_SECTIONS.test(name)),
-    ];
     this.sections =
       selection.kind === 'whole'
-        ? Object.fromEntries(names.map((name) => [name, stage.section(name)]))
+        ? wholeSections(stage)
         : { [CQL_SECTION]: oneKeyspace(schema, selection.name, selection.as) };
   }
 

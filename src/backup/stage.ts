@@ -16,7 +16,7 @@ import { keyFilter } from './key-filter.ts';
 import { Progress, type Report } from './progress.ts';
 import type { ObjectRef, Repository, Seal } from './repository/types.ts';
 import { takeScratch } from './scratch.ts';
-import { tabletsPartOf } from './tablets-part.ts';
+import { bytesOfObjects, objectsOfTablets, tabletsPartOf } from './tablets-part.ts';
 
 /** How many pieces the store has. Above the keys of all tablets. */
 const PIECES_KEY = '\xff\xff\xff\xffpieces';
@@ -39,7 +39,7 @@ export async function withStage<T>(
   lineage: readonly Seal[],
   use: (stage: Stage) => Promise<T>,
 ): Promise<T> {
-  const pieces = lineage.flatMap((seal) => tabletsPartOf(seal).objects);
+  const pieces = objectsOfTablets(lineage);
   const content = JSON.stringify(pieces) + (options.selection?.pattern ?? '');
   const scratch = await takeScratch(options.scratch, content).catch(refuseScratch);
   let isDone = false;
@@ -93,10 +93,9 @@ async function replay(
 ): Promise<Overlay> {
   const overlay = new Overlay(store);
   const filter = selection?.pattern === undefined ? undefined : keyFilter(selection.pattern);
-  const bytesOf = (some: readonly ObjectRef[]): number => some.reduce((sum, { bytes }) => sum + bytes, 0);
-  const progress = new Progress(report, 'reading the backup', bytesOf(pieces));
+  const progress = new Progress(report, 'reading the backup', bytesOfObjects(pieces));
   let done = Number(store.get(PIECES_KEY)?.toString() ?? 0);
-  progress.skip(bytesOf(pieces.slice(0, done)));
+  progress.skip(bytesOfObjects(pieces.slice(0, done)));
   // A value in the overlay keeps its whole piece in memory.
   let heldBytes = 0;
   while (done < pieces.length) {

@@ -8,6 +8,7 @@
  *   log-retention     the log that lagging replicas need, in memory and on disk
  *   snapshot-traffic  whole states, in and out
  *   replica-sweeper   empties replicas
+ *   file-intake       slices of a backup, past the log
  *   stuck-tails       keeps entries that cannot commit from holding the WAL
  *   disk-room, room-rules, room-waits   the ledger of disk space, what is taken then, and what waits for room
  *   succession        from the replicas of tablets that were split or merged to their successors
@@ -37,6 +38,7 @@ import { readRaftFrame } from './peers/raft-frame.ts';
 import { nodeOf } from './replica-id.ts';
 import { contradicts, hasForgotten, type LostReplica, lostReplicas } from './replicas/damage.ts';
 import { FailedReads } from './replicas/failed-reads.ts';
+import { FileIntake } from './replicas/file-intake.ts';
 import { LostReplicas } from './replicas/lost-replicas.ts';
 import { type LoggedReplica, logNewReplica } from './replicas/new-replica.ts';
 import { isInLog, type RaftState, recoveredState, withAppliedEntries } from './replicas/recovered-state.ts';
@@ -63,6 +65,7 @@ export class TabletHost {
   readonly work: LongWork;
   readonly succession: Succession;
   readonly failedReads: FailedReads;
+  readonly files: FileIntake;
   readonly counters: HostCounters = {
     turns: 0,
     proposals: 0,
@@ -206,6 +209,15 @@ export class TabletHost {
       counters,
       logger,
     });
+    this.files = new FileIntake({
+      store,
+      queue,
+      tablets,
+      logger,
+      flush: (tablet) => this.flushEarly(tablet),
+      roomBytes: () => this.roomBytes,
+      failed: (error) => events.failed(error),
+    });
     this.#lost = new LostReplicas({
       ...options,
       queue,
@@ -270,6 +282,7 @@ export class TabletHost {
     this.#senders.abortAll();
     this.#snapshots.abortAll();
     this.#sweeper.stop();
+    this.files.stop();
     this.waitNoMore();
     await this.#retention.stop();
     await this.#flusher.flushAll().catch((error: unknown) => {

@@ -118,8 +118,9 @@ async function restoreHere(options: Partial<RestoreOptions>, loads = Number.POSI
   const sent: string[] = [];
   const broken = new Error('broken off');
   link.ask = async (name, args, where) => {
-    if (name === 'load' && sent.length >= loads) throw broken;
-    if (name === 'load') sent.push(JSON.stringify(args));
+    const loadsKeys = name === 'load' || name === 'restore-stage';
+    if ((loadsKeys || name === 'restore-apply') && sent.length >= loads) throw broken;
+    if (loadsKeys) sent.push(JSON.stringify(args));
     await ask(name, args, where);
     return ask(name, args, where);
   };
@@ -180,7 +181,7 @@ test('an interrupted restore keeps clients out, across a restart too, until it h
   });
   fresh = target.nodes[0] as ClusterNode;
   const scratch = join(folder, 'scratch');
-  const before = await restoreHere({ scratch }, 3);
+  const before = await restoreHere({ scratch }, 1);
   await target.kill(fresh);
   await target.start(fresh);
   await expect(redis(fresh, 'GET cart:1')).rejects.toThrow('LOADING');
@@ -250,6 +251,10 @@ test('malformed requests are refused, and the node goes on', PATIENT, async () =
     'keep-here',
     'load',
     'restore-begin',
+    'restore-tablets',
+    'restore-stage',
+    'restore-apply',
+    'base-take',
     'restore-publish',
     'restore-finish',
   ]) {

@@ -147,7 +147,7 @@ describe('keys and rows', () => {
     const target = await backUp(node);
     await node.redis.del('key');
     node.redis.disconnect();
-    await expect(restoreFrom(target, await node.link({ load: breakOff }))).rejects.toThrow(BROKEN);
+    await expect(restoreFrom(target, await node.link({ 'restore-stage': breakOff }))).rejects.toThrow(BROKEN);
     const slow = await node.link({
       async 'restore-begin'() {
         await restoreFrom(target, await node.link());

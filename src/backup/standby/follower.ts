@@ -9,13 +9,13 @@ import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import { isFollowing, nextGeneration } from '../../cluster/standby/transitions.ts';
 import type { Slot } from '../../cluster/view.ts';
 import { megabytes, type Report } from '../progress.ts';
-import { ErrorAnswer, inBatches } from '../repository/target.ts';
+import { ErrorAnswer } from '../repository/target.ts';
 import type { ObjectRef, ReadObserver } from '../repository/types.ts';
 import { failureOf } from '../schedule-notes.ts';
-import { tabletsPartOf } from '../tablets-part.ts';
+import { bytesOfObjects, isCopiedAsFiles, objectsOfTablets } from '../tablets-part.ts';
 import { CatchUp } from './catch-up.ts';
 import type { Feed, SqlFollower, Stretch } from './parts.ts';
-import { cutRound, roundsOf } from './rounds.ts';
+import { cutRound, readRounds, roundsOf, sealedRounds } from './rounds.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
 import { checkNotReplaced, findStep } from './step-plan.ts';
 
@@ -269,38 +269,37 @@ export class Follower {
     step: Step,
     { seals }: Stretch,
     sections: readonly Slot[],
-    appliesAtOnce: boolean,
+    isFirstCopy: boolean,
   ): Promise<boolean> {
     const { standby, signal, chunkBytes } = this.#options;
     const { feed } = await this.#open();
-    const rounds = roundsOf(seals.flatMap((seal) => tabletsPartOf(seal).objects));
-    const read = (at: number): Promise<Buffer[]> =>
-      inBatches(rounds[at] ?? [], async (object) => {
-        const piece = await feed.get(object);
-        this.#reads.succeeded(object.name);
-        return piece;
-      });
-    const total = bytesOf(rounds.flat());
-    let done = bytesOf(rounds.slice(0, step.rounds).flat());
+    const rounds = roundsOf(objectsOfTablets(seals));
+    const takesFiles = isFirstCopy && isCopiedAsFiles(seals);
+    const sealed = sealedRounds(seals, rounds);
+    const get = async (object: ObjectRef): Promise<Buffer> => {
+      const piece = await feed.get(object);
+      this.#reads.succeeded(object.name);
+      return piece;
+    };
+    const total = bytesOfObjects(rounds.flat());
+    let done = bytesOfObjects(rounds.slice(0, step.rounds).flat());
     const send = async (round: number, pieces: readonly Buffer[]): Promise<boolean> => {
-      const { shares, data } = cutRound(pieces, sections, chunkBytes);
-      if (!(await standby.stage({ step: step.number, round, shares }, data))) return false;
+      signal.throwIfAborted();
+      const { shares, data } = cutRound(pieces, sections, { chunkBytes, takesFiles });
+      if (!(await standby.stage({ step: step.number, round, shares, ...(takesFiles && { takesFiles }) }, data)))
+        return false;
       if (round === rounds.length) return true;
-      if (appliesAtOnce) await standby.applyChunks(step);
+      if (isFirstCopy && !takesFiles) await standby.applyChunks(step);
+      if (takesFiles && sealed.has(round)) await standby.applyEarly({ step: step.number, sealedRound: round });
       void feed.claim(seals[0]?.name ?? step.to.seal);
       await standby.change({ type: 'progress', steps: step.number, rounds: round });
-      done += bytesOf(rounds[round - 1] ?? []);
+      done += bytesOfObjects(rounds[round - 1] ?? []);
       this.#progress = `${megabytes(done)} of ${megabytes(total)} of keys and rows`;
       this.#failure = null;
       this.#catchUp?.advanced();
       return true;
     };
-    let isOpen = true;
-    for (let at = step.rounds, pieces = await read(at); isOpen && at < rounds.length; at += 1) {
-      signal.throwIfAborted();
-      [isOpen, pieces] = await Promise.all([send(at + 1, pieces), read(at + 1)]);
-    }
-    return isOpen;
+    return readRounds(rounds, step.rounds, get, send);
   }
 }
 
@@ -311,8 +310,4 @@ function mayPass(error: unknown): boolean {
 
 function isCatchingUp({ phase, promotion }: StandbyRecord): boolean {
   return phase === 'following' && promotion !== undefined;
-}
-
-function bytesOf(objects: readonly ObjectRef[]): number {
-  return objects.reduce((sum, { bytes }) => sum + bytes, 0);
 }

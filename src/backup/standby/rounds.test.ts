@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { baseRecord, batchRecords, writeBatchesOf } from '../../cluster/backup/stream.ts';
 import { slotKey } from '../../cluster/routing/key-spaces.ts';
-import { cutInto } from '../../cluster/standby/section-requests.ts';
+import { cutInto } from '../../cluster/standby/chunks.ts';
 import { SLOT_COUNT } from '../../cluster/view.ts';
 import { decodeWriteBatch, encodeWriteBatch } from '../../storage/write-batch.ts';
 import { cutRound } from './rounds.ts';
@@ -51,7 +51,7 @@ test('the chunks of the sections give the state of the stream, in whichever orde
         const { shares, data } = cutRound(
           pieces,
           [...new Set([0, ...cuts])].sort((a, b) => a - b),
-          bytes,
+          { chunkBytes: bytes },
         );
         const chunks = cutInto(
           data,

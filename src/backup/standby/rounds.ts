@@ -1,17 +1,21 @@
 /**
- * Cuts the stream of a step into rounds, and each round into chunks for the standby's sections. Pure functions: a follower that takes a
- * step over cuts the same rounds, and each section takes a round once. So the limits of a round are part of cluster version 5.
+ * Cuts the stream of a step or a whole restore into rounds, and each round into chunks for the sections. Whoever takes the work
+ * over cuts the same rounds, and each section takes a round once. So the limits of a round are part of cluster version 5.
  */
-import { baseRecord, batchRecords, recordsOf, type TabletSpan } from '../../cluster/backup/stream.ts';
+import { baseRecord, batchRecords, recordsOf, sliceRecords, type TabletSpan } from '../../cluster/backup/stream.ts';
 import { METADATA_SPACE, METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
+import { rangesWithin } from '../../cluster/routing/key-spaces.ts';
 import { CATALOG } from '../../cluster/standby/chunk-queue.ts';
 import { kindOfKey } from '../../cluster/standby/followed-metadata.ts';
 import type { Share } from '../../cluster/standby/section-requests.ts';
 import { SLOT_COUNT, type Slot } from '../../cluster/view.ts';
 import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
+import { narrowSlice, rangesOfSlice } from '../../storage/slices/slice.ts';
 import { batchesOfSlice } from '../../storage/slices/slice-batches.ts';
 import { decodeWriteBatch, encodeWriteBatch, walkWriteBatch } from '../../storage/write-batch.ts';
-import type { ObjectRef } from '../repository/types.ts';
+import { inBatches } from '../repository/target.ts';
+import type { ObjectRef, Seal } from '../repository/types.ts';
+import { tabletsPartOf } from '../tablets-part.ts';
 
 const ROUND = { bytes: 4 * 1_048_576, objects: 64 };
 /** One transaction applies a chunk, and keeps the node's thread meanwhile. */
@@ -21,6 +25,26 @@ const METADATA_SPACE_NUMBER = Buffer.from(METADATA_SPACE, 'latin1').readUInt32BE
 
 export function roundsOf(objects: readonly ObjectRef[]): ObjectRef[][] {
   return packed(objects, ({ bytes }) => Math.max(bytes, ROUND.bytes / ROUND.objects), ROUND.bytes);
+}
+
+/** The numbers of the rounds that end at a seal, where every base is complete. Rounds count from 1. */
+export function sealedRounds(seals: readonly Seal[], rounds: readonly ObjectRef[][]): Set<number> {
+  const lasts = new Set(seals.map((seal) => tabletsPartOf(seal).objects.at(-1)?.name));
+  return new Set(rounds.flatMap((round, at) => (lasts.has(round.at(-1)?.name) ? at + 1 : [])));
+}
+
+/** Sends the rounds after the first `done`, and reads the next one meanwhile. False when `send` has said so, which ends it. */
+export async function readRounds(
+  rounds: readonly ObjectRef[][],
+  done: number,
+  get: (object: ObjectRef) => Promise<Buffer>,
+  send: (round: number, pieces: readonly Buffer[]) => Promise<boolean>,
+): Promise<boolean> {
+  const read = (at: number): Promise<Buffer[]> => inBatches(rounds[at] ?? [], get);
+  let isOpen = true;
+  for (let at = done, pieces = await read(at); isOpen && at < rounds.length; at += 1)
+    [isOpen, pieces] = await Promise.all([send(at + 1, pieces), read(at + 1)]);
+  return isOpen;
 }
 
 /** In order. A group ends with the item that fills it. */
@@ -38,20 +62,30 @@ function packed<T>(items: readonly T[], sizeOf: (item: T) => number, full: numbe
   return groups;
 }
 
+export interface CutOptions {
+  readonly chunkBytes?: number | undefined;
+  /** Slices stay what they are. Otherwise they become write batches. */
+  readonly takesFiles?: boolean;
+  /** False leaves the catalog's share out. */
+  readonly takesCatalog?: boolean;
+}
+
 /** `starts`: the first slots of the sections, ascending. */
 export function cutRound(
   pieces: readonly Buffer[],
   starts: readonly Slot[],
-  chunkBytes = CHUNK_BYTES,
+  { chunkBytes = CHUNK_BYTES, takesFiles = false, takesCatalog = true }: CutOptions = {},
 ): { shares: Share[]; data: Buffer } {
   const round = new Round(starts);
   for (const piece of pieces) {
     for (const record of recordsOf(piece)) {
       if (Buffer.isBuffer(record)) round.addBatch(record);
-      else if ('slice' in record) for (const batch of batchesOfSlice(record.slice)) round.addBatch(batch);
-      else round.addBase(record);
+      else if ('id' in record) round.addBase(record);
+      else if (takesFiles) round.addSlice(record.slice);
+      else for (const batch of batchesOfSlice(record.slice)) round.addBatch(batch);
     }
   }
+  if (!takesCatalog) round.records.delete(CATALOG);
   const shares = [...round.records].map(([section, records]) => ({
     section,
     lengths: packed(records, ({ length }) => length, chunkBytes).map((chunk) =>
@@ -90,6 +124,16 @@ class Round {
     for (const { section, from, end } of parts) {
       this.#add(section, baseRecord({ id, slotFirst: from, slotLast: end - 1 }));
       this.withGap.add(section);
+    }
+  }
+
+  addSlice(slice: Buffer): void {
+    const ranges = rangesOfSlice(slice);
+    const slotFirst = Math.min(...ranges.map(({ lo }) => slotOf(lo)));
+    const slotLast = Math.min(Math.max(...ranges.map(({ hi }) => slotOf(hi))), SLOT_COUNT - 1);
+    for (const { section, from, end } of this.#over(slotFirst, slotLast)) {
+      const part = narrowSlice(slice, rangesWithin(ranges, from, end - 1));
+      if (part !== null) this.#add(section, sliceRecords([part]));
     }
   }
 

@@ -2,8 +2,9 @@
 import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
+import type { StageRequest } from '../../cluster/standby/all-sections.ts';
 import type { FollowerNote } from '../../cluster/standby/standby-health.ts';
-import type { StageRequest, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { EarlyApply, StandbyState } from '../../cluster/standby/standby-service.ts';
 import type { Change } from '../../cluster/standby/transitions.ts';
 import type { SqlRole } from './parts.ts';
 
@@ -43,6 +44,11 @@ export class StandbyLink {
 
   async applyChunks({ number }: Step): Promise<void> {
     while (await this.#ask<boolean>('standby-apply', number));
+  }
+
+  /** Of a first copy that takes files. */
+  async applyEarly(request: EarlyApply): Promise<void> {
+    while (await this.#ask<boolean>('standby-apply-early', request));
   }
 
   /** Of a staged step. SQL goes first, since reads of tablets may wait from their first chunk until the end. */

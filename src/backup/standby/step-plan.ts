@@ -7,7 +7,7 @@ import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import type { Change } from '../../cluster/standby/transitions.ts';
 import { joinSections } from '../followed-tablets.ts';
 import type { Seal } from '../repository/types.ts';
-import { tabletsPartOf } from '../tablets-part.ts';
+import { highestTerm, tabletsPartOf } from '../tablets-part.ts';
 import type { Feed, Stretch } from './parts.ts';
 
 type Begin = Extract<Change, { type: 'begin' }>;
@@ -63,7 +63,7 @@ function pointOf(seal: Seal): Point {
     clusterId,
     generation,
     metadataIndex,
-    term: Math.max(...cuts.map(({ term }) => term)),
+    term: highestTerm(seal),
     sql: null,
   };
 }

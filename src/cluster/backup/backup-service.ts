@@ -41,7 +41,7 @@ export class BackupService extends Requests {
     super(node);
     this.#catalog = catalog;
     this.#logs = new LogKeeper(this, keptLog_bytes);
-    serveTabletReads(this, this.#logs);
+    serveTabletReads(this, this.#logs, () => this.isRestoring);
     serveLoading(this, catalog, this.loaders);
     serveRestoreSteps(this, catalog, this.restorers);
     this.serve('seal', async (request: SealRequest) => {

@@ -17,6 +17,9 @@ import { displaced } from './restore-steps.ts';
 import type { TabletSpan } from './stream.ts';
 import { ledTablet, transact } from './transact.ts';
 
+/** In place of a door: the items are keys and values as the store has them. They can only be compared. */
+export const AS_STORED = 'store';
+
 /** A door's part in a restore. */
 export interface Loader {
   /** `replaces`: what is there under the same name gives way. */
@@ -108,7 +111,11 @@ export function serveLoading(requests: Requests, catalog: Catalog, loaders: Read
     on(request, (transaction, span) => cursorOf(transaction, span, request.restore)),
   );
   requests.serve('compare', (request: LoadRequest, data) =>
-    on(request, (transaction, span) => loaderOf(request.door).differences(transaction, itemsOf(data, span), span)),
+    on(request, (transaction, span) => {
+      const items = itemsOf(data, span);
+      if (request.door !== AS_STORED) return loaderOf(request.door).differences(transaction, items, span);
+      return items.filter(({ key, value }) => !transaction.get(key)?.equals(value)).length;
+    }),
   );
   requests.serve('taken', (request: LoadRequest, data) =>
     on(request, (transaction, span) => loaderOf(request.door).taken?.(transaction, itemsOf(data, span)) ?? 0),

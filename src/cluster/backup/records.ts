@@ -8,6 +8,8 @@ export const SEAL_KEY = 'seal';
 export const RESTORE_KEY = 'restore';
 /** The number of the restore that has finished last. */
 export const FINISHED_KEY = 'restored';
+/** The same of those that have replaced the tablets. */
+export const COPIED_KEY = 'copied';
 
 export interface LastSeal extends SealName {
   /** Null: of a single backup. Nodes and commands before 0.4 leave it out. */
@@ -25,6 +27,15 @@ export interface RestorePlan {
   readonly version: string;
   /** Of keys: between which databases. After a SWAPDB its batches are others, and it begins anew. */
   readonly moves?: readonly object[];
+  /** Of a whole one: the cluster takes the backup's tablets, and their keys as they are. From cluster version 6. */
+  readonly isCopy?: true;
+}
+
+export interface RestoreCopy {
+  /** The backup's have replaced the cluster's own. */
+  readonly hasTablets: boolean;
+  /** So many rounds are staged for certain. */
+  readonly rounds: number;
 }
 
 export interface RestoreRecord {
@@ -34,6 +45,8 @@ export interface RestoreRecord {
   /** By section: what `SectionRestorer.reserve` has set aside. */
   readonly reserved: Readonly<Record<string, unknown>>;
   readonly isPublished: boolean;
+  /** With `plan.isCopy`. */
+  readonly copy?: RestoreCopy;
 }
 
 export function openRestore(catalog: Catalog): RestoreRecord | undefined {

@@ -14,24 +14,39 @@ import { type CatalogRecords, raiseCatalogVersion, TransactionRecords } from '..
 import { isReadOnlyIn } from '../catalog/standby-record.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import { malformed, unavailable } from './messages.ts';
-import { BACKUP_SECTION, FINISHED_KEY, RESTORE_KEY, type RestorePlan, type RestoreRecord } from './records.ts';
+import {
+  BACKUP_SECTION,
+  COPIED_KEY,
+  FINISHED_KEY,
+  RESTORE_KEY,
+  type RestorePlan,
+  type RestoreRecord,
+} from './records.ts';
 import type { Requests } from './requests.ts';
 import { ledTablet, transact } from './transact.ts';
 
 export type SectionContent = readonly (readonly [key: string, record: unknown])[];
 export type Sections = Readonly<Record<string, SectionContent>>;
 
+/** What stored keys may name of a section: its version, and the ids that its counters have given out. */
+export interface SectionMarks {
+  readonly version: number;
+  readonly counters: readonly (readonly [counter: string, last: number])[];
+}
+
 /** For a section that is not simply replaced. The methods throw `FolkmootError` to refuse. */
 export interface SectionRestorer {
   reserve(records: CatalogRecords, content: SectionContent, isWhole: boolean): unknown;
   publish(records: CatalogRecords, content: SectionContent, reserved: unknown, isWhole: boolean): void;
+  /** In place of `publish`, when the keys have come as they are: what the section is to hold. */
+  copied(records: CatalogRecords, content: SectionContent): SectionContent;
   /** Whether clients have removed all that was published. */
   isDropped(records: CatalogRecords, content: SectionContent, reserved: unknown): boolean;
   /** Nothing will be published: what was loaded has to go. */
   abandon(records: CatalogRecords, reserved: unknown): void;
 }
 
-type Open = (section: string) => CatalogRecords;
+type Open = (section: string) => TransactionRecords;
 type Restorers = ReadonlyMap<string, SectionRestorer>;
 type Step<Args> = (open: Open, current: RestoreRecord | undefined, args: Args, restorers: Restorers) => unknown;
 
@@ -81,11 +96,14 @@ export interface BeginRequest {
   readonly sections: Sections;
   /** The command has not checked that the cluster is empty, since a whole restore was unfinished. */
   readonly onlyResumes?: boolean;
+  /** The restore that had finished last when the cluster was found empty, or 0. A copy that began after a later one would discard its data. */
+  readonly lastFinished?: number;
 }
 
-const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes }, restorers) => {
+const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes, lastFinished }, restorers) => {
   if (typeof plan?.what !== 'string') throw malformed('the restore has no plan');
   if (onlyResumes && !current?.plan.isWhole) throw displaced();
+  if (lastFinished !== undefined && lastFinished !== (open(BACKUP_SECTION).get(FINISHED_KEY) ?? 0)) throw displaced();
   if (current !== undefined && isDeepStrictEqual(current.plan, plan)) {
     const isDropped = ([name, content]: [string, SectionContent]) =>
       restorers.get(name)?.isDropped(open(name), content, current.reserved[name]);
@@ -112,17 +130,27 @@ const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes 
     reserved,
     number: open(BACKUP_SECTION).nextId(RESTORE_KEY),
     isPublished: false,
+    ...(plan.isCopy && { copy: { hasTablets: false, rounds: 0 } }),
   };
   open(BACKUP_SECTION).put(RESTORE_KEY, record);
   return record;
 };
 
-const publish: Step<{ number: number; sections: Sections }> = (open, current, { number, sections }, restorers) => {
+export interface PublishRequest {
+  readonly number: number;
+  readonly sections: Sections;
+  /** Of a copy, by section. */
+  readonly marks?: Readonly<Record<string, SectionMarks>>;
+}
+
+const publish: Step<PublishRequest> = (open, current, { number, sections, marks = {} }, restorers) => {
   if (current === undefined || current.number !== number) throw displaced();
   if (current.isPublished) return;
+  for (const [name, { version, counters }] of Object.entries(marks)) open(name).raiseTo(version, counters);
   for (const [name, content] of Object.entries(sections)) {
     const restorer = restorers.get(name);
     if (restorer === undefined) replace(open(name), content);
+    else if (current.plan.isCopy) replace(open(name), restorer.copied(open(name), content));
     else restorer.publish(open(name), content, current.reserved[name], current.plan.isWhole);
   }
   open(BACKUP_SECTION).put(RESTORE_KEY, { ...current, isPublished: true });
@@ -141,6 +169,7 @@ const finish: Step<FinishRequest> = (open, current, { number, access, wellKnown 
   if (current?.number !== number || !current.isPublished) throw displaced();
   own.delete(RESTORE_KEY);
   own.put(FINISHED_KEY, number);
+  if (current.plan.isCopy) own.put(COPIED_KEY, number);
   return current.plan.isWhole ? restoreAccess(open(ACCESS_SECTION), new Map(access), wellKnown) : [];
 };
 

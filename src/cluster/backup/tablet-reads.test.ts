@@ -23,7 +23,7 @@ test('a node that stops between two slices of a base reads no further, and the b
     view: () => ({ self: 1 }),
   };
   const requests = new Requests(node as unknown as BackupNode);
-  serveTabletReads(requests, {} as LogKeeper);
+  serveTabletReads(requests, {} as LogKeeper, () => false);
 
   const ended = requests.ask('base', { tablet: TABLET, from: '', index: 0 }).catch((error: unknown) => error);
   node.isStopped = true;

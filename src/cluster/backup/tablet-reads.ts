@@ -14,6 +14,7 @@ import type { NodeId, TabletId } from '../view.ts';
 import type { Handover } from './handover.ts';
 import type { LogKeeper, ReadableLog } from './log-keeper.ts';
 import { type Answer, isRetriable, malformed, NO_DATA, unavailable } from './messages.ts';
+import { RESTORING_TEXT } from './records.ts';
 import { type BackupNode, inTime, type Requests } from './requests.ts';
 import type { Cut } from './seal.ts';
 import { batchRecords, sliceRecords } from './stream.ts';
@@ -56,9 +57,13 @@ type LogPart = LogRequest & { readonly bytes_max: number };
 
 const NO_LOG: Answer<LogResult> = { result: null, data: NO_DATA };
 
-export function serveTabletReads(requests: Requests, logs: LogKeeper): void {
+export function serveTabletReads(requests: Requests, logs: LogKeeper, isRestoring: () => boolean): void {
   const { node } = requests;
-  requests.serve('base', (request: BaseRequest) => readBase(node, request));
+  requests.serve('base', (request: BaseRequest) => {
+    // A restore brings keys past the log, so the log would not complete a base that began now.
+    if (isRestoring() && request.tablet !== METADATA_TABLET) throw unavailable(RESTORING_TEXT);
+    return readBase(node, request);
+  });
   requests.serve('log', (request: LogPart) => readLog(node, logs, request));
   requests.serve('logs', async (wanted: LogRequest[]) => {
     const bytes_max = Math.min(LOG_BYTES_MAX, LOGS_BYTES_MAX / wanted.length);

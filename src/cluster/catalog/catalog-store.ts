@@ -38,7 +38,7 @@ const NOTED_KEYS_MAX = 64;
 export class TransactionRecords implements CatalogRecords {
   readonly #transaction: Transaction;
   readonly #section: string;
-  readonly #version: number;
+  #version: number;
   /** By key; undefined deletes. */
   readonly #changes = new Map<string, unknown>();
   readonly #counters = new Map<string, number>();
@@ -100,6 +100,15 @@ export class TransactionRecords implements CatalogRecords {
     const id = (this.#counters.get(counter) ?? this.#lastId(counter)) + 1;
     this.#counters.set(counter, id);
     return id;
+  }
+
+  /** The section has had this version and has given out these ids, at least. */
+  raiseTo(version: number, counters: readonly (readonly [counter: string, last: number])[]): void {
+    for (const [counter, last] of counters)
+      this.#counters.set(counter, Math.max(last, this.#counters.get(counter) ?? this.#lastId(counter)));
+    if (version <= this.#version) return;
+    this.#version = version;
+    putVersion(this.#transaction, this.#section, version);
   }
 
   /** Writes what has changed. Returns the version of what a reader of this transaction sees from now on. */

@@ -38,8 +38,10 @@ export interface ClusterRecord {
   readonly replicationFactor: number;
   /** Where tablets are led and the primaries of PostgreSQL run. From cluster version 4. */
   readonly preferredZone?: string | undefined;
-  /** As it was formed. */
+  /** As it was formed, or as the cluster was whose keys it has taken as they are. */
   readonly tabletCount: number;
+  /** As it was formed itself, if a restore has replaced `tabletCount`. From cluster version 6. */
+  readonly ownTabletCount?: number;
   /** The `membershipVersion` at which an operator has last merged tablets: until it changes, their number is left alone. */
   readonly mergedByHandAt?: number;
   readonly nextNode: NodeId;
@@ -102,7 +104,7 @@ export interface TabletRecord {
   readonly sections?: readonly number[];
   /** Left out for the tablets that the cluster was formed with. */
   readonly origin?: Origin;
-  /** Of one that a standby has made for a copy: the catalog version of that moment, and a term above those of the old tablets. */
+  /** Of one that a standby or a restore has made for a copy: the catalog version of that moment, and a term above those of the old tablets. */
   readonly replaced?: { readonly fence: number; readonly term: number };
   /** It is being split or merged, under its leader of this term. The id is that of its first successor. */
   readonly attempt?: { readonly id: TabletId; readonly term: number };

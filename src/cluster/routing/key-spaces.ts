@@ -4,7 +4,7 @@
  * Some spaces are known beforehand. Those of CQL tables come and go, and a replica may hold rows of a table that its node's
  * metadata does not know yet (or not any more), so they are found by looking at what is there.
  */
-import type { ByteKey, KeyFinder, KeyRange } from '../../storage/ordered-store.ts';
+import { type ByteKey, common, type KeyFinder, type KeyRange } from '../../storage/ordered-store.ts';
 
 /** The spaces below have Redis's keys. In the others, what is under the first slot of a section may be about all its slots. */
 export const CQL_SPACE_FIRST = 16;
@@ -62,6 +62,14 @@ export function slotRanges(slotFirst: number, slotLast: number, content: KeyFind
     lo: slotKey(space, slotFirst),
     hi: slotKey(space, slotLast + 1),
   }));
+}
+
+/** The parts of `ranges`, each of which is within one space, that have these slots. */
+export function rangesWithin(ranges: readonly KeyRange[], slotFirst: number, slotLast: number): KeyRange[] {
+  return ranges.flatMap((range) => {
+    const space = Buffer.from(range.lo.slice(0, 4), 'latin1').readUInt32BE(0);
+    return common(range, { lo: slotKey(space, slotFirst), hi: slotKey(space, slotLast + 1) }) ?? [];
+  });
 }
 
 /** The highest space of a table or index that holds anything; 0 for none. */

@@ -27,6 +27,8 @@ interface Cursor {
   readonly isGapOpen: boolean;
   /** The term in which the step began here. */
   readonly term: number;
+  /** A base that comes as files (base-loading.ts): the round in which it began, and where its keys go on. From cluster version 6. */
+  readonly base?: { readonly round: number; readonly next: ByteKey } | undefined;
 }
 
 const EMPTY: Cursor = { step: 0, round: 0, staged: 0, applied: 0, needsGap: false, gap: 0, isGapOpen: false, term: 0 };
@@ -49,11 +51,34 @@ export class ChunkQueue {
 
   /** Drops what a step that was given up has left. False when a later step has begun. */
   begin(step: number): boolean {
-    const { step: current, staged, applied, gap, isGapOpen } = this.#cursor;
+    const { step: current, gap, isGapOpen } = this.#cursor;
     if (step <= current) return step === current;
-    if (applied < staged) this.#transaction.deleteRange(`${this.#head}k`, `${this.#head}l`);
-    this.#store({ ...EMPTY, step, gap, isGapOpen, term: this.#transaction.term });
+    this.#dropChunks();
+    this.#store({ ...EMPTY, step, gap, isGapOpen, term: this.#transaction.term, base: undefined });
     return true;
+  }
+
+  /** The chunks so far count no more. False when the base of that round is open already. */
+  openBase(round: number): boolean {
+    if (this.#cursor.base?.round === round) return false;
+    this.#dropChunks();
+    this.#store({ staged: 0, applied: 0, base: { round, next: '' } });
+    return true;
+  }
+
+  advanceBase(next: ByteKey): void {
+    const { base } = this.#cursor;
+    assert(base !== undefined, 'only an open base takes slices');
+    if (next > base.next) this.#store({ base: { ...base, next } });
+  }
+
+  closeBase(): void {
+    this.#store({ base: undefined });
+  }
+
+  /** Makes a log entry that changes nothing. */
+  touch(): void {
+    this.#store({});
   }
 
   /** Rounds count from 1, and each is stored everywhere before the next is sent. */
@@ -70,6 +95,7 @@ export class ChunkQueue {
 
   /** The caller applies it in this transaction. */
   take(): Buffer {
+    assert(this.#cursor.base === undefined, 'the changes since a base follow all of its slices');
     const key = this.#keyOf(this.#cursor.applied);
     const chunk = this.#transaction.get(key);
     assert(chunk !== undefined, 'a staged chunk is there until it is applied');
@@ -94,6 +120,11 @@ export class ChunkQueue {
 
   closeGap(step: number): void {
     if (this.#cursor.gap === step && this.#cursor.isGapOpen) this.#store({ isGapOpen: false });
+  }
+
+  #dropChunks(): void {
+    const { applied, staged } = this.#cursor;
+    if (applied < staged) this.#transaction.deleteRange(`${this.#head}k`, `${this.#head}l`);
   }
 
   #keyOf(index: number): ByteKey {

@@ -6,6 +6,7 @@ import { decodeWriteBatch } from '../../storage/write-batch.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { ACCESS_SECTION, readRoles, readSettings } from '../access/access-records.ts';
 import { keepsPeopleOut } from '../access/first-users.ts';
+import type { BackupNode } from '../backup/requests.ts';
 import { writeBatchesOf } from '../backup/stream.ts';
 import {
   clearSection,
@@ -28,7 +29,7 @@ import {
 import { emptyTablet } from '../placement/empty-tablet.ts';
 import type { Slot } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
-import { keysOf } from './section-requests.ts';
+import { keysOf } from './chunks.ts';
 
 /** Tablets that have been replaced may still hold elections, and doors take a later term for a later time. */
 const TERMS_SKIPPED = 100;
@@ -121,15 +122,27 @@ export function divideSections(transaction: Transaction, starts: readonly Slot[]
   }
 }
 
-/** The nodes delete the keys of the old ones, as after a split that has left them no successor. */
-export function replaceTablets(transaction: Transaction, spans: readonly NewTablet[], term: number): void {
+/**
+ * The nodes delete the keys of the old ones, as after a split that has left them no successor. The new ones are written in terms above
+ * theirs, and above `term_min`.
+ */
+export function replaceTablets(
+  transaction: Transaction,
+  spans: readonly NewTablet[],
+  term_min: number,
+  node: BackupNode,
+): void {
   const state = readMetadata(transaction);
   const cluster = state.cluster as ClusterRecord;
+  const term = Math.max(term_min, ...node.view().tablets.map(({ term }) => term));
+  // A tablet that is founded on dead nodes may never have a majority.
+  const living = new Map([...state.nodes].filter(([id, { leaving }]) => node.isAlive(id) && leaving !== true));
+  const nodes = living.size >= cluster.replicationFactor ? living : state.nodes;
   const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };
   for (const id of state.tablets.keys()) deleteTablet(transaction, id);
   for (const [number, { slotFirst, slotLast, sections }] of spans.entries())
     putTablet(transaction, {
-      ...emptyTablet(state, number, { slotFirst, slotLast }),
+      ...emptyTablet({ ...state, nodes }, number, { slotFirst, slotLast }),
       ...(sections && { sections }),
       replaced,
     });

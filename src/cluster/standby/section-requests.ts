@@ -1,15 +1,14 @@
-/** What the leader of a standby's tablet does for one of its sections. Every request may be repeated, and may come late. */
-import type { ByteKey, KeyFinder } from '../../storage/ordered-store.ts';
-import { decodeWriteBatch } from '../../storage/write-batch.ts';
+/** What the leader of a tablet does for one of its sections, on a standby or in a whole restore. Every request may be repeated, and may come late. */
 import type { Transaction } from '../../tablet/operation.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { FollowedWrites, Loader } from '../backup/loading.ts';
-import { malformed, unavailable } from '../backup/messages.ts';
+import { unavailable } from '../backup/messages.ts';
 import type { Requests } from '../backup/requests.ts';
-import { type TabletSpan, writeBatchesOf } from '../backup/stream.ts';
+import type { TabletSpan } from '../backup/stream.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
-import { isOwnKeyOfTablet } from '../routing/key-spaces.ts';
+import { BaseLoading } from './base-loading.ts';
 import { ChunkQueue } from './chunk-queue.ts';
+import { applyChunk, cutInto } from './chunks.ts';
 
 /** A request applies chunks for so long, and then says that there are more. */
 const APPLY_MS_MAX = 1_000;
@@ -30,10 +29,18 @@ export interface ApplyRequest extends SectionRequest {
   readonly needsGap: boolean;
   /** No more chunks will come. */
   readonly isStaged: boolean;
+  /** This round has ended at a seal, so the bases that have begun up to it are complete. */
+  readonly sealedRound?: number | undefined;
+}
+
+interface StageHereRequest extends SectionRequest, Share {
+  readonly round: number;
+  readonly takesFiles?: boolean;
 }
 
 export function serveSections(requests: Requests, loaders: ReadonlyMap<string, Loader>): void {
   const { node } = requests;
+  const bases = new BaseLoading(requests);
   // All but staging frees space, or is needed for that: a standby that a copy has filled can still be promoted.
   const on = <T>(
     { span }: SectionRequest,
@@ -48,9 +55,12 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
 
   /** True when there is more to do. */
   const applyOne = async (request: ApplyRequest): Promise<boolean> => {
-    const { span, step, isStaged } = request;
+    const { span, step, isStaged, sealedRound = 0 } = request;
     let listeners: FollowedWrites[] = [];
     const hasMore = await on(request, (queue, transaction) => {
+      const base = queue.cursor.step === step ? queue.cursor.base : undefined;
+      if (base !== undefined && !isStaged && base.round > sealedRound) return false;
+      if (base !== undefined) queue.closeBase();
       if (queue.has(step)) {
         listeners = [...loaders.values()].flatMap((loader) => loader.follow?.(transaction, span) ?? []);
         applyChunk(transaction, queue.take(), listeners);
@@ -62,10 +72,12 @@ export function serveSections(requests: Requests, loaders: ReadonlyMap<string, L
     return hasMore;
   };
 
-  requests.serve('standby-stage-here', async (request: SectionRequest & Share & { round: number }, data) => {
+  requests.serve('standby-stage-here', async (request: StageHereRequest, data) => {
     const { step, round, lengths, needsGap } = request;
     requireTermAbove(ledTablet(node, request.span.id), node.metadata.tablets.get(request.span.id)?.replaced?.term ?? 0);
-    await on(request, (queue) => queue.add(step, round, cutInto(data, lengths), needsGap), false);
+    const chunks = cutInto(data, lengths);
+    if (request.takesFiles) await bases.stage(request, chunks);
+    else await on(request, (queue) => queue.add(step, round, chunks, needsGap), false);
     return { result: null };
   });
   requests.serve('standby-apply-here', async (request: ApplyRequest) => {
@@ -95,47 +107,4 @@ function requireTermAbove(tablet: Tablet, term: number): void {
   if (tablet.raft.isLeader && tablet.raft.term > term) return;
   tablet.renewAbove(term);
   throw unavailable(`tablet ${tablet.id} is beginning a new term`);
-}
-
-export function cutInto(data: Buffer, lengths: readonly number[]): Buffer[] {
-  let end = 0;
-  const parts = lengths.map((length) => {
-    end += length;
-    return data.subarray(end - length, end);
-  });
-  if (end !== data.length) throw malformed('the chunks do not have their lengths');
-  return parts;
-}
-
-function applyChunk(transaction: Transaction, chunk: Buffer, listeners: readonly FollowedWrites[]): void {
-  const admits = (key: ByteKey): boolean => {
-    if (isOwnKeyOfTablet(key)) return false;
-    for (const listener of listeners) listener.written(key);
-    return true;
-  };
-  for (const batch of writeBatchesOf(chunk, keysOf(transaction))) {
-    decodeWriteBatch(batch, {
-      range(lo, hi) {
-        if (isOwnKeyOfTablet(lo)) return;
-        for (const listener of listeners) listener.rangeDeleted(lo, hi);
-        transaction.deleteRange(lo, hi);
-      },
-      put: (key, data, from, to) => admits(key) && transaction.put(key, data.subarray(from, to)),
-      delete: (key) => admits(key) && transaction.delete(key),
-    });
-  }
-  transaction.bypassedDoors?.();
-}
-
-export function keysOf(transaction: Transaction): KeyFinder {
-  return {
-    firstKey(lo, hi) {
-      let first: ByteKey | undefined;
-      transaction.scan(lo, hi, false, (key) => {
-        first = key;
-        return false;
-      });
-      return first;
-    },
-  };
 }

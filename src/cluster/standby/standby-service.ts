@@ -2,12 +2,12 @@
  * A node's part in following and promotion. The follower and the commands (`src/backup/standby/`) ask the leader of the metadata, which
  * checks each request against the record and passes it on to the leaders of the tablets.
  */
-import { describeError, FolkmootError } from '../../base/errors.ts';
+import { FolkmootError } from '../../base/errors.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import type { BackupService } from '../backup/backup-service.ts';
-import { malformed, NO_DATA, unavailable } from '../backup/messages.ts';
-import { openRestore } from '../backup/records.ts';
-import type { TabletSpan } from '../backup/stream.ts';
+import { unavailable } from '../backup/messages.ts';
+import { BACKUP_SECTION, openRestore } from '../backup/records.ts';
+import type { BackupNode } from '../backup/requests.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
@@ -19,13 +19,16 @@ import {
   standbyRecordOf,
 } from '../catalog/standby-record.ts';
 import { ClusterVersion, clusterVersionOf } from '../cluster-version.ts';
-import { METADATA_TABLET, readMetadata } from '../metadata/metadata.ts';
+import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { SlotRouter } from '../routing/slot-router.ts';
-import { type ClusterView, type Slot, sectionsOf } from '../view.ts';
+import type { Slot } from '../view.ts';
+import { applySections, askSections, partsOf, type StageRequest, sectionsIn, stageSections } from './all-sections.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
+import { cutInto } from './chunks.ts';
 import { applyCatalogChunks, checkStagedUsers, divideSections, replaceTablets } from './followed-metadata.ts';
 import { Gaps } from './gaps.ts';
-import { type ApplyRequest, cutInto, type SectionRequest, type Share, serveSections } from './section-requests.ts';
+import { serveRestoreCopy } from './restore-copy.ts';
+import { type ApplyRequest, serveSections } from './section-requests.ts';
 import { type FollowerNote, NOTE_KEY, type StandbyHealth, type StoredNote, standbyHealth } from './standby-health.ts';
 import { type Change, changed, FIRST_PRIMARY } from './transitions.ts';
 
@@ -41,11 +44,13 @@ export interface StandbyState {
   readonly clusterVersion?: number;
 }
 
-export interface StageRequest {
+/** Before the step is staged, a first copy applies the chunks of the sections whose bases were complete in that round. */
+export interface EarlyApply {
   readonly step: number;
-  readonly round: number;
-  readonly shares: readonly Share[];
+  readonly sealedRound: number;
 }
+
+const ALL_GAPS = { hasGap: () => true };
 
 export class StandbyService {
   readonly #requests: BackupService;
@@ -54,18 +59,34 @@ export class StandbyService {
   constructor(requests: BackupService, catalog: ClusterCatalog, slots: SlotRouter, phaseChanged: () => void) {
     this.#requests = requests;
     this.#catalog = catalog;
-    let phase = FIRST_PRIMARY.phase;
-    let seen = 0;
+    let record = FIRST_PRIMARY;
+    let isCopying = false;
+    const seen = { standby: 0, backup: 0 };
+    // An operation that was under way when the doors closed must not reach the tablets of a restore.
+    const guardSlots = (): void => {
+      const gaps = record.phase === 'primary' ? null : new Gaps(requests.node, record);
+      slots.standby = isCopying ? ALL_GAPS : gaps;
+    };
     catalog.watch(STANDBY_SECTION, () => {
       // A replica of the metadata that is rebuilt begins without records.
       const { version } = catalog.section(STANDBY_SECTION);
-      if (version < seen) return;
-      seen = version;
-      const record = standbyRecordOf(catalog) ?? FIRST_PRIMARY;
-      slots.standby = record.phase === 'primary' ? null : new Gaps(requests.node, record);
+      if (version < seen.standby) return;
+      seen.standby = version;
+      const { phase } = record;
+      record = standbyRecordOf(catalog) ?? FIRST_PRIMARY;
+      guardSlots();
       if (record.phase !== phase) phaseChanged();
-      phase = record.phase;
     });
+    catalog.watch(BACKUP_SECTION, () => {
+      const { version } = catalog.section(BACKUP_SECTION);
+      if (version < seen.backup) return;
+      seen.backup = version;
+      if (isCopying === (openRestore(catalog)?.copy !== undefined)) return;
+      isCopying = !isCopying;
+      guardSlots();
+      phaseChanged();
+    });
+    serveRestoreCopy(requests, catalog);
     serveSections(requests, requests.loaders);
     const serve = <Args>(name: string, handler: (args: Args, data: Buffer) => Promise<unknown>): void =>
       requests.serve(name, async (args: Args, data) => ({ result: (await handler(args, data)) ?? null }));
@@ -77,6 +98,7 @@ export class StandbyService {
     serve('standby-command', (change: Change) => this.#change(change));
     serve('standby-stage', (request: StageRequest, data) => this.#stage(request, data));
     serve('standby-apply', (step: number) => this.#apply(step));
+    serve('standby-apply-early', ({ step, sealedRound }: EarlyApply) => this.#apply(step, sealedRound));
     serve('standby-close', (steps: number) => this.#close(steps));
   }
 
@@ -137,7 +159,7 @@ export class StandbyService {
           'Run that restore again first.',
         );
       const isFenced =
-        applyToMetadata(transaction, before, change, this.#requests.node.view()) || record.phase !== before.phase;
+        applyToMetadata(transaction, before, change, this.#requests.node) || record.phase !== before.phase;
       if (isFenced) raiseCatalogVersion(transaction);
       records.put(STANDBY_KEY, change.type === 'promoted' ? { ...record, promoted_ms: transaction.now_ms } : record);
       if (change.type === 'follow' || change.type === 'demoting') records.delete(NOTE_KEY);
@@ -152,38 +174,36 @@ export class StandbyService {
   }
 
   /** False when the step is no longer being staged. */
-  async #stage({ step, round, shares }: StageRequest, data: Buffer): Promise<boolean> {
-    const parts = cutInto(
-      data,
-      shares.map(({ lengths }) => lengths.reduce((a, b) => a + b, 0)),
-    );
+  async #stage(request: StageRequest, data: Buffer): Promise<boolean> {
+    const { step, round, shares } = request;
+    const parts = partsOf(request, data);
     const sections = await this.#transact((transaction, record) => {
       if (record.step?.number !== step || record.step.isStaged) return null;
       for (const [at, { section, lengths, needsGap }] of shares.entries()) {
         if (section === CATALOG)
           new ChunkQueue(transaction, CATALOG).add(step, round, cutInto(parts[at] as Buffer, lengths), needsGap);
       }
-      return new Map(sectionsIn(transaction).map((span) => [span.slotFirst, span]));
+      return sectionsIn(transaction);
     });
     if (sections === null) return false;
-    await allEnded(
-      shares.map(async (share, at) => {
-        const span = sections.get(share.section);
-        if (span !== undefined) await this.#ask('standby-stage-here', { ...share, span, step, round }, parts[at]);
-        else if (share.section !== CATALOG) throw malformed(`no section begins at slot ${share.section}`);
-      }),
-    );
+    await stageSections(this.#requests, sections, request, parts);
     return true;
   }
 
   /** True when it has to be asked again. */
-  async #apply(number: number): Promise<boolean> {
+  async #apply(number: number, sealedRound?: number): Promise<boolean> {
     const work = await this.#transact((transaction, { step, phase }): ApplyRequest[] => {
       if (step?.number !== number || !(step.isStaged || phase === 'copying')) return [];
       const needsGap = step.sections !== undefined || new ChunkQueue(transaction, CATALOG).needsGap(number);
-      return sectionsIn(transaction).map((span) => ({ span, step: number, needsGap, isStaged: step.isStaged }));
+      return sectionsIn(transaction).map((span) => ({
+        span,
+        step: number,
+        needsGap,
+        isStaged: step.isStaged,
+        sealedRound,
+      }));
     });
-    return (await allEnded(work.map((request) => this.#ask('standby-apply-here', request)))).includes(true);
+    return applySections(this.#requests, work);
   }
 
   /** Ends the writes of clients for a demotion, or those of steps for a promotion. */
@@ -195,21 +215,18 @@ export class StandbyService {
     });
     // The command that has changed the phase may have been interrupted before every node knew of it.
     await this.#enforce(0);
-    await allEnded(spans.map((span) => this.#ask('standby-close-here', { span, step })));
-    if (record.phase !== 'promoting') return;
-    await allEnded(
-      spans.map((span) => this.#ask('standby-renew-here', { span, step, above: record.point?.term ?? 0 })),
+    await askSections(
+      this.#requests,
+      'standby-close-here',
+      spans.map((span) => ({ span, step })),
     );
-  }
-
-  async #ask<Request extends SectionRequest>(name: string, request: Request, data = NO_DATA): Promise<unknown> {
-    try {
-      return (await this.#requests.ask(name, request, { leaderOf: request.span.id, data })).result;
-    } catch (error) {
-      const { code, text } = describeError(error);
-      // The tablet was split or merged, and the next attempt finds its successors.
-      throw code === 'NOT_FOUND' ? unavailable(text) : error;
-    }
+    if (record.phase !== 'promoting') return;
+    const above = record.point?.term ?? 0;
+    await askSections(
+      this.#requests,
+      'standby-renew-here',
+      spans.map((span) => ({ span, step, above })),
+    );
   }
 }
 
@@ -222,10 +239,10 @@ function applyToMetadata(
   transaction: Transaction,
   { step, primaryId }: StandbyRecord,
   change: Change,
-  view: ClusterView,
+  node: BackupNode,
 ): boolean {
   if (change.type === 'replace-tablets' && step?.tablets !== undefined) {
-    replaceTablets(transaction, step.tablets, Math.max(...view.tablets.map(({ term }) => term)));
+    replaceTablets(transaction, step.tablets, 0, node);
     return true;
   }
   if (change.type === 'staged' && primaryId === undefined) checkStagedUsers(transaction, change.steps);
@@ -241,17 +258,4 @@ function putNote(transaction: Transaction, note: FollowerNote): void {
     note.failure === null ? null : ((records.get(NOTE_KEY) as StoredNote | undefined)?.failing_ms ?? now_ms);
   records.put(NOTE_KEY, { ...note, time_ms: now_ms, failing_ms } satisfies StoredNote);
   records.commit();
-}
-
-function sectionsIn(transaction: Transaction): TabletSpan[] {
-  return [...readMetadata(transaction).tablets.values()]
-    .flatMap(sectionsOf)
-    .map(({ id, slotFirst, slotLast }) => ({ id, slotFirst, slotLast }))
-    .sort((a, b) => a.slotFirst - b.slotFirst);
-}
-
-/** As `Promise.all`, but a retry finds nothing of this attempt still running. */
-async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(work);
-  return Promise.all(work);
 }

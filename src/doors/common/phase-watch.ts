@@ -1,4 +1,5 @@
 /** What a door knows of the cluster's part in a pair of regions. The record changes with every step of a standby, and this only with the phase. */
+import { BACKUP_SECTION, COPIED_KEY } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
 import { isReadOnly, STANDBY_SECTION, standbyRecordOf } from '../../cluster/catalog/standby-record.ts';
 
@@ -9,19 +10,32 @@ export class PhaseWatch {
   readonly #listeners: (() => void)[] = [];
   #version = -1;
   #state = '';
+  #restoreVersion = -1;
+  #lastCopy: unknown;
 
   constructor(catalog: Catalog) {
     this.#catalog = catalog;
     catalog.watch(STANDBY_SECTION, () => this.#load());
+    catalog.watch(BACKUP_SECTION, () => this.#loadRestore());
     this.#load();
+    this.#loadRestore();
   }
 
   /**
-   * Calls `listener` when the phase has changed, also if this node has missed the phases in between. The tablets may hold another history
-   * by then, in which ids and stamps repeat, so the listener forgets what it remembers of their keys.
+   * Calls `listener` when the phase has changed or a whole restore has ended, also if this node has missed what was in between. The
+   * tablets may hold another history by then, in which ids and stamps repeat, so the listener forgets what it remembers of their keys.
    */
   watch(listener: () => void): void {
     this.#listeners.push(listener);
+  }
+
+  #loadRestore(): void {
+    const { version, records } = this.#catalog.section(BACKUP_SECTION);
+    if (version <= this.#restoreVersion) return;
+    this.#restoreVersion = version;
+    if (records.get(COPIED_KEY) === this.#lastCopy) return;
+    this.#lastCopy = records.get(COPIED_KEY);
+    for (const listener of this.#listeners) listener();
   }
 
   #load(): void {

@@ -352,6 +352,11 @@ export class Overlay {
     this.#frozen = null;
   }
 
+  /** The store has got keys of this tablet that no flush has brought. */
+  forgetReads(): void {
+    this.#cache.clear();
+  }
+
   /** The replica has left this node. */
   close(): void {
     this.isClosed = true;

@@ -31,8 +31,7 @@ export const SCHEMA_RESTORER: SectionRestorer = {
     // Made by statements that were under way when the doors closed. Nobody could drop them now.
     if (isWhole) for (const name of keyspaceNames(records.entries('keyspace/'))) removeKeyspace(records, name);
     check(records, content);
-    // A backup that has keyspaces and names no order is of a cluster that an earlier release has formed.
-    if (isWhole && keyspaceNames(content).length > 0) records.put(WRITE_ORDER, 'arrival' satisfies WriteOrder);
+    if (isWhole) for (const [key, order] of unnamedOrder(records, content)) records.put(key, order);
     for (const [key, record] of content) {
       if (key.startsWith('table/')) {
         const table = record as TableRecord;
@@ -41,6 +40,9 @@ export const SCHEMA_RESTORER: SectionRestorer = {
       } else if (!key.startsWith('sweep/')) records.put(key, record);
     }
   },
+
+  // The cluster's own sweeps go too: they name spaces of the tablets that were replaced, and would empty tables of the backup.
+  copied: (records, content) => [...unnamedOrder(records, content), ...content],
 
   isDropped(records, content, spaces: Spaces) {
     const own = new Set(Object.values(spaces));
@@ -52,6 +54,12 @@ export const SCHEMA_RESTORER: SectionRestorer = {
     for (const space of Object.values(spaces)) sweepSpace(records, space);
   },
 };
+
+/** The order of writes, unless the backup names one. If it has keyspaces all the same, an earlier release has formed its cluster. */
+function unnamedOrder(records: CatalogRecords, content: SectionContent): SectionContent {
+  const order = keyspaceNames(content).length > 0 ? ('arrival' satisfies WriteOrder) : records.get(WRITE_ORDER);
+  return order === undefined ? [] : [[WRITE_ORDER, order]];
+}
 
 /** Also throws for records that nodes of this version could not read. */
 function check(records: CatalogRecords, content: SectionContent): void {
