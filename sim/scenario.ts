@@ -15,7 +15,8 @@ export interface Scenario {
 export function drawScenario(seed: number): Scenario {
   const prng = new Prng(seed);
   const focus = focusOf(seed);
-  const storeSizes = drawStoreSizes(prng.fork());
+  const manifestBytes = new Prng(seed + 4).pick([64, 256, 1_024, 16_384]);
+  const storeSizes = { ...drawStoreSizes(prng.fork()), manifestBytes };
   const coldShare = new Prng(seed + 1).pick([0, 0.05, 0.3]);
   const heldUntil_ms = seed < STANDBY_SEED_FIRST ? new Prng(seed + 3).pick([0, 0, 0, 0, 2_000, Infinity]) : 0;
   const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, heldUntil_ms, ...focus.shape(random) }));

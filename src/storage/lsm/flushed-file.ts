@@ -78,6 +78,13 @@ export class FlushedFile {
       if (this.#isTurnOver()) await nextTurn(clock);
       key = this.#keyFrom(stripe.hi);
     }
+    // A stripe at the end of a deleted range keeps its runs, whose indexes tell how much the range hides.
+    for (const key of deleted.flatMap(({ lo, hi }) => (hi < RECORDS_FIRST ? [lo, hi] : [lo]))) {
+      const stripe = stripeAt(state.stripes, key);
+      if (key === stripe.lo || this.#runs.has(stripe)) continue;
+      this.#runs.set(stripe, this.#runIn(stripe));
+      if (this.#isTurnOver(stripe.runs.length)) await nextTurn(clock);
+    }
     this.#ranges = deleted.length === 0 ? ranges : setOf(ranges).toArray();
   }
 
@@ -155,9 +162,11 @@ export class FlushedFile {
     return runs.some(({ file }) => hasLargeValues(file, this.#ground.blockBytes));
   }
 
-  #isTurnOver(): boolean {
-    this.#steps += 1;
-    return this.#steps % STEPS_A_TURN.value === 0;
+  #isTurnOver(steps = 1): boolean {
+    this.#steps += steps;
+    if (this.#steps < STEPS_A_TURN.value) return false;
+    this.#steps = 0;
+    return true;
   }
 }
 

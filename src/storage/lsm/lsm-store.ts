@@ -140,7 +140,11 @@ export class LsmStore implements OrderedStore {
     const retry = retryWith(clock, () => files.close());
     try {
       if (!options.isReadOnly) await StoreState.prepare(disk, folder);
-      const state = await StoreState.read({ disk, folder, files, retry, mayEditManifest }, clock.monotonic_ms());
+      const { manifestBytes } = options.sizes;
+      const state = await StoreState.read(
+        { disk, folder, files, retry, mayEditManifest, manifestBytes },
+        clock.monotonic_ms(),
+      );
       const store = new LsmStore(options, state, files, retry);
       await (options.isReadOnly ? store.#merger.stop() : state.removeLeftovers().then(() => store.#reserve.open()));
       if (!store.isUnchecked) await store.#check();

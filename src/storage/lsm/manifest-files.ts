@@ -44,6 +44,7 @@ export interface ManifestFilesOptions {
   readonly retry: Retry;
   /** Whether no release that lacks edits may open the store any more. */
   readonly mayEdit: () => boolean;
+  readonly headBytesMax: number | undefined;
   /** It is unknown what the disk has. Returns the error to reject with. */
   readonly fail: (cause: unknown) => Error;
 }
@@ -95,8 +96,12 @@ export class ManifestFiles {
     return this.headBytes + this.listBytes + Math.max(0, this.#bytesMax - this.bytes);
   }
 
+  get #headBytesMax(): number {
+    return this.#options.headBytesMax ?? HEAD_BYTES.value;
+  }
+
   get #bytesMax(): number {
-    return GROWTH_MAX * this.listBytes + HEAD_BYTES.value;
+    return GROWTH_MAX * this.listBytes + this.#headBytesMax;
   }
 
   /** About what one more run takes of `bytes` and `roomBytes` together. */
@@ -106,7 +111,7 @@ export class ManifestFiles {
 
   get isListDue(): boolean {
     if (this.#stored.log !== null) return this.bytes > this.#bytesMax;
-    return this.listBytes > HEAD_BYTES.value && this.#options.mayEdit();
+    return this.listBytes > this.#headBytesMax && this.#options.mayEdit();
   }
 
   get partNames(): string[] {
@@ -126,7 +131,7 @@ export class ManifestFiles {
     const layoutBytes = this.#layoutBytes + growthBy(change);
     const recordsBytes =
       manifest.records === last.records ? this.#recordsBytes : listedBytesOfRecords(manifest.records);
-    const isWhole = log === null || layoutBytes + recordsBytes <= HEAD_BYTES.value / 2;
+    const isWhole = log === null || layoutBytes + recordsBytes <= this.#headBytesMax / 2;
     const edit = isWhole ? null : editBetween(last, manifest, change.added);
     if (log !== null && edit !== null) await this.#append(manifest, log, [edit]);
     else await this.#replaceHead({ manifest, head: this.#whole(manifest, before, change), log: null });
@@ -160,7 +165,8 @@ export class ManifestFiles {
         this.#since = since;
         return this.#stored.manifest;
       });
-      for (const piece of editsOfList(listed, PIECE_FACTOR * HEAD_BYTES.value)) log = await this.#writePart(log, piece);
+      for (const piece of editsOfList(listed, PIECE_FACTOR * this.#headBytesMax))
+        log = await this.#writePart(log, piece);
       return await inTurn(async (nextJob) => {
         const old = this.partNames;
         await this.#append({ ...this.#stored.manifest, nextJob }, log, since);
@@ -174,7 +180,7 @@ export class ManifestFiles {
 
   async #append(manifest: Manifest, before: EditLog, edits: readonly Buffer[]): Promise<void> {
     const tail = Buffer.concat([before.tail, ...edits]);
-    const log = tail.length > HEAD_BYTES.value ? await this.#writePart(before, tail) : { ...before, tail };
+    const log = tail.length > this.#headBytesMax ? await this.#writePart(before, tail) : { ...before, tail };
     try {
       await this.#replaceHead({ manifest, head: encodeLog(manifest.nextJob, log), log });
     } catch (error) {

@@ -47,6 +47,8 @@ export interface StoreSizes {
   readonly runsMax: number;
   /** The stripes of a larger store may have more runs (`extraRuns`). */
   readonly largeStoreBytes?: number;
+  /** A larger manifest gets edits, and more of those get a file of their own (manifest-files.ts). */
+  readonly manifestBytes?: number;
   /** A stripe that was not written for so long is cleaned of less garbage. */
   readonly quiet_ms: number;
 }

@@ -56,6 +56,7 @@ export interface StoreStateOptions {
   readonly files: OpenFiles;
   readonly retry: Retry;
   readonly mayEditManifest: () => boolean;
+  readonly manifestBytes: number | undefined;
 }
 
 export interface StateWatcher {
@@ -84,13 +85,14 @@ export class StoreState {
   #removals: Promise<void> = Promise.resolve();
 
   private constructor(options: StoreStateOptions, stored: StoredManifest) {
-    const { disk, folder, files, retry, mayEditManifest: mayEdit } = options;
+    const { disk, folder, files, retry, mayEditManifest: mayEdit, manifestBytes: headBytesMax } = options;
     const { stripes, records, nextJob } = stored.manifest;
     const change = changeOf([...EMPTY_STRIPES], stripes);
     for (const file of change.added) assertNew(file, nextJob);
     this.stripes = stripes;
     this.records = records;
-    this.manifest = new ManifestFiles({ disk, folder, retry, mayEdit, fail: (why) => this.fail(why) }, stored, change);
+    const fail = (cause: unknown): Error => this.fail(cause);
+    this.manifest = new ManifestFiles({ disk, folder, retry, mayEdit, headBytesMax, fail }, stored, change);
     this.#disk = disk;
     this.#folder = folder;
     this.#files = files;
