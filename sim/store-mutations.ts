@@ -1,4 +1,4 @@
-/** Mistakes in the store of sorted files, which its own tests have to catch. */
+/** Mistakes in the store of sorted files, which its own tests or the seeds have to catch. */
 import type { Mutation } from './mutation.ts';
 
 const mistake = (name: string, file: string, find: string, replace: string): Mutation => ({
@@ -15,6 +15,7 @@ const inTests = (lasting: string, mutation: Mutation, testFile = 'src/storage/ls
 });
 
 const EDITS = 'manifest-files.ts';
+const LOST_EDIT = ['Buffer.concat([before.tail, ...edits])', 'Buffer.concat(edits)'] as const;
 const LARGE_TESTS = 'src/storage/lsm/large-store.test.ts';
 const SCRUBBER = '../../tablet/flush/store-scrubber.ts';
 const SCRUBBER_TESTS = 'src/tablet/flush/store-scrubber.test.ts';
@@ -47,7 +48,20 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     'const parts = await this.manifest.write(',
     'await this.#remove(unused.map(({ name }) => name)); const parts = await this.manifest.write(',
   ),
-  mistake('manifest-loses-an-edit', EDITS, 'Buffer.concat([before.tail, ...edits])', 'Buffer.concat(edits)'),
+  mistake('manifest-loses-an-edit', EDITS, ...LOST_EDIT),
+  { name: 'node-loses-an-edit', edits: mistake('', EDITS, ...LOST_EDIT).edits },
+  // Only the records of one commit are lost, so the store itself stays sound, and the seeds have to notice.
+  {
+    name: 'manifest-loses-the-records-of-an-edit',
+    edits: [
+      {
+        file: `src/storage/lsm/${EDITS}`,
+        find: 'isWhole ? null : editBetween(last, manifest,',
+        replace:
+          'isWhole ? null : editBetween(last, { ...manifest, records: manifest.nextJob % 2 ? last.records : manifest.records },',
+      },
+    ],
+  },
   mistake('new-list-loses-the-edits-beside-it', EDITS, 'log, since);', 'log, []);'),
   mistake('edit-keeps-removed-records', 'manifest-edits.ts', 'removed.push(key);', 'removed.length = 0;'),
   mistake('start-removes-the-parts', 'store-state.ts', 'new Set(this.manifest.partNames)', 'new Set<string>()'),
@@ -69,8 +83,17 @@ export const STORE_MUTATIONS: readonly Mutation[] = [
     mistake('large-values-hide-unseen', 'flushed-file.ts', 'if (bytes > 0)', 'if (bytes < 0)'),
   ),
   inTests(
-    'wants room',
+    'not worth a merge before',
     mistake('agenda-overlooks-a-full-disk', 'merge-agenda.ts', '(isShort && !last.isShort)', 'false'),
+  ),
+  inTests(
+    'alone still uses',
+    mistake('agenda-overlooks-a-pinned-file', 'merge-agenda.ts', 'if (bytes >= 0 ||', 'if (true ||'),
+  ),
+  inTests(
+    'is mended',
+    mistake('scrub-passes-the-manifest', 'lsm-store.ts', 'await manifest.checkParts();', 'await null;'),
+    LARGE_TESTS,
   ),
   mistake('damaged-block-counts-as-empty', 'sorted-file.ts', 'this.#fail(block, rangeOfKey(text));', 'undefined;'),
   mistake('cache-keeps-what-it-overwrites', 'block-cache.ts', 'position + needed - size', 'position - size'),

@@ -99,6 +99,13 @@ describe('the manifest', () => {
     expect(await rig.disk.list(FOLDER)).toEqual(files);
   });
 
+  test('is mended when the scrub finds one of its parts damaged', async () => {
+    const rig = await large();
+    rig.disk.flipBit(rig.partFiles[0] as string, 100);
+    await rig.store.scrub('', 1).then(() => rig.merged());
+    await expectReopened(rig);
+  });
+
   test('is removed with its store', async () => {
     const rig = await large();
     await rig.store.close();

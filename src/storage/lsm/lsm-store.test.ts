@@ -422,6 +422,24 @@ describe('disk space', () => {
     expect(before - rig.store.sizeBytes()).toBeGreaterThan(120 * ENTRY_BYTES);
   });
 
+  test('so does one that was not worth a merge before, in a stripe that has not changed since', async () => {
+    const rig = await loaded(3_000);
+    await rig.write({ entries: deletions([20]) }).then(() => rig.quiet());
+    const before = rig.store.merges;
+    rig.store.wantRoom(true);
+    await rig.merged();
+    expect([rig.store.merges - before, rig.store.garbageBytes()]).toEqual([1, 0]);
+  });
+
+  test('a stripe that alone still uses a shared file lets go of it, although it has not changed', async () => {
+    const rig = await loaded(3_000);
+    const old = rig.runFiles;
+    await rig.write({ entries: puts([5, ...numbers(2_850, 3_000)]) });
+    const shared = rig.runFiles.filter((file) => !old.includes(file));
+    for (let time = 0; time < 3; time += 1) await rig.quiet();
+    expect(rig.runFiles.filter((file) => shared.includes(file))).toEqual([]);
+  });
+
   test('keys that come in order get their stripes without being written again', async () => {
     const rig = await new StoreRig(SIZES).open();
     for (const write of numbers(0, 5)) await rig.write({ entries: puts(numbers(550 * write, 550 * (write + 1))) });

@@ -407,8 +407,11 @@ export class LsmStore implements OrderedStore {
     this.#merger.watchDamage(listener);
   }
 
-  scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
-    return this.#scrub.part(from, bytes, 'device');
+  async scrub(from: ByteKey, bytes: number): Promise<ScrubbedPart> {
+    const { manifest } = this.#state;
+    if (from === '') await manifest.checkParts();
+    if (from === '' && manifest.isListDue) void this.#merger.wake();
+    return await this.#scrub.part(from, bytes, 'device');
   }
 
   compact(): Promise<void> {

@@ -23,6 +23,7 @@ import {
   MANIFEST_NAME,
   type Manifest,
   ManifestEncoder,
+  openPart,
   partNamesOf,
   withPart,
 } from './manifest.ts';
@@ -67,6 +68,8 @@ export class ManifestFiles {
   #since: Buffer[] | null = null;
   /** About what the stripes will take that were cut since the last commit. */
   #cutBytes = 0;
+  /** One of whose parts could not be read as it was written. */
+  #spoiltGeneration: number | null = null;
   #isWriting = false;
 
   /** `change` leads from no runs to those of the manifest. */
@@ -110,12 +113,25 @@ export class ManifestFiles {
   }
 
   get isListDue(): boolean {
-    if (this.#stored.log !== null) return this.bytes > this.#bytesMax;
+    const { log } = this.#stored;
+    if (log !== null) return this.bytes > this.#bytesMax || log.generation === this.#spoiltGeneration;
     return this.listBytes > this.#headBytesMax && this.#options.mayEdit();
   }
 
   get partNames(): string[] {
     return partNamesOf(this.#stored.log);
+  }
+
+  /** Parts may lie for months, and only a start needs them. While memory has what they say, a new list mends one that is damaged. */
+  async checkParts(): Promise<void> {
+    const { disk, folder } = this.#options;
+    const { log } = this.#stored;
+    for (const name of partNamesOf(log)) {
+      const stored = await disk.readFile(`${folder}/${name}`).catch(() => null);
+      if (stored !== null && openPart(name, stored) !== null) continue;
+      this.#spoiltGeneration = (log as EditLog).generation;
+      return;
+    }
   }
 
   /** Bounds have moved. The next edit says so. */

@@ -153,6 +153,11 @@ export function withPart(before: EditLog, edits: Buffer): { log: EditLog; name: 
   return { log: { ...emptyLog(generation), ...counted, checksum: crc32(pieces[1], checksum) }, name, pieces };
 }
 
+/** Its edits; null when it is damaged. */
+export function openPart(name: string, stored: Buffer): Buffer | null {
+  return openBlock(stored, saltOf(name), 0);
+}
+
 export function partNamesOf(log: EditLog | null): string[] {
   return log === null ? [] : Array.from({ length: log.parts }, (_, part) => partName(log.generation, part));
 }
@@ -216,7 +221,7 @@ function readEdits(log: EditLog, now_ms: number, partOf: (name: string) => Buffe
   const parts = partNamesOf(log).map((name) => {
     const stored = partOf(name);
     if (stored === undefined) throw new DamagedError(`its manifest lacks the part ${name}`);
-    const edits = openBlock(stored, saltOf(name), 0);
+    const edits = openPart(name, stored);
     if (edits === null) throw new DamagedError(`its manifest has a wrong checksum in the part ${name}`);
     checksum = crc32(stored.subarray(-TRAILER_BYTES), checksum);
     return edits;
