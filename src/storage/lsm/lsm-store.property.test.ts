@@ -231,10 +231,13 @@ test('a write that finds no room changes nothing, wherever the disk fills up', (
 
 test('a lack of descriptors, before or after any change of the disk, only delays a write', () =>
   forSeeds(6, async (rig, prng) => {
+    // The lack ends: a write of many files begins anew after each failure, and might never get through.
+    let failures = 0;
     rig.onChange = () => {
-      if (prng.chance(0.1)) throw failure(prng.pick(['EMFILE', 'ENFILE']));
+      if (prng.chance(0.1) && failures++ < 100) throw failure(prng.pick(['EMFILE', 'ENFILE']));
     };
     for (let step = 0; step < 15; step += 1) {
+      failures = 0;
       await rig.whileTimePasses(rig.write(randomWrite(prng)));
       expectReads(rig.store, rig.expected, prng);
     }
