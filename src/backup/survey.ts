@@ -7,9 +7,9 @@ import { recordsOf } from '../cluster/backup/stream.ts';
 import { placeOfKey } from '../cluster/catalog/catalog-store.ts';
 import { CLUSTER_KEY, type ClusterRecord, METADATA_SPACE, METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { DamagedError } from '../storage/errors.ts';
+import { checkedBody } from '../storage/lsm/block.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
-import { decodeSlice } from '../storage/slices/slice.ts';
-import { layerCount, visitLayer } from '../storage/slices/slice-entries.ts';
+import { decodeSlice, notASlice } from '../storage/slices/slice.ts';
 import { walkWriteBatch } from '../storage/write-batch.ts';
 import { Progress, type Report } from './progress.ts';
 import { damaged } from './repository/envelope.ts';
@@ -19,7 +19,6 @@ import { bytesOfObjects, objectsOfTablets } from './tablets-part.ts';
 
 const OBJECTS_AT_ONCE = 4;
 const METADATA_SPACE_NUMBER = Buffer.from(METADATA_SPACE, 'latin1').readUInt32BE(0);
-const CHECKS_ONLY = { entry: () => undefined, takeBlock: () => true, takeValue: () => true };
 
 export interface SurveyOptions {
   readonly repository: Pick<Repository, 'get'>;
@@ -111,8 +110,14 @@ function readBatch(batch: Buffer, metadata: Map<ByteKey, string>): void {
   });
 }
 
-/** The checksum of an object shows what has happened in the target, and those of the blocks what the node had on its disk. */
+/** The checksum of an object covers its time in the target, and those of the blocks their way there. */
 function checkSlice(bytes: Buffer): void {
-  const slice = decodeSlice(bytes);
-  for (let depth = 0; depth < layerCount(slice); depth += 1) for (const _ of visitLayer(slice, depth, CHECKS_ONLY));
+  for (const { salt, blocks, stored } of decodeSlice(bytes).layers.flat()) {
+    let at = 0;
+    for (const { position, bytes } of blocks) {
+      if (checkedBody(stored.subarray(at, at + bytes), salt, position) === null)
+        throw notASlice('a block has a wrong checksum');
+      at += bytes;
+    }
+  }
 }

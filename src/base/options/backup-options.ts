@@ -128,6 +128,6 @@ export const BACKUP_OPTIONS = {
     ...TEXT,
     placeholder: 'DIR',
     description:
-      'The directory to unpack the backup in. It is kept if the restore is interrupted. The default is a temporary directory.',
+      'The directory to unpack the backup in, for a restore of a part or of a backup of release 0.5 or older. It is kept if the restore is interrupted. The default is a temporary directory.',
   },
 } as const satisfies Record<string, OptionSpec>;
