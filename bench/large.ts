@@ -6,8 +6,9 @@ import type { ClusterStatus } from 'folkmoot/testing';
 import { RESULTS } from './comparison.ts';
 import { readCheckpoint, saveCheckpoint } from './large/checkpoint.ts';
 import { loadRows, openDoors, Sample } from './large/data-set.ts';
+import { FailureLog } from './large/failure-log.ts';
 import { loadKeys } from './large/load-keys.ts';
-import { withRetries } from './large/retries.ts';
+import { type Failures, withRetries } from './large/retries.ts';
 import { Traffic } from './large/traffic.ts';
 import { Histogram } from './load/histogram.ts';
 import { pause } from './load/run.ts';
@@ -41,7 +42,7 @@ const flags = Flags.parse(
       default: '',
       help: 'keeps the data here; a run with the same folder goes on after the last finished step',
     },
-    out: { default: RESULTS, help: 'where to write large.md, large.json and large.svg' },
+    out: { default: RESULTS, help: 'where to write large.md, large.json, large.svg and large-failures.jsonl' },
   },
 );
 const count = flags.number('count');
@@ -68,7 +69,8 @@ const machine = describeMachine(ROOT, folder);
 const samples = new Samples({ machine, load: flags.number('rate'), step_s: STEP_S });
 for (const readings of checkpoint.readings) samples.add(readings);
 const sample = new Sample(count, checkpoint.known);
-const traffic = new Traffic();
+const failures = new FailureLog(join(flags.text('out'), 'large-failures.jsonl'), checkpoint.rows.length > 0);
+const traffic = new Traffic(failures);
 let steps = 0;
 let peak_bytes = 0;
 const heading = [
@@ -134,14 +136,16 @@ async function step(
   if (++steps <= checkpoint.rows.length) return;
   const minute = Math.round((samples.count * STEP_S) / 60);
   const from_ms = performance.now();
-  [traffic.errors, traffic.waits, peak_bytes] = [0, new Histogram(), 0];
+  [traffic.waits, peak_bytes] = [new Histogram(), 0];
+  failures.beginStep(name);
   await work();
   const seconds = (performance.now() - from_ms) / 1_000;
-  if (then !== 'nothing') await sample.check(doors, then === 'changed', { failed }).finally(save);
+  if (then !== 'nothing')
+    await sample.check(doors, then === 'changed', (door) => failuresOf(door, 'sample')).finally(save);
   if (traffic.lost > 0) throw new Error(`${traffic.lost} reads found nothing`);
   if (caps.some(({ kills }) => kills > 0)) throw new Error('the kernel has killed a node for lack of memory');
   const stores = (await readNodes()).flatMap(({ store }) => (store > 0 ? (store / 1e9).toFixed(2) : []));
-  const { waits, errors } = traffic;
+  const { waits } = traffic;
   const felt =
     waits.max_us === 0 ? ['', ''] : [waits.percentile_us(0.99), waits.max_us].map((us) => Math.round(us / 1_000));
   const cells = [
@@ -149,7 +153,7 @@ async function step(
     minute,
     seconds.toFixed(1),
     ...felt,
-    errors,
+    failures.count,
     Math.round(peak_bytes / 1e6),
     stores.join(', '),
     machine.commit,
@@ -158,17 +162,22 @@ async function step(
   save();
   const lines = [...heading, ...checkpoint.rows];
   console.log(lines.at(-1));
-  writeFileSync(join(flags.text('out'), 'large.md'), `${lines.join('\n')}\n\n![Over time](large.svg)\n`);
+  const report = [...lines, '', ...failures.summary(), '', '![Over time](large.svg)', ''];
+  writeFileSync(join(flags.text('out'), 'large.md'), report.join('\n'));
 }
 
 function save(): void {
   saveCheckpoint(folder, { ...checkpoint, addresses: cluster.addresses });
 }
 
-/** A request that is sent again. */
-function failed(error: unknown): void {
-  if (traffic.errors++ === 0)
-    console.warn(String(error), ...cluster.nodes.map((_, index) => cluster.processOf(index).log));
+/** For requests that are sent again. */
+function failuresOf(door: string, request: string): Failures {
+  const failed = (error: unknown): void => {
+    failures.add(door, request, error);
+    if (failures.count === 1)
+      console.warn(String(error), ...cluster.nodes.map((_, index) => cluster.processOf(index).log));
+  };
+  return { failed };
 }
 
 async function folkmoot(...words: string[]): Promise<void> {
@@ -188,15 +197,17 @@ async function addNode(): Promise<void> {
   save();
   await waitUntil('an even cluster', TIMEOUT_MS, async () => {
     await pause(2_000);
-    const status = await withRetries({ failed }, async () => (await fetch(`http://${adminOf(0)}/api/status`)).json());
+    const status = await withRetries(failuresOf('admin', 'status'), async () =>
+      (await fetch(`http://${adminOf(0)}/api/status`)).json(),
+    );
     return isEven(status as ClusterStatus, NODES_MAX);
   });
 }
 
-async function load(what: string, work: typeof loadKeys): Promise<void> {
+async function load(what: string, door: string, work: typeof loadKeys): Promise<void> {
   const progress = {
     loaded: (loaded: number) => traffic.count(`${what} loaded`, loaded),
-    failed,
+    ...failuresOf(door, 'load'),
   };
   const endOf = (part: number): number => Math.floor((count * part) / LOAD_PARTS);
   for (let part = 1; part <= LOAD_PARTS; part += 1)
@@ -213,7 +224,7 @@ async function restore(): Promise<void> {
   saveCheckpoint(folder, { ...checkpoint, addresses: undefined });
   cluster = await createCluster();
   // The command itself goes on where it has failed.
-  await withRetries({ failed }, () =>
+  await withRetries(failuresOf('admin', 'restore'), () =>
     folkmoot('restore', join(folder, 'backup'), `--scratch=${join(folder, 'scratch')}`),
   );
   doors = openDoors(cluster);
@@ -223,8 +234,8 @@ const startAgain = async (index: number): Promise<void> => {
   if (!cluster.processOf(index).running) await cluster.startNode(index);
 };
 
-await load('keys', loadKeys);
-await load('rows', loadRows);
+await load('keys', 'Redis', loadKeys);
+await load('rows', 'CQL', loadRows);
 const stopTraffic = traffic.start(doors, sample, flags.number('rate'));
 await step('read and write at random', () => pause(flags.number('seconds') * 1_000));
 await step('stop a node', () => cluster.processOf(1).stop());

@@ -29,6 +29,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   'postgres-failover': 'how long nobody can write when a primary fails',
   'postgres-move': 'how long a move of a database holds its clients',
   backup: 'speed, size and cost of backups',
+  transfer: 'time and CPU for each GB to fill a new node, to back up and to restore',
   standby: 'lag, cost, switch and promotion of a standby cluster',
   gaps: 'how long writes stop when a node is dead or degraded',
   pauses: 'stalls of the event loop under large values',

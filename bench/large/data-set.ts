@@ -17,6 +17,7 @@ const CHANGED_PART = 0.1;
 const INSERT = 'INSERT INTO bench.t (k, c, v) VALUES (?, ?, ?)';
 
 export interface Door {
+  readonly name: string;
   read(number: number): Promise<string | null | undefined>;
   write(number: number, value: string): Promise<unknown>;
   /** What the load has written; undefined when that was drawn at random. */
@@ -40,6 +41,7 @@ export function openDoors({ nodes, cqlNodes }: FolkmootCluster): Record<string, 
   });
   return {
     key: {
+      name: 'Redis',
       read: (number) => redis.get(keyText(number)),
       write: (number, value) => redis.set(keyText(number), value),
       loaded: () => undefined,
@@ -47,6 +49,7 @@ export function openDoors({ nodes, cqlNodes }: FolkmootCluster): Record<string, 
       close: () => redis.disconnect(),
     },
     row: {
+      name: 'CQL',
       read: async (number) =>
         (await cql.execute('SELECT v FROM bench.t WHERE k = ? AND c = ?', placeOf(number))).first()?.['v'],
       write: (number, value) => cql.execute(INSERT, [...placeOf(number), value]),
@@ -98,8 +101,9 @@ export class Sample {
   }
 
   /** Throws unless all of it is as it was written. With `changes`, a part is then written anew for the next check. */
-  async check(doors: Record<string, Door>, changes: boolean, failures: Failures): Promise<void> {
+  async check(doors: Record<string, Door>, changes: boolean, failuresAt: (door: string) => Failures): Promise<void> {
     for (const [kind, door] of Object.entries(doors)) {
+      const failures = failuresAt(door.name);
       for (let number = 0; number < this.#count; number += this.#stride) {
         const name = `${kind} ${number}`;
         const expected = this.#known.get(name) ?? door.loaded(number);

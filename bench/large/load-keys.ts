@@ -12,6 +12,10 @@ const BATCH_KEYS = 1_500;
 const PLUS = 0x2b;
 const documents = Array.from({ length: 65_521 }, () => randomDocument().toString());
 
+export function documentOf(number: number): string {
+  return documents[number % documents.length] as string;
+}
+
 export async function loadKeys(
   cluster: FolkmootCluster,
   first: number,
@@ -26,7 +30,7 @@ export async function loadKeys(
     const byNode = cluster.nodes.map((): string[] => []);
     for (let number = from; number < to; number += 1) {
       const key = keyText(number);
-      const value = documents[number % documents.length];
+      const value = documentOf(number);
       byNode[nodeOfSlot[slotOfKey(key)] as number]?.push(
         `*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${DOCUMENT.length}\r\n${value}\r\n`,
       );

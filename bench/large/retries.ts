@@ -17,8 +17,8 @@ export async function withRetries<T>(failures: Failures, attempt: (isRetry: bool
     try {
       return await attempt(attempts > 1);
     } catch (error) {
-      if (attempts === ATTEMPTS) throw error;
       failures.failed(error);
+      if (attempts === ATTEMPTS) throw error;
       await pause(RETRY_MS);
     }
   }
