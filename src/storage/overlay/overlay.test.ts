@@ -342,6 +342,19 @@ describe('the deleted head of a queue', () => {
     expect(scanAll(overlay, true)).toHaveLength(950);
   });
 
+  it('shows keys that the store gets past the log, where a scan has found none', () => {
+    const { store, overlay } = filled('stored');
+    apply(overlay, 0, 500, (batch, at) => batch.delete(key(at)));
+    const set = overlay.beginFlush() as FlushSet;
+    apply(overlay, 500, 999, (batch, at) => batch.delete(key(at)));
+    expect(scanAll(overlay, false)).toHaveLength(1);
+    store.apply(set.ranges, set.entries());
+    overlay.endFlush(set);
+    store.apply([], [[key(7), bytes('file')]]);
+    overlay.forgetReads();
+    expect(scanAll(overlay, false)).toEqual([`${key(7)}=file`, `${key(999)}=v`]);
+  });
+
   it('stays deleted for a scan whose visitor has passed it first', () => {
     const { overlay } = filled('stored');
     apply(overlay, 1, 999, (batch, at) => batch.delete(key(at)));

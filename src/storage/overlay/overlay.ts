@@ -352,9 +352,14 @@ export class Overlay {
     this.#frozen = null;
   }
 
-  /** The store has got keys of this tablet that no flush has brought. */
+  /** The store has got keys of this tablet that no flush has brought, also where scans have found none. */
   forgetReads(): void {
+    assert(this.#flushing === null, 'the store has one writer at a time');
     this.#cache.clear();
+    if (this.#young.hidden === null) return;
+    const applied = this.#young;
+    this.#young = new Generation();
+    this.#young.absorb(applied);
   }
 
   /** The replica has left this node. */
