@@ -53,17 +53,17 @@ export class StoredBlocks implements BlockSource {
       if (!concerns(run, range)) continue;
       const within = common(run, range) as KeyRange;
       const shown = clipped(ranges, within).flatMap(({ lo, hi }) => [...gapsOf(hidden, lo, hi)]);
-      const file = files.open(run.file, within);
       try {
+        const file = files.open(run.file, within);
+        const deleted = file.deletedIn(run);
+        if (deleted !== null) hidden.push(deleted);
         const blocks = file.storedBlocks(shown);
         if (blocks.blocks.length > 0) runs.push(blocks);
       } catch (error) {
-        // The disk is asked for the blocks of all runs at once.
-        if (!files.isInterruption(error)) throw error;
+        // The disk is asked for the blocks of all runs at once. The caller goes on after damage, so that must not replace an interruption.
+        if (!files.isInterruption(error)) throw interruption ?? error;
         interruption = error;
       }
-      const deleted = file.deletedIn(run);
-      if (deleted !== null) hidden.push(deleted);
     }
     if (interruption !== undefined) throw interruption;
     return runs.reverse();

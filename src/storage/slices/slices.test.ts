@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { shrinkThresholds } from '../../base/thresholds.ts';
+import { withoutStalls } from '../cold-reads.ts';
 import { DamagedError, StoreDamagedError, StoreFullError } from '../errors.ts';
 import { setOf } from '../lsm/key-ranges.ts';
 import { filesOf, RECORDS_FIRST } from '../lsm/layout.ts';
@@ -21,6 +22,8 @@ import {
 import type { MemoryDisk } from '../memory-disk.test-support.ts';
 import { common, type KeyRange } from '../ordered-store.ts';
 import { Overlay } from '../overlay/overlay.ts';
+import { withColdReads } from '../page-cache.test-support.ts';
+import { SliceSnapshotReader, SnapshotReceiver } from '../snapshot.ts';
 import { decodeWriteBatch, encodeWriteBatch } from '../write-batch.ts';
 import { readSlice, type SliceLimits } from './read-slice.ts';
 import { decodeSlice, narrowSlice } from './slice.ts';
@@ -210,6 +213,23 @@ test('damage that newer data hides does not fail a slice, and other damage does'
   expect(entriesOf(slicesOf(overlay))).toEqual(sorted(after(source.expected, deletion)));
   await source.write({ entries: [[first, 'new']] });
   expect(entriesOf(slicesOf(new Overlay(source.store)))).toEqual(sorted(source.expected));
+});
+
+test('a snapshot loses no chunk where hidden damage lies below blocks that are not in memory', async () => {
+  const source = await filled(20, 300);
+  const [damaged] = source.runFiles as [string];
+  source.disk.flipBit(damaged, 10, 0);
+  await source.write({ entries: ['00000', '00001'].map((rest) => [keyOf(0, 1, rest), 'new']) });
+  await source.store.close();
+  const open = source.disk.openToRead.bind(source.disk);
+  source.disk.openToRead = (path) =>
+    path === damaged ? open(path) : withColdReads(open(path), new Prng(1), 1, () => Promise.resolve());
+  const { store } = await source.open({ checkedBytesMax: 0 });
+  // Scans keep their blocks, and so need the disk no more.
+  for (let round = 0; round < 5; round += 1) scanned(store);
+  const reader = new SliceSnapshotReader(new Overlay(store), [KEYS]);
+  const { slice } = new SnapshotReceiver().accept(await withoutStalls(store.coldReads, () => reader.next()));
+  expect(entriesOf([slice as Buffer])).toEqual(sorted(source.expected));
 });
 
 test('what a deleted range hides does not travel, nor do old versions of a huge value', async () => {
