@@ -19,6 +19,8 @@ import type { SortedFile } from './sorted-file.ts';
 
 /** Each is a few seeks, so these take some milliseconds. */
 const STEPS_A_TURN = threshold('storage.flush-steps', 200, 4);
+/** Large values are sought in so many stripes together, so that the disk is asked for their pages at once. */
+const SEARCHES_TOGETHER = threshold('storage.flush-searches', 64, 2);
 /** The search for a large value looks ahead to the end of so many blocks, which is that of a page of the index. */
 const SEARCHED_BLOCKS = 32;
 
@@ -38,16 +40,22 @@ interface Finding {
   readonly next: ByteKey;
 }
 
+/** A single key, and by how much its value has shrunk. */
+interface Replacement extends KeyRange {
+  readonly bytes: number;
+}
+
 export class FlushedFile {
   readonly #stored: StoredFile;
   readonly #ground: FlushGround;
   /** They have all of its keys and deleted ranges. */
   #ranges: readonly KeyRange[] = [];
-  /** Single keys, ascending. */
-  readonly #replaced: (KeyRange & { readonly bytes: number })[] = [];
+  /** Ascending. */
+  readonly #replaced: Replacement[] = [];
   /** For the stripes that are still the same when it is put on them. */
   readonly #runs = new Map<Stripe, Run | null>();
   #steps = 0;
+  #turn: Promise<void> | null = null;
 
   private constructor(stored: StoredFile, ground: FlushGround) {
     this.#stored = stored;
@@ -66,24 +74,26 @@ export class FlushedFile {
   }
 
   async #study(): Promise<void> {
-    const { state, clock } = this.#ground;
+    const { state } = this.#ground;
     const { deleted } = this.#open().index;
     const ranges = [...deleted];
+    const unsearched: KeyRange[] = [];
     for (let key = this.#keyFrom(''); key !== null; ) {
       const stripe = stripeAt(state.stripes, key);
-      ranges.push({ lo: key, hi: stripe.hi });
-      if (this.#hasLargeValues(stripe)) await this.#findReplaced(key, stripe.hi);
-      // The files of one that has gone may have been removed.
-      if (stripeAt(state.stripes, key) === stripe) this.#runs.set(stripe, this.#runIn(stripe));
-      if (this.#isTurnOver()) await nextTurn(clock);
+      const range: KeyRange = { lo: key, hi: stripe.hi };
+      ranges.push(range);
+      if (!this.#hasLargeValues(stripe)) this.#runs.set(stripe, this.#runIn(stripe));
+      else if (unsearched.push(range) >= SEARCHES_TOGETHER.value) await this.#search(unsearched.splice(0));
+      if (this.#isTurnOver()) await this.#nextTurn();
       key = this.#keyFrom(stripe.hi);
     }
+    await this.#search(unsearched);
     // A stripe at the end of a deleted range keeps its runs, whose indexes tell how much the range hides.
     for (const key of deleted.flatMap(({ lo, hi }) => (hi < RECORDS_FIRST ? [lo, hi] : [lo]))) {
       const stripe = stripeAt(state.stripes, key);
       if (key === stripe.lo || this.#runs.has(stripe)) continue;
       this.#runs.set(stripe, this.#runIn(stripe));
-      if (this.#isTurnOver(stripe.runs.length)) await nextTurn(clock);
+      if (this.#isTurnOver(stripe.runs.length)) await this.#nextTurn();
     }
     this.#ranges = deleted.length === 0 ? ranges : setOf(ranges).toArray();
   }
@@ -95,17 +105,32 @@ export class FlushedFile {
     return flushedRun(files, this.#stored, stripe, { largeBytes, entryBytesMax });
   }
 
+  /** The ranges ascend, and each was the rest of a stripe. */
+  async #search(ranges: readonly KeyRange[]): Promise<void> {
+    const searches = ranges.map((range) => this.#findReplaced(range));
+    // None may go on after a failure, which removes the file.
+    await Promise.allSettled(searches);
+    for (const search of searches) for (const replacement of await search) this.#replaced.push(replacement);
+    for (const { lo, hi } of ranges) {
+      const stripe = stripeAt(this.#ground.state.stripes, lo);
+      if (stripe.hi <= hi) this.#runs.set(stripe, this.#runIn(stripe));
+      if (this.#isTurnOver()) await this.#nextTurn();
+    }
+  }
+
   /** Leaps in turn to its next key and to the next large value, so neither many keys nor many such values make it long. */
-  async #findReplaced(first: ByteKey, end: ByteKey): Promise<void> {
-    const { coldReads, clock } = this.#ground;
-    for (let key: ByteKey | null = first; key !== null && key < end; ) {
+  async #findReplaced({ lo, hi }: KeyRange): Promise<Replacement[]> {
+    const { coldReads } = this.#ground;
+    const found: Replacement[] = [];
+    for (let key: ByteKey | null = lo; key !== null && key < hi; ) {
       const own: ByteKey = key;
       const ownBytes = valueBytesOf(this.#open().index, own);
       const { bytes, next } = await withoutStalls(coldReads, () => this.#lookBelow(own, ownBytes));
-      if (bytes > 0) this.#replaced.push({ ...rangeOfKey(own), bytes });
-      if (this.#isTurnOver()) await nextTurn(clock);
+      if (bytes > 0) found.push({ ...rangeOfKey(own), bytes });
+      if (this.#isTurnOver()) await this.#nextTurn();
       key = this.#keyFrom(next);
     }
+    return found;
   }
 
   #lookBelow(key: ByteKey, ownBytes: number): Finding {
@@ -164,18 +189,24 @@ export class FlushedFile {
 
   #isTurnOver(steps = 1): boolean {
     this.#steps += steps;
-    if (this.#steps < STEPS_A_TURN.value) return false;
-    this.#steps = 0;
-    return true;
+    return this.#steps >= STEPS_A_TURN.value;
+  }
+
+  /** Searches that run together share the steps of a turn. */
+  #nextTurn(): Promise<void> {
+    this.#turn ??= new Promise((resolve) =>
+      this.#ground.clock.after(0, () => {
+        this.#steps = 0;
+        this.#turn = null;
+        resolve();
+      }),
+    );
+    return this.#turn;
   }
 }
 
 function stripeAt(stripes: readonly Stripe[], key: ByteKey): Stripe {
   return stripes[firstAfter(stripes, key)] as Stripe;
-}
-
-function nextTurn(clock: Pick<Clock, 'after'>): Promise<void> {
-  return new Promise((resolve) => clock.after(0, resolve));
 }
 
 /** Of a key that the file has. 0 when its value shares a block. */

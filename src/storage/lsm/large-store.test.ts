@@ -155,6 +155,38 @@ test('a flush and the planning after it look only into the stripes near its keys
   seeks.mockRestore();
 });
 
+test('a flush beside large values asks the disk for the indexes of many stripes at once', async () => {
+  const rig = Object.assign(await new StoreRig(SIZES).open(), { mayMerge: false });
+  const value = numbers(25).map(noise).join('');
+  await rig.write({ entries: numbers(100).map((number): Change => [key(number), value]) }).then(() => rig.merged());
+  await rig.store.close();
+  const old = rig.runFiles;
+  const open = rig.disk.openToRead.bind(rig.disk);
+  const [asked, cached] = [new Set<string>(), new Set<string>()];
+  let waits = 0;
+  rig.disk.openToRead = (path) => {
+    const file = open(path);
+    if (!old.includes(path)) return file;
+    return {
+      ...file,
+      readCached: (position, into) => cached.has(path) && file.readNow(position, into) === into.length,
+      willNeed: () => asked.add(path),
+      async read(position, length) {
+        waits += 1;
+        await rig.merged();
+        for (const each of asked) cached.add(each);
+        return file.read(position, length);
+      },
+    };
+  };
+  const { store } = await rig.open({ indexBytesMax: Infinity, descriptorsMax: 256, checkedBytesMax: 0 });
+  waits = 0;
+  await rig.write({ entries: puts(numbers(100)) });
+  expect(store.garbageBytes()).toBeGreaterThan(90 * value.length);
+  expect([cached.size, store.coldReads.stalls]).toEqual([100, 0]);
+  expect(waits).toBeLessThan(10);
+});
+
 test('writes go on while the files of a deleted range are removed, with few syncs of the folder', async () => {
   const rig = await large();
   const remove = vi.spyOn(rig.disk, 'remove');

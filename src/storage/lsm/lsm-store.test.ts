@@ -721,8 +721,14 @@ test('the further merges are behind, the more of them a writer waits for', async
   const waits: number[] = [];
   for (let time = 0; time < 3 * SIZES.runsMax; time += 1) {
     const copy = await new StoreRig(SIZES, rig.disk.clone()).open();
+    // Merges go on beside the flush, so they are counted when it begins.
+    const flush = vi.spyOn(LocalRunner.prototype, 'flush');
+    flush.mockImplementationOnce(function (this: LocalRunner, ...job) {
+      waits.push(copy.store.merges);
+      flush.mockRestore();
+      return this.flush(...job);
+    });
     await copy.write({ entries: puts([1]) });
-    waits.push(copy.store.merges);
     await copy.store.close();
     await rig.write(everywhere(100));
   }
