@@ -28,6 +28,8 @@ const sought = new KeyBytes();
 
 export interface FlushGround {
   readonly state: { readonly stripes: readonly Stripe[] };
+  /** Has the values that its entries replace. */
+  readonly below: { readonly stripes: readonly Stripe[] };
   readonly files: OpenFiles;
   readonly coldReads: ColdReads;
   readonly clock: Pick<Clock, 'after'>;
@@ -74,7 +76,7 @@ export class FlushedFile {
   }
 
   async #study(): Promise<void> {
-    const { state } = this.#ground;
+    const { state, below } = this.#ground;
     const { deleted } = this.#open().index;
     const ranges = [...deleted];
     const unsearched: KeyRange[] = [];
@@ -82,7 +84,7 @@ export class FlushedFile {
       const stripe = stripeAt(state.stripes, key);
       const range: KeyRange = { lo: key, hi: stripe.hi };
       ranges.push(range);
-      if (!this.#hasLargeValues(stripe)) this.#runs.set(stripe, this.#runIn(stripe));
+      if (!this.#hasLargeValues(stripeAt(below.stripes, key))) this.#runs.set(stripe, this.#runIn(stripe));
       else if (unsearched.push(range) >= SEARCHES_TOGETHER.value) await this.#search(unsearched.splice(0));
       if (this.#isTurnOver()) await this.#nextTurn();
       key = this.#keyFrom(stripe.hi);
@@ -134,8 +136,8 @@ export class FlushedFile {
   }
 
   #lookBelow(key: ByteKey, ownBytes: number): Finding {
-    const { state, files, blockBytes } = this.#ground;
-    const { runs, hi } = stripeAt(state.stripes, key);
+    const { below, files, blockBytes } = this.#ground;
+    const { runs, hi } = stripeAt(below.stripes, key);
     const wanted = rangeOfKey(key);
     let next = hi;
     try {

@@ -28,6 +28,7 @@ import { FlushedFile } from './flushed-file.ts';
 import type { JobRunner } from './jobs.ts';
 import { clipped, firstAfter, hullOf, setOf } from './key-ranges.ts';
 import {
+  EMPTY_STRIPES,
   RECORDS_FIRST,
   type Run,
   runOf,
@@ -39,6 +40,7 @@ import {
 } from './layout.ts';
 import type { Contents } from './manifest-edits.ts';
 import { Merger, STRIPE_PART_MIN, type StoreSizes } from './merger.ts';
+import { flushedRun } from './new-runs.ts';
 import { OpenFiles } from './open-files.ts';
 import { ReadBackError, readBack } from './read-back.ts';
 import { replacedBy, withEmptied } from './replaced-ranges.ts';
@@ -369,10 +371,9 @@ export class LsmStore implements OrderedStore {
       (deleted.at(-1)?.hi ?? '') <= RECORDS_FIRST
     )
       return;
-    const flushed: FlushedFile[] = [];
+    let flushed: FlushedFile[] = [];
     const study = async (made: readonly StoredFile[]): Promise<void> => {
-      const ground = { state, files: this.#files, coldReads: this.coldReads, clock, blockBytes: sizes.blockBytes };
-      for (const file of made) flushed.push(await FlushedFile.study(file, ground));
+      flushed = await this.#study(made, ingested !== undefined);
     };
     const change = (): Contents => ({
       stripes: flushed.reduce(
@@ -385,6 +386,22 @@ export class LsmStore implements OrderedStore {
       records: changedRecords(state.records, deleted, records),
     });
     await state.update(flush, change, study);
+  }
+
+  /** Slices take the place of all that their ranges had, so only their own older layers lie below them. */
+  async #study(made: readonly StoredFile[], areSlices: boolean): Promise<FlushedFile[]> {
+    const { clock, sizes } = this.#options;
+    const [state, files] = [this.#state, this.#files];
+    const layers = { stripes: EMPTY_STRIPES };
+    const below = areSlices ? layers : state;
+    const ground = { state, below, files, coldReads: this.coldReads, clock, blockBytes: sizes.blockBytes };
+    const flushed: FlushedFile[] = [];
+    for (const file of made) {
+      flushed.push(await FlushedFile.study(file, ground));
+      if (areSlices)
+        layers.stripes = withFlushed(layers.stripes, file.extents, (all) => flushedRun(files, file, all), 0);
+    }
+    return flushed;
   }
 
   /** What puts may take. */

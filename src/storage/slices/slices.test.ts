@@ -5,7 +5,7 @@ import { shrinkThresholds } from '../../base/thresholds.ts';
 import { withoutStalls } from '../cold-reads.ts';
 import { DamagedError, StoreDamagedError, StoreFullError } from '../errors.ts';
 import { setOf } from '../lsm/key-ranges.ts';
-import { filesOf, RECORDS_FIRST } from '../lsm/layout.ts';
+import { bytesOf, filesOf, RECORDS_FIRST } from '../lsm/layout.ts';
 import {
   after,
   type Contents,
@@ -199,6 +199,19 @@ test('blocks travel and arrive as they are stored, and become the only run of a 
   const indexAtOf = ({ store }: StoreRig) =>
     Math.max(...[...filesOf(store.stripes).keys()].map(({ indexAt }) => indexAt));
   expect(indexAtOf(rig)).toBe(indexAtOf(source));
+});
+
+test.each([null, 'small'])('large values that arrive below %s give their space back', async (value) => {
+  const source = await filled(40, 2_000);
+  const overlay = new Overlay(source.store);
+  const keys = [...source.expected.keys()];
+  const write = { entries: keys.filter((_, at) => at % 2 === 0).map((key) => [key, value] as const) };
+  apply(overlay, write);
+  const rig = await new StoreRig({ ...SMALL, fileBytes: 100_000 }).open();
+  await rig.store.ingest(slicesOf(overlay), []);
+  await rig.quiet();
+  expect(bytesOf([...filesOf(rig.store.stripes).keys()])).toBeLessThan(25 * 2_000);
+  expect(scanned(rig.store)).toEqual(sorted(after(source.expected, write)));
 });
 
 test('damage that newer data hides does not fail a slice, and other damage does', async () => {
