@@ -106,6 +106,20 @@ describe('the manifest', () => {
     await expectReopened(rig);
   });
 
+  test('is written anew when a part is damaged only on the device, below the cache', async () => {
+    const rig = await large();
+    await rig.store.close();
+    const device = rig.disk.clone();
+    const [part] = rig.partFiles as [string];
+    device.flipBit(part, 100);
+    const readDirect = async (path: string, position: number, length: number): Promise<Buffer> =>
+      (await device.readFile(path)).subarray(position, position + length);
+    await rig.open({ disk: Object.assign(rig.disk, { readDirect }), checkedBytesMax: 0 });
+    await rig.store.scrub('', 1).then(() => rig.merged());
+    expect(rig.partFiles).not.toContain(part);
+    await expectReopened(rig);
+  });
+
   test('is removed with its store', async () => {
     const rig = await large();
     await rig.store.close();

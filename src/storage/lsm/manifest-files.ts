@@ -127,7 +127,7 @@ export class ManifestFiles {
     const { disk, folder } = this.#options;
     const { log } = this.#stored;
     for (const name of partNamesOf(log)) {
-      const stored = await disk.readFile(`${folder}/${name}`).catch(() => null);
+      const stored = await readFromDevice(disk, `${folder}/${name}`).catch(() => null);
       if (stored !== null && openPart(name, stored) !== null) continue;
       this.#spoiltGeneration = (log as EditLog).generation;
       return;
@@ -241,6 +241,12 @@ export class ManifestFiles {
     }
     this.#stored = stored;
   }
+}
+
+/** Only the device tells what the next start will find. */
+async function readFromDevice(disk: Disk, path: string): Promise<Buffer> {
+  const cached = await disk.readFile(path);
+  return (await disk.readDirect?.(path, 0, cached.length)) ?? cached;
 }
 
 function growthBy({ splices, added, dropped }: LayoutChange): number {
