@@ -23,9 +23,12 @@ test('what others could read is closed to them, and what belongs to another user
     writeFileSync(join(folder, name, 'file'), 'x');
     chmodSync(join(folder, name, 'file'), 0o644);
   }
-  writeFileSync(join(folder, 'node.json'), '{}');
-  chmodSync(join(folder, 'node.json'), 0o644);
+  for (const name of ['node.json', 'scrub-position']) {
+    writeFileSync(join(folder, name), '{}');
+    chmodSync(join(folder, name), 0o644);
+  }
   await closeToOthers(folder, silentLogger);
+  expect(modeOf('scrub-position')).toBe('600');
   expect([modeOf(), modeOf('wal'), modeOf('wal', 'file'), modeOf('store', 'file'), modeOf('node.json')]).toEqual([
     '711',
     '700',

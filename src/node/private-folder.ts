@@ -11,7 +11,16 @@ import { errnoOf } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 
 /** The folder of PostgreSQL has another user, who looks after it. */
-const OWN_ENTRIES = ['node.json', 'peer-secret', 'process.lock', 'store', 'store.damaged', 'store.spare', 'wal'];
+const OWN_ENTRIES = [
+  'node.json',
+  'peer-secret',
+  'process.lock',
+  'scrub-position',
+  'store',
+  'store.damaged',
+  'store.spare',
+  'wal',
+];
 export const PRIVATE_FILE = 0o600;
 const PRIVATE_FOLDER = 0o700;
 /** Others may pass, as the user of PostgreSQL has to, and see nothing. */
