@@ -44,9 +44,10 @@ export async function copyTablets(
     done,
     (object) => repository.get(object),
     async (round, pieces) => {
-      signal?.throwIfAborted();
-      const { shares, data } = cutRound(pieces, starts, { takesFiles: true, takesCatalog: false });
-      await ask('restore-stage', { round, shares }, data);
+      for (const { data, ...part } of cutRound(round, pieces, starts, { takesFiles: true, takesCatalog: false })) {
+        signal?.throwIfAborted();
+        await ask('restore-stage', part, data);
+      }
       if (sealed.has(round) && round < rounds.length) await apply(round);
       progress.add(bytesOfObjects(rounds[round - 1] ?? []));
       return true;

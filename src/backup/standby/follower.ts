@@ -284,10 +284,11 @@ export class Follower {
     const total = bytesOfObjects(rounds.flat());
     let done = bytesOfObjects(rounds.slice(0, step.rounds).flat());
     const send = async (round: number, pieces: readonly Buffer[]): Promise<boolean> => {
-      signal.throwIfAborted();
-      const { shares, data } = cutRound(pieces, sections, { chunkBytes, takesFiles });
-      if (!(await standby.stage({ step: step.number, round, shares, ...(takesFiles && { takesFiles }) }, data)))
-        return false;
+      for (const { data, ...part } of cutRound(round, pieces, sections, { chunkBytes, takesFiles })) {
+        signal.throwIfAborted();
+        if (!(await standby.stage({ step: step.number, ...part, ...(takesFiles && { takesFiles }) }, data)))
+          return false;
+      }
       if (round === rounds.length) return true;
       if (isFirstCopy && !takesFiles) await standby.applyChunks(step);
       if (takesFiles && sealed.has(round)) await standby.applyEarly({ step: step.number, sealedRound: round });

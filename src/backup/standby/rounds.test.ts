@@ -5,7 +5,8 @@ import { slotKey } from '../../cluster/routing/key-spaces.ts';
 import { cutInto } from '../../cluster/standby/chunks.ts';
 import { SLOT_COUNT } from '../../cluster/view.ts';
 import { decodeWriteBatch, encodeWriteBatch } from '../../storage/write-batch.ts';
-import { cutRound } from './rounds.ts';
+import { pieceOfZeros, VALUE_BYTES } from '../slices.test-support.ts';
+import { cutRound, type RoundPart } from './rounds.ts';
 
 const slot = fc.constantFrom(0, 1, 2, 255, 256, SLOT_COUNT - 1);
 const key = fc.tuple(slot, fc.constantFrom('', 'a', 'b')).map(([at, rest]) => slotKey(0, at) + rest);
@@ -48,11 +49,14 @@ test('the chunks of the sections give the state of the stream, in whichever orde
       fc.array(slot),
       fc.integer({ min: 1, max: 100 }),
       (pieces, cuts, bytes) => {
-        const { shares, data } = cutRound(
-          pieces,
-          [...new Set([0, ...cuts])].sort((a, b) => a - b),
-          { chunkBytes: bytes },
-        );
+        const [{ shares, data }] = [
+          ...cutRound(
+            1,
+            pieces,
+            [...new Set([0, ...cuts])].sort((a, b) => a - b),
+            { chunkBytes: bytes },
+          ),
+        ] as [RoundPart];
         const chunks = cutInto(
           data,
           shares.flatMap(({ lengths }) => lengths),
@@ -63,4 +67,22 @@ test('the chunks of the sections give the state of the stream, in whichever orde
       },
     ),
   );
+});
+
+test.each([
+  { takesFiles: false, keys: 160, bytesMax: 20e6 },
+  { takesFiles: true, keys: 640, bytesMax: 150e6 },
+])('slices that unpack to much come in parts, also as files: $takesFiles', async ({ takesFiles, keys, bytesMax }) => {
+  const piece = await pieceOfZeros(keys);
+  expect(piece.length).toBeLessThan(1e6);
+  const parts = Array.from(cutRound(7, [piece], [0], { takesFiles }), ({ round, data }) => ({
+    round,
+    keys: [...applied([data]).keys()],
+  }));
+  for (const [at, part] of parts.entries()) {
+    expect(part.keys.length * VALUE_BYTES).toBeLessThan(bytesMax);
+    expect(part.round).toBeGreaterThan(parts[at - 1]?.round ?? 6);
+  }
+  expect(parts.at(-1)?.round).toBe(7);
+  expect(new Set(parts.flatMap((part) => part.keys)).size).toBe(keys);
 });

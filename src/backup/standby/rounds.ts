@@ -1,7 +1,9 @@
 /**
  * Cuts the stream of a step or a whole restore into rounds, and each round into chunks for the sections. Whoever takes the work
- * over cuts the same rounds, and each section takes a round once. So the limits of a round are part of cluster version 5.
+ * over cuts the same rounds, and each section takes a round once. So the limits of a round are part of cluster version 5, and
+ * those of its parts belong to version 6.
  */
+import { threshold } from '../../base/thresholds.ts';
 import { baseRecord, batchRecords, recordsOf, sliceRecords, type TabletSpan } from '../../cluster/backup/stream.ts';
 import { METADATA_SPACE, METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import { rangesWithin } from '../../cluster/routing/key-spaces.ts';
@@ -9,8 +11,9 @@ import { CATALOG } from '../../cluster/standby/chunk-queue.ts';
 import { kindOfKey } from '../../cluster/standby/followed-metadata.ts';
 import type { Share } from '../../cluster/standby/section-requests.ts';
 import { SLOT_COUNT, type Slot } from '../../cluster/view.ts';
+import { plainBytesOf } from '../../storage/lsm/block.ts';
 import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
-import { narrowSlice, rangesOfSlice } from '../../storage/slices/slice.ts';
+import { decodeSlice, narrowSlice, rangesOfSlice } from '../../storage/slices/slice.ts';
 import { batchesOfSlice } from '../../storage/slices/slice-batches.ts';
 import { decodeWriteBatch, encodeWriteBatch, walkWriteBatch } from '../../storage/write-batch.ts';
 import { inBatches } from '../repository/target.ts';
@@ -18,6 +21,10 @@ import type { ObjectRef, Seal } from '../repository/types.ts';
 import { tabletsPartOf } from '../tablets-part.ts';
 
 const ROUND = { bytes: 4 * 1_048_576, objects: 64 };
+/** Slices may unpack to 250 times their size. A part of a round ends when its slices hold so many bytes of keys and values. */
+const PART_BYTES = threshold('backup.round-part-bytes', 8 * 1_048_576, 64);
+/** Slices that stay what they are get unpacked only if a replica cannot take them, and small parts would make small files. */
+const FILES_PART_FACTOR = 16;
 /** One transaction applies a chunk, and keeps the node's thread meanwhile. */
 const CHUNK_BYTES = 256 * 1_024;
 const SPACE_BYTES = 4;
@@ -70,30 +77,38 @@ export interface CutOptions {
   readonly takesCatalog?: boolean;
 }
 
-/** `starts`: the first slots of the sections, ascending. */
-export function cutRound(
+/** What one request stages. */
+export interface RoundPart {
+  /** The last part has the number of its round. Those before it have ascending fractions above the round before, and count as rounds. */
+  readonly round: number;
+  readonly shares: Share[];
+  readonly data: Buffer;
+}
+
+/** A round without slices is one part. `starts`: the first slots of the sections, ascending. */
+export function* cutRound(
+  number: number,
   pieces: readonly Buffer[],
   starts: readonly Slot[],
   { chunkBytes = CHUNK_BYTES, takesFiles = false, takesCatalog = true }: CutOptions = {},
-): { shares: Share[]; data: Buffer } {
-  const round = new Round(starts);
+): Generator<RoundPart> {
+  const partBytes = PART_BYTES.value * (takesFiles ? FILES_PART_FACTOR : 1);
+  let round = new Round(starts, takesCatalog);
+  let parts = 1;
   for (const piece of pieces) {
     for (const record of recordsOf(piece)) {
+      if (round.unpackedBytes >= partBytes) {
+        parts += 1;
+        yield { round: number - 1 / parts, ...round.finish(chunkBytes) };
+        round = new Round(starts, takesCatalog);
+      }
       if (Buffer.isBuffer(record)) round.addBatch(record);
       else if ('id' in record) round.addBase(record);
       else if (takesFiles) round.addSlice(record.slice);
-      else for (const batch of batchesOfSlice(record.slice)) round.addBatch(batch);
+      else round.addKeysOf(record.slice);
     }
   }
-  if (!takesCatalog) round.records.delete(CATALOG);
-  const shares = [...round.records].map(([section, records]) => ({
-    section,
-    lengths: packed(records, ({ length }) => length, chunkBytes).map((chunk) =>
-      chunk.reduce((sum, { length }) => sum + length, 0),
-    ),
-    needsGap: round.withGap.has(section),
-  }));
-  return { shares, data: Buffer.concat([...round.records.values()].flat()) };
+  yield { round: number, ...round.finish(chunkBytes) };
 }
 
 interface Part {
@@ -103,14 +118,18 @@ interface Part {
 }
 
 class Round {
+  /** About what the sections' slices take as write batches. */
+  unpackedBytes = 0;
   /** By section. */
-  readonly records = new Map<number, Buffer[]>();
-  readonly withGap = new Set<number>();
+  readonly #records = new Map<number, Buffer[]>();
+  readonly #withGap = new Set<number>();
+  readonly #takesCatalog: boolean;
   /** By slot: the first slot of its section, and the first of the next. */
   readonly #first = new Uint16Array(SLOT_COUNT);
   readonly #end = new Uint16Array(SLOT_COUNT);
 
-  constructor(starts: readonly Slot[]) {
+  constructor(starts: readonly Slot[], takesCatalog: boolean) {
+    this.#takesCatalog = takesCatalog;
     for (const [at, first] of starts.entries()) {
       const end = starts[at + 1] ?? SLOT_COUNT;
       this.#first.fill(first, first, end);
@@ -118,22 +137,44 @@ class Round {
     }
   }
 
+  finish(chunkBytes: number): Omit<RoundPart, 'round'> {
+    if (!this.#takesCatalog) this.#records.delete(CATALOG);
+    const shares = [...this.#records].map(([section, records]) => ({
+      section,
+      lengths: packed(records, ({ length }) => length, chunkBytes).map((chunk) =>
+        chunk.reduce((sum, { length }) => sum + length, 0),
+      ),
+      needsGap: this.#withGap.has(section),
+    }));
+    return { shares, data: Buffer.concat([...this.#records.values()].flat()) };
+  }
+
   addBase(span: TabletSpan): void {
     const { id, slotFirst, slotLast } = span;
     const parts = id === METADATA_TABLET ? [{ section: CATALOG, from: 0, end: 0 }] : this.#over(slotFirst, slotLast);
     for (const { section, from, end } of parts) {
       this.#add(section, baseRecord({ id, slotFirst: from, slotLast: end - 1 }));
-      this.withGap.add(section);
+      this.#withGap.add(section);
     }
   }
 
   addSlice(slice: Buffer): void {
     const ranges = rangesOfSlice(slice);
+    const unpackedBytes = unpackedBytesOf(slice);
     const slotFirst = Math.min(...ranges.map(({ lo }) => slotOf(lo)));
     const slotLast = Math.min(Math.max(...ranges.map(({ hi }) => slotOf(hi))), SLOT_COUNT - 1);
     for (const { section, from, end } of this.#over(slotFirst, slotLast)) {
       const part = narrowSlice(slice, rangesWithin(ranges, from, end - 1));
-      if (part !== null) this.#add(section, sliceRecords([part]));
+      if (part === null) continue;
+      this.#add(section, sliceRecords([part]));
+      this.unpackedBytes += unpackedBytes;
+    }
+  }
+
+  addKeysOf(slice: Buffer): void {
+    for (const batch of batchesOfSlice(slice)) {
+      this.addBatch(batch);
+      this.unpackedBytes += batch.length;
     }
   }
 
@@ -175,7 +216,7 @@ class Round {
     const write = (key: ByteKey, value: Buffer | null = null): void => {
       const kind = key >= METADATA_SPACE ? kindOfKey(key) : undefined;
       if (kind === 'own') return;
-      if (kind === 'schema') this.withGap.add(CATALOG);
+      if (kind === 'schema') this.#withGap.add(CATALOG);
       const { entries, values } = partOf(kind === undefined ? (this.#first[slotOf(key)] as Slot) : CATALOG);
       entries.push({ key });
       values.push(value);
@@ -204,10 +245,23 @@ class Round {
   }
 
   #add(section: number, record: Buffer): void {
-    const records = this.records.get(section) ?? [];
+    const records = this.#records.get(section) ?? [];
     records.push(record);
-    this.records.set(section, records);
+    this.#records.set(section, records);
   }
+}
+
+function unpackedBytesOf(slice: Buffer): number {
+  const { layers, changes } = decodeSlice(slice);
+  let sum = changes.length;
+  for (const { blocks, stored } of layers.flat()) {
+    let at = 0;
+    for (const { bytes } of blocks) {
+      sum += plainBytesOf(stored.subarray(at, at + bytes));
+      at += bytes;
+    }
+  }
+  return sum;
 }
 
 function slotOf(key: ByteKey): Slot {

@@ -81,7 +81,7 @@ export class ChunkQueue {
     this.#store({});
   }
 
-  /** Rounds count from 1, and each is stored everywhere before the next is sent. */
+  /** The numbers of rounds ascend from above 0, and each is stored everywhere before the next is sent. */
   add(step: number, round: number, chunks: readonly Buffer[], needsGap: boolean): void {
     if (!this.begin(step) || round <= this.#cursor.round) return;
     const { staged } = this.#cursor;

@@ -75,7 +75,9 @@ export function serveRestoreCopy(requests: Requests, catalog: ClusterCatalog): v
     const { number, round, shares } = request;
     const parts = partsOf(request, data);
     await stageSections(requests, await sectionsOf(number), { step: STEP, round, shares, takesFiles: true }, parts);
-    await on(number, (_transaction, copy, put) => round > copy.rounds && put({ ...copy, rounds: round }));
+    // Only the last part of a round has a whole number.
+    const rounds = Math.floor(round);
+    await on(number, (_transaction, copy, put) => rounds > copy.rounds && put({ ...copy, rounds }));
     return { result: null };
   });
   requests.serve('restore-apply', async ({ number, round }: RestoreRound) => {
