@@ -98,20 +98,25 @@ async function replay(
   progress.skip(bytesOfObjects(pieces.slice(0, done)));
   // A value in the overlay keeps its whole piece in memory.
   let heldBytes = 0;
+  const flush = async (): Promise<void> => {
+    const set = overlay.beginFlush();
+    if (set === null) return;
+    await store.write(set.ranges, set.entries(), [[PIECES_KEY, Buffer.from(String(done))]]).catch(refuseScratch);
+    overlay.endFlush(set);
+    heldBytes = 0;
+  };
   while (done < pieces.length) {
     signal?.throwIfAborted();
     for (const piece of await Promise.all(pieces.slice(done, done + READ_AHEAD).map((each) => repository.get(each)))) {
-      for (const batch of writeBatchesOf(piece, overlay))
+      for (const batch of writeBatchesOf(piece, overlay)) {
+        // Also within a piece, whose slices may unpack to gigabytes. After an interruption it is applied again from its start.
+        if (overlay.bytes > FLUSH_BYTES) await flush();
         overlay.applyEncoded(filter?.(batch) ?? batch, overlay.appliedIndex + 1);
+      }
       done += 1;
       heldBytes += piece.length;
       progress.add(piece.length);
-      const set =
-        done === pieces.length || Math.max(heldBytes, overlay.bytes) > FLUSH_BYTES ? overlay.beginFlush() : null;
-      if (set === null) continue;
-      await store.write(set.ranges, set.entries(), [[PIECES_KEY, Buffer.from(String(done))]]).catch(refuseScratch);
-      overlay.endFlush(set);
-      heldBytes = 0;
+      if (done === pieces.length || heldBytes > FLUSH_BYTES) await flush();
     }
   }
   return overlay;
