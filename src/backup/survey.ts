@@ -7,10 +7,9 @@ import { recordsOf } from '../cluster/backup/stream.ts';
 import { placeOfKey } from '../cluster/catalog/catalog-store.ts';
 import { CLUSTER_KEY, type ClusterRecord, METADATA_SPACE, METADATA_TABLET } from '../cluster/metadata/metadata.ts';
 import { DamagedError } from '../storage/errors.ts';
-import { checkedBody } from '../storage/lsm/block.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
-import { decodeSlice, notASlice } from '../storage/slices/slice.ts';
 import { walkWriteBatch } from '../storage/write-batch.ts';
+import { checkedPiece } from './checked-piece.ts';
 import { Progress, type Report } from './progress.ts';
 import { damaged } from './repository/envelope.ts';
 import { inBatches } from './repository/target.ts';
@@ -38,7 +37,7 @@ export async function surveyBackup(
     const some = objects.slice(at, at + OBJECTS_AT_ONCE);
     for (const [name, piece] of await inBatches(
       some,
-      async (each) => [each.name, await repository.get(each)] as const,
+      async (each) => [each.name, await checkedPiece(repository, each)] as const,
     )) {
       try {
         readPiece(piece, metadata);
@@ -91,8 +90,7 @@ export class SealedCatalog {
 function readPiece(piece: Buffer, metadata: Map<ByteKey, string>): void {
   for (const record of recordsOf(piece)) {
     if (Buffer.isBuffer(record)) readBatch(record, metadata);
-    else if ('slice' in record) checkSlice(record.slice);
-    else if (record.id === METADATA_TABLET) metadata.clear();
+    else if ('id' in record && record.id === METADATA_TABLET) metadata.clear();
   }
 }
 
@@ -108,16 +106,4 @@ function readBatch(batch: Buffer, metadata: Map<ByteKey, string>): void {
       else metadata.delete(key);
     },
   });
-}
-
-/** The checksum of an object covers its time in the target, and those of the blocks their way there. */
-function checkSlice(bytes: Buffer): void {
-  for (const { salt, blocks, stored } of decodeSlice(bytes).layers.flat()) {
-    let at = 0;
-    for (const { position, bytes } of blocks) {
-      if (checkedBody(stored.subarray(at, at + bytes), salt, position) === null)
-        throw notASlice('a block has a wrong checksum');
-      at += bytes;
-    }
-  }
 }

@@ -1,12 +1,13 @@
 /** Reads every seal and every object of a repository, and tells which moments can be restored. */
 import { FolkmootError } from '../base/errors.ts';
+import { checkedPiece } from './checked-piece.ts';
 import { Progress, type Report } from './progress.ts';
 import { damaged } from './repository/envelope.ts';
 import { wrongTimes } from './repository/order.ts';
 import { noBackup, objectsOf } from './repository/repository.ts';
 import { inBatches } from './repository/target.ts';
 import type { Repository, SealRef } from './repository/types.ts';
-import { tabletsPartOf } from './tablets-part.ts';
+import { objectsOfTablets } from './tablets-part.ts';
 
 const OBJECTS_AT_ONCE = 4;
 
@@ -43,7 +44,7 @@ async function readChain(repository: Repository, refs: readonly SealRef[], repor
   };
   const seals = (await inBatches(refs, (ref) => repository.readSeal(ref).catch(note))).filter((seal) => seal !== null);
   // Throws for a format that is too new.
-  for (const seal of seals) tabletsPartOf(seal);
+  const pieces = new Set(objectsOfTablets(seals));
   const objects = seals.flatMap(objectsOf);
   const bytes = objects.reduce((sum, object) => sum + object.bytes, 0);
   const progress = new Progress(report, `reading ${refs[0]?.chain}`, bytes);
@@ -51,7 +52,8 @@ async function readChain(repository: Repository, refs: readonly SealRef[], repor
   await inBatches(
     objects,
     async (object) => {
-      if ((await repository.get(object).catch(note)) !== null) good.add(object.name);
+      const read = pieces.has(object) ? checkedPiece(repository, object) : repository.get(object);
+      if ((await read.catch(note)) !== null) good.add(object.name);
       progress.add(object.bytes);
     },
     OBJECTS_AT_ONCE,
