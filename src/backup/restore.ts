@@ -3,7 +3,13 @@ import { FolkmootError } from '../base/errors.ts';
 import { VERSION } from '../base/package.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
 import { wellKnownUsers } from '../cluster/access/restored-users.ts';
-import { BACKUP_SECTION, FINISHED_KEY, type RestorePlan, type RestoreRecord } from '../cluster/backup/records.ts';
+import {
+  BACKUP_SECTION,
+  FINISHED_KEY,
+  RESTORE_KEY,
+  type RestorePlan,
+  type RestoreRecord,
+} from '../cluster/backup/records.ts';
 import {
   type BeginRequest,
   type FinishRequest,
@@ -156,7 +162,8 @@ async function copy(run: Run): Promise<number> {
   const progress = new Progress(report, 'loading', bytesOfObjects(objectsOfTablets(lineage)));
   await copyTablets(options, lineage, { number, tabletCount: catalog.tabletCount }, progress);
   const marks = Object.fromEntries(Object.keys(sections).map((name) => [name, catalog.marks(name)]));
-  await step(link, 'restore-publish', { number, sections, marks } satisfies PublishRequest);
+  const unfinished = new Map(catalog.section(BACKUP_SECTION)).get(RESTORE_KEY) as RestoreRecord | undefined;
+  await step(link, 'restore-publish', { number, sections, marks, unfinished } satisfies PublishRequest);
   if (options.compares) {
     await withStage(options, lineage, async (stage) => {
       await link.refresh();

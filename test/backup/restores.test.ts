@@ -11,7 +11,7 @@ import type { Selection } from '../../src/backup/selection.ts';
 import { PostgresRestore } from '../../src/backup/sql/groups.ts';
 import { withStage } from '../../src/backup/stage.ts';
 import { METADATA_TABLET } from '../../src/cluster/metadata/metadata.ts';
-import { slotKey } from '../../src/cluster/routing/key-spaces.ts';
+import { slotKey, TABLE_SPACE_FIRST } from '../../src/cluster/routing/key-spaces.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { type BackupNode, startBackupNode } from '../support/backup-node.ts';
 import { folkmoot, killCommands } from '../support/command.ts';
@@ -48,12 +48,12 @@ async function restoreFrom(target: string, link: ClusterLink, selection: Selecti
   return lines.join('\n');
 }
 
-/** Keys and elements of database 0, whether clients see them or not. */
-async function storedRecords(node: BackupNode): Promise<number> {
+/** Of one space, whether clients see them or not. The default has the keys and elements of database 0. */
+async function storedRecords(node: BackupNode, space = 0): Promise<number> {
   const repository = await openRepository({ target: await backUp(node) });
   const lineage = await repository.lineage(await repository.findSeal());
   return withStage({ repository, report: () => undefined }, lineage, async (stage) =>
-    stage.begin().count(slotKey(0, 0), slotKey(1, 0)),
+    stage.begin().count(slotKey(space, 0), slotKey(space + 1, 0)),
   );
 }
 
@@ -139,6 +139,22 @@ describe('keys and rows', () => {
     await expect(restoreFrom(target, breaking, selection)).rejects.toThrow(BROKEN);
     expect(await restoreFrom(target, await node.link(), selection)).toContain('resuming');
     expect(await cql.json('k FROM copy.t')).toEqual([{ k: 1 }]);
+  });
+
+  test('a whole restore does not keep the rows of a keyspace that was half restored at its moment', async () => {
+    const [node, next] = await Promise.all([startBackupNode(), startBackupNode()]);
+    const cql = node.cql();
+    await cql.change("CREATE KEYSPACE shop WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
+    await cql.change('CREATE TABLE shop.t (k int PRIMARY KEY)');
+    await cql.change('INSERT INTO shop.t (k) VALUES (1)');
+    const selection = { kind: 'keyspace', name: 'shop', as: 'copy' } as const;
+    const breaking = await node.link({ 'restore-publish': breakOff });
+    await expect(restoreFrom(await backUp(node), breaking, selection)).rejects.toThrow(BROKEN);
+    const reserved = TABLE_SPACE_FIRST + 1;
+    expect(await storedRecords(node, reserved)).toBeGreaterThan(0);
+    await restoreFrom(await backUp(node), await next.link());
+    await expect.poll(() => storedRecords(next, reserved), WAIT).toBe(0);
+    expect(await next.cql().json('k FROM shop.t')).toEqual([{ k: 1 }]);
   });
 
   test('a command that meant to resume leaves the cluster alone if another has finished that restore', async () => {

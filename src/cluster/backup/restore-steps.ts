@@ -116,9 +116,7 @@ const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes,
       'Run that restore again, or start a new cluster with empty data folders.',
     );
   }
-  if (current?.isPublished === false) {
-    for (const [name, reserved] of Object.entries(current.reserved)) restorers.get(name)?.abandon(open(name), reserved);
-  }
+  abandon(open, current, restorers);
   const reserved = Object.fromEntries(
     Object.entries(sections).map(([name, content]) => [
       name,
@@ -136,14 +134,22 @@ const begin: Step<BeginRequest> = (open, current, { plan, sections, onlyResumes,
   return record;
 };
 
+/** What a restore has loaded and not published is swept. */
+function abandon(open: Open, restore: RestoreRecord | undefined, restorers: Restorers): void {
+  if (restore?.isPublished !== false) return;
+  for (const [name, reserved] of Object.entries(restore.reserved)) restorers.get(name)?.abandon(open(name), reserved);
+}
+
 export interface PublishRequest {
   readonly number: number;
   readonly sections: Sections;
   /** Of a copy, by section. */
   readonly marks?: Readonly<Record<string, SectionMarks>>;
+  /** Of a copy: the restore that the backup's own cluster was in the middle of. Its rows have come along. */
+  readonly unfinished?: RestoreRecord | undefined;
 }
 
-const publish: Step<PublishRequest> = (open, current, { number, sections, marks = {} }, restorers) => {
+const publish: Step<PublishRequest> = (open, current, { number, sections, marks = {}, unfinished }, restorers) => {
   if (current === undefined || current.number !== number) throw displaced();
   if (current.isPublished) return;
   for (const [name, { version, counters }] of Object.entries(marks)) open(name).raiseTo(version, counters);
@@ -153,6 +159,7 @@ const publish: Step<PublishRequest> = (open, current, { number, sections, marks 
     else if (current.plan.isCopy) replace(open(name), restorer.copied(open(name), content));
     else restorer.publish(open(name), content, current.reserved[name], current.plan.isWhole);
   }
+  abandon(open, unfinished, restorers);
   open(BACKUP_SECTION).put(RESTORE_KEY, { ...current, isPublished: true });
 };
 
