@@ -284,7 +284,7 @@ export class Chain {
     if (this.#recordBytes === 0) return;
     const piece = Buffer.concat(this.#records);
     let sliceBytes = 0;
-    for (const record of recordsOf(piece)) if ('slice' in record) sliceBytes += (record.slice as Buffer).length;
+    for (const record of recordsOf(piece)) if ('storedSlice' in record) sliceBytes += record.storedSlice.length;
     if (sliceBytes > 0) this.#version = StreamVersion.slices;
     const isCompressed = 2 * sliceBytes > PIECE_BYTES;
     this.#objects.push(await this.#options.repository.put(this.#name, 'tablets', piece, isCompressed));

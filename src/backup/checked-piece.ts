@@ -10,7 +10,7 @@ import type { ObjectRef, Repository } from './repository/types.ts';
 export async function checkedPiece(repository: Pick<Repository, 'get'>, object: ObjectRef): Promise<Buffer> {
   const piece = await repository.get(object);
   try {
-    for (const record of recordsOf(piece)) if (!Buffer.isBuffer(record) && 'slice' in record) checkSlice(record.slice);
+    for (const record of recordsOf(piece)) if ('storedSlice' in record) checkSlice(record.storedSlice);
   } catch (error) {
     throw error instanceof DamagedError ? damaged(object.name, `is damaged: ${error.message}`) : error;
   }

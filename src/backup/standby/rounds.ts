@@ -104,8 +104,8 @@ export function* cutRound(
       }
       if (Buffer.isBuffer(record)) round.addBatch(record);
       else if ('id' in record) round.addBase(record);
-      else if (takesFiles) round.addSlice(record.slice);
-      else round.addKeysOf(record.slice);
+      else if (takesFiles) round.addSlice(record.storedSlice);
+      else round.addKeysOf(record.storedSlice);
     }
   }
   yield { round: number, ...round.finish(chunkBytes) };

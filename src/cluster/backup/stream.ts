@@ -24,7 +24,8 @@ const HEADER_BYTES = 5;
 export type TabletSpan = Pick<TabletView, 'id' | 'slotFirst' | 'slotLast' | 'sections'>;
 
 export interface SliceRecord {
-  readonly slice: Buffer;
+  /** Not `slice`, which a write batch has too, as every buffer does. */
+  readonly storedSlice: Buffer;
 }
 
 export function isStreamVersion(version: unknown): boolean {
@@ -61,7 +62,7 @@ function records(kind: number, bodies: readonly Uint8Array[]): Buffer {
 export function* writeBatchesOf(piece: Buffer, content: KeyFinder): Generator<Buffer> {
   for (const record of recordsOf(piece)) {
     if (Buffer.isBuffer(record)) yield record;
-    else if ('slice' in record) yield* batchesOfSlice(record.slice);
+    else if ('storedSlice' in record) yield* batchesOfSlice(record.storedSlice);
     else yield encodeWriteBatch(rangesOf(record, content), [], []);
   }
 }
@@ -76,7 +77,7 @@ export function* recordsOf(piece: Buffer): Generator<Buffer | SliceRecord | Tabl
     const body = piece.subarray(from, at);
     if (kind === Kind.batch) yield body;
     else if (kind === Kind.base) yield JSON.parse(body.toString()) as TabletSpan;
-    else if (kind === Kind.slice) yield { slice: body };
+    else if (kind === Kind.slice) yield { storedSlice: body };
     else throw new DamagedError(`a record of the backup has the unknown kind ${kind}`);
   }
 }

@@ -32,8 +32,8 @@ export function splitShare(share: readonly Buffer[], span: SlotSpan, wasOpen: bo
     };
     for (const record of recordsOf(chunk)) {
       if (Buffer.isBuffer(record)) batches.push(record);
-      else if ('slice' in record && isOpen) slices.push(record.slice);
-      else if ('slice' in record) endChunk(...chunksOfSlice(record.slice));
+      else if ('storedSlice' in record && isOpen) slices.push(record.storedSlice);
+      else if ('storedSlice' in record) endChunk(...chunksOfSlice(record.storedSlice));
       else if (covers(record, span)) [slices, chunks, batches, isOpen] = [[], [], [], true];
       else {
         // The base of a part of the section drops keys when its turn comes, and so its slices have to wait for theirs.
