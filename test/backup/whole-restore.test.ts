@@ -29,7 +29,10 @@ async function newCluster(nodes: number, tablets: number, more: object = {}): Pr
 }
 
 async function atDoors<T>({ host, ports }: ClusterNode, use: (redis: Redis, cql: CqlServer) => Promise<T>): Promise<T> {
-  const redis = new Redis({ host, port: ports.redisSingle, lazyConnect: true }).on('error', () => undefined);
+  const redis = new Redis({ host, port: ports.redisSingle, lazyConnect: true, protocol: 2 }).on(
+    'error',
+    () => undefined,
+  );
   const cql = new CqlServer(`cassandra://${host}:${ports.cql}`);
   try {
     return await use(redis, cql);
