@@ -110,11 +110,16 @@ function checkVersion(link: ClusterLink, lineage: readonly Seal[]): void {
 }
 
 async function checkEmpty({ link, sql }: RestoreOptions, lineage: readonly Seal[]): Promise<void> {
+  if (await hasKeys(link)) throw notEmpty('Redis keys');
+  await sql?.check(lineage);
+}
+
+async function hasKeys(link: ClusterLink): Promise<boolean> {
   await link.refresh();
   for (const { id } of link.tablets) {
-    if ((await link.ask<boolean>('has-data', id, { leaderOf: id })).result) throw notEmpty('Redis keys');
+    if ((await link.ask<boolean>('has-data', id, { leaderOf: id })).result) return true;
   }
-  await sql?.check(lineage);
+  return false;
 }
 
 async function preview(options: RestoreOptions, stage: Stage): Promise<void> {
@@ -158,7 +163,11 @@ async function copy(run: Run): Promise<number> {
   const { link, report } = options;
   const catalog = await surveyBackup(options, lineage);
   const sections = wholeSections(catalog);
-  const { number } = await begin(run, sections);
+  const record = await begin(run, sections);
+  const { number } = record;
+  // A key that came just before the doors closed would be discarded with the cluster's own tablets.
+  if (!record.copy?.hasTablets && (await hasKeys(link)) && (await step<boolean>(link, 'restore-withdraw', number)))
+    throw notEmpty('Redis keys');
   const progress = new Progress(report, 'loading', bytesOfObjects(objectsOfTablets(lineage)));
   await copyTablets(options, lineage, { number, tabletCount: catalog.tabletCount }, progress);
   const marks = Object.fromEntries(Object.keys(sections).map((name) => [name, catalog.marks(name)]));

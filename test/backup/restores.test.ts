@@ -186,6 +186,27 @@ describe('keys and rows', () => {
     expect(await node.redis.get('key')).toBe('new');
     expect(outcome).toContain('another restore');
   });
+
+  test('a key that is written just before the doors close is kept, and they open again', async () => {
+    const node = await startBackupNode();
+    await node.redis.set('key', 'old');
+    const target = await backUp(node);
+    await node.redis.del('key');
+    const link = await node.link({
+      async 'restore-begin'() {
+        await node.redis.set('slipped', 'in');
+        node.redis.disconnect();
+      },
+    });
+    const outcome = await restoreFrom(target, link).catch(String);
+    await node.redis.connect();
+    expect(await node.redis.get('slipped')).toBe('in');
+    expect(outcome).toContain('the cluster is not empty');
+
+    await node.redis.del('slipped');
+    await restoreFrom(target, await node.link());
+    await expect.poll(() => node.redis.get('key').catch(String), WAIT).toBe('old');
+  });
 });
 
 describe('SQL', () => {

@@ -2,6 +2,7 @@
  * The steps of a restore that change the catalog. Each is one transaction over all the sections that it touches.
  *
  *   begin     records the restore, and sets aside what it will need (the key spaces of tables)
+ *   withdraw  removes the record of a copy that has changed nothing yet
  *   publish   makes the loaded data visible: schemas, scripts, settings
  *   finish    puts the users in and removes the record, which opens the doors
  */
@@ -82,6 +83,7 @@ export function serveRestoreSteps(requests: Requests, catalog: ClusterCatalog, r
   serve('restore-state', (_open, current) => current ?? null);
   serve('restore-section', section);
   serve('restore-begin', begin);
+  serve('restore-withdraw', withdraw);
   serve('restore-publish', publish);
   serve('restore-finish', finish);
 }
@@ -139,6 +141,14 @@ function abandon(open: Open, restore: RestoreRecord | undefined, restorers: Rest
   if (restore?.isPublished !== false) return;
   for (const [name, reserved] of Object.entries(restore.reserved)) restorers.get(name)?.abandon(open(name), reserved);
 }
+
+/** False if another run of this restore has replaced the tablets meanwhile. */
+const withdraw: Step<number> = (open, current, number) => {
+  if (current?.number !== number) return true;
+  if (current.copy?.hasTablets !== false) return false;
+  open(BACKUP_SECTION).delete(RESTORE_KEY);
+  return true;
+};
 
 export interface PublishRequest {
   readonly number: number;
