@@ -3,7 +3,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { assert } from '../base/assert.ts';
 import { FolkmootError } from '../base/errors.ts';
-import { isRetriable } from '../cluster/backup/messages.ts';
+import { isRetriable, NO_DATA } from '../cluster/backup/messages.ts';
 import type { LastSeal } from '../cluster/backup/records.ts';
 import { type Moment, versionOfCuts } from '../cluster/backup/seal.ts';
 import { recordsOf, StreamVersion } from '../cluster/backup/stream.ts';
@@ -69,7 +69,8 @@ export class Chain {
   #parent: Seal | null;
   /** Stored, and listed by no seal yet. */
   readonly #objects: ObjectRef[];
-  #records: Buffer[] = [];
+  /** The next piece. Its memory is used again, since V8 marks its whole heap for each 64 MB of new buffers. */
+  #records = NO_DATA;
   #recordBytes = 0;
   /** Of the records so far. */
   #version: number;
@@ -275,20 +276,23 @@ export class Chain {
 
   async #write(records: Buffer): Promise<void> {
     if (records.length === 0) return;
-    this.#records.push(records);
-    this.#recordBytes += records.length;
+    const bytes = this.#recordBytes + records.length;
+    if (bytes > this.#records.length)
+      this.#records = Buffer.concat([this.#records], bytes + Math.min(bytes, PIECE_BYTES / 2));
+    this.#records.set(records, this.#recordBytes);
+    this.#recordBytes = bytes;
     if (this.#recordBytes >= PIECE_BYTES) await this.#storePiece();
   }
 
   async #storePiece(): Promise<void> {
     if (this.#recordBytes === 0) return;
-    const piece = Buffer.concat(this.#records);
+    const piece = this.#records.subarray(0, this.#recordBytes);
     let sliceBytes = 0;
     for (const record of recordsOf(piece)) if ('storedSlice' in record) sliceBytes += record.storedSlice.length;
     if (sliceBytes > 0) this.#version = StreamVersion.slices;
     const isCompressed = 2 * sliceBytes > PIECE_BYTES;
     this.#objects.push(await this.#options.repository.put(this.#name, 'tablets', piece, isCompressed));
-    this.#records = [];
+    if (this.#records.length > 2 * PIECE_BYTES) this.#records = NO_DATA;
     this.#recordBytes = 0;
   }
 

@@ -23,6 +23,8 @@ const COPY_BYTES_MAX = 128 * 1024 * 1024;
  * always asks, since the read caches are corrected between its steps.
  */
 const HURRIED_STEPS = 64;
+/** V8 copies into shared memory byte by byte, unless source and target lie alike within a word. */
+const WORD_BYTES = 8;
 const UNUSED_MS = 30_000;
 const YOUNG_GENERATION_MIB = 12;
 
@@ -86,7 +88,8 @@ export class StoreThread implements JobRunner {
   ingest(job: FlushJob, slices: readonly Buffer[]): Promise<StoredFile[]> {
     const locally = (): Promise<StoredFile[]> => this.#local.ingest(job, slices);
     const bytes = slices.reduce((sum, { length }) => sum + length, 0);
-    if (bytes < LARGE_MERGE_BYTES.value || bytes > COPY_BYTES_MAX || !this.#reserve(bytes)) return locally();
+    if (bytes < LARGE_MERGE_BYTES.value || bytes > COPY_BYTES_MAX || !this.#reserve(bytes + WORD_BYTES * slices.length))
+      return locally();
     return this.#onThread(locally, async (thread) => {
       const rests = new Rests(undefined);
       return thread.run(job.number, { ingest: job, slices: await this.#shareSlices(slices, rests) }, rests);
@@ -154,6 +157,7 @@ export class StoreThread implements JobRunner {
     const places = [];
     let at = 0;
     for (const slice of slices) {
+      at += (slice.byteOffset - at) & (WORD_BYTES - 1);
       new Uint8Array(memory).set(slice, at);
       places.push({ at, end: at + slice.length });
       at += slice.length;

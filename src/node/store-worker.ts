@@ -15,6 +15,8 @@ import type { FromWorker, JobFailure, Order, SharedTables, ToWorker } from './st
 const port = parentPort as MessagePort;
 const disk = new RealDisk();
 const paused = new Map<number, (steps: number) => void>();
+/** Used again by ingestions that follow each other. Like the shared memory, it serves one at a time. */
+let ownMemory = Buffer.alloc(0);
 const say = (message: FromWorker): void => port.postMessage(message);
 
 function pauseOf(job: number): Pause {
@@ -38,10 +40,16 @@ function changesOf({ deleted }: FlushJob, { memory, places }: SharedTables): Tab
 
 function run(order: Order, pause: Pause): Promise<StoredFile[]> {
   if ('merge' in order) return runMerge(disk, order.merge, pause);
-  if ('flush' in order) return runFlush(disk, order.flush, ascending(changesOf(order.flush, order.tables)), pause);
-  const { memory, places } = order.slices;
-  const slices = places.map(({ at, end }) => Buffer.from(memory, at, end - at));
-  return runIngest(disk, order.ingest, slices, pause);
+  if ('ingest' in order) return runIngest(disk, order.ingest, slicesOf(order.slices), pause);
+  ownMemory = Buffer.alloc(0);
+  return runFlush(disk, order.flush, ascending(changesOf(order.flush, order.tables)), pause);
+}
+
+/** One copy of all is quicker than copying each block out of shared memory, which goes byte by byte where it is not aligned. */
+function slicesOf({ memory, places }: SharedTables): Buffer[] {
+  if (ownMemory.length < memory.byteLength) ownMemory = Buffer.allocUnsafeSlow(memory.byteLength);
+  ownMemory.set(new Uint8Array(memory, 0, places.at(-1)?.end ?? 0));
+  return places.map(({ at, end }) => ownMemory.subarray(at, end));
 }
 
 function failureOf(error: Error): JobFailure {

@@ -139,7 +139,7 @@ export interface Repository {
   /** For messages; without secrets. */
   readonly location: string;
   readonly isEncrypted: boolean;
-  /** Durable when it resolves. `label` (letters, digits, `-`) is for people. Best at 1 to 16 MiB; compressed off the thread. */
+  /** Durable when it resolves, and then done with `bytes`. `label` (letters, digits, `-`) is for people. Best at 1 to 16 MiB; compressed off the thread. */
   put(chain: string, label: string, bytes: Uint8Array, isCompressed?: boolean): Promise<ObjectRef>;
   /** Checked, decrypted and decompressed. */
   get(object: ObjectRef): Promise<Buffer>;

@@ -4,7 +4,14 @@
  * those of its parts belong to version 6.
  */
 import { threshold } from '../../base/thresholds.ts';
-import { baseRecord, batchRecords, recordsOf, sliceRecords, type TabletSpan } from '../../cluster/backup/stream.ts';
+import {
+  baseRecord,
+  batchRecords,
+  recordsOf,
+  type SliceRecord,
+  sliceRecords,
+  type TabletSpan,
+} from '../../cluster/backup/stream.ts';
 import { METADATA_SPACE, METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import { rangesWithin } from '../../cluster/routing/key-spaces.ts';
 import { CATALOG } from '../../cluster/standby/chunk-queue.ts';
@@ -104,7 +111,7 @@ export function* cutRound(
       }
       if (Buffer.isBuffer(record)) round.addBatch(record);
       else if ('id' in record) round.addBase(record);
-      else if (takesFiles) round.addSlice(record.storedSlice);
+      else if (takesFiles) round.addSlice(record);
       else round.addKeysOf(record.storedSlice);
     }
   }
@@ -158,7 +165,7 @@ class Round {
     }
   }
 
-  addSlice(slice: Buffer): void {
+  addSlice({ storedSlice: slice, record }: SliceRecord): void {
     const ranges = rangesOfSlice(slice);
     const unpackedBytes = unpackedBytesOf(slice);
     const slotFirst = Math.min(...ranges.map(({ lo }) => slotOf(lo)));
@@ -166,7 +173,7 @@ class Round {
     for (const { section, from, end } of this.#over(slotFirst, slotLast)) {
       const part = narrowSlice(slice, rangesWithin(ranges, from, end - 1));
       if (part === null) continue;
-      this.#add(section, sliceRecords([part]));
+      this.#add(section, part === slice ? record : sliceRecords([part]));
       this.unpackedBytes += unpackedBytes;
     }
   }

@@ -26,6 +26,8 @@ export type TabletSpan = Pick<TabletView, 'id' | 'slotFirst' | 'slotLast' | 'sec
 export interface SliceRecord {
   /** Not `slice`, which a write batch has too, as every buffer does. */
   readonly storedSlice: Buffer;
+  /** With its header, so that it can be passed on without a copy. */
+  readonly record: Buffer;
 }
 
 export function isStreamVersion(version: unknown): boolean {
@@ -77,7 +79,7 @@ export function* recordsOf(piece: Buffer): Generator<Buffer | SliceRecord | Tabl
     const body = piece.subarray(from, at);
     if (kind === Kind.batch) yield body;
     else if (kind === Kind.base) yield JSON.parse(body.toString()) as TabletSpan;
-    else if (kind === Kind.slice) yield { storedSlice: body };
+    else if (kind === Kind.slice) yield { storedSlice: body, record: piece.subarray(from - HEADER_BYTES, at) };
     else throw new DamagedError(`a record of the backup has the unknown kind ${kind}`);
   }
 }
