@@ -156,13 +156,15 @@ export class Merger {
       const used = filesOf(state.stripes);
       return state.stripes.filter((stripe) => stripe.runs.some(isMarked) && !isCompact(stripe, used, sizes.fileBytes));
     };
-    const before = new Set(state.stripes.flatMap(({ runs }) => runs));
     this.#compactions += 1;
     try {
       // A turn that is under way was planned without them.
       await this.#turn;
       this.#unread = null;
-      for (let stripes = left((run) => before.has(run)); stripes.length > 0; stripes = left((run) => before.has(run))) {
+      // Files, since a merge that cuts a stripe makes new runs of the newer ones.
+      const before = filesOf(state.stripes);
+      const isOld = ({ file }: Run): boolean => before.has(file);
+      for (let stripes = left(isOld); stripes.length > 0; stripes = left(isOld)) {
         for (const stripe of stripes) this.#want(stripe);
         for (const stripe of stripes) {
           while (this.#isPresent(stripe) && !isCompact(stripe, filesOf(state.stripes), sizes.fileBytes)) {
