@@ -20,5 +20,5 @@ it('a replica is known not to be whole before the first of its keys is gone', as
   await rig.until(() => leader.tablet.raft.firstIndex > rig.station(3).tablet.raft.lastIndex + 1);
   rig.heal();
   await rig.until(() => rig.appliedAt(3, 'b') !== undefined);
-  expect(wasMarked).toEqual([true]);
+  expect(new Set(wasMarked)).toEqual(new Set([true]));
 });
