@@ -22,7 +22,7 @@ const REBALANCED_SHARE_MIN = 0.4;
 const flags = Flags.parse(
   'Loads one node, backs it up, gives its data to a second node in two ways, and restores it. Words choose data sets: keys, rows.',
   {
-    megabytes: { default: '500', help: "about the size of the store's files" },
+    megabytes: { default: '1100', help: "about the size of the store's files" },
     readers: { default: '50', help: 'clients that read meanwhile, each as fast as it can' },
     commit: { default: 'none', help: 'another commit, which is built and measured too' },
     out: { default: RESULTS, help: 'where to write transfer.md and transfer.json' },
