@@ -478,6 +478,39 @@ describe('disk space', () => {
     expect(rig.store.stripes).toHaveLength(2);
   });
 
+  test('a compaction takes the runs that a merge under way has cut', async () => {
+    const rig = await loaded(100);
+    await rig.write({ entries: puts(numbers(0, 1_000).filter((number) => number % 4 === 0)) });
+    await rig.write({ entries: puts(numbers(0, 1_000).filter((number) => number % 4 === 1)) });
+    let second: Promise<void> | undefined;
+    rig.onChange = async (call, _isDone, path) => {
+      if (call !== 'writeFile' || !path.endsWith('.run')) return;
+      rig.onChange = () => undefined;
+      await rig.write({ entries: puts([0, 999]) });
+      second = rig.store.compact();
+    };
+    await rig.store.compact();
+    await second;
+    expect(rig.store.stripes.map(({ runs }) => runs.length)).toEqual([1, 1]);
+  });
+
+  test('a compaction ends although writes go on', async () => {
+    const rig = await loaded(100);
+    await rig.write({ entries: puts([0]) });
+    await rig.merged();
+    let writes = 0;
+    let isWriting = false;
+    // One comes during each merge.
+    rig.onChange = async (call, isDone, path) => {
+      if (call !== 'writeFile' || isDone || !path.endsWith('.run') || isWriting || writes === 50) return;
+      isWriting = true;
+      await rig.write({ entries: puts([++writes]) });
+      isWriting = false;
+    };
+    await rig.store.compact();
+    expect(writes).toBe(1);
+  });
+
   test('runs are merged among themselves where all of their stripe does not fit', async () => {
     const rig = await loaded(250);
     rig.mayMerge = false;

@@ -161,8 +161,8 @@ export class Merger {
       // A turn that is under way was planned without them.
       await this.#turn;
       this.#unread = null;
-      // Files, since a merge that cuts a stripe makes new runs of the newer ones.
-      const before = filesOf(state.stripes);
+      // Files, since a merge that cuts a stripe makes new runs of the newer ones. A copy, since the map follows the layout.
+      const before = new Set(filesOf(state.stripes).keys());
       const isOld = ({ file }: Run): boolean => before.has(file);
       for (let stripes = left(isOld); stripes.length > 0; stripes = left(isOld)) {
         for (const stripe of stripes) this.#want(stripe);
