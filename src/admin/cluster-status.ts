@@ -2,6 +2,7 @@
  * The JSON that `/api/status` and `folkmoot status --json` answer with. Scripts rely on these fields: new ones may be
  * added, none is renamed or removed.
  */
+import type { Sibling } from '../cluster/machines.ts';
 import type { StandbyHealth } from '../cluster/standby/standby-health.ts';
 import type { LackOfRoom, NodeId, NodePorts, Slot, TabletId } from '../cluster/view.ts';
 
@@ -156,6 +157,8 @@ export interface PostgresServerStatus {
 }
 
 export interface NodeStatus {
+  /** Only of a further process of a machine (`--processes`). */
+  readonly sibling?: Sibling | undefined;
   readonly id: NodeId;
   readonly name: string;
   readonly host: string;

@@ -20,7 +20,7 @@ export function buildView(from: {
   const { metadata, identity, leaders, upgrade } = from;
   const nodes = [...metadata.nodes.values()]
     .sort((a, b) => a.id - b.id)
-    .map(({ id, redisId, name, host, zone, ports, announced, leaving }) => ({
+    .map(({ id, redisId, name, host, zone, ports, announced, leaving, sibling }) => ({
       id,
       redisId,
       name,
@@ -29,6 +29,7 @@ export function buildView(from: {
       // A node of another version may not have all doors.
       ports: { ...NO_PORTS, ...ports, ...announced?.ports, peer: ports.peer },
       leaving: leaving === true,
+      ...(sibling && { sibling }),
       alive: from.isAlive(id),
       connected: from.isConnected(id),
     }));

@@ -6,6 +6,7 @@
 import type { NodePorts } from '../base/ports.ts';
 import type { Scheduler } from '../base/scheduler.ts';
 import type { TabletOperation, TabletRead } from '../tablet/operation.ts';
+import type { Sibling } from './machines.ts';
 import type { ReplyBacklog } from './transport/reply-backlog.ts';
 
 /** Positive integer, given out once by the metadata group, never used again. */
@@ -38,6 +39,7 @@ export interface NodeView {
   readonly connected: boolean;
   /** It is being removed from the cluster. */
   readonly leaving: boolean;
+  readonly sibling?: Sibling | undefined;
 }
 
 /** Both ends inclusive. */

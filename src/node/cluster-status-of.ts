@@ -51,6 +51,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
       alive: node.alive,
       ports: node.ports,
       zone: node.zone,
+      ...(node.sibling && { sibling: node.sibling }),
       ...(node.leaving ? { leaving: true } : {}),
       ...(cluster.isDrained(node.id) ? { drained: true } : {}),
       ...(cluster.isFull(node.id) ? { diskFull: true } : {}),

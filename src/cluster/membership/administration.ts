@@ -394,8 +394,8 @@ export class Administration {
       // An id is given out once: that of a removed node stays taken.
       const isFree = place >= 0 && !state.nodes.has(place + 1) && !state.removed.has(place + 1);
       const id = isFree ? place + 1 : cluster.nextNode;
-      const { token, redisId, name, host, zone, ports, announced } = request;
-      putNode(transaction, { id, redisId, name, host, zone, ports, announced, token });
+      const { token, redisId, name, host, zone, ports, announced, sibling } = request;
+      putNode(transaction, { id, redisId, name, host, zone, ports, announced, token, sibling });
       putCluster(transaction, { ...cluster, nextNode: Math.max(cluster.nextNode, id + 1) });
       return id;
     });

@@ -5,6 +5,7 @@
 
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import { count, flag, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import type { Sibling } from '../machines.ts';
 import { isReplicationFactor } from '../placement/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { lineage, type PeerLineages, peerLineages } from './lineage.ts';
@@ -31,6 +32,9 @@ export interface JoinRequest {
   readonly zone: string;
   readonly ports: NodePorts;
   readonly announced?: Announced | undefined;
+  readonly sibling?: Sibling | undefined;
+  /** Of a machine's first process: how many it is to have, if more than one. A new cluster waits for them before it makes tablets. */
+  readonly processes?: number | undefined;
 }
 
 /** Asks whether the process belongs to a cluster. */

@@ -13,6 +13,7 @@ import type { ByteKey, KeyRange } from '../../storage/ordered-store.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
 import type { Source } from '../../tablet/replicas/succession.ts';
+import type { Sibling } from '../machines.ts';
 import { type Announced, type NodeId, type NodePorts, SLOT_COUNT, type SlotSpan, type TabletId } from '../view.ts';
 
 export const METADATA_TABLET = 1;
@@ -74,6 +75,7 @@ export interface NodeRecord {
   readonly zone: string;
   readonly ports: NodePorts;
   readonly announced?: Announced | undefined;
+  readonly sibling?: Sibling | undefined;
   /** Drawn by the joining process, so that a repeated request finds the node it has made already. */
   readonly token: string;
   /** The generation of the node's replica of the metadata group; 1 when left out. */
