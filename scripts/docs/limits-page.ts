@@ -1,5 +1,6 @@
 /** docs/reference/limits.md, from the constants that enforce the limits where those are exported. */
 
+import { partOf } from '../../src/base/memory-shares.ts';
 import { TABLETS_MAX } from '../../src/cluster/metadata/metadata.ts';
 import { NESTING_MAX } from '../../src/doors/cql/language/token-stream.ts';
 import { RESULT_PAGE_BYTES_MAX } from '../../src/doors/cql/planning/select-execution.ts';
@@ -33,12 +34,7 @@ import {
   PIPELINE_BYTES_MAX,
   STEPS_MAX,
 } from '../../src/doors/redis/search/aggregate/aggregate-request.ts';
-import {
-  AGGREGATION_BYTES_MAX,
-  MEMORY_SHARE,
-  ROW_WORK,
-  ROW_WORK_MAX,
-} from '../../src/doors/redis/search/aggregate/budget.ts';
+import { AGGREGATION_BYTES_MAX, ROW_WORK, ROW_WORK_MAX } from '../../src/doors/redis/search/aggregate/budget.ts';
 import { EXPRESSION_DEPTH_MAX } from '../../src/doors/redis/search/aggregate/expression.ts';
 import { LOADED_MAX } from '../../src/doors/redis/search/aggregate/loading.ts';
 import { UNBROKEN_WORK_MAX } from '../../src/doors/redis/search/aggregate/pipeline.ts';
@@ -167,7 +163,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ['levels in an expression', count(EXPRESSION_DEPTH_MAX)],
     [
       'memory',
-      `1/${count(MEMORY_SHARE)} of the node's, at most ${bytes(AGGREGATION_BYTES_MAX)}; twice that for all aggregations and cursors`,
+      `1/${count(1 / partOf('aggregation'))} of the node's, at most ${bytes(AGGREGATION_BYTES_MAX)}; twice that for all aggregations and cursors`,
     ],
     ['what one step reads and makes for one row', bytes(ROW_WORK_MAX)],
     [

@@ -19,6 +19,9 @@ import { allPorts } from './ports.ts';
 /** No error shows their values. */
 const SECRET_OPTION = /(password|passphrase|secret|secret-key|token)$/;
 
+/** An empty node uses half of this. */
+const MEMORY_BYTES_MIN = 256 * 1_024 * 1_024;
+
 export interface OptionSources {
   /** By option name. */
   readonly flags: Readonly<Record<string, unknown>>;
@@ -238,6 +241,13 @@ function checkTogether(command: CommandName, values: OptionValues): void {
       'OPTION_INVALID',
       `support-duration-ms (${values['support-duration-ms']}) is less than three times heartbeat-interval-ms (${values['heartbeat-interval-ms']})`,
       'Raise the first or lower the second: one late heartbeat must not cost a node its leadership.',
+    );
+  }
+  if (values['memory-bytes'] > 0 && values['memory-bytes'] < MEMORY_BYTES_MIN) {
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `memory-bytes (${plain(values['memory-bytes'])}) is less than ${plain(MEMORY_BYTES_MIN)}`,
+      'Give it with a unit, as in --memory-bytes=4gb, or leave it out.',
     );
   }
   const ports = allPorts.map(([, { option }]) => option);

@@ -6,6 +6,7 @@ import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
 import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
+import { settleMemoryBudget } from '../base/process-memory.ts';
 import { allowGarbage } from '../node/garbage.ts';
 import { type ParentOrder, report } from '../node/launch/supervision.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
@@ -53,6 +54,7 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
   endOnFailure(options.data, logger);
   const told = toldToStop(context, logger);
   try {
+    settleMemoryBudget(options['memory-bytes']);
     // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
     const { Node } = await import('../node/node.ts');
     const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');

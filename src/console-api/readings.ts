@@ -5,7 +5,7 @@
 import type { DoorName, DoorRates } from '../admin/console-api.ts';
 import { LATENCY_BOUNDS_S } from '../base/metrics.ts';
 import { VERSION } from '../base/package.ts';
-import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
+import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
 import { finite, listOf, oneOf, optional, orNull, recordOf, type TypeOf, text } from '../base/shape.ts';
 import type { ConsoleNode } from './console-node.ts';
 
@@ -47,7 +47,7 @@ export function takeReading(node: ConsoleNode): Reading {
     uptime_ms: performance.now(),
     cpu_ms: (user + system) / 1_000,
     memory_bytes: residentBytes(),
-    memoryBudget: { used_bytes: usedMemory_bytes(), budget_bytes: PROCESS_MEMORY_BYTES },
+    memoryBudget: { used_bytes: usedMemory_bytes(), budget_bytes: memoryBudget_bytes() },
     disk: node.disk(),
     doors: open.map(({ door, requests, monitor }) => ({
       door: door.name as DoorName,

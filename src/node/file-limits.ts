@@ -1,6 +1,6 @@
 /** How a node shares its limit of open files between its clients and its store. */
 import { readFileSync } from 'node:fs';
-import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
+import { memoryBudget_bytes } from '../base/process-memory.ts';
 
 /** For log, store, peers, the admin port and connections to PostgreSQL; half of the limit where that is less. */
 const OWN_FILES = 512;
@@ -25,7 +25,7 @@ export function fileShares(limit: number, clients_max: number, memory_bytes: num
 export function fileSharesHere(clients_max: number): FileShares {
   const limit = openFilesLimit();
   if (Number.isNaN(limit)) return { clients: Number.POSITIVE_INFINITY, store: STORE_FILES_MIN };
-  return fileShares(limit, clients_max, PROCESS_MEMORY_BYTES);
+  return fileShares(limit, clients_max, memoryBudget_bytes());
 }
 
 /** Only Linux tells. Node.js has raised the soft limit to the hard one. */

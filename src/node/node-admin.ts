@@ -5,7 +5,7 @@ import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-s
 import type { Checkup, LoginCheckup, PostgresCheckup } from '../admin/doctor/checkup.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
-import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
+import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
@@ -93,7 +93,7 @@ export class NodeAdmin implements AdminSource {
     const { cluster, clock, startedAt_ms, groups, clientMemory } = this.#parts;
     const status = clusterStatus(cluster, (clock.monotonic_ms() - startedAt_ms) / 1_000);
     const waitingClients = clientMemory.window.waitingCount;
-    const memory = { used_bytes: usedMemory_bytes(), budget_bytes: PROCESS_MEMORY_BYTES, waitingClients };
+    const memory = { used_bytes: usedMemory_bytes(), budget_bytes: memoryBudget_bytes(), waitingClients };
     return { ...status, memory, ...postgresStatus(groups) };
   }
 

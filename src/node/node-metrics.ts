@@ -1,7 +1,7 @@
 /** What `/metrics` says about a node beside the process itself: every number is read when somebody scrapes. */
 
 import type { Metrics, Sample } from '../base/metrics.ts';
-import { PROCESS_MEMORY_BYTES, usedMemory_bytes } from '../base/process-memory.ts';
+import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Liveness } from '../cluster/liveness/liveness.ts';
 import { misplacedTablets } from '../cluster/placement/balance.ts';
@@ -51,7 +51,7 @@ export function registerDiskMetrics(metrics: Metrics, disk: DiskUsage): void {
 }
 
 export function registerMemoryMetrics(metrics: Metrics, window: RequestWindow): void {
-  metrics.gauge('folkmoot_memory_budget_bytes', 'Memory of the machine or cgroup', () => PROCESS_MEMORY_BYTES);
+  metrics.gauge('folkmoot_memory_budget_bytes', 'Memory of the machine or cgroup', memoryBudget_bytes);
   metrics.gauge('folkmoot_memory_used_bytes', 'Memory in use, without the page cache', usedMemory_bytes);
   metrics.gauge(
     'folkmoot_memory_vector_bytes',

@@ -131,7 +131,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   const servers = new LocalServers(options, logger);
   serveInstalledFiles(cluster.rpc, (version) => servers.binariesOf(version));
   const groups = makeGroups(ground, cluster);
-  const memoryBudget = new MemoryBudget(clock, processMemory);
+  const memoryBudget = new MemoryBudget(clock, processMemory());
   const clientMemory = new ClientMemory(clock, clientBuffer_bytes_max(options), logger, memoryBudget, {
     isLimitGiven: Boolean(options.clientBuffer_bytes_max),
     window_bytes_min: options.requestWindow_bytes_min,

@@ -1,7 +1,7 @@
 /** The store of sorted files on the real disk, with its share of the node's memory and descriptors. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Disk } from '../base/disk.ts';
-import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
+import { share_bytes } from '../base/memory-shares.ts';
 import { freeSpace } from '../storage/free-space.ts';
 import { lz4 } from '../storage/lsm/block.ts';
 import { LocalRunner } from '../storage/lsm/local-runner.ts';
@@ -15,10 +15,13 @@ import { RealDisk } from './real-disk.ts';
 import { StoreThread } from './store-thread.ts';
 
 /** What does not fit is read again from the kernel's cache, or the disk. */
-const INDEX_BYTES_MAX = PROCESS_MEMORY_BYTES / 8;
+const INDEX_BYTES_MAX = share_bytes('fileIndexes');
 const CHECKED_BYTES_MAX = 32 * 1024 * 1024;
-/** About eight times what a node holds unflushed (machine-limits.ts). */
-const SIZES: StoreSizes = { ...STORE_SIZES, largeStoreBytes: Math.min(PROCESS_MEMORY_BYTES / 4, 2 * 1024 ** 3) };
+/** A store counts as large at about eight times what a tablet holds unflushed. */
+const SIZES: StoreSizes = {
+  ...STORE_SIZES,
+  largeStoreBytes: Math.min(8 * share_bytes('tabletUnflushed'), 2 * 1024 ** 3),
+};
 
 export interface LsmOpening {
   readonly checkedBytesMax?: number;

@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
 import type { LoginCheckup, NodeSetup } from '../admin/doctor/checkup.ts';
-import { PROCESS_MEMORY_BYTES } from '../base/process-memory.ts';
+import { memoryBudget_bytes } from '../base/process-memory.ts';
 import type { AccessControl } from '../cluster/access/access-control.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import { isPasswordOf } from '../cluster/access/scram.ts';
@@ -13,7 +13,7 @@ export function setupOf(options: NodeOptions, sinceScrape_ms: number | null): No
   return {
     machine: machineId(),
     cores: availableParallelism(),
-    memory_bytes: PROCESS_MEMORY_BYTES,
+    memory_bytes: memoryBudget_bytes(),
     requiresClientTls: tlsFolder !== undefined && !plainClients,
     requiresPeerTls: tlsFolder !== undefined && peerTls === 'require',
     trustsAllAccounts: adminTrust === 'loopback',

@@ -4,6 +4,18 @@ import { LOCAL, type OptionSpec } from './option-spec.ts';
 const MIB = 1_024 * 1_024;
 
 export const LIMIT_OPTIONS = {
+  'memory-bytes': {
+    group: 'Limits',
+    type: 'bytes',
+    default: 0,
+    min: 0,
+    max: 1_024 * 1_024 * MIB,
+    placeholder: 'BYTES',
+    description:
+      'The memory budget of each node, from which it sizes its caches and buffers. PostgreSQL is outside it. 0 means the memory of the machine, or the limit of its cgroups if that is less; a larger value counts as that.',
+    commands: LOCAL,
+    reloadable: false,
+  },
   'max-clients': {
     group: 'Limits',
     type: 'integer',

@@ -2,13 +2,14 @@
  * What waits to be sent to one peer. Two buffers: one is filled while the other one is with the network, so bytes are copied
  * once and a slow peer makes one buffer grow, up to the limit, instead of queueing many small ones.
  */
+
+import { share_bytes } from '../../base/memory-shares.ts';
 import type { Connection } from '../../base/network.ts';
-import { PROCESS_MEMORY_BYTES } from '../../base/process-memory.ts';
 import { FrameBuffer } from './frame-buffer.ts';
 
 /** A buffer that a burst made larger than this is given back when the peer has been quiet for a while. */
 const KEEP_BYTES = 64 * 1024;
-const KEEP_WHILE_BUSY_BYTES = Math.min(64 * 1024 * 1024, PROCESS_MEMORY_BYTES / 64);
+const KEEP_WHILE_BUSY_BYTES = Math.min(64 * 1024 * 1024, share_bytes('peerOutput'));
 
 export class LinkOutput {
   /** Where frames are written to. Another object after every `flush`. */

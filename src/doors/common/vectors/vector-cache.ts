@@ -5,7 +5,7 @@
  * Invariant: chunks are in order and apart. A chunk has the present vectors of all keys of its range that are not in `changed`.
  */
 import { assert } from '../../../base/assert.ts';
-import { PROCESS_MEMORY_BYTES } from '../../../base/process-memory.ts';
+import { share_bytes } from '../../../base/memory-shares.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey, KeyRange } from '../../../storage/ordered-store.ts';
 import type { DerivedState } from '../../../tablet/derived-states.ts';
@@ -14,7 +14,7 @@ import { CacheBudget, type Cached } from '../cache-budget.ts';
 import { type Metric, normalized } from './quantization.ts';
 import { type KeyVectors, VectorBlock } from './vector-block.ts';
 
-export const vectorMemory = new CacheBudget(PROCESS_MEMORY_BYTES / 6, 60_000);
+export const vectorMemory = new CacheBudget(share_bytes('vectors'), 60_000);
 
 const BLOCK_VECTORS = threshold('vectors.block', 256);
 /** A block also ends when it has cost so much work. */

@@ -15,7 +15,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { readDirectly, writeTo } from '../../../base/direct-socket.ts';
-import { PROCESS_MEMORY_BYTES } from '../../../base/process-memory.ts';
+import { share_bytes } from '../../../base/memory-shares.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { localUserOf } from '../../common/local-socket.ts';
 import { WindowShare } from '../../common/request-window.ts';
@@ -39,7 +39,7 @@ import { withoutValues } from './without-values.ts';
 
 const REQUESTS_MAX = 8_192;
 /** Bytes that wait to be sent; past it no more requests are taken. */
-const OUTPUT_BYTES_MAX = Math.min(64 * 1_024 * 1_024, PROCESS_MEMORY_BYTES / 32);
+const OUTPUT_BYTES_MAX = Math.min(64 * 1_024 * 1_024, share_bytes('cqlOutput'));
 const STRANGER_OUTPUT_BYTES_MAX = 128 * 1_024;
 /** What the schema has changed under is done again for about two seconds. */
 const REPEATS_MAX = 100;

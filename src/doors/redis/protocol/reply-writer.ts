@@ -9,7 +9,7 @@
 import { assert } from '../../../base/assert.ts';
 import { copyBytes, copyText } from '../../../base/copy-bytes.ts';
 import { growBuffer } from '../../../base/grow-buffer.ts';
-import { REQUEST_MEMORY_BYTES } from '../../../base/process-memory.ts';
+import { share_bytes } from '../../../base/memory-shares.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { viewOf } from '../../../base/view-of.ts';
 import { DECIMAL_DIGITS_MAX, putDecimal } from './decimal.ts';
@@ -58,7 +58,7 @@ const DOLLAR = 0x24;
 const COUNT_BYTES_MAX = DECIMAL_DIGITS_MAX + 3;
 const SIZE_START = threshold('redis.replyBufferBytes', 16_384, 4);
 /** Buffers can be twice as long, but a reply is copied when it is finished. */
-const REPLY_BYTES_MAX = Math.min(2 ** 31, REQUEST_MEMORY_BYTES);
+const REPLY_BYTES_MAX = Math.min(2 ** 31, share_bytes('request'));
 /** Above this the buffer is given back after a large reply. */
 const SIZE_KEPT_MAX = threshold('redis.keptReplyBufferBytes', 1_048_576, 4);
 

@@ -6,7 +6,7 @@
  * leader that lacks it gathers again from the search's position.
  */
 import { Heap } from '../../../base/heap.ts';
-import { PROCESS_MEMORY_BYTES } from '../../../base/process-memory.ts';
+import { share_bytes } from '../../../base/memory-shares.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
 import type { DerivedState } from '../../../tablet/derived-states.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -18,7 +18,7 @@ import type { Plan } from './plan.ts';
 import type { TermRange } from './terms.ts';
 
 const IDLE_MS = 10_000;
-export const gatheringMemory = new CacheBudget(PROCESS_MEMORY_BYTES / 32, IDLE_MS);
+export const gatheringMemory = new CacheBudget(share_bytes('searches'), IDLE_MS);
 
 /** A ref keeps its whole entry in memory. */
 const REF_BYTES = 96;

@@ -1,10 +1,10 @@
 /** The best results of a search so far. Ties are decided by the key, so pages follow each other without gaps. */
-import { REQUEST_MEMORY_BYTES } from '../../../base/process-memory.ts';
+import { share_bytes } from '../../../base/memory-shares.ts';
 import { replyError } from '../protocol/errors.ts';
 import type { SearchRequest } from './search-request.ts';
 
 /** Of the keys and values that a search holds at a time. */
-export const RESULT_BYTES_MAX = Math.min(256 * 1_048_576, REQUEST_MEMORY_BYTES);
+export const RESULT_BYTES_MAX = Math.min(256 * 1_048_576, share_bytes('request'));
 const HIT_BYTES = 100;
 const TEXT_BYTES = 24;
 

@@ -10,7 +10,7 @@ import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { assert } from '../../../../base/assert.ts';
 import { copyBytes, copyText } from '../../../../base/copy-bytes.ts';
-import { REQUEST_MEMORY_BYTES } from '../../../../base/process-memory.ts';
+import { share_bytes } from '../../../../base/memory-shares.ts';
 import { meteredModule, setMeter } from '../../../common/wasm/metering.ts';
 import {
   functionWrapper,
@@ -26,7 +26,7 @@ const PAGE_BYTES = 65_536;
 /** What scripts may hold at a time, the engine's own memory included. */
 export const MEMORY_BYTES_MAX = 512 * 1_048_576;
 /** The same on this machine. */
-export const USABLE_BYTES = Math.min(MEMORY_BYTES_MAX, REQUEST_MEMORY_BYTES);
+export const USABLE_BYTES = Math.min(MEMORY_BYTES_MAX, share_bytes('request'));
 const SCRATCH_BYTES = 65_536;
 const COPIES_BETWEEN_CALLS = 64;
 /** What this program does with a string is not metered, so `atWork` is called before each long one. */

@@ -1,13 +1,12 @@
 /** The memory and the work of one aggregation. Work is counted in bytes that are read or made. */
 import { assert } from '../../../../base/assert.ts';
-import { PROCESS_MEMORY_BYTES } from '../../../../base/process-memory.ts';
+import { share_bytes } from '../../../../base/memory-shares.ts';
 import { threshold } from '../../../../base/thresholds.ts';
 import { replyError } from '../../protocol/errors.ts';
 
-/** One aggregation may hold this part of the node's memory, up to the maximum. All together may hold twice as much. */
-export const MEMORY_SHARE = 16;
+/** One aggregation may hold its portion of the node's memory, up to this maximum. All together may hold twice as much. */
 export const AGGREGATION_BYTES_MAX = 256 * 1_048_576;
-export const USABLE_BYTES = Math.min(AGGREGATION_BYTES_MAX, Math.floor(PROCESS_MEMORY_BYTES / MEMORY_SHARE));
+export const USABLE_BYTES = Math.min(AGGREGATION_BYTES_MAX, share_bytes('aggregation'));
 /** A step cannot pause within a row, so this bounds both the wait of other clients and the memory of interim values. */
 export const ROW_WORK_MAX = 32 * 1_048_576;
 /** What it costs to pass a row on, whatever the step does with it. */
