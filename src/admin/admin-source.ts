@@ -47,6 +47,12 @@ export interface Plans {
   previewDrain(): Promise<DrainReport>;
 }
 
+/** Both lists are empty when all is well. */
+export interface ProcessProbe {
+  readonly notReady: readonly string[];
+  readonly unhealthy: readonly string[];
+}
+
 export interface AdminSource {
   readonly plans: Plans;
   readonly store: StoreAdmin;
@@ -65,6 +71,9 @@ export interface AdminSource {
   groupsToJoin(): readonly number[];
   /** Whether the process works at all: not wedged, disk writable. */
   healthy(): HealthReport;
+  /** On the first of a machine's processes: what each of the others would answer to the probes. */
+  probeSiblings?(): Promise<readonly ProcessProbe[]>;
+  /** On the first of a machine's processes, those of all. */
   metricsText(): Promise<string>;
   /** Forms the cluster, once in its life. */
   init(access?: FirstAccess): Promise<void>;

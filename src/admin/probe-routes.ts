@@ -1,7 +1,9 @@
 /** The probes that tell this node's readiness from the cluster's health. `/readyz` asks for both at once. */
 
+import { processesOf } from '../cluster/machines.ts';
 import { type ClusterStatus, postgresGroupsOf } from './cluster-status.ts';
 import { cutOffProblem, isCutOff } from './cut-off.ts';
+import { siblingProblems } from './machine-probes.ts';
 import { json, type Route, type RouteReply } from './route.ts';
 import { standbyProblems, standbyProblemsAtStart } from './standby-readiness.ts';
 
@@ -13,7 +15,7 @@ export const PROBE_ROUTES: readonly Route[] = [
     summary:
       'Whether this node can serve and has caught up, whatever the state of the others: 200, or 503 with reasons. For load balancers. With `?standby`, it also waits after a start until its PostgreSQL standbys have caught up, where they have a primary.',
     async answer(source, { search }) {
-      const reasons = source.whyNodeIsNotReady();
+      const reasons = [...source.whyNodeIsNotReady(), ...(await siblingProblems(source, 'notReady'))];
       return verdict(reasons.length === 0 && search.has('standby') ? await standbyProblemsAtStart(source) : reasons);
     },
   },
@@ -24,11 +26,15 @@ export const PROBE_ROUTES: readonly Route[] = [
     summary:
       'Whether this node is ready, has room for writes, and its PostgreSQL standbys are caught up now: 200, or 503 with reasons. A node that a group is about to take in is not ready before its standby follows. Stop a node only while all others answer 200.',
     async answer(source) {
-      const ofStandbys = await standbyProblems(source);
+      const [ofStandbys, ofSiblings] = await Promise.all([
+        standbyProblems(source),
+        siblingProblems(source, 'notReady'),
+      ]);
       const { nodes, self } = source.status();
-      const isFull = nodes.some(({ id, diskFull }) => id === self && diskFull);
+      const isFull = processesOf(nodes, self).some(({ diskFull }) => diskFull);
       return verdict([
         ...source.whyNodeIsNotReady(),
+        ...ofSiblings,
         ...(isFull ? ['the disk of this node is full'] : []),
         ...ofStandbys,
       ]);

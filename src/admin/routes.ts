@@ -8,6 +8,8 @@ import { CONSOLE_ROUTES } from './console-routes.ts';
 import { checklistOf } from './doctor/checklist.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
+import { siblingProblems } from './machine-probes.ts';
+import { tabletsLedBy } from './machine-status.ts';
 import { checkedFactor, PLAN_ROUTES } from './plan-routes.ts';
 import { planned } from './planned-request.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
@@ -24,9 +26,11 @@ export const ROUTES: readonly Route[] = [
     access: 'everybody',
     path: '/healthz',
     summary: 'Whether the process works: 200, or 503 with reasons. For liveness probes.',
-    answer: (source) => {
-      const report = source.healthy();
-      return json(report.ok ? 200 : 503, report);
+    answer: async (source) => {
+      const ofSiblings = await siblingProblems(source, 'unhealthy');
+      const own = source.healthy();
+      const ok = own.ok && ofSiblings.length === 0;
+      return json(ok ? 200 : 503, { ok, reasons: [...own.reasons, ...ofSiblings] });
     },
   },
   {
@@ -35,12 +39,14 @@ export const ROUTES: readonly Route[] = [
     path: '/readyz',
     summary:
       'Whether every door serves: 200, or 503 with reasons; a full disk is named with 200, since reads go on. It also needs a leader for every tablet, so prefer `/readyz/node`.',
-    answer: (source) => {
+    answer: async (source) => {
+      const ofSiblings = await siblingProblems(source, 'notReady');
       const postgres = reasonOfPostgres(source.status());
       // Reads go on: a load balancer that took a full node away would take all of them, one after the other.
       const full = fullDisks(source.status());
-      if (source.ready() && postgres === '') return json(200, { ok: true, reasons: full });
-      return json(503, { ok: false, reasons: reasonsNotReady(source) });
+      const isReady = source.ready() && postgres === '';
+      if (isReady && ofSiblings.length === 0) return json(200, { ok: true, reasons: full });
+      return json(503, { ok: false, reasons: [...(isReady ? [] : reasonsNotReady(source)), ...ofSiblings] });
     },
   },
   ...PROBE_ROUTES,
@@ -119,8 +125,8 @@ export const ROUTES: readonly Route[] = [
     answer: (source, { body }) =>
       planned({}, async ({ onWarning }) => {
         await source.setDrained(!isUndo(body), onWarning);
-        const { self, tablets } = source.status();
-        return { node: self, leads: tablets.filter((tablet) => tablet.leader === self).length };
+        const status = source.status();
+        return { node: status.self, leads: tabletsLedBy(status, status.self).length };
       }),
   },
   {

@@ -20,13 +20,13 @@ export interface ControlGroup {
 }
 
 /** The group of this process and those of its ancestors that it can see, innermost first. */
-export function controlGroups(read: ReadText): ControlGroup[] {
+export function controlGroups(read: ReadText, controller: 'memory' | 'cpu' = 'memory'): ControlGroup[] {
   const memberships = read('/proc/self/cgroup');
-  const first = /^\d+:(?:[^:\n]*,)?memory(?:,[^:\n]*)?:(.*)$/m.exec(memberships)?.[1];
+  const first = new RegExp(`^\\d+:(?:[^:\\n]*,)?${controller}(?:,[^:\\n]*)?:(.*)$`, 'm').exec(memberships)?.[1];
   const path = first ?? /^0::(.*)$/m.exec(memberships)?.[1];
   if (path === undefined) return [];
   const version = first === undefined ? 2 : 1;
-  const mounts = mountsOf(read('/proc/self/mountinfo'), version);
+  const mounts = mountsOf(read('/proc/self/mountinfo'), version, controller);
   const mount = mounts.find(({ root }) => isWithin(path, root)) ?? mounts[0];
   if (mount === undefined) return [];
   // In a container, the mount's root is the container's own group, which the path may or may not name.
@@ -57,11 +57,11 @@ export function groupLevel(group: ControlGroup, machine_bytes: number, read: Rea
 }
 
 /** A line of mountinfo: `40 36 0:36 ROOT POINT flags... - TYPE source OPTIONS`. */
-function mountsOf(mountinfo: string, version: 1 | 2): { root: string; point: string }[] {
+function mountsOf(mountinfo: string, version: 1 | 2, controller: string): { root: string; point: string }[] {
   return mountinfo.split('\n').flatMap((line) => {
     const [mount = '', system = ''] = line.split(' - ');
     const [type, , options = ''] = system.split(' ');
-    const isOurs = version === 2 ? type === 'cgroup2' : type === 'cgroup' && options.split(',').includes('memory');
+    const isOurs = version === 2 ? type === 'cgroup2' : type === 'cgroup' && options.split(',').includes(controller);
     const [root = '', point = ''] = mount.split(' ').slice(3, 5).map(unescaped);
     return isOurs ? [{ root, point }] : [];
   });

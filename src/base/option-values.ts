@@ -169,8 +169,10 @@ export function parseOption(name: OptionName, spec: OptionSpec, raw: unknown, so
   switch (spec.type) {
     case 'integer':
     case 'bytes': {
+      const takesAuto = spec.type === 'integer' && spec.takesAuto === true;
+      if (takesAuto && String(raw).trim().toLowerCase() === 'auto') return 0;
       const value = spec.type === 'bytes' ? parseBytes(raw) : parseInteger(raw);
-      const range = `from ${plain(spec.min)} to ${plain(spec.max)}`;
+      const range = `from ${plain(spec.min)} to ${plain(spec.max)}${takesAuto ? ', or auto' : ''}`;
       if (value === undefined || value < spec.min || value > spec.max) {
         const size = `it must be a size ${range}, in bytes or with the unit kb, mb, gb or tb`;
         return fail(spec.type === 'bytes' ? size : `it must be a whole number ${range}`);

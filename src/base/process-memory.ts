@@ -58,6 +58,8 @@ export function sharedMemoryLevels(): MemoryLevel[] {
   return [machine, ...groups.flatMap((group) => groupLevel(group, total_bytes, readText) ?? [])];
 }
 
+export { readText as readKernelText };
+
 function readText(path: string): string {
   try {
     return process.platform === 'linux' ? readFileSync(path, 'latin1') : '';

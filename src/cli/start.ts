@@ -7,9 +7,15 @@ import { isLoopback } from '../base/loopback.ts';
 import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
 import { settleMemoryBudget } from '../base/process-memory.ts';
+import { NO_USERS } from '../node/first-access.ts';
 import { allowGarbage } from '../node/garbage.ts';
-import { type ParentOrder, report } from '../node/launch/supervision.ts';
+import { report } from '../node/launch/supervision.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
+import type { Assignment, ProcessPlace, SupervisorOrder } from '../node/machine/messages.ts';
+import { machineResources, processesFor } from '../node/machine/process-count.ts';
+import { storedProcesses } from '../node/machine/process-folders.ts';
+import { optionsOfProcess, processName } from '../node/machine/process-options.ts';
+import { receiveAssignment, SupervisorLink } from '../node/machine/supervisor-link.ts';
 import { fittedToMemory, memoryLimit_bytes } from '../node/machine-limits.ts';
 import type { NodeApi } from '../node/node-api.ts';
 import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
@@ -19,6 +25,8 @@ import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest } from './first-access.ts';
 import { refuseLocalCluster } from './local-folder.ts';
 import { readyLine } from './ready-line.ts';
+import { serveSupervisor } from './start/machine-process.ts';
+import type { StartRun } from './start/run-machine.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
 import { followLabOrders } from './up/lab-link.ts';
 
@@ -38,7 +46,9 @@ export const startCommand: Command = {
   run: runStart,
 };
 
-async function runStart(context: CommandContext): Promise<ExitCode> {
+async function runStart(given: CommandContext): Promise<ExitCode> {
+  const assignment = given.options['process-number'] === 0 ? undefined : await receiveAssignment();
+  const context = assignment === undefined ? given : assignedContext(given, assignment);
   const { options } = context;
   if (options.data === undefined) {
     throw new FolkmootError('OPTION_INVALID', '--data is missing', 'Name the folder for the data: --data=DIR.');
@@ -52,27 +62,17 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
   for (const warning of context.warnings) logger.warn({}, warning);
   if (options.supervised) followParent(logger);
   endOnFailure(options.data, logger);
-  const told = toldToStop(context, logger);
+  const reloadListeners = [(reloaded: OptionValues) => logger.setLevel(reloaded['log-level'])];
+  const told = toldToStop(context, logger, () => reload(context, logger, reloadListeners));
   try {
-    settleMemoryBudget(options['memory-bytes']);
-    // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
-    const { Node } = await import('../node/node.ts');
-    const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
-    const access = { ...(await accessRequest(context, false)), standbyOf: await checkStandbyOptions(options) };
-    const asked = nodeOptionsFrom(options, options.data, logger.child({ name: nodeName(options) }), access);
-    const backup = await scheduledBackup(options, asked.logger);
-    const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given));
-    if (backup !== undefined) node.console.fullBackups.offer(backup);
-    if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
-    const follower = new ScheduledFollower(node, options, asked.logger);
-    const before = await Promise.race([serve(node, context, logger, () => follower.whenCopied()), told]);
-    if (before !== 'stop') {
-      backup?.start(node);
-      await Promise.race([told, node.whenRemoved()]);
-      await backup?.stop();
+    const run = { context, dataFolder: options.data, logger, told };
+    const wanted = options.processes || processesFor(machineResources(options['memory-bytes']));
+    if (assignment !== undefined) await runNode(run, assignment.place);
+    else if (wanted === 1 && (await storedProcesses(options.data)).length === 0) await runNode(run);
+    else {
+      const { runMachine } = await import('./start/run-machine.ts');
+      await runMachine({ ...run, wanted, onReload: (listener) => reloadListeners.push(listener) });
     }
-    await follower.stop();
-    await stopNode(node, options, logger);
     return ExitCode.ok;
   } catch (error) {
     const { code, text, cure } = describeError(error);
@@ -82,6 +82,42 @@ async function runStart(context: CommandContext): Promise<ExitCode> {
     if (options.supervised) return ExitCode.failed;
     throw error;
   }
+}
+
+/** A process of a machine prints nothing, and leaves the config file to its supervisor. */
+function assignedContext(context: CommandContext, { options, given, place }: Assignment): CommandContext {
+  const own = { ...options, supervised: true, 'process-number': place.number };
+  return { ...context, options: own, given: new Set(given), print: () => undefined };
+}
+
+/** `place`: the node is one of the processes of a machine. */
+async function runNode({ context, dataFolder, logger, told }: StartRun, place?: ProcessPlace): Promise<void> {
+  const { options } = context;
+  const { number = 1, wanted = 1 } = place ?? {};
+  const machine = place && { place, dataFolder, link: new SupervisorLink() };
+  settleMemoryBudget(options['memory-bytes'], Math.max(wanted, number));
+  // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
+  const { Node } = await import('../node/node.ts');
+  const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
+  // Only a first process forms a cluster, and a password on standard input can be read once.
+  const users = number === 1 ? await accessRequest(context, false) : NO_USERS;
+  const access = { ...users, standbyOf: await checkStandbyOptions(options) };
+  const log = logger.child({ name: processName(nodeName(options), number) });
+  const asked = optionsOfProcess(nodeOptionsFrom(options, dataFolder, log, access), number);
+  const backup = await scheduledBackup(options, log);
+  const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given), machine);
+  if (machine !== undefined) serveSupervisor(node, machine, log);
+  if (backup !== undefined) node.console.fullBackups.offer(backup);
+  if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
+  const follower = new ScheduledFollower(node, options, log);
+  const before = await Promise.race([serve(node, context, logger, () => follower.whenCopied()), told]);
+  if (before !== 'stop') {
+    backup?.start(node);
+    await Promise.race([told, node.whenRemoved()]);
+    await backup?.stop();
+  }
+  await follower.stop();
+  await stopNode(node, options, logger);
 }
 
 async function scheduledBackup(options: OptionValues, logger: Logger): Promise<ScheduledBackup | undefined> {
@@ -97,11 +133,12 @@ async function serve(
   whenCopied: () => Promise<void>,
 ): Promise<'serving'> {
   const { options } = context;
+  const isFirst = options['process-number'] <= 1;
   const started = node.start();
   node.whenListening().then(
     async () => {
       await report({ type: 'listening' });
-      if (options.join.length > 0 && !options['auto-init'] && node.status().clusterId === '') {
+      if (isFirst && options.join.length > 0 && !options['auto-init'] && node.status().clusterId === '') {
         logger.info(
           { admin: formatAddress(options.listen, options['admin-port']) },
           'waiting for `folkmoot init`, or to join if the cluster is formed already',
@@ -135,7 +172,7 @@ async function serve(
 }
 
 /** Resolves at the first request to end; who presses Ctrl-C again later does not want to wait. */
-async function toldToStop(context: CommandContext, logger: RootLogger): Promise<'stop'> {
+async function toldToStop(context: CommandContext, logger: RootLogger, onHangUp: () => unknown): Promise<'stop'> {
   const { options } = context;
   let stop: StopSignals;
   if (options.supervised) {
@@ -146,7 +183,7 @@ async function toldToStop(context: CommandContext, logger: RootLogger): Promise<
     stop = listenForStop(['SIGINT', 'SIGTERM', 'SIGHUP']);
   } else {
     stop = listenForStop(['SIGINT', 'SIGTERM']);
-    process.on('SIGHUP', () => void reload(context, logger));
+    process.on('SIGHUP', onHangUp);
   }
   if (!options.supervised) void stop.second.then(() => process.exit(ExitCode.failed));
   logger.info({ signal: await stop.first }, 'stopping');
@@ -154,10 +191,14 @@ async function toldToStop(context: CommandContext, logger: RootLogger): Promise<
 }
 
 /** Takes over what the option table marks as reloadable. */
-async function reload(context: CommandContext, logger: RootLogger): Promise<void> {
+async function reload(
+  context: CommandContext,
+  logger: RootLogger,
+  listeners: readonly ((options: OptionValues) => void)[],
+): Promise<void> {
   try {
     const options = await context.reload();
-    logger.setLevel(options['log-level']);
+    for (const listener of listeners) listener(options);
     logger.info({ level: options['log-level'] }, 'config file read again');
   } catch (error) {
     logger.error({ error }, 'config file not taken over');
@@ -190,8 +231,9 @@ function followParent(logger: RootLogger): void {
   if (process.send === undefined) {
     throw new FolkmootError('OPTION_INVALID', '--supervised without an IPC channel', 'Leave it out.');
   }
-  process.on('message', (order: ParentOrder) => {
+  process.on('message', (order: SupervisorOrder) => {
     if (order.type === 'quiet') logger.setLevel('error');
+    else if (order.type === 'log-level') logger.setLevel(order.level);
   });
 }
 

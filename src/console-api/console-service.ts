@@ -13,6 +13,7 @@ import type {
   TabletReport,
   TransactionId,
 } from '../admin/console-api.ts';
+import { tabletsLedBy } from '../admin/machine-status.ts';
 import { describeError, type ErrorCode, FolkmootError } from '../base/errors.ts';
 import { count, flag, listOf, optional, orNull, recordOf, type Shape, text } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
@@ -81,7 +82,7 @@ export class ConsoleService implements ConsoleSource {
       return node
         .setDrained(isDrained, (warning) => warnings.push(warning))
         .then(
-          async () => ({ leads: await tabletsLedBy(node, isDrained ? NEW_LEADERS_MS : 0), warnings, failure: null }),
+          async () => ({ leads: await countLed(node, isDrained ? NEW_LEADERS_MS : 0), warnings, failure: null }),
           (error: unknown) => ({ leads: 0, warnings, failure: describeError(error) }),
         );
     });
@@ -157,12 +158,12 @@ export class ConsoleService implements ConsoleSource {
 }
 
 /** A node that has stepped down is listed as leader until it hears of its successor, which is waited for. */
-async function tabletsLedBy(node: ConsoleNode, wait_ms: number): Promise<number> {
+async function countLed(node: ConsoleNode, wait_ms: number): Promise<number> {
   const { clock } = node.cluster;
   const end_ms = clock.monotonic_ms() + wait_ms;
   for (;;) {
-    const { self, tablets } = node.status();
-    const leads = tablets.filter(({ leader }) => leader === self).length;
+    const status = node.status();
+    const leads = tabletsLedBy(status, status.self).length;
     if (leads === 0 || clock.monotonic_ms() >= end_ms) return leads;
     await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
   }

@@ -8,6 +8,7 @@ import type { Cluster } from '../cluster/cluster.ts';
 import type { ClientMemory } from '../doors/common/client-memory.ts';
 import type { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
+import type { HandedPorts } from '../doors/common/handed-ports.ts';
 import { makeCqlDoor } from '../doors/cql/make-door.ts';
 import { ROW_LOADER } from '../doors/cql/restore/row-items.ts';
 import { SCHEMA_RESTORER } from '../doors/cql/restore/schema-restorer.ts';
@@ -30,6 +31,7 @@ export interface DoorParts {
   readonly memory: ClientMemory;
   readonly prng: Prng;
   readonly certificates: CertificateFiles | null;
+  readonly handed: HandedPorts | undefined;
   readonly knowsUsers: () => boolean;
   /** Prepares this node's PostgreSQL server; false when it has none. */
   readonly findPostgres: () => Promise<boolean>;
@@ -49,7 +51,7 @@ export function makeDoors(parts: DoorParts): {
   return { doors: [redis, cqlDoor(parts), gateway], redis, gateway };
 }
 
-function redisDoor({ options, budget, memory, cluster, clock, certificates, prng }: DoorParts): RedisDoor {
+function redisDoor({ options, budget, memory, cluster, clock, certificates, prng, handed }: DoorParts): RedisDoor {
   const { logger } = options;
   const { sentinel } = options.ports;
   return new RedisDoor({
@@ -68,6 +70,7 @@ function redisDoor({ options, budget, memory, cluster, clock, certificates, prng
     budget,
     memory,
     host: options.host,
+    handed,
     clusterPort: options.ports.redis,
     singlePort: options.ports.redisSingle,
     sentinel: sentinel === undefined ? undefined : { port: sentinel, names: options.sentinelNames ?? ['mymaster'] },
@@ -80,7 +83,7 @@ function redisDoor({ options, budget, memory, cluster, clock, certificates, prng
   });
 }
 
-function cqlDoor({ options, budget, memory, cluster, clock, certificates }: DoorParts): Door {
+function cqlDoor({ options, budget, memory, cluster, clock, certificates, handed }: DoorParts): Door {
   const { logger } = options;
   return makeCqlDoor({
     router: cluster,
@@ -92,6 +95,7 @@ function cqlDoor({ options, budget, memory, cluster, clock, certificates }: Door
     budget,
     memory,
     host: options.host,
+    handed,
     port: options.ports.cql,
     resolve: (name) => addressOfName(name, options.host),
     slowQuery_ms: options.slowCql_ms,

@@ -1,8 +1,9 @@
 /** What the admin port and the console can ask of a node. */
 
-import type { AdminSource, FirstAccess, SqlGroupAdmin, StoreAdmin } from '../admin/admin-source.ts';
+import type { AdminSource, FirstAccess, ProcessProbe, SqlGroupAdmin, StoreAdmin } from '../admin/admin-source.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-status.ts';
 import type { Checkup, LoginCheckup, PostgresCheckup } from '../admin/doctor/checkup.ts';
+import { mergeMetrics } from '../admin/merge-metrics.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
@@ -18,6 +19,8 @@ import { pretendFull } from '../storage/free-space.ts';
 import { gatherCheckup } from './checkups.ts';
 import { clusterStatus, movesOf } from './cluster-status-of.ts';
 import { stepAfterForming } from './forming.ts';
+import { setMachineDrained } from './machine/machine-drain.ts';
+import type { SupervisorLink } from './machine/supervisor-link.ts';
 import { NodeDrain } from './node-drain.ts';
 import type { NodeParts } from './node-parts.ts';
 import { NodePlans } from './plans.ts';
@@ -118,13 +121,28 @@ export class NodeAdmin implements AdminSource {
     return movesOf(this.#parts.cluster);
   }
 
-  metricsText(): Promise<string> {
-    return this.#parts.metrics.text();
+  async probeSiblings(): Promise<readonly ProcessProbe[]> {
+    return (await this.#siblings?.askSiblings('probe')) ?? [];
+  }
+
+  async metricsText(): Promise<string> {
+    const [own, others] = await Promise.all([this.#parts.metrics.text(), this.#siblings?.askSiblings('metrics')]);
+    return others === undefined ? own : mergeMetrics([own, ...others]);
+  }
+
+  /** Only the first process speaks for its machine. */
+  get #siblings(): SupervisorLink | undefined {
+    const { machine } = this.#parts;
+    return machine?.place.number === 1 ? machine.link : undefined;
   }
 
   async setDrained(isDrained: boolean, onWarning?: (warning: string) => void): Promise<void> {
-    if (isDrained) for (const warning of await this.#drain.drain()) onWarning?.(warning);
-    else this.#drain.undo();
+    const own = async (isNow: boolean): Promise<void> => {
+      if (isNow) for (const warning of await this.#drain.drain()) onWarning?.(warning);
+      else this.#drain.undo();
+    };
+    const other = (node: NodeId, isNow: boolean): Promise<unknown> => this.console.setDrained(node, isNow, onWarning);
+    await setMachineDrained(this.status(), isDrained, { own, other });
   }
 
   nextStep(): string {

@@ -17,10 +17,12 @@ import { movePrimaries } from '../pg/planned/primary-mover.ts';
 import { makeAdminPort } from './admin-port.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
 import { form, formWhenAllAreThere } from './forming.ts';
+import { machineFieldsOf } from './machine/process-options.ts';
+import type { MachineProcess } from './machine/supervisor-link.ts';
 import { addressOf, announcedOf, nameOf } from './node-address.ts';
 import { type Life, NodeAdmin } from './node-admin.ts';
 import type { NodeOptions } from './node-api.ts';
-import { assembleNode, type NodeParts } from './node-parts.ts';
+import { assembleNode, type LifeCallbacks, type NodeParts } from './node-parts.ts';
 import { makeRoomToStart } from './open-store.ts';
 import { ownAddresses, warnOfOtherFamily } from './own-name.ts';
 import { untilServing } from './postgres-groups.ts';
@@ -57,15 +59,16 @@ export class NodeLife implements Life {
     this.#tellRemoved = resolve;
   });
 
-  constructor(options: NodeOptions) {
+  constructor(options: NodeOptions, machine?: MachineProcess) {
     this.#options = options;
     this.#log = options.logger;
-    this.#parts = assembleNode(options, {
+    const callbacks: LifeCallbacks = {
       failed: (error) => this.#fail(error),
       removed: (error) => this.#noteRemoved(error),
       closeDoors: (timeout_ms) => this.#closeDoors(timeout_ms),
       knowsUsers: () => this.#hasCurrentUsers(),
-    });
+    };
+    this.#parts = assembleNode(options, callbacks, machine);
     this.admin = new NodeAdmin(this.#parts, this);
     this.#adminPort = makeAdminPort(this.#parts, this.admin, {
       hasIdentity: () => this.#hasIdentity,
@@ -230,6 +233,7 @@ export class NodeLife implements Life {
         zone,
         ports: open,
         announced: announcedOf(this.#options, open),
+        ...machineFieldsOf(this.#parts.machine?.place),
       });
       this.#hasIdentity = true;
       if (!this.#stopped) this.admin.console.recorder.start();

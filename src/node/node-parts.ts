@@ -35,6 +35,7 @@ import { makeDoors } from './doors.ts';
 import { fileSharesHere } from './file-limits.ts';
 import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
+import type { MachineProcess } from './machine/supervisor-link.ts';
 import { clientBuffer_bytes_max, processMemory } from './machine-limits.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { nameOf, parseMember } from './node-address.ts';
@@ -84,6 +85,7 @@ interface Faults {
 /** What the cluster stands on. */
 interface Ground {
   readonly options: NodeOptions;
+  readonly machine: MachineProcess | undefined;
   readonly clock: RealClock;
   readonly startedAt_ms: number;
   readonly prng: Prng;
@@ -113,9 +115,9 @@ export interface NodeParts extends Ground {
   readonly stopSqlBackups: () => Promise<void>;
 }
 
-export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodeParts {
+export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?: MachineProcess): NodeParts {
   const { logger } = options;
-  const ground = makeGround(options);
+  const ground = makeGround(options, machine);
   const { clock, prng, certificates, liveness } = ground;
   liveness.onFailed = life.failed;
   const loopDelay = new LoopDelay(clock, worked_ms);
@@ -145,6 +147,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
     memory: clientMemory,
     prng,
     certificates,
+    handed: machine?.link,
     knowsUsers: life.knowsUsers,
     findPostgres: () => servers.find(),
   });
@@ -176,7 +179,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   };
 }
 
-function makeGround(options: NodeOptions): Ground {
+function makeGround(options: NodeOptions, machine: MachineProcess | undefined): Ground {
   const { logger, peerTls = 'require' } = options;
   const clock = new RealClock();
   // The process may be older than this node; what an earlier life promised ran out counted from its end.
@@ -197,11 +200,11 @@ function makeGround(options: NodeOptions): Ground {
     },
     delays,
   );
-  const secretFile = new SecretFile(options.dataFolder);
+  const secretFile = new SecretFile(machine?.dataFolder ?? options.dataFolder);
   const network = peerNetwork(certificates, secret, peerTls);
   const lossy = delays === undefined ? null : new LossyNetwork(delayedNetwork(network, delays), prng.fork());
   const faults = { network: lossy, delays, diskDelay_ms: 0 };
-  return { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults };
+  return { options, machine, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults };
 }
 
 function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConversion): Cluster {

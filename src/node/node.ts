@@ -11,6 +11,7 @@ import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ConsoleService } from '../console-api/console-service.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
+import type { MachineProcess } from './machine/supervisor-link.ts';
 import type { NodeAdmin } from './node-admin.ts';
 import type { NodeApi, NodeOptions } from './node-api.ts';
 import { NodeLife } from './node-life.ts';
@@ -21,8 +22,9 @@ export class Node implements NodeApi {
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
 
-  constructor(options: NodeOptions) {
-    this.#life = new NodeLife(options);
+  /** `machine` is for `folkmoot start --processes` alone. */
+  constructor(options: NodeOptions, machine?: MachineProcess) {
+    this.#life = new NodeLife(options, machine);
     this.#admin = this.#life.admin;
     this.store = this.#admin.store;
     this.console = this.#admin.console;

@@ -1,6 +1,7 @@
 /** Asks the planner on an operator's behalf, for tablets, metadata voters and PostgreSQL groups together. Nothing is changed. */
 import type { Plans } from '../admin/admin-source.ts';
 import type { ClusterStatus } from '../admin/cluster-status.ts';
+import { tabletsLedBy } from '../admin/machine-status.ts';
 import type { DrainReport, MemberChange, PlanReport, Proposal, WaitReport } from '../admin/plan-report.ts';
 import { forecastOf, layoutOf } from '../admin/risks.ts';
 import { bytesText } from '../base/count.ts';
@@ -70,7 +71,7 @@ export class NodePlans implements Plans {
     const postgres = (await this.#drain.successors()).map(([{ id }, to]) => ({ group: id, to }));
     this.#cluster.refuseDrainWithoutHeirs();
     const status = this.#status();
-    const tablets = status.tablets.filter(({ leader }) => leader === status.self).map(({ id }) => id);
+    const tablets = tabletsLedBy(status, status.self).map(({ id }) => id);
     const layout = layoutOf(status);
     return { tablets, leadsMetadata: this.#cluster.leadsMetadata, postgres, ...forecastOf(layout, layout) };
   }

@@ -1,4 +1,5 @@
 /** A node: where its files are, who it is, and whether it runs PostgreSQL. */
+import { PROCESSES_MAX } from '../process-ports.ts';
 import { CLIENT, LOCAL, type OptionSpec, START } from './option-spec.ts';
 
 /** Where the manual and the systemd unit have it. */
@@ -51,6 +52,19 @@ export const NODE_OPTIONS = {
     description:
       'The address to listen on: a name, an IPv4 or IPv6 address, 0.0.0.0 for all IPv4 addresses, or :: for all addresses. It is also advertised to other nodes, and to clients unless --announce is set.',
     commands: START,
+    reloadable: false,
+  },
+  processes: {
+    group: 'Node',
+    type: 'integer',
+    default: 1,
+    min: 1,
+    max: PROCESSES_MAX,
+    takesAuto: true,
+    placeholder: 'N',
+    description:
+      'How many processes the node runs, to use more than two cores. `auto` runs one for every two cores, with at least 1 GiB each. Further processes take ports from the 95 that follow --peer-port. The number may change at a restart.',
+    commands: LOCAL,
     reloadable: false,
   },
   postgres: {

@@ -47,8 +47,15 @@ interface OptionBase {
 }
 
 export type OptionSpec = OptionBase &
+  /** With `takesAuto`, the word `auto` stands for 0. */
   (
-    | { readonly type: 'integer'; readonly default: number; readonly min: number; readonly max: number }
+    | {
+        readonly type: 'integer';
+        readonly default: number;
+        readonly min: number;
+        readonly max: number;
+        readonly takesAuto?: true;
+      }
     /** A count of bytes; `64mb` is understood (kb, mb, gb, tb are powers of 1,024). */
     | { readonly type: 'bytes'; readonly default: number; readonly min: number; readonly max: number }
     | { readonly type: 'boolean'; readonly default: boolean }

@@ -1,5 +1,11 @@
 /** The listening side of a door: opens its ports, turns connections away, drains and closes. */
-import { createServer as createPlainServer, type Server, type ServerOpts, type Socket } from 'node:net';
+import {
+  type AddressInfo,
+  createServer as createPlainServer,
+  type Server,
+  type ServerOpts,
+  type Socket,
+} from 'node:net';
 import type { Clock } from '../../base/clock.ts';
 import { listenError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -7,6 +13,7 @@ import { ALL_PORTS, type NodePorts, type PortName } from '../../base/ports.ts';
 import { ClientMemory } from './client-memory.ts';
 import type { ConnectionBudget } from './connection-budget.ts';
 import type { DoorState } from './door.ts';
+import type { HandedPorts } from './handed-ports.ts';
 
 export interface ListenOptions {
   readonly clock: Clock;
@@ -19,6 +26,15 @@ export interface ListenOptions {
   readonly memory?: ClientMemory;
   /** Makes the listening side; plain TCP when left out. */
   readonly createServer?: (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
+  /** On a machine with several processes. */
+  readonly handed?: HandedPorts | undefined;
+}
+
+interface Listener {
+  readonly port: number;
+  isOpen: boolean;
+  /** Accepts no more. `done` is called when a server's last connection has ended. */
+  close(done?: () => void): void;
 }
 
 const BACKLOG = 1_024;
@@ -30,7 +46,7 @@ export class DoorPorts {
   readonly memory: ClientMemory;
   readonly #options: ListenOptions;
   readonly #socketOptions: ServerOpts;
-  readonly #servers = new Map<PortName, Server>();
+  readonly #servers = new Map<PortName, Listener>();
   #isDraining = false;
 
   constructor(options: ListenOptions, socketOptions: ServerOpts = {}) {
@@ -42,10 +58,7 @@ export class DoorPorts {
   /** The ports that accept connections, with the numbers that the system gave them. */
   get open(): Partial<NodePorts> {
     const ports: Partial<Record<PortName, number>> = {};
-    for (const [name, server] of this.#servers) {
-      const address = server.address();
-      if (typeof address === 'object' && address !== null) ports[name] = address.port;
-    }
+    for (const [name, { port, isOpen }] of this.#servers) if (isOpen) ports[name] = port;
     return ports;
   }
 
@@ -62,9 +75,18 @@ export class DoorPorts {
 
   /** Port 0 takes any free one. A failure closes the door's other ports, too. */
   async listen(name: PortName, port: number, accept: (socket: Socket) => void): Promise<void> {
-    const { createServer = createPlainServer, host, logger } = this.#options;
+    const { createServer = createPlainServer, host, logger, handed } = this.#options;
     const server = createServer(this.#socketOptions, accept);
     server.on('connection', (socket) => this.#options.budget?.charge(socket));
+    if (handed?.has(name)) {
+      const stop = handed.open(name, (socket) => server.emit('connection', this.#configured(socket)));
+      const close = (done?: () => void): void => {
+        stop();
+        done?.();
+      };
+      this.#servers.set(name, { port, isOpen: true, close });
+      return;
+    }
     try {
       await new Promise<void>((resolve, reject) => {
         server.once('error', reject);
@@ -76,14 +98,24 @@ export class DoorPorts {
       throw listenError(error, host, port, ALL_PORTS[name].option);
     }
     server.on('error', (error) => logger.error({ error: error.message }, `${name} port failed`));
-    this.#servers.set(name, server);
+    const bound = (server.address() as AddressInfo).port;
+    this.#servers.set(name, { port: bound, isOpen: true, close: (done) => server.close(done) });
+  }
+
+  /** As a server of this process would have set up a socket that it had accepted. */
+  #configured(socket: Socket): Socket {
+    socket.allowHalfOpen = this.#socketOptions.allowHalfOpen === true;
+    return socket.setNoDelay(true).setKeepAlive(true, KEEPALIVE_MS);
   }
 
   /** Stops accepting, then polls `isEmpty` until it is true or the time is up. */
   async drain(patience_ms: number, isEmpty: () => boolean): Promise<void> {
     const { clock } = this.#options;
     this.#isDraining = true;
-    for (const server of this.#servers.values()) server.close();
+    for (const server of this.#servers.values()) {
+      if (server.isOpen) server.close();
+      server.isOpen = false;
+    }
     const end_ms = clock.monotonic_ms() + patience_ms;
     while (!isEmpty() && clock.monotonic_ms() < end_ms) {
       await new Promise<void>((resolve) => {
@@ -94,9 +126,9 @@ export class DoorPorts {
 
   /** The door ends its connections first: a server is closed only when they are. */
   async close(): Promise<void> {
-    const listening = [...this.#servers.values()].filter((server) => server.listening);
+    const listening = [...this.#servers.values()].filter(({ isOpen }) => isOpen);
     this.#servers.clear();
-    await Promise.all(listening.map((server) => new Promise((resolve) => server.close(resolve))));
+    await Promise.all(listening.map((server) => new Promise<void>((resolve) => server.close(resolve))));
   }
 }
 

@@ -5,7 +5,7 @@
 import { randomInt } from 'node:crypto';
 import { createServer } from 'node:net';
 import { FolkmootError, listenError } from '../../base/errors.ts';
-import { allPorts, type NodePorts, portsBy, portsIn } from '../../base/ports.ts';
+import { type NodePorts, portsBy, portsIn } from '../../base/ports.ts';
 
 export interface NodeAddress {
   readonly host: string;
@@ -58,12 +58,14 @@ export async function freeAddresses(count: number, spare = 0, hasSentinel = fals
 }
 
 function randomBlock(count: number, oneAddress: boolean, hasSentinel: boolean): NodeAddress[] {
-  const base = randomInt(PORT_FIRST, PORT_LAST - allPorts.length * count);
+  const base = randomInt(PORT_FIRST, PORT_LAST - PORT_STEP * count);
   // 127.0.x.y is left to people, 127.255.255.255 is a broadcast address to some systems.
   const net = `127.${randomInt(1, 255)}.${randomInt(0, 255)}`;
   return Array.from({ length: count }, (_, index) => {
-    let port = oneAddress ? base + allPorts.length * index : base;
-    const ports = { ...portsBy(() => port++), ...(hasSentinel && { sentinel: port }) };
+    const sentinel = oneAddress ? base + PORT_STEP * index : base;
+    // The peer port is the last, as the ports of further processes follow it.
+    let port = sentinel + 1;
+    const ports = { ...portsBy(() => port++), ...(hasSentinel && { sentinel }) };
     return { host: oneAddress ? '127.0.0.1' : `${net}.${index + 1}`, ports };
   });
 }

@@ -47,6 +47,8 @@ export class ChildNode {
   /** Hears all that the node says to its parent. */
   onReport: (message: ChildReport) => void = () => undefined;
   #run: Run | undefined;
+  /** By their numbers, where the child is a supervisor. */
+  #processes: ReadonlyMap<number, number> = new Map();
   #paused = false;
   #ending = false;
   readonly #crashes: string[] = [];
@@ -63,6 +65,11 @@ export class ChildNode {
   /** undefined while no process runs. */
   get pid(): number | undefined {
     return this.running ? this.#run?.process.pid : undefined;
+  }
+
+  /** The ids of the processes of a node that runs several, by their numbers from 1. `pid` is then that of their supervisor. */
+  get processes(): ReadonlyMap<number, number> {
+    return this.running ? this.#processes : new Map();
   }
 
   get running(): boolean {
@@ -107,6 +114,11 @@ export class ChildNode {
     );
     this.#paused = false;
     this.#ending = false;
+    this.#processes = new Map();
+    child.on('message', (message) => {
+      if (isChildReport(message) && message.type === 'processes')
+        this.#processes = new Map(message.pids.map(({ number, pid }) => [number, pid]));
+    });
     this.#keepLog(child);
     const run = watch(child, this);
     this.#run = run;
@@ -151,19 +163,33 @@ export class ChildNode {
   pause(): void {
     assert(this.running, 'a node that is paused runs');
     this.#paused = true;
-    this.#run?.process.kill('SIGSTOP');
+    this.#signalAll('SIGSTOP');
   }
 
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
-    this.#run?.process.kill('SIGCONT');
+    this.#signalAll('SIGCONT');
+  }
+
+  /** A supervisor cannot pass these signals on. It comes first, so that it starts no process again. */
+  #signalAll(signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void {
+    const pids = [...this.processes.values()];
+    this.#run?.process.kill(signal);
+    for (const pid of pids) {
+      try {
+        process.kill(pid, signal);
+      } catch {
+        // It has just ended.
+      }
+    }
   }
 
   async #end(signal: 'SIGKILL' | 'SIGTERM'): Promise<ExitStatus> {
     if (this.running) {
       this.#ending = true;
-      this.#run?.process.kill(signal);
+      if (signal === 'SIGKILL') this.#signalAll(signal);
+      else this.#run?.process.kill(signal);
     }
     const status = await this.exited();
     this.#paused = false;

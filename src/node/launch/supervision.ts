@@ -13,6 +13,8 @@ export type ChildReport =
   | { readonly type: 'listening' }
   | { readonly type: 'ready'; readonly line: string }
   | ({ readonly type: 'failed' } & ReportedError)
+  /** From a machine's supervisor, whenever one of its processes has started or ended. */
+  | { readonly type: 'processes'; readonly pids: readonly { readonly number: number; readonly pid: number }[] }
   | { readonly type: 'lab-request'; readonly id: number; readonly request: LabRequest };
 
 /** From `folkmoot up` to a node. */
@@ -26,7 +28,7 @@ export type ParentOrder =
 
 export function isChildReport(message: unknown): message is ChildReport {
   if (typeof message !== 'object' || message === null || !('type' in message)) return false;
-  return ['listening', 'ready', 'failed', 'lab-request'].includes(String(message.type));
+  return ['listening', 'ready', 'failed', 'processes', 'lab-request'].includes(String(message.type));
 }
 
 /** Tells the parent, when there is one; resolves when it has left this process. */

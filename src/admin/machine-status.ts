@@ -1,0 +1,41 @@
+/** A cluster's status by machines, as operators deal with it. The JSON of `status` lists every process, and these functions sum it up. */
+import { byMachine, machineOf, processesOf } from '../cluster/machines.ts';
+import type { NodeId } from '../cluster/view.ts';
+import type { ClusterStatus, NodeStatus, TabletStatus } from './cluster-status.ts';
+
+/** A node with all its processes. It is alive while any of them is, and leaving or drained only when all are. */
+export interface MachineStatus extends NodeStatus {
+  /** In order of their numbers. */
+  readonly processes: readonly NodeStatus[];
+}
+
+export function machinesOf(nodes: readonly NodeStatus[]): MachineStatus[] {
+  return [...byMachine(nodes).values()].map((unordered) => {
+    const processes = unordered.toSorted((a, b) => (a.sibling?.number ?? 1) - (b.sibling?.number ?? 1));
+    const living = processes.filter(({ alive }) => alive);
+    const { drained: _, ...first } = processes[0] as NodeStatus;
+    const sick = processes.find((each) => each.sick !== undefined)?.sick;
+    return {
+      ...first,
+      alive: living.length > 0,
+      ...((living.length > 0 ? living : processes).every(({ drained }) => drained) && { drained: true }),
+      ...(processes.some(({ diskFull }) => diskFull) && { diskFull: true }),
+      ...(processes.some(({ catalogBehind }) => catalogBehind) && { catalogBehind: true }),
+      ...(sick !== undefined && { sick }),
+      processes,
+    };
+  });
+}
+
+/** Whom a command means that names `node`: a first process stands for its machine, and a further one for itself. */
+export function meantBy(nodes: readonly NodeStatus[], node: NodeId): NodeStatus[] {
+  return processesOf(nodes, node).filter((each) => machineOf(each) === node || each.id === node);
+}
+
+export function tabletsLedBy(
+  { nodes, tablets }: Pick<ClusterStatus, 'nodes' | 'tablets'>,
+  node: NodeId,
+): TabletStatus[] {
+  const meant = meantBy(nodes, node);
+  return tablets.filter(({ leader }) => meant.some(({ id }) => id === leader));
+}

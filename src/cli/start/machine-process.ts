@@ -1,0 +1,48 @@
+/** What `folkmoot start` does besides running its node, when that is one of a machine's processes. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describeError } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import type { MachineProcess } from '../../node/machine/supervisor-link.ts';
+import type { Node } from '../../node/node.ts';
+
+const ASK_AGAIN_MS = 2_000;
+
+/** Returns at once. */
+export function serveSupervisor(node: Node, { link, place }: MachineProcess, logger: Logger): void {
+  link.answerer = {
+    probe: () => {
+      const { ok, reasons } = node.healthy();
+      // The machine serves on without a process that leaves.
+      return { notReady: isLeaving(node) ? [] : node.whyNodeIsNotReady(), unhealthy: ok ? [] : reasons };
+    },
+    metrics: () => node.metricsText(),
+  };
+  void node.whenRemoved().then(() => {
+    const first = node.status().nodes.find(({ id }) => id === place.machine);
+    return link.tell({ type: 'removed', isMachineLeaving: first === undefined || first.leaving === true });
+  });
+  if (place.number > place.wanted) void leave(node, logger);
+}
+
+/** The cluster may refuse for a time, as when a tablet has no majority or no other process has room. */
+async function leave(node: Node, logger: Logger): Promise<void> {
+  let lastRefusal = '';
+  for (; !isLeaving(node); await sleep(ASK_AGAIN_MS)) {
+    if (!node.ready()) continue;
+    try {
+      await node.removeNode(node.status().self);
+      logger.info({}, 'this process is no longer wanted, and gives its replicas away');
+      return;
+    } catch (error) {
+      const { text, cure } = describeError(error);
+      if (text !== lastRefusal)
+        logger.warn({ cure }, `this process is no longer wanted, but cannot leave yet: ${text}`);
+      lastRefusal = text;
+    }
+  }
+}
+
+function isLeaving(node: Node): boolean {
+  const { self, nodes } = node.status();
+  return nodes.some(({ id, leaving }) => id === self && leaving);
+}

@@ -1,0 +1,142 @@
+/**
+ * The supervisor's side of the ports that a machine has only once. It accepts connections without reading from them, hands each to the
+ * next process in turn, and has no part in it afterwards.
+ *
+ * A process gets one socket at a time, and confirms it. Node.js would queue more, but never closes them if the process dies.
+ */
+import { createServer, type Server, type Socket } from 'node:net';
+import { listenError } from '../../base/errors.ts';
+import type { Logger } from '../../base/log.ts';
+import { ALL_PORTS, type NodePorts } from '../../base/ports.ts';
+import { SHARED_PORTS, type SharedPort } from '../../base/process-ports.ts';
+
+const BACKLOG = 1_024;
+/** Beyond this, new connections to a process are closed, as a full backlog would refuse them. */
+const WAITING_MAX = 4_096;
+/** A process that takes longer to confirm a socket is passed over until it does. */
+const STALL_MS = 250;
+
+/** A process, as far as connections concern it. */
+export interface Taker {
+  /** A starting process answers that it is loading, so it gets connections only if no other is ready. */
+  readonly isReady: boolean;
+  /** The caller keeps its own end of the socket open. */
+  hand(port: SharedPort, socket: Socket): void;
+}
+
+interface Accepted {
+  readonly port: SharedPort;
+  readonly socket: Socket;
+}
+
+interface Queue {
+  readonly taker: Taker;
+  readonly openPorts: Set<SharedPort>;
+  readonly waiting: Accepted[];
+  unconfirmed: { readonly socket: Socket; readonly timer: NodeJS.Timeout } | null;
+  isStalled: boolean;
+}
+
+export class SharedPorts {
+  readonly #log: Logger;
+  readonly #servers: Server[] = [];
+  readonly #queues = new Map<Taker, Queue>();
+  /** By port, so that clients that connect to both are spread at both. */
+  readonly #turns = { redisSingle: 0, cql: 0 };
+
+  constructor(logger: Logger) {
+    this.#log = logger;
+  }
+
+  /** Rejects with the error of a port that cannot be had. */
+  async listen(host: string, ports: Pick<NodePorts, SharedPort>): Promise<void> {
+    for (const port of SHARED_PORTS) {
+      const server = createServer({ pauseOnConnect: true }, (socket) => {
+        socket.on('error', () => undefined);
+        this.#assign({ port, socket });
+      });
+      await new Promise<void>((resolve, reject) => {
+        server.once('error', (error) => reject(listenError(error, host, ports[port], ALL_PORTS[port].option)));
+        server.listen({ host, port: ports[port], backlog: BACKLOG }, resolve);
+      });
+      server.on('error', (error) => this.#log.error({ error: error.message }, `${port} port failed`));
+      this.#servers.push(server);
+    }
+  }
+
+  /** Whether any process takes connections. */
+  get hasTakers(): boolean {
+    return [...this.#queues.values()].some(({ openPorts }) => openPorts.size > 0);
+  }
+
+  close(): void {
+    for (const server of this.#servers.splice(0)) server.close();
+  }
+
+  setOpen(taker: Taker, port: SharedPort, isOpen: boolean): void {
+    const queue = this.#queues.get(taker) ?? newQueue(taker);
+    this.#queues.set(taker, queue);
+    if (isOpen) queue.openPorts.add(port);
+    else {
+      queue.openPorts.delete(port);
+      this.#reassign(queue);
+    }
+  }
+
+  confirm(taker: Taker): void {
+    const queue = this.#queues.get(taker);
+    if (queue === undefined) return;
+    release(queue);
+    this.#handNext(queue);
+  }
+
+  /** The process has ended. It may have read from the socket that it had not confirmed, so no other gets that one. */
+  remove(taker: Taker): void {
+    const queue = this.#queues.get(taker);
+    if (queue === undefined) return;
+    this.#queues.delete(taker);
+    release(queue);
+    this.#reassign(queue);
+  }
+
+  #assign(accepted: Accepted): void {
+    const open = [...this.#queues.values()].filter(({ openPorts }) => openPorts.has(accepted.port));
+    const ready = open.filter(({ taker }) => taker.isReady);
+    const prompt = ready.filter(({ isStalled }) => !isStalled);
+    const choice = [prompt, ready, open].find((queues) => queues.length > 0) ?? [];
+    const queue = choice[this.#turns[accepted.port]++ % choice.length];
+    if (queue === undefined || queue.waiting.length >= WAITING_MAX) {
+      accepted.socket.destroy();
+      return;
+    }
+    queue.waiting.push(accepted);
+    this.#handNext(queue);
+  }
+
+  #reassign(queue: Queue): void {
+    for (const accepted of queue.waiting.splice(0)) this.#assign(accepted);
+  }
+
+  #handNext(queue: Queue): void {
+    const next = queue.unconfirmed === null ? queue.waiting.shift() : undefined;
+    if (next === undefined) return;
+    const timer = setInterval(() => {
+      queue.isStalled = true;
+      this.#reassign(queue);
+    }, STALL_MS);
+    queue.unconfirmed = { socket: next.socket, timer };
+    queue.taker.hand(next.port, next.socket);
+  }
+}
+
+function newQueue(taker: Taker): Queue {
+  return { taker, openPorts: new Set(), waiting: [], unconfirmed: null, isStalled: false };
+}
+
+/** Closes only the supervisor's descriptor: the connection lasts while the process has its own. */
+function release(queue: Queue): void {
+  clearInterval(queue.unconfirmed?.timer);
+  queue.unconfirmed?.socket.destroy();
+  queue.unconfirmed = null;
+  queue.isStalled = false;
+}
