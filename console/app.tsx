@@ -132,7 +132,7 @@ function Console() {
             </strong>{' '}
             The console keeps trying.{' '}
             {live.status.nodes
-              .filter(({ id, alive }) => alive && id !== live.status.self)
+              .filter(({ id, alive, sibling }) => alive && id !== live.status.self && sibling === undefined)
               .slice(0, 3)
               .map((node) => (
                 <a key={node.id} class="spaced" href={consoleOf(node)}>

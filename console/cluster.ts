@@ -4,6 +4,7 @@ import { useContext } from 'preact/hooks';
 import type { NodeStatus, TabletStatus } from '../src/admin/cluster-status.ts';
 import type { DoorName, Live, Session } from '../src/admin/console-api.ts';
 import { isCutOff } from '../src/admin/cut-off.ts';
+import type { MachineStatus } from '../src/admin/machine-status.ts';
 import type { Action } from './actions.ts';
 import { DOORS } from './format.ts';
 
@@ -40,9 +41,13 @@ export function consoleOf({ host, ports }: NodeStatus): string {
   return `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${ports.admin}/${location.hash}`;
 }
 
-export function stateOf(node: NodeStatus, { status }: Live): { readonly tone: Tone; readonly text: string } {
+export function stateOf(
+  node: NodeStatus | MachineStatus,
+  { status }: Live,
+): { readonly tone: Tone; readonly text: string } {
   if (!node.alive) return { tone: 'bad', text: isCutOff(status) ? 'No answer' : 'Down' };
   if (node.diskFull) return { tone: 'bad', text: 'Disk full' };
+  if ('processes' in node && node.processes.some(({ alive }) => !alive)) return { tone: 'bad', text: 'Process down' };
   if (node.leaving) return { tone: 'warning', text: 'Leaving' };
   if (node.sick) return { tone: 'warning', text: 'Degraded' };
   if (node.catalogBehind) return { tone: 'warning', text: 'Behind' };

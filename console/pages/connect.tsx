@@ -1,6 +1,8 @@
 /** How to connect to each door. */
+
 import { useState } from 'preact/hooks';
 import type { NodeStatus } from '../../src/admin/cluster-status.ts';
+import { machinesOf } from '../../src/admin/machine-status.ts';
 import { useCluster } from '../cluster.ts';
 import { RECIPES, type Recipe } from '../connecting.ts';
 import { DOOR_TITLES, DOORS } from '../format.ts';
@@ -13,7 +15,7 @@ export function ConnectPage() {
   const { hasTls, hasLab, status } = live;
   const user = session.hasUsers ? session.user || (hasLab ? 'folkmoot' : 'USER') : '';
   const rank = ({ id, alive, leaving }: NodeStatus): number => (!alive || leaving ? 2 : Number(id !== status.self));
-  const nodes = status.nodes.toSorted((a, b) => rank(a) - rank(b));
+  const nodes = machinesOf(status.nodes).toSorted((a, b) => rank(a) - rank(b));
   return (
     <>
       <p class="muted">

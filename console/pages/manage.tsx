@@ -1,5 +1,7 @@
 /** The actions on nodes, PostgreSQL, users and backups. Those on a tablet are beside the map. */
+
 import { type PostgresGroupStatus, postgresGroupsOf } from '../../src/admin/cluster-status.ts';
+import { machinesOf } from '../../src/admin/machine-status.ts';
 import type { UserRow } from '../../src/cluster/access/users.ts';
 import * as actions from '../actions.ts';
 import { get } from '../api.ts';
@@ -67,8 +69,9 @@ export function ManagePage() {
 
 function Nodes() {
   const { live } = useCluster();
-  const { nodes, self } = live.status;
-  const own = nodes.find(({ id }) => id === self);
+  const nodes = machinesOf(live.status.nodes);
+  const own = nodes.find(({ processes }) => processes.some(({ id }) => id === live.status.self));
+  const self = own?.id ?? live.status.self;
   return (
     <Card title="Nodes" tools={own && <ActionButton label="Add a node" action={actions.addNode(own, live.hasTls)} />}>
       <Table

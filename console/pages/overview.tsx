@@ -4,6 +4,7 @@ import { type NodeStatus, type PostgresGroupStatus, postgresGroupsOf } from '../
 import type { DataSizes, DoorName } from '../../src/admin/console-api.ts';
 import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
+import { type MachineStatus, machinesOf, processesText } from '../../src/admin/machine-status.ts';
 import { get } from '../api.ts';
 import { healthOf, openDoors, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
 import { capitalised, counted, DOOR_TITLES, duration, NOTHING, number, percent, rate, size } from '../format.ts';
@@ -62,7 +63,8 @@ function Health() {
   const sizes = useLoaded('sizes', () => get<DataSizes>('console/sizes'), 5 * live.refresh_ms).value;
   const [showsAll, setShowsAll] = useState(false);
   const { tone, text } = healthOf(live);
-  const alive = status.nodes.filter((node) => node.alive).length;
+  const machines = machinesOf(status.nodes);
+  const alive = machines.filter((node) => node.alive).length;
   const led = tablets.filter(({ leader }) => leader !== 0).length;
   const whole = tablets.length - status.underReplicated;
   const outOf = (label: string, part: number, all: number, lack: Tone) =>
@@ -74,7 +76,7 @@ function Health() {
         {!isCutOff(status) && (
           <Figures
             items={[
-              outOf('Nodes up', alive, status.nodes.length, 'bad'),
+              outOf('Nodes up', alive, machines.length, 'bad'),
               outOf('Tablets with a leader', led, tablets.length, 'bad'),
               outOf('Fully replicated', whole, tablets.length, 'warning'),
               standby !== undefined && standby.phase !== 'primary'
@@ -160,14 +162,21 @@ function leadersByNode({ tablets }: WholeLive): Map<number, number> {
   return counts;
 }
 
+/** Over the processes that have a figure; null when none has. */
+function total({ processes }: MachineStatus, figureOf: (id: number) => number | null | undefined): number | null {
+  const figures = processes.flatMap(({ id }) => figureOf(id) ?? []);
+  return figures.length === 0 ? null : figures.reduce((sum, figure) => sum + figure, 0);
+}
+
 function Nodes() {
   const { live } = useCluster();
   const leaders = leadersByNode(live);
   const usage = new Map(live.usage.map((each) => [each.node, each]));
+  const machines = machinesOf(live.status.nodes);
   // In a list that scrolls, what is wrong comes first.
   const rank = (node: NodeStatus): number =>
-    Number(live.status.nodes.length > NODES_IN_SIGHT && stateOf(node, live).tone === 'good');
-  const nodes = live.status.nodes.toSorted(
+    Number(machines.length > NODES_IN_SIGHT && stateOf(node, live).tone === 'good');
+  const nodes = machines.toSorted(
     (a, b) => rank(a) - rank(b) || (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id,
   );
   const uptime = ({ id, alive }: NodeStatus): string => {
@@ -176,7 +185,7 @@ function Nodes() {
   };
   return (
     <Card title="Nodes">
-      <Table<NodeStatus>
+      <Table<MachineStatus>
         label="Nodes"
         rows={nodes}
         columns={[
@@ -184,9 +193,12 @@ function Nodes() {
           ['State', (node) => <Badge {...stateOf(node, live)} />, undefined, (node) => stateOf(node, live).text],
           textColumn('Zone', ({ zone }) => zone),
           textColumn('Address', ({ host }) => host),
-          numberColumn('Leads', ({ id, alive }) => (alive ? (leaders.get(id) ?? 0) : null), number),
-          numberColumn('CPU', ({ id }) => usage.get(id)?.cpu, percent),
-          numberColumn('Memory', ({ id }) => usage.get(id)?.memory_bytes, size),
+          ...(machines.length < live.status.nodes.length
+            ? [textColumn<MachineStatus>('Processes', processesText)]
+            : []),
+          numberColumn('Leads', (node) => (node.alive ? total(node, (id) => leaders.get(id) ?? 0) : null), number),
+          numberColumn('CPU', (node) => total(node, (id) => usage.get(id)?.cpu), percent),
+          numberColumn('Memory', (node) => total(node, (id) => usage.get(id)?.memory_bytes), size),
           numberColumn('Free disk', ({ id }) => usage.get(id)?.disk?.free_bytes, size),
           ['Uptime', uptime, 'number', ({ id }) => usage.get(id)?.uptime_s],
         ]}

@@ -3,8 +3,9 @@
  * replicas are a handful of elements, drawn again only when something has changed.
  */
 import { useMemo, useRef, useState } from 'preact/hooks';
-import type { NodeStatus, TabletStatus } from '../../src/admin/cluster-status.ts';
+import type { TabletStatus } from '../../src/admin/cluster-status.ts';
 import type { TabletReport, TabletUsage } from '../../src/admin/console-api.ts';
+import { type MachineStatus, machinesOf } from '../../src/admin/machine-status.ts';
 import { merge, moveLeader, split } from '../actions.ts';
 import { get } from '../api.ts';
 import { nameOf, useCluster } from '../cluster.ts';
@@ -21,7 +22,7 @@ type Colouring = 'role' | 'requests_per_s' | 'size_bytes';
 interface Layout {
   readonly width: number;
   readonly rowHeight: number;
-  readonly nodes: readonly NodeStatus[];
+  readonly nodes: readonly MachineStatus[];
 }
 
 const ROLES = [
@@ -45,7 +46,7 @@ export function TabletMap() {
   const [colouring, setColouring] = useState<Colouring>('role');
   const [chosenSlot, setChosenSlot] = useState<number>();
   const { value: report, error } = useTabletReport(colouring !== 'role' || chosenSlot !== undefined);
-  const nodes = status.nodes.toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id);
+  const nodes = machinesOf(status.nodes).toSorted((a, b) => (a.zone ?? '').localeCompare(b.zone ?? '') || a.id - b.id);
   const zoneStarts = nodes.flatMap(({ zone }, row) => (row > 0 && zone !== nodes[row - 1]?.zone ? [row] : []));
   const isLabelled = nodes.length <= LABELLED_NODES_MAX;
   const layout: Layout = {
@@ -54,7 +55,7 @@ export function TabletMap() {
     rowHeight: isLabelled ? (nodes.length > 9 ? 20 : 32) : Math.max(3, Math.floor(400 / nodes.length)),
   };
   const height = layout.rowHeight * nodes.length;
-  const layoutKey = `${width} ${nodes.map(({ id, alive }) => `${id}${alive}`)}`;
+  const layoutKey = `${width} ${nodes.flatMap(({ processes }) => processes.map(({ id, alive }) => `${id}${alive}`))}`;
   const heat = useMemo(() => heatOf(colouring, report), [colouring, report]);
   const paths = useMemo(() => pathsOf(tablets, layout, heat?.levels), [tablets, layoutKey, heat]);
   const changed = useChanged(tablets);
@@ -65,7 +66,7 @@ export function TabletMap() {
           cell(
             tablet,
             layout,
-            nodes.findIndex(({ id }) => id === tablet.leader),
+            nodes.findIndex(({ processes }) => processes.some(({ id }) => id === tablet.leader)),
           ),
         )
         .join(''),
@@ -216,7 +217,9 @@ function pathsOf(
   layout: Layout,
   heat: ReadonlyMap<number, number> | undefined,
 ): Map<string, string> {
-  const rows = new Map(layout.nodes.map(({ id }, row) => [id, row]));
+  const rows = new Map(
+    layout.nodes.flatMap(({ processes }, row) => processes.map(({ id, alive }) => [id, { row, alive }] as const)),
+  );
   const paths = new Map<string, string>();
   // Among many rows, the few cells of one could not be seen.
   if (layout.nodes.length > LABELLED_NODES_MAX) {
@@ -231,10 +234,10 @@ function pathsOf(
   for (const tablet of tablets) {
     const { id, leader, replicas, rebuilding = [], leaving = [] } = tablet;
     for (const node of new Set([...replicas, ...leaving])) {
-      const row = rows.get(node);
+      const { row, alive } = rows.get(node) ?? {};
       if (row === undefined) continue;
       let kind = 'follower';
-      if (!layout.nodes[row]?.alive) kind = 'dead';
+      if (!alive) kind = 'dead';
       else if (leader === 0) kind = 'leaderless';
       else if (node === leader) kind = heat === undefined ? 'leader' : `heat-${heat.get(id) ?? 0}`;
       else if (rebuilding.includes(node) || leaving.includes(node)) kind = 'moving';

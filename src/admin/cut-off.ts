@@ -5,6 +5,7 @@
 import { LAST_RESORT } from '../base/last-resort.ts';
 import { listed } from '../base/listed.ts';
 import type { ClusterStatus } from './cluster-status.ts';
+import { machinesOf, nodesThat } from './machine-status.ts';
 
 type Members = Pick<ClusterStatus, 'nodes' | 'metadata'>;
 
@@ -13,11 +14,11 @@ export const CUT_OFF_CURE = `Run "folkmoot doctor" on them. If they serve, repai
 
 /** No node serves for long without the voters of the metadata, so theirs is the majority that counts. */
 export function isCutOff({ nodes, metadata }: Members): boolean {
-  const voters = metadata?.voters.length ? nodes.filter(({ id }) => metadata.voters.includes(id)) : nodes;
+  const voters = metadata?.voters.length ? nodes.filter(({ id }) => metadata.voters.includes(id)) : machinesOf(nodes);
   return voters.length > 0 && 2 * voters.filter(({ alive }) => alive).length <= voters.length;
 }
 
 export function cutOffProblem({ nodes }: Members): string {
-  const silent = nodes.filter(({ alive }) => !alive).map(({ name }) => name);
+  const silent = nodesThat(nodes, ({ alive }) => !alive).map(({ name }) => name);
   return `this node reaches no majority (no answer from ${listed(silent)}): ask another node`;
 }

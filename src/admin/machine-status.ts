@@ -3,7 +3,7 @@ import { byMachine, machineOf, processesOf } from '../cluster/machines.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { ClusterStatus, NodeStatus, TabletStatus } from './cluster-status.ts';
 
-/** A node with all its processes. It is alive while any of them is, and leaving or drained only when all are. */
+/** A node with all its processes. It is alive while any of them is, and drained only when all are. */
 export interface MachineStatus extends NodeStatus {
   /** In order of their numbers. */
   readonly processes: readonly NodeStatus[];
@@ -25,6 +25,30 @@ export function machinesOf(nodes: readonly NodeStatus[]): MachineStatus[] {
       processes,
     };
   });
+}
+
+/** Such as "4", or "3 of 4 alive, 1 leaving". What holds for the whole machine is left to its state. */
+export function processesText({ processes, alive, leaving, drained }: MachineStatus): string {
+  const count = (has: (each: NodeStatus) => boolean | undefined): number => processes.filter(has).length;
+  const living = count((each) => each.alive);
+  const some = [
+    [leaving ? 0 : count((each) => each.leaving), 'leaving'],
+    [drained ? 0 : count((each) => each.alive && each.drained && !each.leaving), 'drained'],
+  ].flatMap(([number, state]) => (number === 0 ? [] : `${number} ${state}`));
+  return [
+    alive && living < processes.length ? `${living} of ${processes.length} alive` : processes.length,
+    ...some,
+  ].join(', ');
+}
+
+/**
+ * The nodes that have a property, with each machine once if all its processes do. A finding then names the machine, as its cure
+ * would.
+ */
+export function nodesThat(nodes: readonly NodeStatus[], has: (node: NodeStatus) => boolean | undefined): NodeStatus[] {
+  return machinesOf(nodes).flatMap(({ processes }) =>
+    processes.every(has) ? processes.slice(0, 1) : processes.filter(has),
+  );
 }
 
 /** Whom a command means that names `node`: a first process stands for its machine, and a further one for itself. */

@@ -15,6 +15,7 @@ import {
   optionsOf,
 } from './options.ts';
 import { allPorts } from './ports.ts';
+import { ownPortsOf, PROCESSES_MAX } from './process-ports.ts';
 
 /** No error shows their values. */
 const SECRET_OPTION = /(password|passphrase|secret|secret-key|token)$/;
@@ -253,6 +254,7 @@ function checkTogether(command: CommandName, values: OptionValues): void {
     );
   }
   const ports = allPorts.map(([, { option }]) => option);
+  if (values.processes !== 1) checkProcessPorts(values);
   for (const [index, name] of ports.entries()) {
     const twin = ports.slice(0, index).find((other) => values[other] === values[name]);
     if (twin === undefined) continue;
@@ -262,6 +264,21 @@ function checkTogether(command: CommandName, values: OptionValues): void {
       `Choose another port with --${name}.`,
     );
   }
+}
+
+/** With `auto`, the whole range has to be free: the number changes with the machine. */
+function checkProcessPorts(values: OptionValues): void {
+  const numbers = Array.from({ length: (values.processes || PROCESSES_MAX) - 1 }, (_, at) => at + 2);
+  const taken = numbers.flatMap((number) => Object.values(ownPortsOf(values['peer-port'], number)));
+  const clash = allPorts.find(([, { option }]) => taken.includes(values[option]))?.[1].option;
+  const highest = Math.max(...taken) + Math.max(0, values['announce-peer-port'] - values['peer-port']);
+  if (clash === undefined && highest <= 65_535) return;
+  const problem = clash === undefined ? 'those go beyond 65535' : `${clash} (${values[clash]}) is one of them`;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `further processes take the ports that follow peer-port (${values['peer-port']}), and ${problem}`,
+    'Choose another port with --peer-port.',
+  );
 }
 
 /** Kubernetes describes a Service `folkmoot-redis` to all pods by FOLKMOOT_REDIS_PORT=tcp://..., FOLKMOOT_REDIS_SERVICE_HOST and more. */

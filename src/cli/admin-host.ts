@@ -3,6 +3,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
+import { machinesOf } from '../admin/machine-status.ts';
 import { canonicalHost, parseAddress } from '../base/address.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
@@ -67,17 +68,19 @@ function authority(file: string | undefined): Buffer | undefined {
   }
 }
 
-/** A node by id, name, host or host:port. */
+/** A node by id, name, host or host:port. A host means the machine's first process. */
 export function findNode(status: ClusterStatus, wanted: string): NodeStatus {
   const found = status.nodes.filter(
-    ({ id, name, host, ports }) =>
+    ({ id, name, host, ports, sibling }) =>
       wanted === String(id) ||
       wanted === name ||
-      canonicalHost(wanted) === host ||
+      (canonicalHost(wanted) === host && sibling === undefined) ||
       wanted === formatAddress(host, ports.admin),
   );
   const [node] = found;
-  const names = status.nodes.map((candidate) => candidate.name).join(', ');
+  const names = machinesOf(status.nodes)
+    .map((candidate) => candidate.name)
+    .join(', ');
   if (node === undefined) {
     throw new FolkmootError('NOT_FOUND', `the cluster has no node "${wanted}"`, `It has ${names}.`);
   }

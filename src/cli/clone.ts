@@ -12,10 +12,14 @@ export const cloneCommand: Command = {
   folkmoot clone staging --data=/var/lib/folkmoot`,
   argument: { name: 'name', description: 'any word; the same for all nodes of the new cluster' },
   run: ({ options, argument, print }) =>
-    withStoppedFolder(options.data, async (folder) => {
+    withStoppedFolder(options.data, async (folder, siblings) => {
+      // A start refuses the folders while only some are cloned, and cloning one again changes nothing.
+      for (const sibling of siblings) await cloneFolder(new RealDisk(), sibling, argument);
       const { node, clusterId, seeds } = await cloneFolder(new RealDisk(), folder, argument);
       print(`${folder} is now node ${node} of cluster ${clusterId}`);
-      if (seeds.length > 1) print(`it serves once all ${seeds.length} nodes are cloned as "${argument}" and started`);
+      const all = siblings.length === 0 ? `${seeds.length} nodes` : 'machines';
+      if (seeds.length > 1 + siblings.length)
+        print(`it serves once all ${all} are cloned as "${argument}" and started`);
       return ExitCode.ok;
     }),
 };

@@ -2,6 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminClient } from '../admin/admin-client.ts';
+import { meantBy } from '../admin/machine-status.ts';
 import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
@@ -20,7 +21,7 @@ export const compactCommand: Command = {
   async run({ options, argument, print }) {
     const client = adminClient(options);
     const status = await client.status();
-    const nodes = argument === '' ? status.nodes : [findNode(status, argument)];
+    const nodes = argument === '' ? status.nodes : meantBy(status.nodes, findNode(status, argument).id);
     for (const node of nodes) {
       const target = node.id === status.self ? client : adminClientOf(options, node);
       print(`${node.name}: ${node.alive ? await compact(target, node.name) : 'skipped, as it is down'}`);

@@ -2,10 +2,12 @@
 
 import { FolkmootError } from '../base/errors.ts';
 import { readMember } from '../cluster/membership/clone.ts';
+import type { Identity } from '../cluster/membership/identity.ts';
 import { markSurvivor } from '../cluster/membership/recovery/mark-folder.ts';
 import type { Metadata } from '../cluster/metadata/metadata.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { RealDisk } from '../node/real-disk.ts';
+import type { FolderSurvey } from '../node/survey-folder.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { isConfirmed } from './confirmation.ts';
 import { recoveryReport } from './recovery-report.ts';
@@ -18,37 +20,45 @@ export const recoverCommand: Command = {
 
   folkmoot recover db-1 db-4 --data=/var/lib/folkmoot`,
   argument: { name: 'node', description: 'id, name or host of every surviving node', isMany: true },
-  run: (context) => withStoppedFolder(context.options.data, (folder) => recover(folder, context)),
+  run: (context) =>
+    withStoppedFolder(context.options.data, (folder, siblings) => recover([folder, ...siblings], context)),
 };
 
-async function recover(folder: string, { options, words, print }: CommandContext): Promise<ExitCode> {
+/** The folder of one process, as it was found. */
+interface Found {
+  readonly folder: string;
+  readonly identity: Identity;
+  readonly survey: FolderSurvey;
+}
+
+/** `folders`: those of the machine's processes, the first one's first. Each is marked by itself, so an interrupted run can be repeated. */
+async function recover(folders: readonly string[], { options, words, print }: CommandContext): Promise<ExitCode> {
   const disk = new RealDisk();
-  const identity = await readMember(disk, folder);
   // Loaded here, since other commands need no store.
   const { surveyFolder } = await import('../node/survey-folder.ts');
-  const survey = await surveyFolder(folder, identity.node);
-  const { metadata, inventory } = survey;
-  const survivors = [...new Set(words.map((word) => nodeNamed(metadata, word)))].sort((a, b) => a - b);
-  if (!survivors.includes(identity.node)) {
-    throw new FolkmootError(
-      'OPTION_INVALID',
-      `${folder} is the folder of ${inventory.node.name}, which is not among the survivors`,
-      'Name all survivors, this one included.',
-    );
+  const all: Found[] = [];
+  for (const folder of folders) {
+    const identity = await readMember(disk, folder);
+    all.push({ folder, identity, survey: await surveyFolder(folder, identity.node) });
   }
-  const next = survivors.length > 1 ? 'run the same on the other survivors, then start them all' : 'start the node';
-  const pending = identity.recovery?.isDone === false ? identity.recovery : undefined;
-  const members = [...metadata.nodes.keys()];
-  if (!options.force && pending && isSame(pending.survivors, survivors) && isSame(pending.inventory, inventory)) {
+  const [{ folder, identity, survey }] = all as [Found];
+  const { metadata } = survey;
+  const survivors = survivorsNamed(metadata, words);
+  for (const each of all) requireSurvivor(each, survivors);
+  const next =
+    survivors.length > all.length ? 'run the same on the other survivors, then start them all' : 'start the node';
+  if (!options.force && all.every((each) => isPrepared(each, survivors))) {
     print(`${folder} is prepared for these survivors already: ${next}`);
     return ExitCode.ok;
   }
-  if (!options.force && pending === undefined && !survey.hasLost && members.every((node) => survivors.includes(node))) {
+  const isWhole = ({ identity, survey }: Found): boolean => identity.recovery?.isDone !== false && !survey.hasLost;
+  if (!options.force && all.every(isWhole) && [...metadata.nodes.keys()].every((node) => survivors.includes(node))) {
     print('these are all nodes that this folder knows, so there is nothing to recover: start them');
     print('if nodes that joined later are lost, or a survivor has asked for it, give --force');
     return ExitCode.ok;
   }
-  for (const line of recoveryReport(survey, survivors)) print(line);
+  const ofSiblings = all.slice(1).map((each) => each.survey.inventory);
+  for (const line of recoveryReport(survey, survivors, ofSiblings)) print(line);
   if (options['dry-run']) return ExitCode.ok;
   if (!options.yes && !(await isConfirmed('Give the other nodes up for good?'))) {
     throw new FolkmootError(
@@ -57,15 +67,41 @@ async function recover(folder: string, { options, words, print }: CommandContext
       'Start the other nodes instead if that is possible at all. If not, answer "yes" or give --yes.',
     );
   }
-  const { clusterId } = await markSurvivor(
-    disk,
-    folder,
-    identity,
-    { survivors, inventory, at_ms: Date.now() },
-    metadata,
-  );
+  const at_ms = Date.now();
+  let clusterId = '';
+  for (const { folder, identity, survey } of all.toReversed()) {
+    const marks = { survivors, inventory: survey.inventory, at_ms };
+    ({ clusterId } = await markSurvivor(disk, folder, identity, marks, survey.metadata));
+  }
   print(`${folder} is now node ${identity.node} of cluster ${clusterId}: ${next}`);
   return ExitCode.ok;
+}
+
+function requireSurvivor({ folder, identity, survey }: Found, survivors: readonly NodeId[]): void {
+  if (survivors.includes(identity.node)) return;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `${folder} is the folder of ${survey.inventory.node.name}, which is not among the survivors`,
+    'Name all survivors, this one included.',
+  );
+}
+
+function isPrepared({ identity: { recovery }, survey }: Found, survivors: readonly NodeId[]): boolean {
+  return (
+    recovery?.isDone === false && isSame(recovery.survivors, survivors) && isSame(recovery.inventory, survey.inventory)
+  );
+}
+
+/** Ascending. A machine survives with all its processes, unless the words name some of those themselves. */
+function survivorsNamed(metadata: Metadata, words: readonly string[]): NodeId[] {
+  const named = words.map((word) => nodeNamed(metadata, word));
+  const withSiblings = named.flatMap((node) => {
+    const siblings = [...metadata.nodes.values()]
+      .filter(({ sibling }) => sibling?.machine === node)
+      .map(({ id }) => id);
+    return siblings.some((id) => named.includes(id)) ? [node] : [node, ...siblings];
+  });
+  return [...new Set(withSiblings)].sort((a, b) => a - b);
 }
 
 function isSame(stored: unknown, current: unknown): boolean {
@@ -75,7 +111,7 @@ function isSame(stored: unknown, current: unknown): boolean {
 /** An id is taken as it is, since the node may have joined after this folder last heard of the others. */
 function nodeNamed({ nodes, cluster }: Metadata, word: string): NodeId {
   const all = [...nodes.values()];
-  const found = all.filter(({ id, name, host }) => [String(id), name, host].includes(word));
+  const found = all.filter(({ id, name, host, sibling }) => [String(id), name, sibling ? name : host].includes(word));
   if (found.length === 1 && found[0] !== undefined) return found[0].id;
   if (/^\d{1,9}$/.test(word) && Number(word) >= (cluster?.nextNode ?? 1)) return Number(word);
   throw new FolkmootError(

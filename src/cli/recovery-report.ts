@@ -9,13 +9,17 @@ import { nodeOf } from '../tablet/replica-id.ts';
 export function recoveryReport(
   { metadata, inventory, postgres }: FolderSurvey,
   survivors: readonly NodeId[],
+  ofSiblings: readonly FolderSurvey['inventory'][] = [],
 ): string[] {
   const names = (nodes: readonly NodeId[]): string =>
     nodes.map((id) => metadata.nodes.get(id)?.name ?? `node ${id}`).join(', ');
   const self = inventory.node.id;
-  const own = new Set(inventory.replicas.map(({ tablet }) => tablet));
+  const here = [inventory, ...ofSiblings];
+  const own = new Set(here.flatMap(({ replicas }) => replicas.map(({ tablet }) => tablet)));
+  const isElsewhere = (node: NodeId): boolean =>
+    survivors.includes(node) && !here.some((each) => each.node.id === node);
   const copiesOf = ({ id, confirmed }: TabletRecord): number =>
-    confirmed.map(nodeOf).filter((node) => node !== self && survivors.includes(node)).length + (own.has(id) ? 1 : 0);
+    confirmed.map(nodeOf).filter(isElsewhere).length + (own.has(id) ? 1 : 0);
   const tablets = [...metadata.tablets.values()];
   const lost = tablets.filter((tablet) => copiesOf(tablet) === 0);
   // A write was acknowledged by a majority, so half of the replicas have every one among them.

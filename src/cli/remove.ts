@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminClient } from '../admin/admin-client.ts';
-import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
+import { type ClusterStatus, type NodeStatus, postgresGroupsOf, type TabletStatus } from '../admin/cluster-status.ts';
 import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
@@ -27,7 +27,7 @@ export const removeCommand: SingleCommand = {
     const client = adminClient(options);
     const status = await client.status();
     const node = findNode(status, argument);
-    const asked = status.self === node.id ? otherThan(status, node, options) : client;
+    const asked = isPartOf(status, node, status.self) ? otherThan(status, node, options) : client;
     const isForced = options['give-up-postgres'];
     if (options['dry-run']) {
       const plan = await asked.plan({ type: 'removeNode', node: node.id, isForced });
@@ -52,7 +52,9 @@ async function untilRemoved(client: AdminClient, node: NodeStatus, timeout_ms: n
     if (performance.now() - shownAt_ms >= PROGRESS_MS) {
       shownAt_ms = performance.now();
       // Nodes before 0.3 do not tell.
-      const moves = (await client.moves().catch(() => [])).filter(({ from }) => from.includes(node.id));
+      const moves = (await client.moves().catch(() => [])).filter(({ from }) =>
+        from.some((each) => isPartOf(status, node, each)),
+      );
       if (moves.length > 0) process.stderr.write(`${node.name}: ${progress.note(moves, shownAt_ms)}\n`);
       for (const { problem, cure } of await waitsOf(client, status, node)) {
         if (!told.has(problem)) process.stderr.write(`${node.name} waits: ${problem}. ${cure}\n`);
@@ -90,8 +92,10 @@ function planOf(client: AdminClient): Promise<PlanReport | null> {
 }
 
 /** Of the tablets and groups that the node is still in. */
-async function waitsOf(client: AdminClient, status: ClusterStatus, { id }: NodeStatus): Promise<WaitReport[]> {
-  const held = new Set(status.tablets.filter(({ replicas }) => replicas.includes(id)).map((tablet) => tablet.id));
+async function waitsOf(client: AdminClient, status: ClusterStatus, leaving: NodeStatus): Promise<WaitReport[]> {
+  const { id } = leaving;
+  const isHeld = ({ replicas }: TabletStatus): boolean => replicas.some((each) => isPartOf(status, leaving, each));
+  const held = new Set(status.tablets.filter(isHeld).map((tablet) => tablet.id));
   const served = postgresGroupsOf(status).filter(({ servers }) => servers.some(({ node }) => node === id));
   const votes = status.metadata?.voters.includes(id) === true;
   return ((await planOf(client))?.waits ?? []).filter(
@@ -112,7 +116,9 @@ function stillBeingRemoved(status: ClusterStatus, node: NodeStatus, waits: reado
       `${[...cures].join(' ')} It then goes on by itself.`,
     );
   }
-  const left = status.tablets.filter(({ replicas, leaving = [] }) => [...replicas, ...leaving].includes(node.id));
+  const left = status.tablets.filter(({ replicas, leaving = [] }) =>
+    [...replicas, ...leaving].some((each) => isPartOf(status, node, each)),
+  );
   if (
     left.length === 0 &&
     postgresGroupsOf(status).some(({ servers }) => servers.some((server) => server.node === node.id))
@@ -138,9 +144,14 @@ function stillBeingRemoved(status: ClusterStatus, node: NodeStatus, waits: reado
   );
 }
 
+/** Whether the process `id` leaves together with `node`. */
+function isPartOf({ nodes }: ClusterStatus, node: NodeStatus, id: number): boolean {
+  return id === node.id || nodes.some((each) => each.id === id && each.sibling?.machine === node.id);
+}
+
 /** The node that leaves cannot tell of its end. */
 function otherThan(status: ClusterStatus, node: NodeStatus, options: OptionValues): AdminClient {
-  const other = status.nodes.find(({ id, alive }) => id !== node.id && alive);
+  const other = status.nodes.find(({ id, alive }) => alive && !isPartOf(status, node, id));
   if (other === undefined) {
     throw new FolkmootError(
       'CONFLICT',

@@ -3,6 +3,7 @@
 import { type ClusterStatus, postgresGroupsOf } from '../admin/cluster-status.ts';
 import { CUT_OFF_CURE, CUT_OFF_EFFECT, cutOffProblem, isCutOff } from '../admin/cut-off.ts';
 import { migrationText } from '../admin/doctor/version-findings.ts';
+import { machinesOf, processesText } from '../admin/machine-status.ts';
 import type { WaitReport } from '../admin/plan-report.ts';
 import { ledElsewhere } from '../admin/preferred-zone.ts';
 import { layoutOf, riskSentences, risksOf, stoppedTablets, totalsOf } from '../admin/risks.ts';
@@ -10,6 +11,7 @@ import { bytesText, count, counted } from '../base/count.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
 import { portList } from '../base/ports.ts';
 import { lackOfRoom, MAKE_ROOM_TO_MIGRATE } from '../cluster/cluster-version.ts';
+import { processesOf } from '../cluster/machines.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
 import { standbyLines } from './standby/standby-lines.ts';
@@ -32,14 +34,14 @@ export const statusCommand: Command = {
     }
     // Nodes before 0.4 do not tell.
     const plan = await client.plan().catch(() => null);
-    for (const line of statusLines(status, plan?.waits)) print(line);
+    for (const line of statusLines(status, plan?.waits, options['per-process'])) print(line);
     return ExitCode.ok;
   },
 };
 
-export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] = []): string[] {
+export function statusLines(status: ClusterStatus, waits: readonly WaitReport[] = [], isPerProcess = false): string[] {
   const summary = isCutOff(status) ? [...cutOffLines(status), headline(status)] : summaryLines(status, waits);
-  return [...summary, '', ...nodeLines(status)];
+  return [...summary, '', ...nodeLines(status, isPerProcess)];
 }
 
 /** What comes before anything else that a node without a majority tells; empty for any other. */
@@ -52,18 +54,26 @@ export function absenceIn(status: ClusterStatus): string {
   return isCutOff(status) ? 'no answer' : 'DEAD';
 }
 
-function nodeLines(status: ClusterStatus): string[] {
+function nodeLines(status: ClusterStatus, isPerProcess: boolean): string[] {
   const shown = portList.filter(([, { column }]) => column !== undefined);
-  const rows = status.nodes.map(({ id, name, host, zone, alive, leaving, drained, diskFull, catalogBehind, ports }) => [
-    String(id),
-    name,
-    host,
-    zone ?? '',
-    `${alive ? 'alive' : absenceIn(status)}${leaving ? ', leaving' : ''}${drained ? ', drained' : ''}${diskFull ? ', disk full' : ''}${catalogBehind ? ', catalog behind' : ''}`,
-    !alive && isCutOff(status) ? '?' : count(status.tablets.filter((tablet) => tablet.leader === id).length),
-    count(status.tablets.filter((tablet) => tablet.replicas.includes(id)).length),
-    ...shown.map(([port]) => String(ports[port])),
-  ]);
+  const machines = machinesOf(status.nodes);
+  const countsProcesses = !isPerProcess && machines.length < status.nodes.length;
+  const ofProcesses = machines.flatMap(({ processes }) => processes.map((each) => ({ ...each, processes: [each] })));
+  const rows = (isPerProcess ? ofProcesses : machines).map((node) => {
+    const { id, name, host, zone, alive, leaving, drained, diskFull, catalogBehind, ports, processes } = node;
+    const isHere = (other: number): boolean => processes.some((each) => each.id === other);
+    return [
+      String(id),
+      name,
+      host,
+      zone ?? '',
+      `${alive ? 'alive' : absenceIn(status)}${leaving ? ', leaving' : ''}${drained ? ', drained' : ''}${diskFull ? ', disk full' : ''}${catalogBehind ? ', catalog behind' : ''}`,
+      ...(countsProcesses ? [processesText(node)] : []),
+      !alive && isCutOff(status) ? '?' : count(status.tablets.filter(({ leader }) => isHere(leader)).length),
+      count(status.tablets.filter(({ replicas }) => replicas.some(isHere)).length),
+      ...shown.map(([port]) => String(ports[port])),
+    ];
+  });
   return table(
     [
       right('id'),
@@ -71,6 +81,7 @@ function nodeLines(status: ClusterStatus): string[] {
       left('host'),
       left('zone'),
       left('state'),
+      ...(countsProcesses ? [left('processes')] : []),
       right('leads'),
       right('replicas'),
       ...shown.map(([, { column = '' }]) => right(column)),
@@ -80,8 +91,9 @@ function nodeLines(status: ClusterStatus): string[] {
 }
 
 function summaryLines(status: ClusterStatus, waits: readonly WaitReport[]): string[] {
-  const alive = status.nodes.filter((node) => node.alive).length;
-  const summary = [headline(status), `${alive} of ${status.nodes.length} nodes alive; ${tabletSummary(status)}`];
+  const machines = machinesOf(status.nodes);
+  const alive = machines.filter((node) => node.alive).length;
+  const summary = [headline(status), `${alive} of ${machines.length} nodes alive; ${tabletSummary(status)}`];
   if (status.standby !== undefined) summary.push(...standbyLines(status.standby));
   summary.push(...attentionLines(status, waits), ...postgresLines(status));
   if (status.replicationFactor !== undefined) summary.push(replicationLine(status));
@@ -122,10 +134,11 @@ function postgresLines(status: ClusterStatus): string[] {
   });
 }
 
-function memoryLines({ memory }: ClusterStatus): string[] {
+function memoryLines({ memory, nodes, self }: ClusterStatus): string[] {
   if (memory === undefined) return [];
   const waiting = memory.waitingClients === 0 ? '' : `; ${counted(memory.waitingClients, 'client')} waiting`;
-  return [`memory of this node: ${bytesText(memory.used_bytes)} of ${bytesText(memory.budget_bytes)}${waiting}`];
+  const whose = processesOf(nodes, self).length > 1 ? 'process' : 'node';
+  return [`memory of this ${whose}: ${bytesText(memory.used_bytes)} of ${bytesText(memory.budget_bytes)}${waiting}`];
 }
 
 function upgradeLines({ clusterVersion, clusterVersionHeldBy, olderNodes, upgradeWaitsFor }: ClusterStatus): string[] {
@@ -160,7 +173,8 @@ function recoveryLines({ recoveries = [] }: ClusterStatus): string[] {
   });
 }
 
-export function replicationLine({ replicationFactor: factor = 0, nodes }: ClusterStatus): string {
+export function replicationLine({ replicationFactor: factor = 0, nodes: processes }: ClusterStatus): string {
+  const nodes = machinesOf(processes);
   const line = `replication factor ${factor}`;
   const lacking = factor - nodes.length;
   if (lacking > 0)

@@ -1,18 +1,38 @@
 /** For commands that work on the data folder of a node that does not run. */
 import { access } from 'node:fs/promises';
+import { isThere } from '../base/absence.ts';
 import { FolkmootError, folderError } from '../base/errors.ts';
-import { lockFolder } from '../node/folder-lock.ts';
+import { readIdentity } from '../cluster/membership/identity.ts';
+import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
+import { processesFolder, processFolder, storedProcesses } from '../node/machine/process-folders.ts';
+import { RealDisk } from '../node/real-disk.ts';
 
-/** Rejects while a process uses the folder, and keeps any from starting on it meanwhile. */
-export async function withStoppedFolder<T>(data: string | undefined, work: (folder: string) => Promise<T>): Promise<T> {
+/**
+ * Rejects while a process uses the folder, and keeps any from starting on it meanwhile. `siblings` are the folders of the machine's further
+ * processes that belong to a cluster; they are locked too.
+ */
+export async function withStoppedFolder<T>(
+  data: string | undefined,
+  work: (folder: string, siblings: readonly string[]) => Promise<T>,
+): Promise<T> {
   if (data === undefined) {
     throw new FolkmootError('OPTION_INVALID', '--data is missing', 'Name the data folder: --data=DIR.');
   }
+  const locks: FolderLock[] = [];
   try {
     await access(data);
-    const lock = await lockFolder(data);
-    return await work(data).finally(() => lock.release());
+    locks.push(await lockFolder(data));
+    if (await isThere(processesFolder(data))) locks.push(await lockFolder(processesFolder(data)));
+    const siblings: string[] = [];
+    for (const number of await storedProcesses(data)) {
+      const folder = processFolder(data, number);
+      locks.push(await lockFolder(folder));
+      if ((await readIdentity(new RealDisk(), folder)).node !== 0) siblings.push(folder);
+    }
+    return await work(data, siblings);
   } catch (error) {
     throw folderError(error, data);
+  } finally {
+    for (const lock of locks) await lock.release();
   }
 }

@@ -8,6 +8,7 @@ import { checkAddresses, type NodeAddress, standardAddresses } from '../node/lau
 import type { ChildNode } from '../node/launch/child-node.ts';
 import { killAll, localNodes, startAll } from '../node/launch/local-nodes.ts';
 import { createLogger, type RootLogger } from '../node/logger.ts';
+import { machineResources, processesFor } from '../node/machine/process-count.ts';
 import { portsFrom } from '../node/options.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { LocalFolder, localNodeCount } from './local-folder.ts';
@@ -35,7 +36,9 @@ interface LocalCluster {
 
 async function runUp(given: CommandContext): Promise<ExitCode> {
   const stored = given.given.has('nodes') ? undefined : await localNodeCount(given.options.data);
-  const context = { ...given, options: { ...(await withPostgres(given)), nodes: stored ?? given.options.nodes } };
+  const count = stored ?? given.options.nodes;
+  const processes = given.options.processes || processesFor(machineResources(given.options['memory-bytes']), count);
+  const context = { ...given, options: { ...(await withPostgres(given)), nodes: count, processes } };
   const { options } = context;
   const logger = createLogger({
     level: options['log-level'],

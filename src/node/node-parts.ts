@@ -10,6 +10,7 @@ import { LinkDelays } from '../base/link-delays.ts';
 import type { Network } from '../base/network.ts';
 import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timing-options.ts';
 import { Prng } from '../base/prng.ts';
+import { shareLogins } from '../cluster/access/sibling-logins.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { FIRST_VERSION, hasManifestEdits } from '../cluster/cluster-version.ts';
@@ -130,6 +131,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
   serveVitals(cluster, diskUsage, certificates, unsent, () => setupOf(options, metrics.sinceScrape_ms));
   const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
   cluster.access.audit = audit;
+  shareLogins(cluster.access, cluster.rpc, () => cluster.view());
   const servers = new LocalServers(options, logger);
   serveInstalledFiles(cluster.rpc, (version) => servers.binariesOf(version));
   const groups = makeGroups(ground, cluster);

@@ -1,5 +1,6 @@
 /** One node of a test cluster, as tests see it. What happens to it is asked of the `Cluster`. */
 import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
+import { ownPortsOf } from '../base/process-ports.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import type { NodePorts } from '../cluster/view.ts';
 import type { NodeAddress } from '../node/launch/addresses.ts';
@@ -18,6 +19,8 @@ export interface ClusterNode {
   readonly ports: NodePorts;
   /** undefined while no process runs. */
   readonly pid: number | undefined;
+  /** The operating system's ids of the processes that serve, in order. With the option `processes`, `pid` is their supervisor. */
+  readonly pids: readonly number[];
   readonly running: boolean;
   readonly paused: boolean;
   readonly dataFolder: string;
@@ -33,6 +36,8 @@ export class TestNode implements ClusterNode {
   readonly #ca: Buffer | undefined;
   admin: AdminClient;
   id = 0;
+  /** Those of all its processes, as last heard. */
+  ids: readonly number[] = [];
   /** True while its admin port can be asked: not yet while it starts. */
   listening = false;
   /** Nodes that it must exchange nothing with; put into force when its process can take it. */
@@ -55,10 +60,16 @@ export class TestNode implements ClusterNode {
     this.admin = this.#adminClient();
   }
 
-  #adminClient(): AdminClient {
+  /** Of each of its processes: a fault strikes the whole machine. */
+  get admins(): AdminClient[] {
+    const siblings = [...this.child.processes.keys()].filter((number) => number > 1);
+    return [this.admin, ...siblings.map((number) => this.#adminClient(ownPortsOf(this.ports.peer, number).admin))];
+  }
+
+  #adminClient(port = this.ports.admin): AdminClient {
     // One of the users that local clusters begin with; asked for where a node is in a network of its own.
     const login = (): AdminLogin => ({ user: LOCAL_SUPERUSERS[0], password: LOCAL_SUPERUSERS[0] });
-    return new AdminClient({ host: this.host, port: this.ports.admin, ca: this.#ca, login }, ADMIN_TIMEOUT_MS);
+    return new AdminClient({ host: this.host, port, ca: this.#ca, login }, ADMIN_TIMEOUT_MS);
   }
 
   get address(): NodeAddress {
@@ -80,6 +91,11 @@ export class TestNode implements ClusterNode {
 
   get pid(): number | undefined {
     return this.child.pid;
+  }
+
+  get pids(): readonly number[] {
+    const pids = [...this.child.processes].sort(([a], [b]) => a - b).map(([, pid]) => pid);
+    return pids.length > 0 || this.pid === undefined ? pids : [this.pid];
   }
 
   get running(): boolean {

@@ -9,6 +9,7 @@ import { join } from 'node:path';
 import type { ClusterStatus, TabletStatus } from '../admin/cluster-status.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { LogLevel } from '../base/options.ts';
+import { processesOf } from '../cluster/machines.ts';
 import { slotOfString } from '../doors/redis/protocol/slot.ts';
 import { freeAddresses, type NodeAddress } from '../node/launch/addresses.ts';
 import { ChildNode } from '../node/launch/child-node.ts';
@@ -322,19 +323,19 @@ class TestCluster implements Cluster {
   }
 
   async shiftClock(node: ClusterNode, by_ms: number): Promise<void> {
-    await this.#own(node).admin.shiftClock(by_ms);
+    await Promise.all(this.#own(node).admins.map((admin) => admin.shiftClock(by_ms)));
   }
 
   async setDiskFull(node: ClusterNode, isFull: boolean): Promise<void> {
-    await this.#own(node).admin.setDiskFull(isFull);
+    await Promise.all(this.#own(node).admins.map((admin) => admin.setDiskFull(isFull)));
   }
 
   async slowDisk(node: ClusterNode, delay_ms: number): Promise<void> {
-    await this.#own(node).admin.slowDisk(delay_ms);
+    await Promise.all(this.#own(node).admins.map((admin) => admin.slowDisk(delay_ms)));
   }
 
   async dropPackets(node: ClusterNode, share: number): Promise<void> {
-    await this.#own(node).admin.dropPackets(share);
+    await Promise.all(this.#own(node).admins.map((admin) => admin.dropPackets(share)));
   }
 
   async delayLink(a: ClusterNode, b: ClusterNode, roundTrip_ms: number): Promise<void> {
@@ -362,8 +363,8 @@ class TestCluster implements Cluster {
     const status = await this.status();
     const tablet = status.tablets.find(({ slots }) => slots[0] <= slot && slot <= slots[1]);
     if (tablet === undefined) throw new FolkmootError('NOT_FOUND', `slot ${slot} is in no tablet`, 'Try again.');
-    const leader = this.#nodes.find(({ id }) => id === tablet.leader) ?? this.#own(node);
-    await leader.admin.transfer(tablet.id, node.id);
+    const leader = this.#nodes.find(({ ids }) => ids.includes(tablet.leader)) ?? this.#own(node);
+    await leader.admin.transfer(tablet.id, replicaOn(status, tablet, node) ?? node.id);
   }
 
   split(tablet: number, slot?: number, options?: WaitOptions): Promise<readonly number[]> {
@@ -391,12 +392,13 @@ class TestCluster implements Cluster {
   ): Promise<void> {
     const adds = 'add' in change;
     const node = this.#own(adds ? change.add : change.remove);
-    const order = adds ? { add: node.id } : { remove: node.id };
     const done = async (): Promise<boolean> => {
       const status = await this.status();
-      const replicas = status.tablets.find(({ id }) => id === tablet)?.replicas;
-      if (replicas === undefined) throw new FolkmootError('NOT_FOUND', `there is no tablet ${tablet}`, 'See status().');
-      if (replicas.includes(node.id) === adds) return true;
+      const found = status.tablets.find(({ id }) => id === tablet);
+      if (found === undefined) throw new FolkmootError('NOT_FOUND', `there is no tablet ${tablet}`, 'See status().');
+      const replica = replicaOn(status, found, node);
+      if ((replica !== undefined) === adds) return true;
+      const order = replica === undefined ? { add: node.id } : { remove: replica };
       // It may be refused while another change is under way; the same order again changes nothing.
       await this.#reachable()[0]?.admin.changeReplicas(tablet, order);
       return false;
@@ -529,6 +531,7 @@ class TestCluster implements Cluster {
     await this.waitFor(
       (status) => {
         for (const node of this.#nodes) node.id = status.nodes.find(({ name }) => name === node.name)?.id ?? node.id;
+        for (const node of this.#nodes) node.ids = processesOf(status.nodes, node.id).map(({ id }) => id);
         return this.#nodes.every((node) => node.id > 0);
       },
       { what: 'an id for every node' },
@@ -537,13 +540,15 @@ class TestCluster implements Cluster {
 
   /** A node that cannot be told now is told when it is started or resumed. */
   async #tellLinks(node: TestNode): Promise<void> {
-    const ids = (nodes: readonly TestNode[]): number[] => nodes.map(({ id }) => id);
+    const ids = (nodes: readonly TestNode[]): number[] => nodes.flatMap((each) => each.ids);
     // It may end meanwhile, which its connections show first. One that was paused refuses until it has confirmed its users.
     const isTold = async (): Promise<boolean> => {
       if (!node.running || !node.listening || node.paused) return true;
-      await node.admin.block(ids(node.blocked), ids(node.deafTo));
-      for (const [peer, roundTrip_ms] of node.delays)
-        if (this.#nodes.includes(peer)) await node.admin.delayLink(peer.id, roundTrip_ms);
+      for (const admin of node.admins) {
+        await admin.block(ids(node.blocked), ids(node.deafTo));
+        for (const [peer, roundTrip_ms] of node.delays)
+          for (const id of this.#nodes.includes(peer) ? peer.ids : []) await admin.delayLink(id, roundTrip_ms);
+      }
       return true;
     };
     await poll(isTold, { what: `a change of the links of ${node.name}` });
@@ -559,7 +564,7 @@ class TestCluster implements Cluster {
       if (view.status === 'rejected') continue;
       const { node, status } = view.value;
       const tablet = status.tablets.find(({ slots }) => slots[0] <= slot && slot <= slots[1]);
-      if (tablet === undefined || !leads(tablet, node)) continue;
+      if (tablet === undefined || replicaOn(status, { replicas: [tablet.leader] }, node) === undefined) continue;
       const term = tablet.term ?? 0;
       if (best === undefined || term > best.term) best = { node, term };
     }
@@ -567,8 +572,13 @@ class TestCluster implements Cluster {
   }
 }
 
-function leads(tablet: TabletStatus, node: TestNode): boolean {
-  return tablet.leader !== 0 && tablet.leader === node.id;
+/** Which of the node's processes has one of the replicas. */
+function replicaOn(
+  { nodes }: ClusterStatus,
+  { replicas }: Pick<TabletStatus, 'replicas'>,
+  node: ClusterNode,
+): number | undefined {
+  return processesOf(nodes, node.id).find(({ id }) => replicas.includes(id))?.id;
 }
 
 /** An attempt that throws counts as "not yet"; its error becomes the cause when time is up. */

@@ -5,6 +5,7 @@
 import { bytesText, counted } from '../../base/count.ts';
 import { listed } from '../../base/listed.ts';
 import { isCutOff } from '../cut-off.ts';
+import { machinesOf } from '../machine-status.ts';
 import type { ChecklistPoint, Checkup, LoginCheckup, NodeSetup, NodeVitals } from './checkup.ts';
 
 const GIB = 1_024 ** 3;
@@ -16,7 +17,7 @@ const DISK_BYTES_MIN = 10 * GIB;
 const SCRAPE_MINUTES_MAX = 10;
 
 type Point = Omit<ChecklistPoint, 'severity'>;
-type CheckedNode = NodeSetup & Pick<NodeVitals, 'disk'> & { readonly name: string };
+type CheckedNode = NodeSetup & Pick<NodeVitals, 'disk'> & { readonly name: string; readonly processes: number };
 
 /** `problem` is followed by the names of the nodes that fail. */
 const NODE_CHECKS: readonly (Point & { readonly fails: (node: CheckedNode) => boolean })[] = [
@@ -52,11 +53,14 @@ const NODE_CHECKS: readonly (Point & { readonly fails: (node: CheckedNode) => bo
 
 export function checklistOf({ status, vitals }: Checkup, logins: LoginCheckup): ChecklistPoint[] {
   if (status.tablets.length === 0 || isCutOff(status)) return [];
-  const nodes = status.nodes.flatMap(({ id, name }) => {
+  const members = machinesOf(status.nodes);
+  const nodes = members.flatMap(({ id, name, processes }) => {
     const own = vitals.find(({ node }) => node === id);
-    return own?.setup === undefined ? [] : [{ ...own.setup, disk: own.disk, name }];
+    if (own?.setup === undefined) return [];
+    const memory_bytes = own.setup.memory_bytes * processes.length;
+    return [{ ...own.setup, memory_bytes, disk: own.disk, name, processes: processes.length }];
   });
-  const points = [...machinePoints(nodes, status.nodes.length), ...loginPoints(logins), ...nodePoints(nodes)];
+  const points = [...machinePoints(nodes, members.length), ...loginPoints(logins), ...nodePoints(nodes)];
   return points.map((point) => ({ ...point, severity: 'advice' }));
 }
 
@@ -69,6 +73,17 @@ function* machinePoints(nodes: readonly CheckedNode[], members: number): Iterabl
       problem: `the ${members} nodes run on no more than ${counted(machines, 'machine')}`,
       effect: 'The loss of one machine can stop the cluster.',
       cure: `Run nodes on at least ${MACHINES_MIN} machines.`,
+    };
+  }
+  const crowded = nodes.filter(({ processes, cores }) => processes > 1 && processes > cores);
+  if (crowded.length > 0) {
+    yield {
+      code: 'too-many-processes',
+      problem: listed(
+        crowded.map(({ name, processes, cores }) => `${name} runs ${processes} processes on ${counted(cores, 'core')}`),
+      ),
+      effect: 'Each process compiles its own code and sends its own heartbeats, so every request costs more.',
+      cure: 'Start it with --processes=auto.',
     };
   }
   const small = nodes.filter((node) => shortageOf(node) !== '');

@@ -170,6 +170,7 @@ export interface ChecklistPoint extends Pick<Finding, 'problem' | 'effect' | 'cu
   readonly code:
     | 'shared-machines'
     | 'small-machine'
+    | 'too-many-processes'
     | 'no-login'
     | 'default-password'
     | 'no-application-user'

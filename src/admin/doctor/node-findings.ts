@@ -1,4 +1,6 @@
 /** Findings about single nodes and their machines. */
+import { processesOf } from '../../cluster/machines.ts';
+import { nodesThat } from '../machine-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
 const DAY_MS = 86_400_000;
@@ -9,22 +11,28 @@ const CLOCK_SKEW_MS_MAX = 1_000;
 const CERTIFICATE_DAYS = { warning: 30, error: 7 };
 
 export function* deadNodeFindings({ status }: Checkup): Iterable<Finding> {
-  for (const { id: node, name } of status.nodes.filter(({ alive }) => !alive)) {
+  for (const { id: node, name } of nodesThat(status.nodes, ({ alive }) => !alive)) {
+    const isMachineAlive = processesOf(status.nodes, node).some(({ alive }) => alive);
     yield {
       code: 'node-dead',
       severity: 'error',
       node,
       problem: `${name} is dead, or its peer port cannot be reached over both TCP and UDP`,
       effect: 'Its replicas are missing, so another failure may stop the cluster.',
-      cure: `Start it. If it is lost for good, add a machine and run "folkmoot remove ${name}"; its data folder is of no use after that.`,
+      cure: isMachineAlive
+        ? 'Its supervisor starts it again; the log of its machine says why it has ended. Open the ports that follow the peer port.'
+        : `Start it. If it is lost for good, add a machine and run "folkmoot remove ${name}"; its data folder is of no use after that.`,
     };
   }
 }
 
 export function* memberFindings({ status }: Checkup): Iterable<Finding> {
-  for (const { id: node, name, alive, sick, drained, leaving, diskFull, catalogBehind } of status.nodes) {
-    if (!alive) continue;
-    if (diskFull) {
+  const living = status.nodes.filter(({ alive }) => alive);
+  const full = nodesThat(living, ({ diskFull }) => diskFull);
+  const drained = nodesThat(living, ({ drained, leaving }) => drained && !leaving);
+  for (const member of living) {
+    const { id: node, name, sick, catalogBehind } = member;
+    if (full.includes(member)) {
       yield {
         code: 'disk-full',
         severity: 'error',
@@ -54,7 +62,7 @@ export function* memberFindings({ status }: Checkup): Iterable<Finding> {
         cure: 'Repair its network or disk; it then takes its share again by itself.',
       };
     }
-    if (drained && !leaving) {
+    if (drained.includes(member)) {
       yield {
         code: 'node-drained',
         severity: 'warning',
@@ -69,7 +77,9 @@ export function* memberFindings({ status }: Checkup): Iterable<Finding> {
 
 export function* machineFindings({ status, vitals, now_ms }: Checkup): Iterable<Finding> {
   for (const { node, disk, clockAhead_ms, certificateExpires_ms } of vitals) {
-    const { name = `node ${node}`, diskFull } = status.nodes.find(({ id }) => id === node) ?? {};
+    const { name = `node ${node}`, diskFull, sibling } = status.nodes.find(({ id }) => id === node) ?? {};
+    // Its disk, clock and certificate are those of the machine's first process.
+    if (sibling !== undefined) continue;
     if (disk && !diskFull && disk.free_bytes < Math.min(disk.size_bytes * DISK_FREE_SHARE_MIN, DISK_FREE_BYTES_AMPLE)) {
       const used = Math.floor(100 * (1 - disk.free_bytes / disk.size_bytes));
       yield {

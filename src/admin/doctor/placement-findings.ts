@@ -1,6 +1,8 @@
 /** Findings about where replicas, metadata voters and PostgreSQL servers are: what would not be survived, and what waits. */
+
 import { count } from '../../base/count.ts';
 import type { ClusterStatus } from '../cluster-status.ts';
+import { machinesOf } from '../machine-status.ts';
 import { layoutOf, type Risk, riskSentences, risksOf, totalsOf } from '../risks.ts';
 import type { Checkup, Finding } from './checkup.ts';
 
@@ -40,7 +42,7 @@ export function* placementFindings({ status, waits = [] }: Checkup): Iterable<Fi
 
 /** `risks`: of single nodes, in words. A cluster that was never meant to survive one has a code of its own. */
 function* nodeFindings({ nodes, replicationFactor = SURVIVING }: ClusterStatus, risks: string): Iterable<Finding> {
-  const hasNodes = nodes.length >= SURVIVING;
+  const hasNodes = machinesOf(nodes).length >= SURVIVING;
   if (!hasNodes || replicationFactor < SURVIVING) {
     yield {
       code: 'no-redundancy',

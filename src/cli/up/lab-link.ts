@@ -1,5 +1,6 @@
 /** A node's end of "Try a failure": it passes the console's requests on to `folkmoot up`, which owns the processes. */
 import type { Lab } from '../../admin/console-api.ts';
+import { machinesOf } from '../../admin/machine-status.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { LabLink } from '../../console-api/console-node.ts';
 import { type ParentOrder, type ReportedError, report } from '../../node/launch/supervision.ts';
@@ -20,7 +21,8 @@ export function followLabOrders(node: Node): void {
   process.on('message', (order: ParentOrder) => {
     if (order.type === 'offer-lab') node.console.offerLab(link);
     else if (order.type === 'block') {
-      const blocked = node.status().nodes.filter(({ name }) => order.nodes.includes(name));
+      const machines = machinesOf(node.status().nodes).filter(({ name }) => order.nodes.includes(name));
+      const blocked = machines.flatMap(({ processes }) => processes);
       node.block(
         blocked.map(({ id }) => id),
         [],

@@ -41,12 +41,12 @@ export interface AccessOptions {
 export class AccessControl {
   readonly decoySecret: DecoySecret;
   readonly sqlRevocations: SqlRevocations;
+  readonly throttle: LoginThrottle;
   /** Resolves when PostgreSQL, which checks the rights of its sessions itself, has the roles as they are now. */
   untilEnforced: (() => Promise<void>) | null = null;
   /** Also for the doors; null when no audit log is kept. */
   audit: Audit | null = null;
   readonly #options: AccessOptions;
-  readonly #throttle: LoginThrottle;
   #roles: ReadonlyMap<string, Role> = new Map();
   #isRequired = false;
   #version = -1;
@@ -59,7 +59,7 @@ export class AccessControl {
     this.#options = options;
     this.decoySecret = new DecoySecret(options.catalog);
     this.sqlRevocations = new SqlRevocations(options.catalog);
-    this.#throttle = new LoginThrottle(options.clock);
+    this.throttle = new LoginThrottle(options.clock);
     options.catalog.serve(ACCESS_SECTION, exchangeRoles);
   }
 
@@ -96,7 +96,7 @@ export class AccessControl {
 
   /** Logs in at once who has come from there with this password since roles last changed. All others need `authenticate`. */
   recognize(name: string, password: string, from: string, door?: AuditDoor): Role | undefined {
-    const throttle = this.#throttle;
+    const { throttle } = this;
     if (!throttle.isOpen(name, from) || !throttle.isKnownRight(this.#guessOf(name, password, from))) return undefined;
     const role = this.#roles.get(name);
     if (role === undefined || !this.mayLogIn(role)) return undefined;
@@ -105,33 +105,34 @@ export class AccessControl {
   }
 
   #loggedIn(name: string, from: string, door: AuditDoor | undefined): void {
-    this.#throttle.succeeded(name, from);
+    this.throttle.succeeded(name, from);
     // Each request to the admin port is a log-in.
     if (door !== 'admin') this.audit?.record({ event: 'login', door, user: name, from });
   }
 
   async #authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
     const guess = this.#guessOf(name, password, from);
-    if (this.#throttle.isKnownWrong(guess)) {
+    if (this.throttle.isKnownWrong(guess)) {
       this.#warn(name, from, door, 'a log-in was refused, with the same password as before');
       return 'wrong';
     }
     const running = this.#checks.get(guess);
     if (running !== undefined) return await running;
-    if (!this.#throttle.isOpen(name, from)) {
+    if (!this.throttle.isOpen(name, from)) {
       this.#warn(name, from, door, 'a log-in was not looked at: too many failed from there');
       return 'throttled';
     }
-    this.#throttle.count(name, from);
+    this.throttle.count(name, from);
     const check = this.#check(name, password).finally(() => this.#checks.delete(guess));
     this.#checks.set(guess, check);
     const result = await check;
     if (result === 'wrong') {
-      this.#throttle.rememberWrong(guess);
+      this.throttle.rememberWrong(guess);
+      this.throttle.failed(name, from);
       this.#warn(name, from, door, 'a log-in was refused');
     } else {
-      this.#throttle.rememberRight(guess);
-      this.#throttle.takeBack(name, from);
+      this.throttle.rememberRight(guess);
+      this.throttle.takeBack(name, from);
     }
     return result;
   }
@@ -160,7 +161,7 @@ export class AccessControl {
   }
 
   #warn(name: string, from: string, door: AuditDoor | undefined, text: string): void {
-    if (!this.#throttle.takeLogLine(from)) return;
+    if (!this.throttle.takeLogLine(from)) return;
     this.#options.logger.warn({ user: shownName(name), from }, text);
     this.audit?.record({ event: 'login-failed', door, user: shownName(name), from });
   }
@@ -173,17 +174,18 @@ export class AccessControl {
 
   /** For a door that checks passwords itself (SCRAM): whether it may go on now. Asked again before it looks at what the client has sent. */
   mayTry(from: string, name: string): boolean {
-    return this.#throttle.isOpen(name, from);
+    return this.throttle.isOpen(name, from);
   }
 
   /** For a door that checks passwords itself: somebody was let in. */
   noteSuccess(name: string, from: string): void {
-    this.#throttle.succeeded(name, from);
+    this.throttle.succeeded(name, from);
   }
 
   /** For a door that checks passwords itself: somebody was refused. */
   noteFailure(name: string, from: string, door?: AuditDoor): void {
-    this.#throttle.count(name, from);
+    this.throttle.count(name, from);
+    this.throttle.failed(name, from);
     this.#warn(name, from, door, 'a log-in was refused');
   }
 

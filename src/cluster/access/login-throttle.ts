@@ -24,6 +24,8 @@ const REMEMBERED_MAX = 10_000;
 const NAME_LENGTH_MAX = 64;
 
 export class LoginThrottle {
+  /** Hears of each failed attempt, and of a user's first login from an address. A long name is shortened. */
+  onNews: (user: string, address: string, isRight: boolean) => void = () => undefined;
   readonly #pairs: Buckets;
   readonly #addresses: Buckets;
   readonly #logLines: Buckets;
@@ -66,7 +68,20 @@ export class LoginThrottle {
   }
 
   succeeded(user: string, address: string): void {
-    this.#known.set(pairOf(user, address), true);
+    const pair = pairOf(user, address);
+    if (!this.#known.has(pair)) this.onNews(shortName(user), address, true);
+    this.#known.set(pair, true);
+  }
+
+  /** An attempt that was counted was wrong. */
+  failed(user: string, address: string): void {
+    this.onNews(shortName(user), address, false);
+  }
+
+  /** The news of another process behind the same ports. */
+  heard(user: string, address: string, isRight: boolean): void {
+    if (isRight) this.#known.set(pairOf(user, address), true);
+    else this.count(user, address);
   }
 
   /** `guess` stands for a user, an address and a password that was wrong. */
@@ -88,10 +103,14 @@ export class LoginThrottle {
   }
 }
 
-/** An address has no space in it; strangers send names of any length. */
+/** An address has no space in it. */
 function pairOf(user: string, address: string): string {
-  const name = user.length <= NAME_LENGTH_MAX ? user : createHash('sha256').update(user).digest('hex');
-  return `${address} ${name}`;
+  return `${address} ${shortName(user)}`;
+}
+
+/** Strangers send names of any length. A shortened name is short enough to stay as it is. */
+function shortName(user: string): string {
+  return user.length <= NAME_LENGTH_MAX ? user : createHash('sha256').update(user).digest('hex');
 }
 
 interface Bucket {

@@ -223,7 +223,7 @@ export class CqlDoor implements Door {
 
   async drain(patience_ms: number): Promise<void> {
     const isEmpty = (): boolean => this.#connections.size === 0;
-    const { nodes, self } = this.#options.router.view();
+    const { nodes, self } = (this.#options.nodes ?? this.#options.router).view();
     this.isDeparting = nodes.some(({ id, leaving }) => id === self && leaving);
     if (this.isDeparting) {
       // Only a driver can close its connection with no request on the way.

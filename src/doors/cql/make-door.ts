@@ -5,6 +5,7 @@ import { isWildcard } from '../../base/address.ts';
 import { ACCESS_SECTION } from '../../cluster/access/access-records.ts';
 import { BACKUP_SECTION, isRestoring, restoringText } from '../../cluster/backup/records.ts';
 import type { Catalog } from '../../cluster/catalog/catalog.ts';
+import { machineView } from '../../cluster/machine-view.ts';
 import { PhaseWatch } from '../common/phase-watch.ts';
 import { CqlDoor, type CqlDoorOptions } from './door.ts';
 import { Engine } from './planning/engine.ts';
@@ -38,13 +39,15 @@ export function makeCqlDoor(options: MakeDoorOptions): CqlDoor {
   const rows = new RowServices({ router, clock, deadline_ms, schema, logger });
   rows.serve();
   const estimates = new SizeEstimates(rows);
-  const nodes = options.resolve === undefined ? router : new ResolvedNodes(router, clock, options.resolve);
+  // Drivers know a node by its address, and expect one port on all: to them a machine is one node.
+  const machines = { view: () => machineView(router.view()) };
+  const nodes = options.resolve === undefined ? machines : new ResolvedNodes(machines, clock, options.resolve);
   const system = (requester: Requester): SystemContext => ({
     view: nodes.view(),
     schema: schema.schema,
     clusterName: CLUSTER_NAME,
     isDeparting: door.isDeparting,
-    addressOf: ({ id, host }) => addressOf(host) ?? (id === router.view().self ? requester.local : undefined),
+    addressOf: ({ id, host }) => addressOf(host) ?? (id === machines.view().self ? requester.local : undefined),
     replication: SHUFFLERS.test(requester.driver) ? 'single' : 'asWritten',
     prepared: () => door.prepared(),
     clients: () => door.clients(),

@@ -28,6 +28,7 @@ import { commandsByName } from './acl/command-access.ts';
 import { RedisBackground } from './background.ts';
 import { Blocking } from './blocking/blocking.ts';
 import { commandSpecs } from './commands/all.ts';
+import { performForSibling } from './commands/client.ts';
 import { Connection, type ConnectionContext } from './connection/connection.ts';
 import { ImmediateReads } from './connection/immediate-reads.ts';
 import { Evictor } from './eviction/evictor.ts';
@@ -53,6 +54,7 @@ import { ClusterSettings, SETTINGS_SECTION } from './server/cluster-settings.ts'
 import { Configuration } from './server/configuration.ts';
 import type { ClientConnection, DoorServices, PortKind } from './server/connection-view.ts';
 import { INDEXES_SECTION, SearchIndexes } from './server/search-indexes.ts';
+import { SiblingClients } from './server/sibling-clients.ts';
 import { StartUp } from './start-up.ts';
 import { registerRedisMetrics } from './stats/metrics.ts';
 import { DoorStatistics } from './stats/statistics.ts';
@@ -180,10 +182,13 @@ export class RedisDoor implements Door {
       configuration,
       clusterSettings: new ClusterSettings(options.catalog, configuration, () => executor.settingsChanged()),
       clients,
+      siblings: new SiblingClients(router, options.rpc, deadline_ms, (request) =>
+        performForSibling(this.#services, request),
+      ),
       statistics,
       acl,
       scripts,
-      tracking: new Tracking(pubsub, clients, configuration),
+      tracking: new Tracking(pubsub, clients, configuration, { rpc: options.rpc, clock, router }),
       monitors: new Set(),
       pubsub,
       table,

@@ -14,8 +14,9 @@ export interface Resources {
   readonly memory_bytes: number;
 }
 
-export function processesFor({ cores, memory_bytes }: Resources): number {
-  const carried = Math.floor(Math.min(cores / CORES_A_PROCESS, memory_bytes / MEMORY_A_PROCESS_BYTES));
+/** For each of so many nodes on one machine. */
+export function processesFor({ cores, memory_bytes }: Resources, nodes = 1): number {
+  const carried = Math.floor(Math.min(cores / CORES_A_PROCESS, memory_bytes / MEMORY_A_PROCESS_BYTES) / nodes);
   return Math.max(1, Math.min(PROCESSES_MAX, carried));
 }
 

@@ -1,20 +1,23 @@
 /** CLIENT KILL, in its old form with an address and its new one with filters. */
 
 import { ErrorText, replyError } from '../protocol/errors.ts';
-import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
+import type { ClientsFound } from '../server/sibling-clients.ts';
 import { clientType, isKnownClientType } from './client-line.ts';
+import type { Caller, ClientsCommand } from './client-machine.ts';
+
+const ADDRESS_FORM_WORDS = 3;
 
 type Filter = (client: ClientConnection) => boolean;
 
-function filterOf(connection: ClientConnection, option: string, request: Request, index: number): Filter | undefined {
+function filterOf({ door, isForMachine }: Caller, option: string, request: Request, index: number): Filter | undefined {
   const value = request.string(index);
   switch (option) {
     case 'ID': {
       const id = request.integer(index);
       if (id === undefined || id < 1n) throw replyError('ERR client-id should be greater than 0');
-      connection.door.clients.requireLocal(Number(id));
+      door.clients.requireLocal(Number(id), isForMachine);
       return (client) => BigInt(client.id) === id;
     }
     case 'ADDR':
@@ -22,7 +25,7 @@ function filterOf(connection: ClientConnection, option: string, request: Request
     case 'LADDR':
       return (client) => client.local === value;
     case 'USER':
-      if (connection.door.acl.user(value) === undefined) throw replyError(`ERR No such user '${value}'`);
+      if (door.acl.user(value) === undefined) throw replyError(`ERR No such user '${value}'`);
       return (client) => client.user === value;
     case 'TYPE': {
       const type = value.toLowerCase();
@@ -32,7 +35,7 @@ function filterOf(connection: ClientConnection, option: string, request: Request
     case 'MAXAGE': {
       const age_s = request.integer(index);
       if (age_s === undefined || age_s < 1n) throw replyError('ERR maxage is not an integer or out of range');
-      const born_ms = connection.door.clock.wall_ms() - Number(age_s) * 1000;
+      const born_ms = door.clock.wall_ms() - Number(age_s) * 1000;
       return (client) => client.created_ms <= born_ms;
     }
     default:
@@ -40,20 +43,23 @@ function filterOf(connection: ClientConnection, option: string, request: Request
   }
 }
 
-function close(connection: ClientConnection, client: ClientConnection): void {
-  if (client === connection) client.closeAfterReplies();
-  else client.destroy();
+function closeMatching(caller: Caller, request: Request): ClientsFound {
+  const { connection, door } = caller;
+  const { filters, skipSelf } = parseFilters(caller, request);
+  const matching = door.clients
+    .all()
+    .filter((client) => !(client === connection && skipSelf) && filters.every((filter) => filter(client)));
+  for (const client of matching) {
+    if (client === connection) client.closeAfterReplies();
+    else client.destroy();
+  }
+  return { count: matching.length, lines: '' };
 }
 
-export function kill(connection: ClientConnection, request: Request, reply: ReplyWriter): void {
-  const { clients } = connection.door;
-  if (request.count === 3) {
+function parseFilters(caller: Caller, request: Request): { filters: Filter[]; skipSelf: boolean } {
+  if (request.count === ADDRESS_FORM_WORDS) {
     const address = request.string(2);
-    const found = clients.all().find((client) => client.remote === address);
-    if (found === undefined) throw replyError('ERR No such client');
-    close(connection, found);
-    reply.ok();
-    return;
+    return { filters: [(client) => client.remote === address], skipSelf: false };
   }
   if (request.count % 2 !== 0) throw replyError(ErrorText.syntax);
   let skipSelf = true;
@@ -66,16 +72,18 @@ export function kill(connection: ClientConnection, request: Request, reply: Repl
       skipSelf = word === 'YES';
       continue;
     }
-    const filter = filterOf(connection, option, request, index + 1);
+    const filter = filterOf(caller, option, request, index + 1);
     if (filter === undefined) throw replyError(ErrorText.syntax);
     filters.push(filter);
   }
-  let killed = 0;
-  for (const client of clients.all()) {
-    if (client === connection && skipSelf) continue;
-    if (!filters.every((filter) => filter(client))) continue;
-    close(connection, client);
-    killed += 1;
-  }
-  reply.integer(killed);
+  return { filters, skipSelf };
 }
+
+export const kill: ClientsCommand = {
+  perform: closeMatching,
+  write(reply, { count }, words) {
+    if (words !== ADDRESS_FORM_WORDS) reply.integer(count);
+    else if (count === 0) throw replyError('ERR No such client');
+    else reply.ok();
+  },
+};

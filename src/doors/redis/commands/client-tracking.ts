@@ -3,6 +3,7 @@
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { refuseOverlaps } from '../notifications/prefixes.ts';
+import type { SiblingRedirect } from '../notifications/sibling-redirect.ts';
 import type { TrackingOptions } from '../notifications/tracking.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
@@ -10,17 +11,26 @@ import { writeTree } from '../protocol/reply-tree.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
 import { changedBy } from '../pubsub/kinds.ts';
+import { nodeOfClient } from '../server/client-registry.ts';
 import type { ClientConnection } from '../server/connection-view.ts';
 import type { Answer } from './server-subcommand.ts';
 
 const MODES = ['bcast', 'optin', 'optout'] as const;
 
-function redirectAt({ door }: ClientConnection, request: Request, index: number): number {
+const NO_TARGET = 'ERR The client ID you want redirect to does not exist';
+
+/** Whether that id is one of another process behind the same port. */
+function isOfSibling({ kind, door }: ClientConnection, client: number): boolean {
+  return kind === 'single' && door.siblings.others().some(({ id }) => id === nodeOfClient(client));
+}
+
+function redirectAt(connection: ClientConnection, request: Request, index: number): number {
+  const { door } = connection;
   const id = request.integer(index);
   if (id === undefined) throw replyError(ErrorText.notInteger);
+  if (isOfSibling(connection, Number(id))) return Number(id);
   door.clients.requireLocal(Number(id));
-  if (door.clients.get(Number(id)) === undefined)
-    throw replyError('ERR The client ID you want redirect to does not exist');
+  if (door.clients.get(Number(id)) === undefined) throw replyError(NO_TARGET);
   return Number(id);
 }
 
@@ -70,11 +80,32 @@ export function startTracking(connection: ClientConnection, request: Request, pe
     return;
   }
   const options = parseOptions(connection, request);
-  const { router } = connection.door;
+  const { redirect } = options;
+  if (!isOfSibling(connection, redirect)) {
+    switchOn(connection, options, undefined, pending);
+    return;
+  }
+  const { tracking, clients } = connection.door;
+  void tracking.redirectTo(connection, nodeOfClient(redirect), redirect).then((sibling) => {
+    if (sibling === undefined) pending.finishError(`TRYAGAIN the process of client ${redirect} does not answer`);
+    // A connection that has closed meanwhile would never be taken out of the table again.
+    else if (sibling === null || clients.get(connection.id) === undefined) pending.finishError(NO_TARGET);
+    else switchOn(connection, options, sibling, pending);
+  });
+}
+
+function switchOn(
+  connection: ClientConnection,
+  options: TrackingOptions,
+  sibling: SiblingRedirect | undefined,
+  pending: PendingReply,
+): void {
+  const { router, tracking } = connection.door;
   const ownChanges = changedBy(router.view().self, connection.id);
   connection.tracked ??= { options, isException: false, keys: new Set(), connection, ownChanges };
-  connection.tracked.options = options;
-  connection.door.tracking.add(connection.tracked, () => pending.finishWith(Constant.ok));
+  connection.tracked.sibling?.close();
+  Object.assign(connection.tracked, { options, sibling });
+  tracking.add(connection.tracked, () => pending.finishWith(Constant.ok));
 }
 
 /** Other nodes report their changes without anybody waiting, so no other reply proves that all reports have come. */
@@ -82,7 +113,10 @@ function sync({ door, tracked }: ClientConnection, request: Request, pending: Pe
   if (request.count > 3) throw replyError(ErrorText.syntax);
   if (tracked === undefined) throw replyError('ERR CLIENT TRACKING SYNC needs CLIENT TRACKING ON');
   requireUpgraded(door.router, 'CLIENT TRACKING SYNC', ClusterVersion.v0_4);
-  door.pubsub.syncInvalidations(() => pending.finishWith(Constant.ok));
+  const finish = (): void => pending.finishWith(Constant.ok);
+  door.pubsub.syncInvalidations(() =>
+    tracked.sibling === undefined ? finish() : tracked.sibling.whenDelivered(finish),
+  );
 }
 
 /** A transaction cannot wait for the other nodes. */
@@ -116,7 +150,8 @@ function flagsOf({ tracked, door }: ClientConnection): string[] {
   const flags = mode === 'default' ? ['on'] : ['on', mode];
   if (tracked.isException) flags.push(mode === 'optin' ? 'caching-yes' : 'caching-no');
   if (noLoop) flags.push('noloop');
-  if (redirect !== 0 && door.clients.get(redirect) === undefined) flags.push('broken_redirect');
+  if (tracked.sibling?.isBroken ?? (redirect !== 0 && door.clients.get(redirect) === undefined))
+    flags.push('broken_redirect');
   return flags;
 }
 

@@ -3,11 +3,13 @@
 import { ErrorText, replyError } from '../protocol/errors.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
 import type { Request } from '../protocol/request.ts';
-import type { ClientConnection } from '../server/connection-view.ts';
+import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
+import type { ClientsFound } from '../server/sibling-clients.ts';
 import type { CommandFlag, CommandSpec } from '../table/command-spec.ts';
 import { helpCommand } from '../table/help.ts';
 import { kill } from './client-kill.ts';
 import { clientLine, clientType, isKnownClientType } from './client-line.ts';
+import { type Caller, type ClientsCommand, NONE_FOUND, waysOf } from './client-machine.ts';
 import { isClientText, setClientName } from './client-text.ts';
 import { caching, startTracking, trackingInfo, trackingInTransaction } from './client-tracking.ts';
 
@@ -22,7 +24,7 @@ function sub(
   arity: number,
   summary: string,
   flags: readonly CommandFlag[],
-  answer: Answer,
+  how: Answer | ClientsCommand,
 ): CommandSpec {
   return {
     name,
@@ -33,7 +35,7 @@ function sub(
     arity,
     flags,
     categories: ['connection'],
-    answer,
+    ...(typeof how === 'function' ? { answer: how } : waysOf(how)),
   };
 }
 
@@ -44,8 +46,8 @@ function onOff(request: Request, index: number): boolean {
   return word === 'ON';
 }
 
-const list: Answer = (connection, request, reply) => {
-  let chosen = connection.door.clients.all();
+function listHere({ door }: Caller, request: Request): ClientsFound {
+  let chosen = door.clients.all();
   if (request.count > 2) {
     const option = request.word(2);
     if (option === 'TYPE' && request.count === 4) {
@@ -62,11 +64,11 @@ const list: Answer = (connection, request, reply) => {
       chosen = chosen.filter((client) => ids.has(client.id));
     } else throw replyError(ErrorText.syntax);
   }
-  const now_ms = connection.door.clock.wall_ms();
-  reply.verbatim(chosen.map((client) => `${clientLine(client, now_ms)}\n`).join(''));
-};
+  const now_ms = door.clock.wall_ms();
+  return { count: chosen.length, lines: chosen.map((client) => `${clientLine(client, now_ms)}\n`).join('') };
+}
 
-const pause: Answer = (connection, request, reply) => {
+function pauseHere({ door }: Caller, request: Request): ClientsFound {
   let mode: 'all' | 'write' = 'all';
   if (request.count === 4) {
     const word = request.word(3);
@@ -76,9 +78,14 @@ const pause: Answer = (connection, request, reply) => {
   const duration = request.integer(2);
   if (duration === undefined) throw replyError('ERR timeout is not an integer or out of range');
   if (duration < 0n) throw replyError('ERR timeout is negative');
-  connection.door.clients.pause(mode, Math.min(Number(duration), PAUSE_MS_MAX));
-  reply.ok();
-};
+  door.clients.pause(mode, Math.min(Number(duration), PAUSE_MS_MAX));
+  return NONE_FOUND;
+}
+
+function unpauseHere({ door }: Caller): ClientsFound {
+  door.clients.unpause();
+  return NONE_FOUND;
+}
 
 /** setTimeout knows no longer one: 24 days. */
 const PAUSE_MS_MAX = 2_147_483_647;
@@ -108,21 +115,33 @@ const setReplyMode: Answer = (connection, request, reply) => {
   } else throw replyError(ErrorText.syntax);
 };
 
-const unblock: Answer = (connection, request, reply) => {
+function unblockHere({ door: { clients }, isForMachine }: Caller, request: Request): ClientsFound {
   if (request.count > 4) throw replyError(ErrorText.syntax);
   if (request.count === 4 && !['TIMEOUT', 'ERROR'].includes(request.word(3))) {
     throw replyError('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
   }
   const id = request.integer(2);
   if (id === undefined) throw replyError(ErrorText.notInteger);
-  const { clients } = connection.door;
-  clients.requireLocal(Number(id));
+  clients.requireLocal(Number(id), isForMachine);
   const blocked = clients.get(Number(id))?.blocked;
-  reply.integer(blocked === undefined ? 0 : 1);
   const isError = request.count === 4 && request.word(3) === 'ERROR';
   if (isError) blocked?.fail('UNBLOCKED client unblocked via CLIENT UNBLOCK');
   else blocked?.timeOut();
-};
+  return { count: blocked === undefined ? 0 : 1, lines: '' };
+}
+
+const list: ClientsCommand = { perform: listHere, write: (reply, { lines }) => reply.verbatim(lines) };
+const pause: ClientsCommand = { perform: pauseHere, write: (reply) => reply.ok() };
+const unpause: ClientsCommand = { perform: unpauseHere, write: (reply) => reply.ok() };
+const unblock: ClientsCommand = { perform: unblockHere, write: (reply, { count }) => reply.integer(count) };
+const OF_MACHINE = new Map(
+  Object.entries({ KILL: kill, LIST: list, PAUSE: pause, UNBLOCK: unblock, UNPAUSE: unpause }),
+);
+
+/** This process's part of a command that another one of its machine has received. */
+export function performForSibling(door: DoorServices, request: Request): ClientsFound {
+  return OF_MACHINE.get(request.word(1))?.perform({ door, isForMachine: true }, request) ?? NONE_FOUND;
+}
 
 export const client = {
   name: 'CLIENT',
@@ -224,9 +243,6 @@ export const client = {
     },
     sub('TRACKINGINFO', '6.2.0', 2, 'Tells how keys are tracked.', plain, trackingInfo),
     sub('UNBLOCK', '5.0.0', -3, 'Ends the wait of a blocked connection.', administrative, unblock),
-    sub('UNPAUSE', '6.2.0', 2, 'Ends CLIENT PAUSE.', administrative, (connection, _request, reply) => {
-      connection.door.clients.unpause();
-      reply.ok();
-    }),
+    sub('UNPAUSE', '6.2.0', 2, 'Ends CLIENT PAUSE.', administrative, unpause),
   ],
 } as const satisfies CommandSpec;

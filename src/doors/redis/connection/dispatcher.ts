@@ -66,8 +66,7 @@ export class Dispatcher implements Publisher {
     const connection = this.#connection;
     if (command.kind === CommandKind.control) return this.#transaction.effectOf(command);
     if (command.kind !== CommandKind.keyed) {
-      if (command.spec.start !== undefined)
-        return changesSubscriptions(command) ? Effect.subscription : Effect.exclusive;
+      if (this.#starts(command, request)) return changesSubscriptions(command) ? Effect.subscription : Effect.exclusive;
       if (!command.isPublish) return Effect.none;
       return connection.order.isInOneLane && !connection.isListening ? Effect.tablet : Effect.message;
     }
@@ -79,6 +78,11 @@ export class Dispatcher implements Publisher {
         !this.#splitsInLane(command, request) &&
         commonSlot(command, request, connection.physicalDatabase) === CROSS_SLOT);
     return isExclusive ? Effect.exclusive : Effect.tablet;
+  }
+
+  /** Whether the command answers later, by its `start`. */
+  #starts(command: ConnectionCommand, request: Request): boolean {
+    return command.spec.start !== undefined && (command.startsIf?.(this.#connection, request) ?? true);
   }
 
   /** A script that goes to the slot of the first key that it touches. */
@@ -104,7 +108,7 @@ export class Dispatcher implements Publisher {
     const connection = this.#connection;
     if (command.kind === CommandKind.keyed && !command.startsIf?.(connection, request))
       this.#submit(command, request, effect);
-    else if (command.spec.start !== undefined) this.#start(command, request);
+    else if (this.#starts(command, request)) this.#start(command, request);
     else if (command.isPublish) this.#submitMessage(command, request, effect);
     else if (command.kind === CommandKind.here) this.#answer(command, request);
     else if (command.kind === CommandKind.refused) connection.replyError(command.spec.refusal as string);

@@ -4,11 +4,13 @@
  * declared void, as after FLUSHALL.
  */
 
+import type { NodeId } from '../../../cluster/view.ts';
 import type { Request } from '../protocol/request.ts';
 import { FLUSHED, READ_BY_SCRIPT } from '../pubsub/kinds.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
 import type { Command } from '../table/command-table.ts';
 import { hasPrefixOf } from './prefixes.ts';
+import { INVALIDATE, type Invalidation, type RedirectServices, SiblingRedirect } from './sibling-redirect.ts';
 
 export interface TrackingOptions {
   readonly mode: 'default' | 'bcast' | 'optin' | 'optout';
@@ -21,6 +23,7 @@ export interface TrackingOptions {
 
 interface Recipient {
   readonly resp3: boolean;
+  readonly created_ms: number;
   readonly isListening: boolean;
   push(bytes: Buffer): void;
 }
@@ -33,6 +36,8 @@ export interface TrackedClient {
   readonly connection: Recipient;
   /** The channel on which its own changes are reported under NOLOOP. */
   readonly ownChanges: string;
+  /** Where `redirect` names a connection of another process. */
+  sibling?: SiblingRedirect | undefined;
 }
 
 export class Tracking {
@@ -41,6 +46,7 @@ export class Tracking {
   readonly #pubsub: PubSub;
   readonly #connections: { get(id: number): Recipient | undefined };
   readonly #limits: { readonly trackedKeys_max: number };
+  readonly #services: RedirectServices;
   readonly #clients = new Set<TrackedClient>();
   readonly #broadcast = new Set<TrackedClient>();
   /** Those that have run a script. Which of them has read a key that a script does not declare is not known: all track it. */
@@ -54,7 +60,10 @@ export class Tracking {
     pubsub: PubSub,
     connections: { get(id: number): Recipient | undefined },
     limits: { readonly trackedKeys_max: number },
+    services: RedirectServices,
   ) {
+    this.#services = services;
+    services.rpc.serve(INVALIDATE, (invalidation) => this.#tellForSibling(invalidation));
     this.#pubsub = pubsub;
     this.#connections = connections;
     this.#limits = limits;
@@ -85,7 +94,16 @@ export class Tracking {
     });
   }
 
+  /** The way from `connection` to a client of the sibling `node`: null when there is no such client, undefined without an answer. */
+  async redirectTo(connection: Recipient, node: NodeId, client: number): Promise<SiblingRedirect | null | undefined> {
+    const created_ms = await SiblingRedirect.find(this.#services, node, client);
+    if (created_ms === null) return undefined;
+    const onBroken = (): void => tellBroken(connection, client);
+    return created_ms === 0 ? null : new SiblingRedirect(this.#services, node, { client, created_ms }, onBroken);
+  }
+
   remove(client: TrackedClient): void {
+    client.sibling?.close();
     for (const key of client.keys) this.#forget(client, key);
     this.#clients.delete(client);
     this.#broadcast.delete(client);
@@ -150,16 +168,30 @@ export class Tracking {
     }
   }
 
-  #tell({ connection, options: { redirect } }: TrackedClient, names: readonly string[] | undefined): void {
+  #tell({ connection, options: { redirect }, sibling }: TrackedClient, names: readonly string[] | undefined): void {
     const target = redirect === 0 ? connection : this.#connections.get(redirect);
-    const keys = names && `*${names.length}\r\n${names.map((key) => `$${key.length}\r\n${key}\r\n`).join('')}`;
-    if (target === undefined) {
-      if (connection.resp3) send(connection, `>2\r\n$21\r\ntracking-redir-broken\r\n:${redirect}\r\n`);
-    } else if (target.resp3) send(target, `>2\r\n$10\r\ninvalidate\r\n${keys ?? '_\r\n'}`);
-    else if (redirect !== 0 && target.isListening) {
-      send(target, `*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n${keys ?? '$-1\r\n'}`);
-    }
+    if (sibling !== undefined) sibling.send(names);
+    else if (target === undefined) tellBroken(connection, redirect);
+    else if (target.resp3 || redirect !== 0) tellKeys(target, names);
   }
+
+  #tellForSibling({ client, created_ms, keys }: Invalidation): number {
+    const target = this.#connections.get(client);
+    if (target === undefined || (created_ms !== 0 && created_ms !== target.created_ms)) return 0;
+    if (keys?.length !== 0) tellKeys(target, keys ?? undefined);
+    return target.created_ms;
+  }
+}
+
+function tellKeys(target: Recipient, names: readonly string[] | undefined): void {
+  const keys = names && `*${names.length}\r\n${names.map((key) => `$${key.length}\r\n${key}\r\n`).join('')}`;
+  if (target.resp3) send(target, `>2\r\n$10\r\ninvalidate\r\n${keys ?? '_\r\n'}`);
+  else if (target.isListening)
+    send(target, `*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n${keys ?? '$-1\r\n'}`);
+}
+
+function tellBroken(connection: Recipient, redirect: number): void {
+  if (connection.resp3) send(connection, `>2\r\n$21\r\ntracking-redir-broken\r\n:${redirect}\r\n`);
 }
 
 const send = (to: Recipient, text: string): void => to.push(Buffer.from(text, 'latin1'));

@@ -1,4 +1,5 @@
 /** What SENTINEL, ROLE and INFO answer at the sentinel port. */
+import { machineView } from '../../../cluster/machine-view.ts';
 import type { NodeView } from '../../../cluster/view.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
 import { arityText, replyError, unknownSubcommandText } from '../protocol/errors.ts';
@@ -66,7 +67,7 @@ function mastersOf({ door, watch }: Sentinel, names: readonly string[]): Fields[
     'role-reported': 'master',
     'num-slaves': 0,
     'num-other-sentinels': watch.peers.length,
-    quorum: Math.floor(door.topology.view().nodes.length / 2) + 1,
+    quorum: Math.floor(machineView(door.topology.view()).nodes.length / 2) + 1,
   }));
 }
 

@@ -1,11 +1,16 @@
 /** The open connections of this node, for CLIENT LIST, KILL, PAUSE and the limits. */
 
 import type { Clock, Timer } from '../../../base/clock.ts';
-import type { ClusterView } from '../../../cluster/view.ts';
+import { processesOf } from '../../../cluster/machines.ts';
+import type { ClusterView, NodeId } from '../../../cluster/view.ts';
 import { replyError } from '../protocol/errors.ts';
 
 /** An id is its node's times this, plus a count: behind a load balancer, clients take all nodes for one server. */
 const IDS_PER_NODE = 10 ** 11;
+
+export function nodeOfClient(id: number): NodeId {
+  return Math.floor(id / IDS_PER_NODE);
+}
 
 export type PauseMode = 'none' | 'write' | 'all';
 
@@ -35,10 +40,11 @@ export class ClientRegistry<Client extends RegisteredClient> {
   }
 
   /** Throws for the id of another node's client, which this node can neither reach nor call absent. */
-  requireLocal(id: number): void {
+  requireLocal(id: number, isForMachine = false): void {
     const { self, nodes } = this.#view();
-    const owner = Math.floor(id / IDS_PER_NODE);
+    const owner = nodeOfClient(id);
     if (owner === self || !nodes.some((node) => node.id === owner)) return;
+    if (isForMachine && processesOf(nodes, self).some((node) => node.id === owner)) return;
     throw replyError(`ERR client ${id} belongs to node ${owner}: send this command to that node`);
   }
 

@@ -23,6 +23,7 @@ import type { CommandTable } from '../table/command-table.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import type { ClusterSettings } from './cluster-settings.ts';
 import type { Configuration } from './configuration.ts';
+import type { SiblingClients } from './sibling-clients.ts';
 
 /** Which of the two ports a connection came by. */
 export type PortKind = 'cluster' | 'single';
@@ -37,6 +38,7 @@ export interface DoorServices {
   readonly configuration: Configuration;
   readonly clusterSettings: ClusterSettings;
   readonly clients: ClientRegistry<ClientConnection>;
+  readonly siblings: SiblingClients;
   readonly statistics: DoorStatistics;
   readonly acl: Acl<ClientConnection>;
   readonly table: CommandTable<ClientConnection>;

@@ -143,7 +143,7 @@ export interface CommandShape<Connection> {
     reply: ReplyWriter,
   ): void;
   start?(connection: Connection, request: Request, pending: PendingReply): void;
-  /** For a command with `run` and `start`: whether this request needs `start`. */
+  /** For a command with `start` beside `run` or `answer`: whether this request needs `start`. */
   startsIf?(connection: Connection, request: Request): boolean;
   readonly refusal?: string;
   readonly control?: boolean;
