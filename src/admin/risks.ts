@@ -1,9 +1,11 @@
 /**
- * Which loss of one node or one zone the cluster would not survive, and what would stop. A pure function of the voters that the
+ * Which loss of one machine or one zone the cluster would not survive, and what would stop. A pure function of the voters that the
  * groups have now: a replica that is still being copied protects nothing. `status`, `doctor`, the console and dry runs all ask it.
  */
+
 import { count } from '../base/count.ts';
 import { listed } from '../base/listed.ts';
+import { machineOf } from '../cluster/machines.ts';
 import { bestSurvival, survivalOf } from '../cluster/placement/survival.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { type ClusterStatus, type NodeStatus, postgresGroupsOf, type TabletStatus } from './cluster-status.ts';
@@ -32,7 +34,7 @@ export interface Outage {
 
 export interface Risk extends Outage {
   readonly loss: 'node' | 'zone';
-  /** Of the node or the zone. */
+  /** Of the node or the zone. A machine with several processes is lost as a whole, and has the name of its first. */
   readonly name: string;
   /** For a zone: other places among the present nodes would let some of them survive it. */
   readonly isAvoidable: boolean;
@@ -97,8 +99,12 @@ function stopTest(nodes: readonly NodeStatus[]): (quorum: Quorum) => boolean {
  * their zones follow. A cluster within one zone is not meant to survive that.
  */
 export function risksOf({ nodes, tablets, metadata, postgres }: Layout): Risk[] {
+  const names = new Map(nodes.map(({ id, name }) => [id, name]));
   const placed = new Map(
-    nodes.map(({ id, name, host, zone = '', alive }) => [id, { name, host, zone, isAlive: alive }]),
+    nodes.map((node) => {
+      const { id, name, host, zone = '', alive } = node;
+      return [id, { name: names.get(machineOf(node)) ?? name, host, zone, isAlive: alive }];
+    }),
   );
   const hasZones = new Set(nodes.map(({ zone }) => zone)).size > 1;
   const risks = new Map<string, Risk>();
@@ -114,7 +120,7 @@ export function risksOf({ nodes, tablets, metadata, postgres }: Layout): Risk[] 
     });
     const living = members.filter(({ isAlive }) => isAlive);
     const spare = survivalOf(members).nodes;
-    if (spare === 0) return living.map(({ name }) => ({ loss: 'node', name }));
+    if (spare === 0) return [...new Set(living.map(({ name }) => name))].map((name) => ({ loss: 'node', name }));
     const zones = spare > 0 && hasZones ? [...new Set(living.map(({ zone }) => zone))] : [];
     const isFatal = (name: string): boolean => living.filter(({ zone }) => zone === name).length > spare;
     return zones.filter(isFatal).map((name) => ({ loss: 'zone', name }));
@@ -141,7 +147,7 @@ export function risksOf({ nodes, tablets, metadata, postgres }: Layout): Risk[] 
 
 /** Whether so many voters could survive a zone on these nodes. */
 function spreadTest(nodes: readonly NodeStatus[]): (voters: number) => boolean {
-  const locations = nodes.map(({ zone = '', host }) => ({ zone, host }));
+  const locations = nodes.map(({ id, sibling, zone = '', host }) => ({ id, sibling, zone, host }));
   const known: boolean[] = [];
   return (voters) => {
     known[voters] ??= bestSurvival(locations, voters).zones > 0;

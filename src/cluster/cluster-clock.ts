@@ -36,9 +36,9 @@ const WITH_CLUSTER_TIME = Uint8Array.of(1);
 export interface ClusterClockOptions {
   readonly machine: Clock;
   readonly calls: Pick<PeerCalls, 'call' | 'serve'>;
-  /** The other members, dead or alive. */
+  /** One member of each other machine, dead or alive: a machine has one clock, however many processes read it. */
   readonly peers: () => readonly NodeId[];
-  /** The number of members as stored, which a process may know before it has its peers. */
+  /** The number of machines as stored, which a process may know before it has its peers. */
   readonly members?: () => number;
   /** The number of metadata voters as stored. Zones can make it three where five would vote otherwise. */
   readonly voters?: () => number;

@@ -22,6 +22,7 @@ import { type CatalogParts, makeCatalog } from './catalog/make-catalog.ts';
 import { ClusterClock } from './cluster-clock.ts';
 import type { NodeHealth } from './health/node-health.ts';
 import type { Standing } from './leadership/standing.ts';
+import { isFirstProcess } from './machines.ts';
 import type { Administration } from './membership/administration.ts';
 import { ClusterMembership } from './membership/cluster-membership.ts';
 import type { ClusterOptions, OpenedStorage, Self } from './membership/cluster-options.ts';
@@ -117,8 +118,8 @@ export class Cluster implements Router, Tunnels {
     this.clock = new ClusterClock({
       machine: clock,
       calls,
-      peers: () => peers.ids(),
-      members: () => this.identity.seeds.length,
+      peers: () => node.identity.otherMachines(peers.ids()),
+      members: () => this.identity.seeds.filter(isFirstProcess).length,
       voters: () => this.identity.voters.length,
       logger,
     });

@@ -40,3 +40,43 @@ export function byMachine<T extends OnMachine>(nodes: Iterable<T>): Map<NodeId, 
   }
   return machines;
 }
+
+/** Of the processes of one machine. */
+export const PROCESSES_MAX = 32;
+
+/** 1 for a machine's first process. */
+export function numberOf({ sibling }: OnMachine): number {
+  return sibling?.number ?? 1;
+}
+
+/** It stands for its machine. Only such a node votes in the metadata. */
+export function isFirstProcess({ sibling }: Pick<OnMachine, 'sibling'>): boolean {
+  return sibling === undefined;
+}
+
+/** Whether one of `others` is another process of the machine that `node` runs on. */
+export function hasSiblingAmong(node: OnMachine, others: readonly OnMachine[]): boolean {
+  return others.some((other) => other.id !== node.id && machineOf(other) === machineOf(node));
+}
+
+export function countMachines(nodes: Iterable<OnMachine>): number {
+  const machines = new Set<NodeId>();
+  for (const node of nodes) machines.add(machineOf(node));
+  return machines.size;
+}
+
+/** The nodes that go when `node` is removed: a first process takes its machine along. */
+export function removedWith<T extends OnMachine>(nodes: Iterable<T>, node: NodeId): T[] {
+  return [...nodes].filter((each) => each.id === node || machineOf(each) === node);
+}
+
+/** For what comes from the network or a file. */
+export function isSibling(value: unknown): value is Sibling {
+  if (typeof value !== 'object' || value === null) return false;
+  const { machine, number } = value as Record<string, unknown>;
+  return Number.isSafeInteger(machine) && (machine as number) > 0 && isSeveralProcesses(number);
+}
+
+export function isSeveralProcesses(value: unknown): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= 2 && value <= PROCESSES_MAX;
+}

@@ -11,7 +11,7 @@ import { METADATA_TABLET, type Metadata } from '../cluster/metadata/metadata.ts'
 import { incoming, nodesOf, outgoing } from '../cluster/metadata/tablet-record.ts';
 import type { Sizes } from '../cluster/placement/loads.ts';
 import { without } from '../cluster/placement/members.ts';
-import { awaitedHeirs, chooseVoters, voterCount } from '../cluster/placement/voters.ts';
+import { awaitedHeirs, chooseVoters, electorOf, voterCount } from '../cluster/placement/voters.ts';
 import { explainVoterWait, explainWaits } from '../cluster/placement/waits.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
@@ -112,10 +112,8 @@ function metadataOutlook(
   const conf = cluster.host?.get(METADATA_TABLET)?.confState;
   const present = conf?.voters.map(nodeOf) ?? [];
   const leader = cluster.leaders.get(METADATA_TABLET)?.node;
-  const sites = [...nodes.values()].map(({ id, zone, host, leaving }) => {
-    const [isAlive, isLeaving] = [cluster.isAlive(id), leaving === true];
-    return { id, zone, host, isAlive, isLeaving, isLost: !isAlive && (isLeaving || cluster.balancer.isGone(id)) };
-  });
+  const isGone = (node: NodeId): boolean => cluster.balancer.isGone(node);
+  const sites = [...nodes.values()].map((node) => electorOf(node, cluster.isAlive(node.id), isGone));
   const staying = sites.filter(({ isLeaving }) => !isLeaving);
   const voters = sites.filter(({ id }) => present.includes(id));
   if (voters.length === 0) return { voters: [], change: { from: [], to: [] }, awaited: [] };

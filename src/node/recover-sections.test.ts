@@ -21,7 +21,7 @@ import { recoverSections } from './recover-sections.ts';
 /** Of the tablets 2 to 4. */
 function inventoryOf(id: number, ...replicas: [tablet: number, term: number, index: number][]): Inventory {
   return {
-    node: { id, redisId: '', name: `db-${id}`, host: '', zone: '', ports: NO_PORTS, token: '' },
+    node: { id, redisId: '', name: `db-${id}`, host: '', zone: '', ports: NO_PORTS, token: '', sibling: undefined },
     replicas: replicas.map(([tablet, term, index]) => ({ tablet, term, index, layout: null })),
     slots: [2, 3, 4].map((tablet) => ({ tablet, slotFirst: tablet, slotLast: tablet, sections: [], origin: null })),
     fence: 0,

@@ -1,6 +1,7 @@
 /**
  * Whether a node is worse placed to lead than one of its peers, as a pure function of what they report
- * (docs/internals/health.md). Sickness is relative: when all nodes are equally bad, moving leaders helps nobody.
+ * (docs/internals/health.md). Sickness is relative: when all nodes are equally bad, moving leaders helps nobody. Links and witnesses are
+ * counted by machines, so one with many processes weighs no more than another.
  */
 import type { NodeId } from '../view.ts';
 import { LOSS_REPORTED_MS } from './link-monitor.ts';
@@ -23,6 +24,8 @@ export interface Vitals {
   readonly sync_ms: number;
 }
 
+type MachineOf = (node: NodeId) => NodeId;
+
 export interface Symptom {
   readonly kind: 'outage' | 'loss' | 'disk';
   readonly text: string;
@@ -37,13 +40,18 @@ export function diagnose(
   own: Vitals,
   peers: ReadonlyMap<NodeId, Vitals>,
   nameOf: (node: NodeId) => string,
+  machineOf: MachineOf = (node) => node,
 ): Symptom | null {
   const all = new Map(peers).set(self, own);
   const names = (nodes: readonly NodeId[]): string => nodes.map(nameOf).join(', ');
-  const links = (node: NodeId): number => badLinks(node, all).size;
+  const ends = badLinks(all);
+  const links = (node: NodeId): number => machinesOf(ends.get(node) ?? [], machineOf);
+  const ownLinks = links(self);
+  // A sibling has this node's disk and network, and could not take its tablets.
+  const elsewhere = [...peers].filter(([peer]) => machineOf(peer) !== machineOf(self));
   // A link is blamed on the end that has more bad ones, such as a dead node, or on both.
-  const isOwn = (peer: NodeId): boolean => links(peer) <= links(self);
-  const betterLinked = [...peers.keys()].filter((peer) => links(peer) < links(self));
+  const isOwn = (peer: NodeId): boolean => links(peer) <= ownLinks;
+  const betterLinked = elsewhere.map(([peer]) => peer).filter((peer) => links(peer) < ownLinks);
   if (betterLinked.length > 0) {
     const [unreachable, lossy] = [own.unreachable.filter(isOwn), own.lossy.filter(isOwn)];
     const witnesses = betterLinked;
@@ -51,11 +59,11 @@ export function diagnose(
       return { kind: 'outage', text: `no link to ${names(unreachable)}`, witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
     }
     const isDead = (node: NodeId): boolean => [...all.values()].every((vitals) => vitals.unreachable.includes(node));
-    const toLiving = [...badLinks(self, all)].filter((node) => !isDead(node));
-    const confirmAfter_ms = toLiving.length > 1 ? 0 : CONFIRM_ONE_LOSSY_LINK_MS;
+    const toLiving = [...(ends.get(self) ?? [])].filter((node) => !isDead(node));
+    const confirmAfter_ms = machinesOf(toLiving, machineOf) > 1 ? 0 : CONFIRM_ONE_LOSSY_LINK_MS;
     if (lossy.length > 0) return { kind: 'loss', text: `packet loss to ${names(lossy)}`, witnesses, confirmAfter_ms };
   }
-  const faster = [...peers].filter(([, { sync_ms }]) => sync_ms > 0 && sync_ms * SLOW_SYNC_RATIO <= own.sync_ms);
+  const faster = elsewhere.filter(([, { sync_ms }]) => sync_ms > 0 && sync_ms * SLOW_SYNC_RATIO <= own.sync_ms);
   if (own.sync_ms < SLOW_SYNC_MS || faster.length === 0) return null;
   const witnesses = faster.map(([peer]) => peer);
   return { kind: 'disk', text: 'slow disk', witnesses, confirmAfter_ms: CONFIRM_AFTER_MS };
@@ -64,14 +72,15 @@ export function diagnose(
 type Links = Pick<Vitals, 'unreachable' | 'lossy'>;
 
 /**
- * The peers to which a majority of the `members` lose packets, each with those nodes. The majority is this node and others to which
+ * The peers to which a majority of the `machines` lose packets, each with those nodes. The majority is this node and others to which
  * its link is good, so a node on a bad network blames nobody.
  */
 export function findLossyPeers(
   self: NodeId,
   own: Links,
   peers: ReadonlyMap<NodeId, Links>,
-  members: number,
+  machines: number,
+  machineOf: MachineOf = (node) => node,
 ): Map<NodeId, NodeId[]> {
   const isBad = ({ unreachable, lossy }: Links, node: NodeId): boolean =>
     unreachable.includes(node) || lossy.includes(node);
@@ -81,18 +90,24 @@ export function findLossyPeers(
       ([peer, links]) => isBad(links, node) && !isBad(own, peer) && !isBad(links, self),
     );
     const witnesses = [self, ...agreeing.map(([peer]) => peer)].sort((a, b) => a - b);
-    if (2 * witnesses.length > members) found.set(node, witnesses);
+    if (2 * machinesOf(witnesses, machineOf) > machines) found.set(node, witnesses);
   }
   return found;
 }
 
-/** As either end reports them. */
-function badLinks(node: NodeId, all: ReadonlyMap<NodeId, Vitals>): Set<NodeId> {
-  const ends = new Set<NodeId>();
+export function machinesOf(nodes: Iterable<NodeId>, machineOf: MachineOf): number {
+  return new Set([...nodes].map(machineOf)).size;
+}
+
+/** The other ends of each node's bad links, as either end reports them. */
+function badLinks(all: ReadonlyMap<NodeId, Vitals>): Map<NodeId, Set<NodeId>> {
+  const ends = new Map<NodeId, Set<NodeId>>();
+  const add = (node: NodeId, end: NodeId): unknown => ends.set(node, (ends.get(node) ?? new Set<NodeId>()).add(end));
   for (const [reporter, { unreachable, lossy }] of all) {
-    const named = [...unreachable, ...lossy];
-    if (reporter === node) for (const peer of named) ends.add(peer);
-    else if (named.includes(node)) ends.add(reporter);
+    for (const peer of [...unreachable, ...lossy]) {
+      add(reporter, peer);
+      add(peer, reporter);
+    }
   }
   return ends;
 }

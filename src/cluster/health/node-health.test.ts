@@ -13,6 +13,7 @@ function rig(liveness: object = {}, options: Partial<NodeHealthOptions> = {}) {
   };
   const healthy = { stats: () => ({ peers: [] }), supportFor: () => 1, supportFrom: () => 1, recentSync_ms: () => 1 };
   const health = new NodeHealth({
+    machineOf: (node) => node,
     clock: Object.assign(new ManualClock(), { monotonic_ms: () => now_ms }),
     logger: silentLogger,
     rpc: { serve, call: () => undefined } as unknown as Rpc,

@@ -13,7 +13,7 @@ import { ClusterVersion } from '../cluster-version.ts';
 import type { Liveness } from '../liveness/liveness.ts';
 import type { Rpc } from '../transport/rpc.ts';
 import type { NodeId } from '../view.ts';
-import { diagnose, findLossyPeers, type Symptom } from './diagnosis.ts';
+import { diagnose, findLossyPeers, machinesOf, type Symptom } from './diagnosis.ts';
 import { DiskMonitor } from './disk-monitor.ts';
 import { LinkMonitor } from './link-monitor.ts';
 
@@ -38,6 +38,7 @@ export interface NodeHealthOptions {
   readonly liveness: Pick<Liveness, 'stats' | 'supportFor' | 'supportFrom' | 'recentSync_ms'>;
   readonly self: () => NodeId;
   readonly peers: () => readonly NodeId[];
+  readonly machineOf: (node: NodeId) => NodeId;
   readonly nameOf: (node: NodeId) => string;
   readonly isConnected: (node: NodeId) => boolean;
   /** Sends the peer more than fits into one packet, on a connection of its own. True when it answers. */
@@ -105,35 +106,47 @@ export class NodeHealth {
     return silent_ms < REPORT_VALID_MS && !this.#links.lossy.includes(node);
   }
 
-  /** This node has reached nobody at two looks in a row. One whose first peers are still starting has not been cut off. */
+  /** This node has reached no other machine at two looks in a row. One whose first peers are still starting has not been cut off. */
   get isIsolated(): boolean {
     return this.#hasReachedPeer && this.#isolatedLooks > 1;
   }
 
-  /** This node is sick with most of its links bad. */
+  /** This node is sick with bad links to most of the other machines. */
   get hasBadNetwork(): boolean {
-    const bad = new Set([...this.#links.unreachable, ...this.#links.lossy]);
-    return this.#sickness !== '' && 2 * bad.size > this.#options.peers().length;
+    if (this.#sickness === '') return false;
+    const { machineOf } = this.#options;
+    const { unreachable, lossy } = this.#links;
+    const others = this.#elsewhere();
+    const bad = others.filter((node) => unreachable.includes(node) || lossy.includes(node));
+    return 2 * machinesOf(bad, machineOf) > machinesOf(others, machineOf);
+  }
+
+  /** The peers on other machines. */
+  #elsewhere(): NodeId[] {
+    const { peers, self, machineOf } = this.#options;
+    return peers().filter((node) => machineOf(node) !== machineOf(self()));
   }
 
   /** To be called a few times a second. */
   step(): void {
-    const { clock, liveness, peers, self, nameOf } = this.#options;
+    const { clock, liveness, peers, self, nameOf, machineOf } = this.#options;
     const now_ms = clock.monotonic_ms();
     this.#links.look(peers(), now_ms);
     this.#findDeaf();
     const { unreachable, unsettled, lossy } = this.#links;
-    this.#isolatedLooks = unreachable.length > 0 && unreachable.length === peers().length ? this.#isolatedLooks + 1 : 0;
-    this.#hasReachedPeer = peers().length > 0 && (this.#hasReachedPeer || this.#isolatedLooks === 0);
+    const others = this.#elsewhere();
+    const isAlone = others.length > 0 && others.every((node) => unreachable.includes(node));
+    this.#isolatedLooks = isAlone ? this.#isolatedLooks + 1 : 0;
+    this.#hasReachedPeer = others.length > 0 && (this.#hasReachedPeer || this.#isolatedLooks === 0);
     const sync_ms = Math.ceil(liveness.recentSync_ms());
     const fresh = new Map([...this.#reports].filter(([, { at_ms }]) => now_ms - at_ms < REPORT_VALID_MS));
     const own = { unreachable, lossy, sync_ms: this.#disk.look(sync_ms, now_ms) };
-    this.lossyPeers = findLossyPeers(self(), this.#links, fresh, peers().length + 1);
-    // The only member has nobody to hand its tablets to.
-    if (peers().length === 0) this.#sickness = '';
+    this.lossyPeers = findLossyPeers(self(), this.#links, fresh, machinesOf(others, machineOf) + 1, machineOf);
+    // The only machine has nobody to hand its tablets to.
+    if (others.length === 0) this.#sickness = '';
     // Without a report to compare with, a sick node shows no symptom; that is no recovery.
-    if (fresh.size === 0 && this.#sickness !== '') this.#symptomAt_ms = now_ms;
-    else this.#judge(diagnose(self(), own, fresh, nameOf), now_ms);
+    if (!others.some((node) => fresh.has(node)) && this.#sickness !== '') this.#symptomAt_ms = now_ms;
+    else this.#judge(diagnose(self(), own, fresh, nameOf, machineOf), now_ms);
     this.#tell({ unreachable: unsettled, lossy, sync_ms, sickness: this.#verdict }, now_ms);
   }
 
@@ -175,9 +188,9 @@ export class NodeHealth {
 
   /** A node that leads nothing sends only small packets, so a wrong MTU shows no symptom. */
   async #prove(): Promise<void> {
-    const { clock, logger, peers, probe } = this.#options;
+    const { clock, logger, probe } = this.#options;
     this.#isProbing = true;
-    const reached = peers().filter((node) => !this.#links.unreachable.includes(node));
+    const reached = this.#elsewhere().filter((node) => !this.#links.unreachable.includes(node));
     const answers = await Promise.all(reached.map(probe));
     this.#isProbing = false;
     if (this.#symptom !== null) return;

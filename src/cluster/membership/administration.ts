@@ -12,7 +12,8 @@ import { membersOf } from '../../tablet/conf-state-codec.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
-import { cannotRunBeside, FIRST_VERSION, tooOldFor } from '../cluster-version.ts';
+import { cannotRunBeside, FIRST_VERSION } from '../cluster-version.ts';
+import { removedWith } from '../machines.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
   lostGeneration,
@@ -38,6 +39,7 @@ import { Verdict } from '../transport/handshake.ts';
 import type { Transport } from '../transport/transport.ts';
 import type { GuestHandler } from '../transport/types.ts';
 import { type Announced, type NodeId, Service, type TabletId } from '../view.ts';
+import { admit } from './admission.ts';
 import {
   type ClusterReply,
   type ClusterRequest,
@@ -337,11 +339,11 @@ export class Administration {
     }
   }
 
-  /** Throws when a section of the catalog cannot do without the node. */
+  /** Throws when a section of the catalog cannot do without the node, or one that would go with it. */
   askGuards(transaction: Transaction, { nodes }: Metadata, node: NodeId): void {
     const isMember = (other: NodeId): boolean => nodes.has(other) && nodes.get(other)?.leaving !== true;
-    if (!isMember(node)) return;
-    this.#removalGuards.check(transaction, node, { stays: isMember, isAlive: this.#options.isAlive });
+    for (const { id } of removedWith(nodes.values(), node))
+      if (isMember(id)) this.#removalGuards.check(transaction, id, { stays: isMember, isAlive: this.#options.isAlive });
   }
 
   async #rebuildNode(request: RebuildNodeRequest): Promise<ClusterReply> {
@@ -373,31 +375,11 @@ export class Administration {
     const node = await metadata.write((transaction, state) => {
       const { cluster } = state;
       if (cluster === null) throw new NotMetadataLeader();
-      const { version = FIRST_VERSION } = cluster;
-      if ((request.version ?? FIRST_VERSION) < version) throw new Error(tooOldFor(version));
-      for (const known of state.nodes.values()) {
-        if (known.token === request.token) return known.id;
-        if (known.host === request.host && known.ports.peer === request.ports.peer) {
-          throw new Error(
-            `${request.host}:${request.ports.peer} is node ${known.id} of this cluster already, and the folder of the node that asks is not that node's: if that node is gone for good, remove it first with "folkmoot remove ${known.name}"; else start it with its own folder, or give this one another address or --peer-port`,
-          );
-        }
-        if (known.name === request.name) {
-          throw new Error(
-            `the name ${request.name} is taken by node ${known.id}: give this node another one by --name`,
-          );
-        }
-      }
-      const place = cluster.initialMembers.findIndex(
-        (member) => member.host === request.host && member.port === request.ports.peer,
-      );
-      // An id is given out once: that of a removed node stays taken.
-      const isFree = place >= 0 && !state.nodes.has(place + 1) && !state.removed.has(place + 1);
-      const id = isFree ? place + 1 : cluster.nextNode;
-      const { token, redisId, name, host, zone, ports, announced, sibling } = request;
-      putNode(transaction, { id, redisId, name, host, zone, ports, announced, token, sibling });
-      putCluster(transaction, { ...cluster, nextNode: Math.max(cluster.nextNode, id + 1) });
-      return id;
+      const record = admit(state, cluster, request);
+      if (state.nodes.has(record.id)) return record.id;
+      putNode(transaction, record);
+      putCluster(transaction, { ...cluster, nextNode: Math.max(cluster.nextNode, record.id + 1) });
+      return record.id;
     });
     logger.info({ member: node, host: request.host, name: request.name }, 'a node has joined');
     const { clusterId, isStrict = false } = identity();

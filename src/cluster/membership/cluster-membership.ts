@@ -189,8 +189,15 @@ export class ClusterMembership {
     const common = { ...options, ask, isStopped: () => node.isStopped };
     await finishRecovery({ ...common, identity, place, others });
     const { clusterId, seeds } = identity.current;
-    const members = seeds.map((seed) => seed.node).filter((member) => member !== node.id);
-    node.storage = await openWhenReadable({ ...common, clusterId, members, others: this.addresses.others() });
+    const machine = identity.machineOf(node.id);
+    const members = seeds.map((seed) => seed.node).filter((member) => identity.machineOf(member) !== machine);
+    node.storage = await openWhenReadable({
+      ...common,
+      clusterId,
+      members,
+      machineOf: identity.machineOf,
+      others: this.addresses.elsewhere(),
+    });
   }
 
   metadataChanged(state: Metadata): void {
@@ -214,9 +221,12 @@ export class ClusterMembership {
     const { node, metadata, routing } = this.#options;
     const group = node.host?.get(METADATA_TABLET);
     if (group === undefined || !group.serving) return;
-    if (node.id === FIRST_NODE && metadata.state.cluster === null)
+    if (node.id === FIRST_NODE && metadata.state.cluster === null) {
       this.#firstRecords.write(node.identity.current, node.self);
-    else this.#controller.step(group, routing.isAlive);
+      return;
+    }
+    this.#controller.step(group, routing.isAlive);
+    this.#controller.form(node.options.clock.monotonic_ms(), node.options.tablets > 0);
   }
 
   /** To be called a few times a second. */

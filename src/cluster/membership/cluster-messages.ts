@@ -5,7 +5,7 @@
 
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import { count, flag, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
-import type { Sibling } from '../machines.ts';
+import { isSeveralProcesses, isSibling, type Sibling } from '../machines.ts';
 import { isReplicationFactor } from '../placement/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { lineage, type PeerLineages, peerLineages } from './lineage.ts';
@@ -19,6 +19,7 @@ export interface Seed {
   readonly node: NodeId;
   readonly host: string;
   readonly port: number;
+  readonly sibling?: Sibling | undefined;
 }
 
 export interface JoinRequest {
@@ -261,7 +262,8 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
       return isText(value, ['token', 'redisId', 'name', 'host', 'zone']) &&
         isId(value['version'] ?? 1) &&
         isPorts(value['ports']) &&
-        isAnnounced(value['announced'])
+        isAnnounced(value['announced']) &&
+        isPlaceOnMachine(value)
         ? (value as unknown as JoinRequest)
         : null;
     case 'move':
@@ -350,6 +352,12 @@ function isText(value: Record<string, unknown>, names: readonly string[]): boole
 
 function isId(value: unknown): boolean {
   return Number.isSafeInteger(value) && (value as number) > 0;
+}
+
+/** Only a machine's first process says how many it has. */
+function isPlaceOnMachine({ sibling, processes }: Record<string, unknown>): boolean {
+  if (sibling !== undefined) return isSibling(sibling) && processes === undefined;
+  return processes === undefined || isSeveralProcesses(processes);
 }
 
 function isAnnounced(value: unknown): boolean {

@@ -1,7 +1,9 @@
 /** This node's identity while it runs: what is known, and that every change of it reaches the disk, one after the other. */
+
 import type { Disk } from '../../base/disk.ts';
 import type { Logger } from '../../base/log.ts';
 import { FIRST_VERSION } from '../cluster-version.ts';
+import { machineOf } from '../machines.ts';
 import type { NodeId } from '../view.ts';
 import type { Seed } from './cluster-messages.ts';
 import { beginLife, type Identity, NOBODY_YET, saveIdentity } from './identity.ts';
@@ -15,6 +17,7 @@ export class IdentityKeeper {
   #storedVersion = FIRST_VERSION;
   #saving: Promise<void> = Promise.resolve();
   #hasFailed = false;
+  #machines = { seeds: NOBODY_YET.seeds, byNode: new Map<NodeId, NodeId>() };
 
   constructor(options: { disk: Disk; folder: string; logger: Logger }) {
     this.#disk = options.disk;
@@ -86,6 +89,23 @@ export class IdentityKeeper {
   /** The other members, as last heard. */
   get others(): Seed[] {
     return this.#identity.seeds.filter((seed) => seed.node !== this.#identity.node);
+  }
+
+  /** As last heard, so also before the metadata is read. A node that is not known yet counts as a machine of its own. */
+  readonly machineOf = (node: NodeId): NodeId => {
+    const { seeds } = this.#identity;
+    if (seeds !== this.#machines.seeds)
+      this.#machines = {
+        seeds,
+        byNode: new Map(seeds.map(({ node: id, sibling }) => [id, machineOf({ id, sibling })])),
+      };
+    return this.#machines.byNode.get(node) ?? node;
+  };
+
+  /** Those of `nodes` that stand for other machines than this node's: their first processes. */
+  otherMachines(nodes: readonly NodeId[]): NodeId[] {
+    const own = this.machineOf(this.#identity.node);
+    return nodes.filter((node) => node !== own && this.machineOf(node) === node);
   }
 
   /** Resolves when every change is durable, or could not be made so. */

@@ -38,7 +38,11 @@ export class MemberAddresses {
       transport.peers().flatMap((peer) => (transport.connected(peer.node) ? [[peer.node, peer]] : [])),
     );
     found.set(node, { node, host, port: ports.peer });
-    return this.listed().map((seed) => found.get(seed.node) ?? seed);
+    const { nodes } = this.#options.metadata();
+    return this.listed().map((seed) => {
+      const sibling = nodes.get(seed.node)?.sibling;
+      return { ...(found.get(seed.node) ?? seed), ...(sibling && { sibling }) };
+    });
   }
 
   /** Where other members may be: those of the last life, and those that this node was told of. */
@@ -47,6 +51,13 @@ export class MemberAddresses {
     const isNew = ({ host, port }: HostPort): boolean =>
       !known.some((seed) => seed.host === host && seed.port === port);
     return [...known, ...this.#options.configured().filter(isNew)];
+  }
+
+  /** The same without this machine's other processes, which have no replica in common with this one. */
+  elsewhere(): HostPort[] {
+    const { machineOf, current, others } = this.#options.identity;
+    const siblings: readonly HostPort[] = others.filter(({ node }) => machineOf(node) === machineOf(current.node));
+    return this.others().filter((place) => !siblings.includes(place));
   }
 
   /** Where this node listens, and where others find it. */

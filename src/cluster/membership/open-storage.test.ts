@@ -15,6 +15,7 @@ test('a read that fails after a long conversion is waited for like any other', a
     clusterId: 'cluster',
     others: [],
     members: [],
+    machineOf: (node) => node,
     ask: async () => null,
     isStopped: () => false,
     openStorage: async () => {

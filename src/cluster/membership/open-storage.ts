@@ -11,21 +11,22 @@ import type { ClusterOptions, OpenedStorage } from './cluster-options.ts';
 
 const RETRY_MS = 500;
 const ATTEMPTS_PER_WARNING = 10;
-/** Fewer are no majority without this node. */
+/** Fewer machines are no majority without this node. */
 const OTHERS_MIN = 2;
 
 export interface OpenStorageOptions extends Pick<ClusterOptions, 'clock' | 'logger' | 'openStorage'> {
   readonly clusterId: string;
   /** Where other members may be. */
   readonly others: readonly HostPort[];
-  /** The ids of the other members. */
+  /** The ids of the members on other machines. */
   readonly members: readonly number[];
+  readonly machineOf: (node: number) => number;
   readonly ask: (address: HostPort, request: ClusterRequest) => Promise<ClusterReply | null>;
   readonly isStopped: () => boolean;
 }
 
 export async function openWhenReadable(options: OpenStorageOptions): Promise<OpenedStorage> {
-  const { clock, logger, openStorage, others, members, isStopped } = options;
+  const { clock, logger, openStorage, others, members, machineOf, isStopped } = options;
   let until_ms: number | undefined;
   let givesUpUnread = false;
   for (let attempt = 0; ; attempt += 1) {
@@ -35,7 +36,7 @@ export async function openWhenReadable(options: OpenStorageOptions): Promise<Ope
       // Counted from the first failure, since a conversion may have taken hours before it.
       until_ms ??= clock.monotonic_ms() + READ_PATIENCE_MS;
       const isOverdue = clock.monotonic_ms() >= until_ms;
-      const mayBeRebuilt = isFileFault(error) && !givesUpUnread && members.length >= OTHERS_MIN;
+      const mayBeRebuilt = isFileFault(error) && !givesUpUnread && new Set(members.map(machineOf)).size >= OTHERS_MIN;
       if (!(isOverdue ? mayBeRebuilt : isFileFault(error) || isShortage(error))) throw error;
       if (attempt % ATTEMPTS_PER_WARNING === 0)
         logger.warn({ error: String(error) }, 'the data folder cannot be read; trying again');

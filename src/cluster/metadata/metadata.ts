@@ -31,11 +31,13 @@ const CATALOG_START = `${METADATA_SPACE}z`;
 
 export interface ClusterRecord {
   readonly clusterId: string;
-  /** Tablets are made when this many nodes have joined. */
+  /** Tablets are made when this many machines have joined. */
   readonly initialNodes: number;
+  /** The processes that they had by then, if any had several. */
+  readonly initialProcesses?: number;
   /** They get their ids in this order, whoever comes first; those of later nodes follow. */
   readonly initialMembers: readonly { readonly host: string; readonly port: number }[];
-  /** As it was asked for; it may be above the number of nodes. */
+  /** As it was asked for; it may be above the number of machines. */
   readonly replicationFactor: number;
   /** Where tablets are led and the primaries of PostgreSQL run. From cluster version 4. */
   readonly preferredZone?: string | undefined;
@@ -76,6 +78,8 @@ export interface NodeRecord {
   readonly ports: NodePorts;
   readonly announced?: Announced | undefined;
   readonly sibling?: Sibling | undefined;
+  /** How many processes a new cluster was told to wait for on this node's machine, if several. It is not kept up to date. */
+  readonly processes?: number | undefined;
   /** Drawn by the joining process, so that a repeated request finds the node it has made already. */
   readonly token: string;
   /** The generation of the node's replica of the metadata group; 1 when left out. */

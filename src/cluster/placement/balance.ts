@@ -3,14 +3,17 @@
  *
  *  1. replicas that share a zone or a machine without need move apart, and each tablet gets one in the preferred zone;
  *  2. a full node gives replicas away;
- *  3. nodes hold equally much;
- *  4. nodes are the preferred leader of equally many tablets and requests.
+ *  3. the replicas of a tablet lie in one lane (lanes.ts);
+ *  4. nodes hold equally much;
+ *  5. nodes are the preferred leader of equally many tablets and requests.
  *
- * A node takes a few replicas at a time, so what comes first in this list comes first in the cluster. No move of 2 and 3 brings a
- * tablet's replicas closer together, and each of 3 and 4 lowers the sum of the squared loads: so they end, and none undoes another.
+ * A node takes a few replicas at a time, so what comes first in this list comes first in the cluster. No move of 2 to 4 brings a
+ * tablet's replicas closer together. Each of 3 lowers the crossings of lanes, and none of 4 raises them. Each of 4 and 5 lowers the sum
+ * of the squared loads. So they end, and none undoes another.
  */
 
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { countMachines, hasSiblingAmong } from '../machines.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { awaitingNodes, isConfirmed, nodesOf, onNodes, outgoing, preferredLeader } from '../metadata/tablet-record.ts';
 import type { NodeId } from '../view.ts';
@@ -29,11 +32,12 @@ const GAP_PART = 0.1;
 /** Tablets whose replicas share zones or machines more than the nodes demand. */
 export function misplacedTablets({ nodes, tablets }: Metadata): TabletRecord[] {
   const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true);
+  const machines = countMachines(staying);
   const least: number[] = [];
   return [...tablets.values()].filter((tablet) => {
     const count = tablet.replicas.length;
     least[count] ??= crowding(spread(staying, count));
-    return count <= staying.length && crowding(nodesOf(tablet).flatMap((node) => nodes.get(node) ?? [])) > least[count];
+    return count <= machines && crowding(nodesOf(tablet).flatMap((node) => nodes.get(node) ?? [])) > least[count];
   });
 }
 
@@ -78,6 +82,7 @@ export class Balance {
     this.#relieveFullNodes();
     // A removal changes what is even.
     if ([...state.nodes.values()].some(({ id, leaving }) => leaving === true && conditions.isAlive(id))) return;
+    this.#straighten();
     this.#evenOutReplicas();
     this.#evenOutLeaders();
   }
@@ -92,8 +97,7 @@ export class Balance {
       const count = members.length;
       const candidates = this.#takers(tablet);
       const chosen = chooseMembers({ members, count, candidates, best: draft.best(count), maySeparate: true });
-      const nodes = chosen.map(({ id }) => id);
-      if (without(chosen, members).length > 0) this.#change(tablet, onNodes(tablet, nodes));
+      if (without(chosen, members).length > 0) this.#place(tablet, chosen);
     }
   }
 
@@ -107,9 +111,26 @@ export class Balance {
         if (!this.#movable.has(held.tablet)) continue;
         const [to] = spread(this.#takers(held.tablet), 1, held.others);
         if (to === undefined || closeness(to, held.others) > held.closeness) continue;
-        this.#move(held.tablet, from, to.id);
+        this.#place(held.tablet, [...held.others, to]);
         break;
       }
+    }
+  }
+
+  /** Into the lane of one of its replicas: that which leaves the nodes most even. */
+  #straighten(): void {
+    const { lanes } = this.#draft;
+    for (const tablet of [...this.#movable]) {
+      const members = this.#draft.membersOf(tablet);
+      const crossings = lanes.crossings(members);
+      if (crossings === 0) continue;
+      const [best] = members
+        .map((lead) => lanes.following(lead, members))
+        .filter((sites) => lanes.crossings(sites) < crossings)
+        .map((sites) => ({ sites, gain: this.#gain(tablet, members, sites) }))
+        .sort((a, b) => b.gain - a.gain);
+      // It waits for the best lane, rather than take a worse one and move again.
+      if (best !== undefined && this.#canTake(tablet, without(best.sites, members))) this.#place(tablet, best.sites);
     }
   }
 
@@ -131,10 +152,10 @@ export class Balance {
     }
   }
 
-  /** Moves the largest replica that narrows the gap between two nodes. */
+  /** Moves the largest replica that narrows the gap between two nodes. Where that changes its lane, the tablet's others come along. */
   #evenOut(from: NodeId, to: NodeId): boolean {
-    const loads = this.#draft.loads;
-    const gap = loads.weight(from) - loads.weight(to) - GAP_PART * loads.dataBytes(from);
+    const { loads, lanes } = this.#draft;
+    const gap = this.#gap(from, to);
     const narrows = (bytes: number): boolean => gap > GAP_FACTOR * (REPLICA_BYTES + bytes);
     if (!narrows(0)) return false;
     const target = this.#draft.siteOf(to);
@@ -144,11 +165,36 @@ export class Balance {
     for (const held of offered) {
       const { tablet, others } = held;
       if (!narrows(held.bytes) || closeness(target, others) > held.closeness || others.includes(target)) continue;
-      if (!this.#movable.has(tablet) || !loads.hasRoom(to, tablet, 'optional')) continue;
-      this.#move(tablet, from, to);
+      if (!this.#movable.has(tablet) || hasSiblingAmong(target, others)) continue;
+      const before = [this.#draft.siteOf(from), ...others];
+      const after = [target, ...lanes.following(target, others)];
+      if (lanes.crossings(after) > lanes.crossings(before) || this.#gain(tablet, before, after) <= 0) continue;
+      if (!this.#canTake(tablet, without(after, before))) continue;
+      this.#place(
+        tablet,
+        this.#draft.membersOf(tablet).map((site) => after[before.indexOf(site)] as Site),
+      );
       return true;
     }
     return false;
+  }
+
+  #gap(from: NodeId, to: NodeId): number {
+    const { loads } = this.#draft;
+    return loads.weight(from) - loads.weight(to) - GAP_PART * loads.dataBytes(from);
+  }
+
+  /** By how much the gaps are wider than they must be, when each of `before` gives its replica to the one at its place in `after`. */
+  #gain(tablet: TabletRecord, before: readonly Site[], after: readonly Site[]): number {
+    const least = GAP_FACTOR * (REPLICA_BYTES + this.#draft.loads.bytesOf(tablet));
+    return before.reduce((sum, { id }, at) => {
+      const to = (after[at] as Site).id;
+      return to === id ? sum : sum + this.#gap(id, to) - least;
+    }, 0);
+  }
+
+  #canTake(tablet: TabletRecord, sites: readonly Site[]): boolean {
+    return sites.every(({ id }) => !this.#draft.isBusy(id) && this.#draft.canTake(id, tablet, 'optional'));
   }
 
   /** Only when no replica is on its way: moves take the preference along. */
@@ -222,8 +268,14 @@ export class Balance {
     return draft.candidates(tablet, 'optional', this.#willing);
   }
 
-  #move(tablet: TabletRecord, from: NodeId, to: NodeId): void {
-    this.#change(tablet, onNodes(tablet, [...without(nodesOf(tablet), [from]), to]));
+  #place(tablet: TabletRecord, sites: readonly Site[]): void {
+    this.#change(
+      tablet,
+      onNodes(
+        tablet,
+        sites.map(({ id }) => id),
+      ),
+    );
   }
 
   #change(before: TabletRecord, after: TabletRecord): void {

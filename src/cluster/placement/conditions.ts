@@ -1,5 +1,7 @@
 /** What the planner is told of the nodes beyond the metadata. */
+
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { byMachine } from '../machines.ts';
 import type { Metadata, NodeRecord } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import type { Sizes } from './loads.ts';
@@ -26,22 +28,24 @@ export interface Conditions {
 }
 
 /**
- * With a third of the nodes away the cause is probably a zone or the network, and the rest could not hold all copies. Dead
- * nodes whose replicas have all been replaced do not count.
+ * With a third of the machines away the cause is probably a zone or the network, and the rest could not hold all copies. A machine
+ * is away when none of its processes lives. One whose replicas have all been replaced does not count.
  */
 function mayHeal({ nodes, tablets }: Metadata, isAlive: (node: NodeId) => boolean): boolean {
-  const dead = [...nodes.keys()].filter((node) => !isAlive(node));
+  const machines = [...byMachine(nodes.values()).values()];
+  const dead = machines.filter((processes) => !processes.some(({ id }) => isAlive(id)));
   if (dead.length === 0) return true;
   const holders = new Set([...tablets.values()].flatMap(({ confirmed }) => confirmed.map(nodeOf)));
-  const missed = dead.filter((node) => holders.has(node)).length;
-  return missed * 3 < nodes.size - dead.length + missed;
+  const missed = dead.filter((processes) => processes.some(({ id }) => holders.has(id))).length;
+  return missed * 3 < machines.length - dead.length + missed;
 }
 
 /** The nodes as groups with data see them. An operator has given up a leaving node, so nobody waits long for it. */
 export function sitesOf(state: Metadata, { isAlive, isGone, isLost }: Conditions): Map<NodeId, Site> {
   const heals = mayHeal(state, isAlive);
-  const siteOf = ({ id, zone, host, leaving }: NodeRecord): Site => ({
+  const siteOf = ({ id, zone, host, leaving, sibling }: NodeRecord): Site => ({
     id,
+    sibling,
     zone,
     host,
     isAlive: isAlive(id),

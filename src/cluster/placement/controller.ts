@@ -9,15 +9,17 @@ import { type ConfChange, ConfChangeType, type ReplicaId, Role } from '../../raf
 import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
+import { isFirstProcess } from '../machines.ts';
 import type { MetadataGroup } from '../metadata/group.ts';
 import { finishRemoval, leavingNode, metadataReplica } from '../metadata/membership-changes.ts';
 import { type Metadata, type NodeRecord, putCluster, putTablet } from '../metadata/metadata.ts';
 import { hasAnswered, isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
 import type { NodeId } from '../view.ts';
 import { emptyTablet } from './empty-tablet.ts';
+import { isReadyForTablets, withInitialProcesses } from './forming.ts';
 import { type Site, without } from './members.ts';
 import { slotsOf } from './spread.ts';
-import { chooseVoters, voterCount } from './voters.ts';
+import { chooseVoters, electorOf, voterCount } from './voters.ts';
 
 /** Whether a section of the catalog still depends on a node that is being removed. */
 type IsNeeded = (transaction: Transaction, node: NodeId) => boolean;
@@ -39,6 +41,8 @@ export class MetadataController {
   readonly #rankHeirs: RankHeirs;
   #settled: { readonly state: Metadata; readonly confState: Tablet['confState'] } | null = null;
   #busy = false;
+  /** When the number of nodes was last seen to change, before there were tablets. */
+  #joined = { nodes: 0, at_ms: 0 };
 
   constructor(
     metadata: MetadataGroup,
@@ -56,6 +60,14 @@ export class MetadataController {
     this.#log = logger;
   }
 
+  /** Makes the tablets of a new cluster when it is time; called after `step`. `isCountChosen`: by `--tablets`. */
+  form(now_ms: number, isCountChosen: boolean): void {
+    const { state } = this.#metadata;
+    if (this.#busy || state.tablets.size > 0) return;
+    if (state.nodes.size !== this.#joined.nodes) this.#joined = { nodes: state.nodes.size, at_ms: now_ms };
+    if (isReadyForTablets(state, now_ms - this.#joined.at_ms)) this.#makeTablets(isCountChosen);
+  }
+
   /** One step; called when something may have changed and every now and then. `group` is the metadata group's replica here. */
   step(group: Tablet, alive: (node: NodeId) => boolean): void {
     if (this.#busy || !group.serving) return;
@@ -64,25 +76,26 @@ export class MetadataController {
     if (state === this.#settled?.state && group.confState === this.#settled.confState) return;
     this.#manageMembers(group, state, alive);
     this.#letGo(group, state);
-    if (state.tablets.size === 0 && state.nodes.size >= state.cluster.initialNodes) this.#makeTablets();
     if (this.#isSettled(group, state)) this.#settled = { state, confState: group.confState };
   }
 
-  /** All nodes stay and vote: whoever lives or dies, there is nothing to do. */
+  /** All nodes stay, and all machines vote: whoever lives or dies, there is nothing to do. */
   #isSettled({ confState }: Tablet, state: Metadata): boolean {
     const { voters, learners, votersOutgoing } = confState;
     const nodes = [...state.nodes.values()];
-    if (state.tablets.size === 0 || learners.length + votersOutgoing.length > 0) return false;
-    if (voters.length !== nodes.length || voters.length !== voterCount(nodes)) return false;
-    return nodes.every((node) => node.leaving !== true && voters.includes(metadataReplica(node)));
+    if (state.tablets.size === 0 || votersOutgoing.length > 0) return false;
+    if (voters.length + learners.length !== nodes.length || voters.length !== voterCount(nodes)) return false;
+    return nodes.every(
+      (node) => node.leaving !== true && (isFirstProcess(node) ? voters : learners).includes(metadataReplica(node)),
+    );
   }
 
-  #makeTablets(): void {
+  #makeTablets(isCountChosen: boolean): void {
     this.#busy = true;
     this.#metadata
       .write((transaction, state) => {
-        const cluster = state.cluster;
-        if (cluster === null || state.tablets.size > 0) return 0;
+        if (state.cluster === null || state.tablets.size > 0) return 0;
+        const cluster = withInitialProcesses(state.cluster, state, isCountChosen);
         for (let number = 0; number < cluster.tabletCount; number++)
           putTablet(transaction, emptyTablet(state, number, slotsOf(number, cluster.tabletCount)));
         putCluster(transaction, { ...cluster, nextTablet: cluster.nextTablet + cluster.tabletCount });
@@ -130,7 +143,7 @@ export class MetadataController {
   }
 
   /**
-   * Every node has a replica of the metadata group; up to five of them vote. A node that is to be removed gives up its vote first
+   * Every node has a replica of the metadata group; up to five vote, each the first process of a machine. A node that is to be removed gives up its vote first
    * and goes on learning: it has to see where its replicas go, and that it may end.
    */
   #manageMembers(group: Tablet, state: Metadata, alive: (node: NodeId) => boolean): void {
@@ -178,10 +191,7 @@ export class MetadataController {
   }
 
   #memberOf(node: NodeRecord, alive: (node: NodeId) => boolean): Member {
-    const { id, zone, host } = node;
-    const isLeaving = node.leaving === true;
-    const isLost = !alive(id) && (isLeaving || this.#isGone(id));
-    return { id, zone, host, replica: metadataReplica(node), isAlive: alive(id), isLeaving, isLost };
+    return { ...electorOf(node, alive(node.id), this.#isGone), replica: metadataReplica(node) };
   }
 }
 

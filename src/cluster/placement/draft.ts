@@ -1,10 +1,13 @@
 /** A plan while it is made: the records that change, the tablets that wait, and the nodes as they are after those changes. */
+import { assert } from '../../base/assert.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { countMachines, hasSiblingAmong } from '../machines.ts';
 import { canDoWithout } from '../metadata/membership-changes.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import { awaitingNodes, incoming, isConfirmed, nodesOf } from '../metadata/tablet-record.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { type Conditions, sitesOf } from './conditions.ts';
+import { Lanes } from './lanes.ts';
 import { Loads, type Urgency } from './loads.ts';
 import type { Site } from './members.ts';
 import { bestSurvival, type Survival } from './survival.ts';
@@ -27,6 +30,9 @@ export class Draft {
   readonly loads: Loads;
   /** The nodes that are not being removed. */
   readonly staying: readonly Site[];
+  /** How many machines those run on. */
+  readonly machines: number;
+  readonly lanes: Lanes<Site>;
   readonly #sites: ReadonlyMap<NodeId, Site>;
   readonly #best: Survival[] = [];
   /** The nodes of the copies that may never end, because their tablets may lack a majority. */
@@ -38,6 +44,8 @@ export class Draft {
     this.loads = new Loads(state, conditions.sizes, conditions.reserve_bytes);
     this.#sites = sitesOf(state, conditions);
     this.staying = [...this.#sites.values()].filter(({ isLeaving }) => !isLeaving);
+    this.machines = countMachines(this.staying);
+    this.lanes = new Lanes(this.staying.filter(({ isLost }) => !isLost));
     this.#stalled = [...state.tablets.values()]
       .filter((tablet) => !isConfirmed(tablet) && !canDoWithout(tablet, (node) => !conditions.isAlive(node)))
       .flatMap((tablet) => incoming(tablet).map(nodeOf));
@@ -58,10 +66,21 @@ export class Draft {
     return this.#best[count];
   }
 
-  /** The nodes that stay and have no part in the tablet. */
+  /** The nodes that stay and have no part in the tablet, on machines that keep no replica of it. */
   outsiders(tablet: TabletRecord, among = this.staying): Site[] {
     const inside = [...[...tablet.replicas, ...tablet.confirmed].map(nodeOf), ...awaitingNodes(tablet)];
-    return among.filter(({ id }) => !inside.includes(id));
+    const kept = this.#keepersOf(tablet);
+    return among.filter((site) => !inside.includes(site.id) && !hasSiblingAmong(site, kept));
+  }
+
+  /** Whether another process of the node's machine is to have a replica. */
+  hasSiblingIn(tablet: TabletRecord, node: NodeId): boolean {
+    return hasSiblingAmong(this.siteOf(node), this.membersOf(tablet));
+  }
+
+  #keepersOf(tablet: TabletRecord): Site[] {
+    const sites = [...nodesOf(tablet), ...awaitingNodes(tablet)].map((node) => this.siteOf(node));
+    return sites.filter(({ isLeaving, isLost }) => !isLeaving && !isLost);
   }
 
   canTake(node: NodeId, tablet: TabletRecord, urgency: Urgency): boolean {
@@ -70,13 +89,19 @@ export class Draft {
     return isWilling && this.loads.hasRoom(node, tablet, urgency);
   }
 
-  /** The outsiders that can take a replica, the emptiest first. */
+  /** The outsiders that can take a replica: those in its lane first, and then the emptiest. */
   candidates(tablet: TabletRecord, urgency: Urgency, among = this.staying): Site[] {
-    const { loads } = this;
+    const { loads, lanes } = this;
+    const kept = this.#keepersOf(tablet);
     return this.outsiders(tablet, among)
       .filter(({ id }) => this.canTake(id, tablet, urgency))
-      .map((site) => ({ site, isTight: !loads.hasRoom(site.id, tablet, 'optional'), weight: loads.weight(site.id) }))
-      .sort((a, b) => Number(a.isTight) - Number(b.isTight) || a.weight - b.weight)
+      .map((site) => ({
+        site,
+        isTight: !loads.hasRoom(site.id, tablet, 'optional'),
+        crossings: lanes.crossingsOf(site, kept),
+        weight: loads.weight(site.id),
+      }))
+      .sort((a, b) => Number(a.isTight) - Number(b.isTight) || a.crossings - b.crossings || a.weight - b.weight)
       .map(({ site }) => site);
   }
 
@@ -85,6 +110,8 @@ export class Draft {
   }
 
   change(before: TabletRecord, after: TabletRecord): void {
+    const members = this.membersOf(after);
+    assert(countMachines(members) === members.length, 'a machine has at most one replica of a tablet');
     this.loads.replace(before, after);
     this.changes.set(after.id, after);
   }

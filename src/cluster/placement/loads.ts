@@ -1,5 +1,10 @@
-/** What each node holds and has room for, kept up to date while several replicas are placed one after the other. */
+/**
+ * What each node holds and has room for, kept up to date while several replicas are placed one after the other. The processes
+ * of a machine each hold their own data, and share its room.
+ */
+
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { byMachine } from '../machines.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
 
@@ -27,17 +32,28 @@ export const RESERVE_BYTES = 32 * 1024 * 1024;
 const MARGINS = { needed: { part: 1 / 16, reserves: 1 }, optional: { part: 1 / 4, reserves: 8 } };
 export type Urgency = keyof typeof MARGINS;
 
+/** Of one machine. */
+interface Disk {
+  readonly processes: number;
+  bytes: number;
+  incomingBytes: number;
+}
+
 export class Loads {
   readonly #sizes: Sizes;
   readonly #reserve_bytes: number;
   /** Stands for a tablet whose leader has not told its size. */
   readonly #mean_bytes: number;
-  readonly #loads = new Map<NodeId, { replicas: number; bytes: number; incoming: number; incomingBytes: number }>();
+  readonly #loads = new Map<NodeId, { replicas: number; bytes: number; incoming: number; disk: Disk }>();
 
-  constructor({ tablets }: Metadata, sizes: Sizes, reserve_bytes: number) {
+  constructor({ nodes, tablets }: Metadata, sizes: Sizes, reserve_bytes: number) {
     this.#sizes = sizes;
     this.#reserve_bytes = reserve_bytes;
     this.#mean_bytes = [...sizes.tablets.values()].reduce((sum, bytes) => sum + bytes, 0) / (sizes.tablets.size || 1);
+    for (const processes of byMachine(nodes.values()).values()) {
+      const disk = { processes: processes.length, bytes: 0, incomingBytes: 0 };
+      for (const { id } of processes) this.#loads.set(id, { replicas: 0, bytes: 0, incoming: 0, disk });
+    }
     for (const tablet of tablets.values()) this.#count(tablet, 1);
   }
 
@@ -64,13 +80,16 @@ export class Loads {
     return this.#of(node).incoming;
   }
 
-  /** A replica may take twice its bytes, with the garbage between two merges. */
+  /** A replica may take twice its bytes, with the garbage between two merges. Each further process needs a reserve for its log. */
   hasRoom(node: NodeId, tablet: TabletRecord, urgency: Urgency): boolean {
     if (this.#sizes.silent?.has(node)) return false;
-    const { bytes, incomingBytes } = this.#of(node);
+    const { processes, bytes, incomingBytes } = this.#of(node).disk;
     const { part, reserves } = MARGINS[urgency];
     const free = this.#sizes.free.get(node) ?? Number.POSITIVE_INFINITY;
-    return free - 2 * (incomingBytes + this.bytesOf(tablet)) >= reserves * this.#reserve_bytes + part * bytes;
+    return (
+      free - 2 * (incomingBytes + this.bytesOf(tablet)) >=
+      (reserves + processes - 1) * this.#reserve_bytes + part * bytes
+    );
   }
 
   #count(tablet: TabletRecord, sign: 1 | -1): void {
@@ -79,16 +98,17 @@ export class Loads {
       const load = this.#of(nodeOf(replica));
       load.replicas += sign;
       load.bytes += bytes;
+      load.disk.bytes += bytes;
       if (tablet.confirmed.includes(replica)) continue;
       load.incoming += sign;
-      load.incomingBytes += bytes;
+      load.disk.incomingBytes += bytes;
     }
   }
 
   #of(node: NodeId) {
     let load = this.#loads.get(node);
     if (load === undefined) {
-      load = { replicas: 0, bytes: 0, incoming: 0, incomingBytes: 0 };
+      load = { replicas: 0, bytes: 0, incoming: 0, disk: { processes: 1, bytes: 0, incomingBytes: 0 } };
       this.#loads.set(node, load);
     }
     return load;

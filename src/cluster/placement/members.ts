@@ -2,12 +2,11 @@
  * The one decision of who is to be in a group, for tablets, metadata voters and PostgreSQL servers alike. It is made anew
  * from the present members each time. The caller says which nodes could take a member now, and carries the change out.
  */
-import type { NodeId } from '../view.ts';
-import { crowding, spread } from './spread.ts';
+import { hasSiblingAmong } from '../machines.ts';
+import { crowding, type Location, spread } from './spread.ts';
 import { type Survival, survivalOf, survivesNoLess, type Voter } from './survival.ts';
 
-export interface Site extends Voter {
-  readonly id: NodeId;
+export interface Site extends Location, Voter {
   /** It is being removed from the cluster. */
   readonly isLeaving: boolean;
   /** Dead for so long that its member is to be replaced. */
@@ -43,7 +42,8 @@ export function chooseMembers<T extends Site>(group: Group<T>): readonly T[] {
     ...members.filter(({ isLeaving, isLost }) => isLost && !isLeaving),
     ...members.filter(({ isLeaving, isLost }) => isLeaving && !isLost),
   ];
-  const filled = (chosen: readonly T[]): T[] => [...chosen, ...holding].slice(0, count);
+  const filled = (chosen: readonly T[]): T[] =>
+    [...chosen, ...holding.filter((site) => !hasSiblingAmong(site, chosen))].slice(0, count);
   // A group is led from the preferred zone, so it needs one member there.
   const anchor = hasPreferred(staying) ? [] : candidates.filter(({ isPreferred }) => isPreferred).slice(0, 1);
   const others = without(candidates, anchor);

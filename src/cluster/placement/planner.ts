@@ -4,6 +4,7 @@
  *
  *  1. No tablet has fewer living voters or survives less than before, unless an operator has asked for that (survival.ts).
  *  2. Nothing is sent where there is no room (loads.ts).
+ *  3. No two replicas of a tablet are on the processes of one machine (spread.ts).
  *
  * What cannot be done within them waits, with its cause. Metadata voters (voters.ts) and PostgreSQL servers are chosen by the same
  * function as replicas (members.ts).

@@ -5,8 +5,10 @@
  * The tablet's leader removes a voter only when all new replicas have caught up. So a record that keeps the rules keeps them
  * on the way, too.
  */
+
 import type { ReplicaId } from '../../raft/types.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { hasSiblingAmong } from '../machines.ts';
 import { canDoWithout, membershipVersion, withoutDoubtfulSources } from '../metadata/membership-changes.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 import {
@@ -56,10 +58,11 @@ function callOff(draft: Draft, before: TabletRecord): TabletRecord {
   // The sources go first to copies that cannot get on. One on a node that is well may be a voter already.
   const copies = incoming(before).sort((a, b) => Number(isWell(draft, a)) - Number(isWell(draft, b)));
   for (const copy of copies) {
-    const better = isPinned(draft.state, tablet) ? undefined : betterSource(draft, tablet, copy, sources);
-    if (better === undefined && !isHopeless(draft, tablet, draft.siteOf(nodeOf(copy)))) continue;
     const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
-    const located = sources.map((replica) => ({ ...draft.siteOf(nodeOf(replica)), replica }));
+    const apart = sources.filter((source) => !hasSiblingAmong(draft.siteOf(nodeOf(source)), others));
+    const better = isPinned(draft.state, tablet) ? undefined : betterSource(draft, others, copy, apart);
+    if (better === undefined && !isHopeless(draft, tablet, draft.siteOf(nodeOf(copy)))) continue;
+    const located = apart.map((replica) => ({ ...draft.siteOf(nodeOf(replica)), replica }));
     const present = located.filter(({ id }) => !draft.conditions.isGone(id));
     const source = better ?? spread(present.length > 0 ? present : located, 1, others)[0]?.replica;
     if (source === undefined && tablet.replicas.length === 1 && recallable(tablet).length === 0) continue;
@@ -78,11 +81,10 @@ function isHopeless({ state, conditions }: Draft, tablet: TabletRecord, { id, is
 /** A source that is well again, in a zone with fewer of the other replicas than will stay in that of the copy. */
 function betterSource(
   draft: Draft,
-  tablet: TabletRecord,
+  others: readonly Site[],
   copy: ReplicaId,
   sources: readonly ReplicaId[],
 ): ReplicaId | undefined {
-  const others = draft.membersOf(tablet).filter(({ id }) => id !== nodeOf(copy));
   const neighbours = (replica: ReplicaId): Site[] =>
     others.filter(({ zone }) => zone === draft.siteOf(nodeOf(replica)).zone);
   // Only a member that is both leaving and lost is sure to go. Another keeps its place until some node can take it.
@@ -105,7 +107,7 @@ function rebuild(draft: Draft, before: TabletRecord): TabletRecord {
     // The lost replica was a copy under way, whose source would be given up for nothing.
     const hasSource = isOut && recallable(tablet).some((source) => isWell(draft, source));
     const isCramped = isOut && isAlive && !isAble && !isPinned(draft.state, tablet);
-    if (isLeaving || isLost || isCramped || (hasSource && !isAble)) {
+    if (isLeaving || isLost || isCramped || (hasSource && !isAble) || draft.hasSiblingIn(tablet, node)) {
       tablet = withoutRecall(withoutRebuilding(tablet, node), node);
     } else if (isOut && isAble) {
       const position = tablet.rebuilding?.[node] ?? -1;
@@ -131,7 +133,7 @@ function complete(draft: Draft, tablet: TabletRecord, promised: number, wanted: 
   // A replica that is being given up fills a vacancy without a copy. New places wait until it is gone: Raft may long have removed
   // those that a lower factor gave up, and the record would count them as voters.
   const sources = recallable(tablet).filter((source) => isWell(draft, source));
-  const openOf = (places: number): number => Math.min(places, draft.staying.length) - awaiting;
+  const openOf = (places: number): number => Math.min(places, draft.machines) - awaiting;
   const open = openOf(sources.length > 0 ? promised : wanted);
   // The group shrinks only when its lost replicas are back.
   const count = Math.max(1, open, awaiting > 0 ? members.length : members.filter(({ isLeaving }) => !isLeaving).length);

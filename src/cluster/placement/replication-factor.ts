@@ -1,4 +1,5 @@
 /** How many replicas a tablet has. */
+import { countMachines } from '../machines.ts';
 import type { Metadata, TabletRecord } from '../metadata/metadata.ts';
 
 const REPLICATION_FACTOR_MAX = 7;
@@ -7,7 +8,7 @@ export function isReplicationFactor(value: unknown): value is number {
   return typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= REPLICATION_FACTOR_MAX;
 }
 
-/** The replicas that a tablet should have now: the factor, as far as there are nodes for it, or were. */
+/** The replicas that a tablet should have now: the factor, as far as there are machines for it, or were. */
 export function replicasWanted({ cluster, nodes }: Metadata, { replicas, vacant = 0 }: TabletRecord): number {
-  return Math.min(cluster?.replicationFactor ?? 0, Math.max(nodes.size, replicas.length + vacant));
+  return Math.min(cluster?.replicationFactor ?? 0, Math.max(countMachines(nodes.values()), replicas.length + vacant));
 }

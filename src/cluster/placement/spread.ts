@@ -1,18 +1,19 @@
 /**
  * The one rule for where replicas, metadata voters and PostgreSQL servers go: as far apart as the nodes allow, by zone and then by
  * machine. Among equals the caller's order decides, which for replicas is disk space and then bytes (loads.ts).
+ *
+ * Nodes that merely share an address may have a member each. The processes of one machine (machines.ts) never do.
  */
+
 import { assert } from '../../base/assert.ts';
+import { byMachine, hasSiblingAmong, machineOf, numberOf, type OnMachine } from '../machines.ts';
+import { TABLETS_MAX } from '../metadata/metadata.ts';
 import { type NodeId, SLOT_COUNT } from '../view.ts';
 
-export interface Location {
+export interface Location extends OnMachine {
   readonly zone: string;
   /** Nodes with one address are on one machine. */
   readonly host: string;
-}
-
-export interface PlaceableNode extends Location {
-  readonly id: NodeId;
 }
 
 /** More than the pairs that seven replicas have: no number of shared machines outweighs one shared zone. */
@@ -35,18 +36,20 @@ export function zoneCloseness(zone: string, others: readonly Location[]): number
   return others.reduce((sum, other) => sum + (other.zone === zone ? ZONE_WEIGHT : 0), 0);
 }
 
-/** Up to `count` of the candidates, to be `beside` those that stay. Of equally good ones the earlier is taken. */
+/** Up to `count` of the candidates, to be `beside` those that stay, and no sibling of any. Of equally good ones the earlier is taken. */
 export function spread<T extends Location>(
   candidates: readonly T[],
   count: number,
   beside: readonly Location[] = [],
 ): T[] {
-  const left = [...candidates];
+  let left = candidates.filter((node) => !hasSiblingAmong(node, beside));
   const chosen: T[] = [];
   while (chosen.length < count && left.length > 0) {
     const taken = [...beside, ...chosen];
     const added = left.map((node) => closeness(node, taken));
-    chosen.push(...left.splice(added.indexOf(Math.min(...added)), 1));
+    const best = left[added.indexOf(Math.min(...added))] as T;
+    chosen.push(best);
+    left = left.filter((node) => machineOf(node) !== machineOf(best));
   }
   return chosen;
 }
@@ -60,32 +63,37 @@ export function slotsOf(number: number, count: number): { slotFirst: number; slo
 }
 
 /**
- * The nodes for tablet `number`, the preferred leader first. Leaders go round the ring; the others follow at a distance that
- * changes with every round, so that the load of a lost node falls on all others and not on one neighbour.
+ * The nodes for tablet `number`, the preferred leader first. Leaders go round all processes. The other machines follow at a distance
+ * that changes with every round, so that the load of a lost one falls on all others and not on one neighbour. Each takes part with
+ * its process in the leader's lane (lanes.ts).
  */
-export function placeTablet(number: number, nodes: readonly PlaceableNode[], replicas: number): NodeId[] {
+export function placeTablet(number: number, nodes: readonly Location[], replicas: number): NodeId[] {
   assert(nodes.length > 0, 'a tablet needs a node');
-  const ring = [...nodes].sort((a, b) => a.id - b.id);
-  const first = number % ring.length;
-  const round = Math.floor(number / ring.length);
-  const order: PlaceableNode[] = [ring[first] as PlaceableNode];
+  const leaders = nodes.toSorted((a, b) => numberOf(a) - numberOf(b) || machineOf(a) - machineOf(b));
+  const leader = leaders[number % leaders.length] as Location;
+  const round = Math.floor(number / leaders.length) + numberOf(leader) - 1;
+  const ring = [...byMachine(leaders).values()].map(
+    (processes) =>
+      (processes.find((node) => numberOf(node) === numberOf(leader)) ??
+        processes[round % processes.length]) as Location,
+  );
+  const first = ring.indexOf(leader);
+  const order = [leader];
   const others = ring.length - 1;
-  for (let i = 0; i < others; i++) {
-    order.push(ring[(first + 1 + ((i + round) % others)) % ring.length] as PlaceableNode);
-  }
+  for (let i = 0; i < others; i++) order.push(ring[(first + 1 + ((i + round) % others)) % ring.length] as Location);
   return spread(order, replicas).map((node) => node.id);
 }
 
-/** How many voters the metadata group wants with so many nodes: odd, at most five. */
-export function metadataVoters(nodes: number): number {
-  if (nodes >= 5) return 5;
-  return Math.min(nodes, 3);
+/** How many voters the metadata group wants with so many machines: odd, at most five. */
+export function metadataVoters(machines: number): number {
+  if (machines >= 5) return 5;
+  return Math.min(machines, 3);
 }
 
 /** A few, so that leaders can be spread and moved. */
 export const TABLETS_A_NODE = 4;
 
-/** Tablets for a new cluster when nobody says how many. */
+/** Tablets for a new cluster when nobody says how many. Half of all that it can have are left for splits. */
 export function defaultTabletCount(nodes: number): number {
-  return TABLETS_A_NODE * nodes;
+  return Math.min(TABLETS_A_NODE * nodes, TABLETS_MAX / 2);
 }

@@ -1,7 +1,7 @@
 /** What a group of voters survives: a tablet's replicas, the metadata's voters, or the servers of a PostgreSQL group. */
 import { type Location, spread } from './spread.ts';
 
-export interface Voter extends Location {
+export interface Voter extends Pick<Location, 'zone' | 'host'> {
   readonly isAlive: boolean;
 }
 

@@ -1,12 +1,23 @@
 /** Which nodes are to vote in the metadata group, as pure functions. */
+import { isFirstProcess } from '../machines.ts';
+import type { NodeRecord } from '../metadata/metadata.ts';
+import type { NodeId } from '../view.ts';
 import { chooseMembers, type Site, without } from './members.ts';
 import { type Location, metadataVoters } from './spread.ts';
 import { bestSurvival, survivalOf } from './survival.ts';
 
 /** Fewer than `metadataVoters` where only so they survive the loss of a zone: three of the zones a, a, a, b, c. */
 export function voterCount(nodes: readonly Location[]): number {
-  const count = metadataVoters(nodes.length);
-  return count === 5 && bestSurvival(nodes, 5).zones < bestSurvival(nodes, 3).zones ? 3 : count;
+  const machines = nodes.filter(isFirstProcess);
+  const count = metadataVoters(machines.length);
+  return count === 5 && bestSurvival(machines, 5).zones < bestSurvival(machines, 3).zones ? 3 : count;
+}
+
+/** A node as the metadata group sees it. A further process gets no vote, and gives up one that a recovery has left it. */
+export function electorOf(node: NodeRecord, isAlive: boolean, isGone: (node: NodeId) => boolean): Site {
+  const { id, zone, host } = node;
+  const isLeaving = node.leaving === true || !isFirstProcess(node);
+  return { id, zone, host, isAlive, isLeaving, isLost: !isAlive && (isLeaving || isGone(id)) };
 }
 
 export interface Electorate<T extends Site> {

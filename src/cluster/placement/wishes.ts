@@ -2,8 +2,10 @@
  * What operators and merges ask for, as a pure function. A wish is stored together with the plan that follows from it, or is
  * refused with nothing changed. A dry run is the same without the storing.
  */
+
 import { FolkmootError } from '../../base/errors.ts';
 import { LAST_RESORT } from '../../base/last-resort.ts';
+import { hasSiblingAmong, removedWith } from '../machines.ts';
 import { canDoWithout, membershipVersion, tabletOf } from '../metadata/membership-changes.ts';
 import { type Metadata, type TabletRecord, withNode, withTablets } from '../metadata/metadata.ts';
 import {
@@ -62,7 +64,7 @@ export function repaired(state: Metadata, conditions: Conditions): Decision {
   return { state: withTablets(state, changes), waits };
 }
 
-/** The node is deleted when no group has it as a member any more (controller.ts). */
+/** The node is deleted when no group has it as a member any more (controller.ts). A first process takes its machine along. */
 function removal(
   state: Metadata,
   node: NodeId,
@@ -76,22 +78,29 @@ function removal(
     const text = state.removed.has(node) ? `node ${node} has been removed already` : `there is no node ${node}`;
     throw new FolkmootError('NOT_FOUND', text, 'See folkmoot status.');
   }
-  if (state.nodes.size === 1 && record.leaving !== true) {
+  const records = removedWith(state.nodes.values(), node);
+  const leavers = records.map(({ id }) => id);
+  if (state.nodes.size === leavers.length && record.leaving !== true) {
     throw new FolkmootError('CONFLICT', `node ${node} is the only one of the cluster`, 'Let another node join first.');
   }
-  const wished = withNode(state, { ...record, leaving: true, ...(isForced && { isForcedOut: true }) });
+  const wished = records
+    .map((each) => ({ ...each, leaving: true, ...(isForced && { isForcedOut: true }) }))
+    .reduce(withNode, state);
   // Who removes a dead node does not expect it back.
-  const decision = repaired(wished, { ...conditions, isGone: (id) => (id === node ? !isAlive(id) : isGone(id)) });
+  const decision = repaired(wished, {
+    ...conditions,
+    isGone: (id) => (leavers.includes(id) ? !isAlive(id) : isGone(id)),
+  });
   if (record.leaving === true) return decision;
-  const held = [...state.tablets.values()].filter((tablet) => isMember(tablet, node));
+  const held = [...state.tablets.values()].filter((tablet) => leavers.some((id) => isMember(tablet, id)));
   const hasMajority = (nodes: readonly NodeId[]): boolean => 2 * nodes.filter(isAlive).length > nodes.length;
   const stopped = held.filter(
     (tablet) =>
       !canDoWithout(tablet, (id) => !isAlive(id)) ||
-      !hasMajority(without(nodesOf(tabletOf(decision.state, tablet.id)), [node])),
+      !hasMajority(without(nodesOf(tabletOf(decision.state, tablet.id)), leavers)),
   );
   const cramped = decision.waits.filter(
-    ({ tablet, cause }) => cause === 'no-room' && hasReplica(tabletOf(state, tablet), node),
+    ({ tablet, cause }) => cause === 'no-room' && leavers.some((id) => hasReplica(tabletOf(state, tablet), id)),
   );
   const [noRoom] = explainWaits(state, cramped);
   if (noRoom !== undefined)
@@ -100,7 +109,7 @@ function removal(
       `without node ${node} ${noRoom.problem}`,
       `Nothing was changed. ${noRoom.cure}`,
     );
-  if (stopped.length === 0 && hasMajority(without(voters, [node]))) return decision;
+  if (stopped.length === 0 && hasMajority(without(voters, leavers))) return decision;
   const what =
     stopped.length > 0 ? `${stopped.length} tablets (${stopped.map(({ id }) => id).join(', ')})` : 'the metadata group';
   throw new FolkmootError(
@@ -179,6 +188,9 @@ function added(draft: Draft, tablet: TabletRecord, node: NodeId): TabletRecord {
   if (isMember(tablet, node)) {
     throw notPlaced(`node ${node} is still giving up an older replica of tablet ${tablet.id}; try again`);
   }
+  const holders = [...nodesOf(tablet), ...awaitingNodes(tablet)].map((id) => draft.siteOf(id));
+  if (hasSiblingAmong(draft.siteOf(node), holders))
+    throw notPlaced(`another process on the machine of node ${node} has a replica of tablet ${tablet.id}`);
   // An operator may place a replica on a node that is away, which gets it when it is back.
   if (draft.conditions.sizes.free.has(node) && !draft.loads.hasRoom(node, tablet, 'needed'))
     throw noRoomOn(draft, tablet, node);

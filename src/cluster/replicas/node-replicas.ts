@@ -66,7 +66,7 @@ export class NodeReplicas {
     const { administration, ask } = membership;
     const common = { ...options, administration, ask, host: () => node.host, metadata: () => parts.metadata.state };
     this.#local = new LocalReplicas(options.logger, options.failed, parts.sizes);
-    const own = { ...common, rpc, self: () => node.id };
+    const own = { ...common, rpc, self: () => node.id, machineOf: node.identity.machineOf };
     this.health = new NodeHealth({
       ...own,
       peers: () => peers.ids(),
@@ -84,6 +84,7 @@ export class NodeReplicas {
       logger: options.logger,
       isSteady: (peer) => isSteady(leaders.standingOf(peer)),
       handOver: (tablet, heirs) => leaders.handOver(tablet, 'unfit', heirs),
+      machineOf: own.machineOf,
       isNewest: (record) => administration.isNewest(record),
     });
     this.leaders = leaders;
@@ -164,7 +165,7 @@ export class NodeReplicas {
     // What the log held is in the replicas now.
     node.storage = { ...storage, recovery: { groups: new Map(), damage: [], tornTail: false } };
     refuseStrangers(host, node.id);
-    if (membership.addresses.others().length === 0) refuseAlone(host, storage.store);
+    if (membership.addresses.elsewhere().length === 0) refuseAlone(host, storage.store);
     return host;
   }
 

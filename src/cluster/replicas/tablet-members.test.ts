@@ -26,6 +26,7 @@ const RECORD: TabletRecord = {
 const OPTIONS: TabletMembersOptions = {
   logger: silentLogger,
   isSteady: () => true,
+  machineOf: (node) => node,
   isNewest: async () => true,
   handOver: (tablet, heirs) =>
     tablet.transferee !== 0 ||

@@ -2,8 +2,10 @@
  * What the leader of each tablet does for its tablet: brings the group's members to what the metadata asks for (learner,
  * catch up, then a joint change that lets the new one in and the old one out; thesis 4.2-4.3).
  */
+
 import type { Logger } from '../../base/log.ts';
 import { type ConfChange, ConfChangeType, type ReplicaId } from '../../raft/types.ts';
+import { nodeOf } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { isCaughtUp, isMajorityAtHand } from '../metadata/replica-progress.ts';
@@ -16,6 +18,7 @@ export interface TabletMembersOptions {
   readonly logger: Logger;
   /** Only such a node counts for a group that others leave. */
   readonly isSteady: (node: NodeId) => boolean;
+  readonly machineOf: (node: NodeId) => NodeId;
   /** Returns whether the tablet is on its way to one of `heirs`. */
   readonly handOver: (tablet: Tablet, heirs: readonly ReplicaId[]) => boolean;
   /** Whether the leader of the metadata has no newer record. Never rejects. */
@@ -25,6 +28,7 @@ export interface TabletMembersOptions {
 export class TabletMembers {
   readonly #log: Logger;
   readonly #isSteady: TabletMembersOptions['isSteady'];
+  readonly #machineOf: TabletMembersOptions['machineOf'];
   readonly #handOver: TabletMembersOptions['handOver'];
   readonly #isNewest: TabletMembersOptions['isNewest'];
   /** The term in which this node asks whether it knows the tablet's newest record, or has heard so. */
@@ -38,6 +42,7 @@ export class TabletMembers {
     this.#isNewest = options.isNewest;
     this.#log = options.logger;
     this.#isSteady = options.isSteady;
+    this.#machineOf = options.machineOf;
     this.#handOver = options.handOver;
   }
 
@@ -68,12 +73,11 @@ export class TabletMembers {
     if (superfluous.includes(tablet.replica) && this.#handOver(tablet, record.replicas)) return false;
     if (superfluous.length > 0 && !isMajorityAtHand(raft, record.replicas, this.#isSteady)) return this.#waits(tablet);
     this.#waiting.delete(tablet.id);
-    // A leader stays until a new member votes and can take over.
-    const leaving = missing.length > 0 ? superfluous.filter((replica) => replica !== tablet.replica) : superfluous;
+    const { joining, leaving } = nextVoters(tablet.replica, record.replicas, voters, this.#machineOf);
     this.#propose(tablet, {
       transition: 'auto',
       changes: [
-        ...missing.map((replica) => ({ type: ConfChangeType.addVoter, replica })),
+        ...joining.map((replica) => ({ type: ConfChangeType.addVoter, replica })),
         ...leaving.map((replica) => ({ type: ConfChangeType.remove, replica })),
       ],
     });
@@ -124,4 +128,25 @@ export class TabletMembers {
     this.#witnesses.delete(tablet.id);
     tablet.proposeConfChange(change);
   }
+}
+
+/**
+ * One joint change towards `wanted`. A leader that is to go stays until a new member votes and can take over. Its sibling waits for
+ * that, since the loss of their machine would take two votes. With nobody else to wait for, the sibling gets the leader's vote at once,
+ * and the others elect. Only a tablet's single replica moves by way of two votes on one machine: it cannot survive less.
+ */
+export function nextVoters(
+  leader: ReplicaId,
+  wanted: readonly ReplicaId[],
+  voters: readonly ReplicaId[],
+  machineOf: (node: NodeId) => NodeId,
+): { joining: readonly ReplicaId[]; leaving: readonly ReplicaId[] } {
+  const missing = wanted.filter((replica) => !voters.includes(replica));
+  const superfluous = voters.filter((replica) => !wanted.includes(replica));
+  const isSibling = (replica: ReplicaId): boolean =>
+    nodeOf(replica) !== nodeOf(leader) && machineOf(nodeOf(replica)) === machineOf(nodeOf(leader));
+  const beside = wanted.length === 1 ? missing : missing.filter((replica) => !isSibling(replica));
+  const hasHeirHere = wanted.some((replica) => isSibling(replica) && voters.includes(replica));
+  if (beside.length === 0 || hasHeirHere) return { joining: missing, leaving: superfluous };
+  return { joining: beside, leaving: superfluous.filter((replica) => replica !== leader) };
 }

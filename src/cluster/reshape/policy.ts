@@ -102,7 +102,7 @@ function growthAmong(tablets: number): number {
 /** Never fewer than the cluster was formed with; for each later node as many as the first ones had, up to a few. */
 function tabletsWanted({ cluster, nodes }: Metadata): number {
   if (cluster === null) return 0;
-  const { initialNodes } = cluster;
+  const initialNodes = cluster.initialProcesses ?? cluster.initialNodes;
   const tabletCount = cluster.ownTabletCount ?? cluster.tabletCount;
   const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true).length;
   if (staying <= initialNodes) return tabletCount;

@@ -1,4 +1,5 @@
 /** What a step changes in a standby's metadata: the followed sections of the catalog, and the sections of its tablets. */
+
 import { assert } from '../../base/assert.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { ByteKey } from '../../storage/ordered-store.ts';
@@ -18,6 +19,7 @@ import {
   TransactionRecords,
 } from '../catalog/catalog-store.ts';
 import { isFollowedSection, type NewTablet } from '../catalog/standby-record.ts';
+import { countMachines } from '../machines.ts';
 import {
   CLUSTER_KEY,
   type ClusterRecord,
@@ -137,7 +139,7 @@ export function replaceTablets(
   const term = Math.max(term_min, ...node.view().tablets.map(({ term }) => term));
   // A tablet that is founded on dead nodes may never have a majority.
   const living = new Map([...state.nodes].filter(([id, { leaving }]) => node.isAlive(id) && leaving !== true));
-  const nodes = living.size >= cluster.replicationFactor ? living : state.nodes;
+  const nodes = countMachines(living.values()) >= cluster.replicationFactor ? living : state.nodes;
   const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };
   for (const id of state.tablets.keys()) deleteTablet(transaction, id);
   for (const [number, { slotFirst, slotLast, sections }] of spans.entries())

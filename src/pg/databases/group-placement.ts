@@ -1,10 +1,10 @@
 /** Where the servers of a new group go. */
-import { type PlaceableNode, spread } from '../../cluster/placement/spread.ts';
+import { type Location, spread } from '../../cluster/placement/spread.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import { type GroupRecord, membersOf, VOTERS_MAX } from '../group/group-record.ts';
 
 /** The primary first: on a `preferred` node if possible, of those on one that has the fewest primaries, and then the fewest servers. */
-export function placeGroup<Node extends PlaceableNode>(
+export function placeGroup<Node extends Location>(
   nodes: readonly Node[],
   groups: readonly GroupRecord[],
   preferred: readonly NodeId[] = [],

@@ -1,10 +1,12 @@
 /** What a surviving folder holds. It is taken by `folkmoot recover` and stored, so that every survivor plans by the same facts. */
+
 import { FolkmootError } from '../../../base/errors.ts';
 import { count, listOf, optional, orNull, recordOf, type TypeOf, text } from '../../../base/shape.ts';
 import { commonKey, type KeyFinder, type KeyRange, type OrderedStore } from '../../../storage/ordered-store.ts';
 import { OfflineReplica, type OfflineStorage } from '../../../tablet/replicas/offline-replicas.ts';
 import { readSpares } from '../../../tablet/replicas/spare-replicas.ts';
 import { readFence } from '../../catalog/tablet-fences.ts';
+import { isSibling } from '../../machines.ts';
 import { METADATA_RANGE, METADATA_TABLET, type Metadata, readMetadata } from '../../metadata/metadata.ts';
 import { lastSpaceIn, slotRanges } from '../../routing/key-spaces.ts';
 import type { NodeId } from '../../view.ts';
@@ -17,7 +19,16 @@ const layout = recordOf({ starts: listOf(count), slotLast: count });
 export type Layout = TypeOf<typeof layout>;
 
 export const inventory = recordOf({
-  node: recordOf({ id: count, redisId: text, name: text, host: text, zone: text, ports: isPorts, token: text }),
+  node: recordOf({
+    id: count,
+    redisId: text,
+    name: text,
+    host: text,
+    zone: text,
+    ports: isPorts,
+    token: text,
+    sibling: optional(isSibling),
+  }),
   /** The sound replicas, that of the metadata group included, with the last entry of each and, if it is in use, the layout of its data. */
   replicas: listOf(recordOf({ tablet: count, term: count, index: count, layout: orNull(layout) })),
   /** Of all tablets, by id. */
@@ -97,7 +108,11 @@ export function surveyStorage(storage: OfflineStorage, spareStore: OrderedStore 
     sections,
     origin: origin && { term: origin.term, sources: origin.sources },
   }));
-  return { metadata, metadataReplica, inventory: { node, replicas, slots, fence, lastSpace, lastGroup: 0 } };
+  return {
+    metadata,
+    metadataReplica,
+    inventory: { node: { sibling: undefined, ...node }, replicas, slots, fence, lastSpace, lastGroup: 0 },
+  };
 }
 
 function lastEntryOf(

@@ -35,11 +35,11 @@ export function recoverMetadata(
   for (const record of nodes.values()) if (!survivors.includes(record.id)) finishRemoval(transaction, record);
   for (const { node } of inventories) {
     // No old log is left in the new cluster, so replica ids begin anew. A survivor may have been removed unawares.
-    const { id, redisId, name, host, zone, ports, announced, token } = {
+    const { id, redisId, name, host, zone, ports, announced, token, sibling } = {
       announced: undefined,
       ...(nodes.get(node.id) ?? node),
     };
-    putNode(transaction, { id, redisId, name, host, zone, ports, announced, token });
+    putNode(transaction, { id, redisId, name, host, zone, ports, announced, token, sibling });
     deleteRemoved(transaction, id);
   }
   for (const { id, slotFirst, slotLast, sections } of tablets.values()) {
