@@ -4,7 +4,7 @@
  */
 import type { Prng } from '../src/base/prng.ts';
 import type { FaultKind } from './faults/fault.ts';
-import { BASES_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
+import { BASES_SEED_FIRST, PROCESSES_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
 
 const PARTS = ['snapshots', 'members', 'leaders', 'disks'] as const;
 export const FOCUS_NAMES = [
@@ -23,6 +23,7 @@ export const FOCUS_NAMES = [
   'filling',
   'standby',
   'bases',
+  'processes',
   ...PARTS,
 ] as const;
 /** Those whose seeds are expensive come less often. */
@@ -72,10 +73,15 @@ export function focusOf(seed: number): Focus {
   return FOCUSES[focusNameOf(seed)];
 }
 
+/** The focuses that have a range of seeds to themselves, the highest first. */
+export const OWN_SEEDS = [
+  { focus: 'processes', first: PROCESSES_SEED_FIRST },
+  { focus: 'bases', first: BASES_SEED_FIRST },
+  { focus: 'standby', first: STANDBY_SEED_FIRST },
+] as const;
+
 export function focusNameOf(seed: number): FocusName {
-  if (seed >= BASES_SEED_FIRST) return 'bases';
-  if (seed >= STANDBY_SEED_FIRST) return 'standby';
-  return ROTATION[seed % ROTATION.length] as FocusName;
+  return OWN_SEEDS.find(({ first }) => seed >= first)?.focus ?? (ROTATION[seed % ROTATION.length] as FocusName);
 }
 
 /** Few tablets under a light load: faults meet the group that matters, and a seed is cheap. */
@@ -175,6 +181,32 @@ function basesShape(prng: Prng): Partial<Swarm> {
   return { ...shape, ...role, ...log, copiesLargeBases: true };
 }
 
+function processesShape(prng: Prng): Partial<Swarm> {
+  const processes = prng.pick([
+    [3],
+    [2, 2],
+    [2, 2, 2],
+    [2, 2, 2],
+    [3, 3, 3],
+    [4, 1, 1],
+    [1, 1, 1],
+    [3, 2, 1],
+    [2, 1, 2, 2],
+  ]);
+  return {
+    ...small(prng, [processes.length]),
+    processes,
+    replicationFactor: prng.pick([3, 3, 3, 3, 1]),
+    tablets: prng.pick([2, 4, 6]),
+    zones: prng.pick(['a', 'abc']),
+    balanceAfter_ms: 500,
+    healAfter_ms: prng.pick([0, 300, 1_500]),
+    splitBytes: prng.pick([0, 0, 1024 ** 3]),
+    faultsFrom_ms: prng.pick([0, 1_200, 1_200]),
+    safety_ms: 5_000,
+  };
+}
+
 const FOCUSES: Readonly<Record<FocusName, Focus>> = {
   anything: { shape: () => ({}), kinds: [], otherShare: 0.35, reshapes: 0.5 },
   redis: doorFocus('redis'),
@@ -217,6 +249,14 @@ const FOCUSES: Readonly<Record<FocusName, Focus>> = {
     otherShare: 0,
     adds: ['transfer', 'moveReplica', 'crash'],
     reshapes: 0.8,
+  },
+  processes: {
+    shape: processesShape,
+    // None that stops a clock or moves an address, which the processes of a machine share.
+    kinds: ['crash', 'crashAtChange', 'pause', 'partitionOne', 'clog', 'drain', 'transfer', 'moveReplica', 'wallJump'],
+    otherShare: 0,
+    damageShare: 0.15,
+    reshapes: 0.3,
   },
   machines: {
     shape: (prng) => ({ ...small(prng, [2, 3, 3, 4]), tablets: prng.pick([2, 4]), balanceAfter_ms: 500 }),

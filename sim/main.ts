@@ -2,12 +2,12 @@
 import { randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { type Arguments, HELP, parseArguments } from './arguments.ts';
-import { focusNameOf } from './focus.ts';
+import { focusNameOf, OWN_SEEDS } from './focus.ts';
 import { runSeeds } from './many-seeds.ts';
 import { failureReport, summaryOf } from './report.ts';
 import { type RunResult, runSeed } from './run.ts';
 import { shrink } from './shrink.ts';
-import { BASES_SEED_FIRST, READ_ERRORS_SEED_FIRST, STANDBY_SEED_FIRST } from './swarm.ts';
+import { READ_ERRORS_SEED_FIRST } from './swarm.ts';
 import { coverageReport } from './transitions/coverage.ts';
 
 interface PinnedSeed {
@@ -26,7 +26,7 @@ async function main(): Promise<number> {
     return 0;
   }
   if (options.seed !== null) return await one(options, options.seed);
-  const offset = options.focus === 'bases' ? BASES_SEED_FIRST : options.focus === 'standby' ? STANDBY_SEED_FIRST : 0;
+  const offset = OWN_SEEDS.find(({ focus }) => focus === options.focus)?.first ?? 0;
   const from = options.from ?? offset + randomInt(READ_ERRORS_SEED_FIRST, SEED_BOUND - options.seeds);
   const fresh = Array.from({ length: options.seeds }, (_, i) => from + i);
   const pinned = options.pinned || options.from === null ? pinnedSeeds().map(({ seed }) => seed) : [];

@@ -13,6 +13,7 @@ export interface Injection {
   later(delay_ms: number, undo: () => void): void;
   keepCalm(fault: Fault, for_ms: number): void;
   stayCalm(for_ms: number): void;
+  drain(machine: Machine, down_ms: number): void;
   vanish(machine: Machine): void;
   isolate(machine: number, for_ms: number): void;
   clog(from: number, to: number, for_ms: number): void;

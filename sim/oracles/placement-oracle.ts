@@ -1,4 +1,5 @@
 /** The rules of the planner, on each record that the leader of the metadata applies, against the groups' real members. */
+import { countMachines } from '../../src/cluster/machines.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../../src/cluster/metadata/metadata.ts';
 import { awaitingNodes, incoming, isMember, nodesOf, outgoing } from '../../src/cluster/metadata/tablet-record.ts';
 import { RESERVE_BYTES } from '../../src/cluster/placement/loads.ts';
@@ -84,7 +85,7 @@ export class PlacementOracle {
     isTrusted: (node: number) => boolean,
   ): void {
     const size = (record: TabletRecord): number => record.replicas.length + awaitingNodes(record).length;
-    const staying = [...nodes.values()].filter(({ leaving }) => leaving !== true).length;
+    const staying = countMachines([...nodes.values()].filter(({ leaving }) => leaving !== true));
     if (after.pinnedAt !== undefined || size(after) >= Math.min(size(before), cluster?.replicationFactor ?? 0, staying))
       return;
     const sound = outgoing(after).filter((replica) => {

@@ -1,5 +1,5 @@
 /** UDP between simulated machines: lost, repeated, late and out of order, as the links say. */
-import { AddressError } from '../../src/base/network.ts';
+import { AddressError, formatAddress } from '../../src/base/network.ts';
 import type { Prng } from '../../src/base/prng.ts';
 import type { DatagramNetwork } from '../../src/cluster/liveness/liveness.ts';
 import type { Links } from './links.ts';
@@ -14,7 +14,7 @@ export class SimDatagrams {
   readonly #scheduler: Scheduler;
   readonly #links: Links;
   readonly #prng: Prng;
-  /** By host: a machine has one UDP port. */
+  /** By host and port. */
   readonly #bound = new Map<string, Bound>();
 
   constructor(scheduler: Scheduler, links: Links, prng: Prng) {
@@ -27,18 +27,23 @@ export class SimDatagrams {
   forProcess(lane: Lane): DatagramNetwork {
     return {
       bind: (host, port, onDatagram) => {
-        const before = this.#bound.get(host);
+        const address = formatAddress(host, port);
+        const before = this.#bound.get(address);
         if (before !== undefined && !before.lane.over) {
           return Promise.reject(new AddressError('EADDRINUSE', host, port, 'UDP'));
         }
         const bound = { lane, onDatagram };
-        this.#bound.set(host, bound);
+        this.#bound.set(address, bound);
         return Promise.resolve({
           port,
-          send: (toHost: string, _toPort: number, bytes: Uint8Array) =>
-            this.#send(lane.machine, toHost, Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes)),
+          send: (toHost: string, toPort: number, bytes: Uint8Array) =>
+            this.#send(
+              lane.machine,
+              formatAddress(toHost, toPort),
+              Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes),
+            ),
           close: () => {
-            if (this.#bound.get(host) === bound) this.#bound.delete(host);
+            if (this.#bound.get(address) === bound) this.#bound.delete(address);
           },
         });
       },

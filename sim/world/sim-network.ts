@@ -43,8 +43,9 @@ export class SimNetwork {
     this.prng = prng;
   }
 
-  addMachine(host: string, machine: number): void {
-    this.#machines.set(host, machine);
+  /** `place`: a host, or with a port the address of a further process there. */
+  addMachine(place: string, machine: number): void {
+    this.#machines.set(place, machine);
   }
 
   machineOf(host: string): number {
@@ -101,7 +102,7 @@ export class SimNetwork {
 
   #connect(lane: Lane, host: string, port: number): Connection {
     const address = formatAddress(host, port);
-    const near = new StreamEnd(this, lane, this.machineOf(host), address);
+    const near = new StreamEnd(this, lane, this.#machines.get(address) ?? this.machineOf(host), address);
     this.#ends.add(near);
     const knock = (): void => {
       if (near.closed || near.orphaned) return;
