@@ -34,6 +34,7 @@ const VITALS: Procedure<boolean, NodeVitals> = {
         requiresPeerTls: flag,
         trustsAllAccounts: flag,
         sinceScrape_ms: orNull(finite),
+        blocksOnReads: optional(flag),
       }),
     ),
   }),

@@ -41,7 +41,8 @@ export function fittedToMemory(
   given: ReadonlySet<OptionName>,
 ): NodeOptions {
   const requestWindow_bytes_min = given.has('max-inflight-bytes') ? options.inflight_bytes_max : 0;
-  if (memory_bytes >= AMPLE_MEMORY_BYTES) return { ...options, requestWindow_bytes_min };
+  const isReadCacheFixed = given.has('read-cache-bytes');
+  if (memory_bytes >= AMPLE_MEMORY_BYTES) return { ...options, requestWindow_bytes_min, isReadCacheFixed };
   const share = (name: Share | Portion): number => Math.ceil((memory_bytes * partOf(name)) / MIB) * MIB;
   const fitted = (name: OptionName, bytes: number, of: Share | Portion): number =>
     given.has(name) ? bytes : Math.min(bytes, share(of));
@@ -52,5 +53,5 @@ export function fittedToMemory(
     unflushed_bytes_max: share('tabletUnflushed'),
   };
   options.logger.info({ memory_bytes, ...sizes }, 'default limits are lowered to fit the memory');
-  return { ...options, ...sizes, requestWindow_bytes_min };
+  return { ...options, ...sizes, requestWindow_bytes_min, isReadCacheFixed };
 }

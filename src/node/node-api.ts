@@ -94,6 +94,8 @@ export interface NodeOptions {
   readonly clientBuffer_bytes_max?: number;
   /** Memory for values that were read from the store lately. */
   readonly readCache_bytes: number;
+  /** False: the read cache begins with that size, and grows and shrinks with the free memory. So it does unless the size is given. */
+  readonly isReadCacheFixed?: boolean;
   /** Memory for one tablet's changes that the store does not have yet; follows the machine's memory when left out. */
   readonly unflushed_bytes_max?: number;
   /** How long a node has to be up before it is given replicas and leaders; 0 for never, 30 s when left out. */

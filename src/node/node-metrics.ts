@@ -10,6 +10,7 @@ import type { RequestWindow } from '../doors/common/request-window.ts';
 import { vectorMemory } from '../doors/common/vectors/vector-cache.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
+import type { BlockingReads } from './blocking-reads.ts';
 import { clusterStatus } from './cluster-status-of.ts';
 import type { DiskUsage } from './disk-usage.ts';
 import { groupStatus } from './postgres-status.ts';
@@ -41,22 +42,41 @@ export function registerCertificateMetrics(metrics: Metrics, certificates: Certi
   );
 }
 
-export function registerDiskMetrics(metrics: Metrics, disk: DiskUsage): void {
+export function registerDiskMetrics(metrics: Metrics, disk: DiskUsage, blockingReads: BlockingReads): void {
   const gauge = (name: 'free_bytes' | 'size_bytes', help: string): void =>
     metrics.gauges(`folkmoot_disk_${name}`, help, [], () =>
       disk.space ? [{ labels: {}, value: disk.space[name] }] : [],
     );
   gauge('free_bytes', 'Free space on the file system of the data folder');
   gauge('size_bytes', 'Size of the file system of the data folder');
+  metrics.gauge(
+    'folkmoot_store_reads_block',
+    '1 where every read from the disk holds up the serving thread, and folkmoot_store_blocking_reads_total cannot count them',
+    () => Number(blockingReads.areUnavoidable),
+  );
 }
 
-export function registerMemoryMetrics(metrics: Metrics, window: RequestWindow): void {
-  metrics.gauge('folkmoot_memory_budget_bytes', 'Memory of the machine or cgroup', memoryBudget_bytes);
+export function registerMemoryMetrics(metrics: Metrics, window: RequestWindow, cluster: Cluster): void {
+  metrics.gauge(
+    'folkmoot_memory_budget_bytes',
+    'Memory of the machine or cgroup, or --memory-bytes',
+    memoryBudget_bytes,
+  );
   metrics.gauge('folkmoot_memory_used_bytes', 'Memory in use, without the page cache', usedMemory_bytes);
   metrics.gauge(
     'folkmoot_memory_vector_bytes',
     'Memory of the vectors that searches keep',
     () => vectorMemory.used_bytes,
+  );
+  metrics.gauge(
+    'folkmoot_memory_read_cache_bytes',
+    'Memory that the read cache holds',
+    () => cluster.host?.readCache.heldBytes ?? 0,
+  );
+  metrics.gauge(
+    'folkmoot_memory_read_cache_limit_bytes',
+    'Memory that the read cache may hold at present',
+    () => cluster.host?.readCache.bytesMax ?? 0,
   );
   metrics.gauge('folkmoot_memory_waiting_clients', 'Connections that wait for memory', () => window.waitingCount);
 }

@@ -28,6 +28,7 @@ import { serveInstalledFiles } from '../pg/extensions/installed-files.ts';
 import { GROUP_SECTION } from '../pg/group/group-record.ts';
 import { Wal } from '../storage/wal/wal.ts';
 import { AuditFile } from './audit-file.ts';
+import { BlockingReads } from './blocking-reads.ts';
 import { serveVitals } from './checkups.ts';
 import { delayedNetwork } from './delayed-network.ts';
 import { DiskUsage } from './disk-usage.ts';
@@ -35,10 +36,11 @@ import { makeDoors } from './doors.ts';
 import { fileSharesHere } from './file-limits.ts';
 import { LoopDelay } from './loop-delay.ts';
 import { LossyNetwork } from './lossy-network.ts';
-import { clientBuffer_bytes_max, processMemory } from './machine-limits.ts';
-import { MemoryBudget } from './memory-budget.ts';
+import { clientBuffer_bytes_max } from './machine-limits.ts';
+import type { MemoryBudget } from './memory-budget.ts';
 import { nameOf, parseMember } from './node-address.ts';
 import type { NodeOptions } from './node-api.ts';
+import { makeMemoryBudget } from './node-caches.ts';
 import {
   registerCertificateMetrics,
   registerDiskMetrics,
@@ -121,17 +123,18 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   const loopDelay = new LoopDelay(clock, worked_ms);
   const metrics = new PrometheusMetrics({ node: nameOf(options) }, () => loopDelay.take());
   const conversion = new StoreConversion(options);
-  const cluster = makeCluster(ground, life, conversion);
+  const blockingReads = new BlockingReads(options);
+  const cluster = makeCluster(ground, life, conversion, blockingReads);
   const diskUsage = new DiskUsage(options.dataFolder);
   const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
   liveness.onSendError = (address, code) => unsent.note(address, code);
-  serveVitals(cluster, diskUsage, certificates, unsent, () => setupOf(options, metrics.sinceScrape_ms));
+  serveVitals(cluster, diskUsage, certificates, unsent, () => setupOf(options, metrics.sinceScrape_ms, blockingReads));
   const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
   cluster.access.audit = audit;
   const servers = new LocalServers(options, logger);
   serveInstalledFiles(cluster.rpc, (version) => servers.binariesOf(version));
   const groups = makeGroups(ground, cluster);
-  const memoryBudget = new MemoryBudget(clock, processMemory());
+  const memoryBudget = makeMemoryBudget(clock, options, cluster);
   const clientMemory = new ClientMemory(clock, clientBuffer_bytes_max(options), logger, memoryBudget, {
     isLimitGiven: Boolean(options.clientBuffer_bytes_max),
     window_bytes_min: options.requestWindow_bytes_min,
@@ -153,8 +156,8 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks): NodePar
   groups.gateway = gateway;
   cluster.administration.guardRemoval(GROUP_SECTION, groupsRemovalGuard);
   registerNodeMetrics(metrics, cluster, doors, liveness);
-  registerDiskMetrics(metrics, diskUsage);
-  registerMemoryMetrics(metrics, clientMemory.window);
+  registerDiskMetrics(metrics, diskUsage, blockingReads);
+  registerMemoryMetrics(metrics, clientMemory.window, cluster);
   registerPostgresMetrics(metrics, groups);
   if (certificates !== null) registerCertificateMetrics(metrics, certificates);
   return {
@@ -204,7 +207,12 @@ function makeGround(options: NodeOptions): Ground {
   return { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults };
 }
 
-function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConversion): Cluster {
+function makeCluster(
+  ground: Ground,
+  life: LifeCallbacks,
+  conversion: StoreConversion,
+  blockingReads: BlockingReads,
+): Cluster {
   const { options, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults } = ground;
   const { logger } = options;
   const cluster: Cluster = new Cluster({
@@ -231,7 +239,9 @@ function makeCluster(ground: Ground, life: LifeCallbacks, conversion: StoreConve
       const descriptorsMax = fileSharesHere(options.clients_max).store;
       const mayEditManifest = (): boolean => hasManifestEdits(cluster.identity);
       const opening = { isChecked, givesUpUnread, hasThread: true, descriptorsMax, mayEditManifest };
-      return await openStorage(options, disk, prng.fork(), canRebuild, opening);
+      const storage = await openStorage(options, disk, prng.fork(), canRebuild, opening);
+      blockingReads.check(new RealDisk(), join(options.dataFolder, STORE_FOLDER));
+      return storage;
     },
     recoverSections,
     divideOffline,

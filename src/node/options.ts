@@ -107,6 +107,7 @@ export function completeNodeOptions(input: NodeOptionsInput): NodeOptions {
     ...fittedToMemory(base, memoryLimit_bytes(), new Set()),
     autoInit: alone,
     requestWindow_bytes_min: input.inflight_bytes_max ?? 0,
+    isReadCacheFixed: input.readCache_bytes !== undefined,
     ...input,
   };
 }

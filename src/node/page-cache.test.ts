@@ -1,12 +1,16 @@
 /** On the real disk, whose files are dropped from the kernel's cache. */
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { closeSync, fstatSync, mkdirSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { constants } from 'node:os';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
+import { silentLogger } from '../base/log.ts';
 import { Prng } from '../base/prng.ts';
 import { withoutStalls } from '../storage/cold-reads.ts';
 import type { LsmStore } from '../storage/lsm/lsm-store.ts';
 import { type ScrubbedPart, storeChange } from '../storage/ordered-store.ts';
+import { BlockingReads } from './blocking-reads.ts';
 import { openLsmStore } from './open-lsm-store.ts';
+import { isMiss } from './page-cache.ts';
 import { RealDisk } from './real-disk.ts';
 
 const KEYS = 20_000;
@@ -79,6 +83,33 @@ test.each([false, true])('a long scan begins anew only a few times; reverse: %s'
 test('a read that may not be interrupted is counted', () => {
   for (let number = 0; number < KEYS; number += 100) expect(store.get(key(number))).toEqual(values[number]);
   expect(store.coldReads.stalls > 0).toBe(isCold);
+});
+
+test('no bytes from within a file are a miss, as Linux 5.9 and 5.10 report one', () => {
+  const descriptor = openSync(dropCache()[0] as string, 'r');
+  const { size } = fstatSync(descriptor);
+  const { EAGAIN, EOPNOTSUPP } = constants.errno;
+  const asked = [isMiss(0, descriptor, size - 1), isMiss(0, descriptor, size)];
+  expect([...asked, isMiss(EAGAIN, descriptor, 0), isMiss(EOPNOTSUPP, descriptor, 0)]).toEqual([
+    true,
+    false,
+    true,
+    false,
+  ]);
+  closeSync(descriptor);
+});
+
+test.each([
+  [true, '10.0.0.1', []],
+  [undefined, '10.0.0.1', ['warn']],
+  [undefined, '127.0.0.1', ['info']],
+])('where a file answers %s to what is cached, a node at %s logs %j', (answer, host, expected) => {
+  const levels: string[] = [];
+  const logger = { ...silentLogger, info: () => levels.push('info'), warn: () => levels.push('warn') };
+  const reads = new BlockingReads({ logger, host });
+  const openToRead = (path: string) => Object.assign(new RealDisk().openToRead(path), { readCached: () => answer });
+  reads.check({ openToRead }, folder);
+  expect([reads.areUnavoidable, levels]).toEqual([answer === undefined, expected]);
 });
 
 test('the scrub reads the device under files that are cached, and caches none that are not', async () => {

@@ -1,4 +1,5 @@
 /** Reads that never wait for the disk, by two system calls of Linux that Node.js lacks. */
+import { fstatSync } from 'node:fs';
 import { constants } from 'node:os';
 import { lazyPackage } from '../base/lazy-package.ts';
 
@@ -31,6 +32,14 @@ export function pageCache(): PageCache | null {
   return loaded;
 }
 
+/**
+ * Of a read that gave no bytes; `errno` is 0 if it did not fail. Linux 5.9 and 5.10 can answer a miss as if the file ended there
+ * (readv(2), BUGS). The true end of the file, and any other error, is left to a plain read.
+ */
+export function isMiss(errno: number, descriptor: number, position: number): boolean {
+  return errno === 0 ? position < fstatSync(descriptor).size : errno === constants.errno.EAGAIN;
+}
+
 function load(): PageCache {
   const koffi = lazyPackage<typeof import('koffi')>('koffi')();
   const libc = koffi.load(null);
@@ -45,8 +54,7 @@ function load(): PageCache {
       vector.setUint32(8, into.length, true);
       const bytes: number = preadv2(descriptor, vectorAt, 1, position, RWF_NOWAIT);
       if (bytes > 0) return bytes === into.length;
-      // The end of the file, and any other error, is left to a plain read.
-      return bytes < 0 && koffi.errno() === constants.errno.EAGAIN ? false : undefined;
+      return isMiss(bytes === 0 ? 0 : koffi.errno(), descriptor, position) ? false : undefined;
     },
     willNeed(descriptor, position, length) {
       for (let done = 0; done < Math.min(length, ADVISED_BYTES_MAX); done += ADVICE_BYTES)

@@ -6,9 +6,10 @@ import { memoryBudget_bytes } from '../base/process-memory.ts';
 import type { AccessControl } from '../cluster/access/access-control.ts';
 import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import { isPasswordOf } from '../cluster/access/scram.ts';
+import type { BlockingReads } from './blocking-reads.ts';
 import type { NodeOptions } from './node-api.ts';
 
-export function setupOf(options: NodeOptions, sinceScrape_ms: number | null): NodeSetup {
+export function setupOf(options: NodeOptions, sinceScrape_ms: number | null, blockingReads: BlockingReads): NodeSetup {
   const { tlsFolder, plainClients, peerTls = 'require', adminTrust = 'loopback' } = options;
   return {
     machine: machineId(),
@@ -18,6 +19,7 @@ export function setupOf(options: NodeOptions, sinceScrape_ms: number | null): No
     requiresPeerTls: tlsFolder !== undefined && peerTls === 'require',
     trustsAllAccounts: adminTrust === 'loopback',
     sinceScrape_ms,
+    blocksOnReads: blockingReads.areUnavoidable,
   };
 }
 

@@ -23,6 +23,7 @@ import { newMessage } from '../raft/messages.ts';
 import { type Message, MessageType, type ReplicaId } from '../raft/types.ts';
 import { isNoRoom, type StateFault, StoreReadError } from '../storage/errors.ts';
 import type { ByteKey } from '../storage/ordered-store.ts';
+import type { ReadCachePool } from '../storage/overlay/read-cache.ts';
 import { encodeConfState } from './conf-state-codec.ts';
 import { StoreFlusher } from './flush/store-flusher.ts';
 import { StoreQueue } from './flush/store-queue.ts';
@@ -323,6 +324,10 @@ export class TabletHost {
   /** See `Ticker.asleepSince`. */
   get asleepSince(): number | null {
     return this.#ticker.asleepSince;
+  }
+
+  get readCache(): ReadCachePool {
+    return this.#factory.readCache;
   }
 
   get awakeCount(): number {

@@ -1,6 +1,7 @@
 import { connect } from 'node:net';
 import type { ClusterNode } from 'folkmoot/testing';
 import { expect, onTestFinished, test } from 'vitest';
+import { sharedMemoryLevels } from '../../src/base/process-memory.ts';
 import type { RespConnection } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
 import { createCalmCluster } from '../support/calm.ts';
@@ -72,6 +73,38 @@ test('with a small heap, more keys are written than fit into it', { timeout: 3 *
   }
   expect(await client.send('DBSIZE')).toBe(rounds * keys);
   expect(node.crashes).toEqual([]);
+});
+
+const metricOf = async (node: ClusterNode, name: string): Promise<number> => {
+  const text = await (await fetch(`http://${node.host}:${node.ports.admin}/metrics`)).text();
+  return Number(new RegExp(`^folkmoot_${name}\\S* (\\S+)$`, 'm').exec(text)?.[1]);
+};
+
+test('--memory-bytes sets the budget, also of limits that modules derive as they load', async () => {
+  const { node, client } = await nodeUnder('env', 'FOLKMOOT_MEMORY_BYTES=384mb');
+  expect(await metricOf(node, 'memory_budget_bytes')).toBe(384 * MIB);
+  expect(await metricOf(node, 'memory_read_cache_limit_bytes')).toBe(12 * MIB);
+  // A script may use a sixth.
+  const script = client.send('EVAL', "return #string.rep('x', 100 * 1024 * 1024)", '0');
+  expect(JSON.stringify(await script)).toMatch(/memory/);
+});
+
+/** The read cache borrows only what the machine has to spare. */
+const hasSpareMemory = sharedMemoryLevels().every((level) => level.left_bytes > level.total_bytes / 4 + 1_024 * MIB);
+
+test.runIf(hasSpareMemory).each([
+  ['grows with the data', 'FOLKMOOT_MEMORY_BYTES=0', true],
+  ['keeps a size that was given', 'FOLKMOOT_READ_CACHE_BYTES=64mb', false],
+])('the read cache %s', { timeout: 3 * DEADLINE_MS }, async (_, variable, grows) => {
+  const { node, client } = await nodeUnder('env', variable, 'FOLKMOOT_FLUSH_INTERVAL_MS=200');
+  const batches = Array.from({ length: 60 }, (_, batch) => Array.from({ length: 100 }, (_, n) => `{${batch}}${n}`));
+  for (const keys of batches) await client.send('MSET', ...keys.flatMap((key) => [key, 'v'.repeat(15_000)]));
+  const cached = async (): Promise<number> => {
+    for (const keys of batches) await client.send('MGET', ...keys);
+    return metricOf(node, 'memory_read_cache_bytes');
+  };
+  await expect.poll(cached, { timeout: DEADLINE_MS }).toBeGreaterThan((grows ? 80 : 48) * MIB);
+  expect((await metricOf(node, 'memory_read_cache_limit_bytes')) > 64 * MIB).toBe(grows);
 });
 
 test('clients that buffer the most are closed, whatever their door, and others are served', async () => {

@@ -72,7 +72,9 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
     await expect.poll(findings, POLL).toEqual(['no-backup']);
     const checklist = async () => {
       const report = (await (await fetch(`http://${admin()}/api/doctor`)).json()) as DoctorReport;
-      return report.checklist?.map(({ code }) => code).filter((code) => code !== 'small-machine');
+      return report.checklist
+        ?.map(({ code }) => code)
+        .filter((code) => code !== 'small-machine' && code !== 'blocking-reads');
     };
     const open = [
       'shared-machines',

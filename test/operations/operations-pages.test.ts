@@ -153,7 +153,9 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     const doctor = `${production.next('The checklist').trim()} --json || [ $? = 3 ]`;
     await vi.waitFor(async () => {
       const { checklist }: { checklist: { code: string }[] } = JSON.parse(await shell.run(doctor));
-      expect(checklist.map(({ code }) => code).filter((code) => code !== 'small-machine')).toEqual(['shared-machines']);
+      expect(
+        checklist.map(({ code }) => code).filter((code) => code !== 'small-machine' && code !== 'blocking-reads'),
+      ).toEqual(['shared-machines']);
     }, WAIT);
   });
 

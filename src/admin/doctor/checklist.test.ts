@@ -32,6 +32,7 @@ test.each<[string, ...Parameters<typeof points>]>([
   ['shared-machines: the 3 nodes run on no more than 2 machines', { machine: 'm2' }],
   ['small-machine: db-1 has only 1 core and 1.0 GB of memory', { cores: 1, memory_bytes: 2 ** 30 }],
   ['small-machine: db-1 has only 8.0 GB of disk', {}, {}, 2 ** 33],
+  ['blocking-reads: reads from the disk hold up all clients of db-1', { blocksOnReads: true }],
   ['plain-clients: clients can connect without TLS to db-1', { requiresClientTls: false }],
   ['plain-peers: other nodes can connect without TLS to db-1', { requiresPeerTls: false }],
   ['admin-trust: every local account can use the admin port of db-1', { trustsAllAccounts: true }],

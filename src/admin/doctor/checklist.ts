@@ -21,6 +21,13 @@ type CheckedNode = NodeSetup & Pick<NodeVitals, 'disk'> & { readonly name: strin
 /** `problem` is followed by the names of the nodes that fail. */
 const NODE_CHECKS: readonly (Point & { readonly fails: (node: CheckedNode) => boolean })[] = [
   {
+    code: 'blocking-reads',
+    fails: (node) => node.blocksOnReads === true,
+    problem: 'reads from the disk hold up all clients of',
+    effect: 'Once the data no longer fits into memory, every request waits for the reads of the others.',
+    cure: "Keep the data on a volume with ext4 or XFS, not in a container's own file system. Run 64-bit Linux, with the optional package koffi.",
+  },
+  {
     code: 'plain-clients',
     fails: (node) => !node.requiresClientTls,
     problem: 'clients can connect without TLS to',

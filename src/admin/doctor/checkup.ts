@@ -81,6 +81,8 @@ export interface NodeSetup {
   readonly trustsAllAccounts: boolean;
   /** Null if nobody has read its metrics since its start. */
   readonly sinceScrape_ms: number | null;
+  /** Its store cannot read from the disk in the background. Left out before 0.6. */
+  readonly blocksOnReads?: boolean | undefined;
 }
 
 /** What it asks of the users. */
@@ -170,6 +172,7 @@ export interface ChecklistPoint extends Pick<Finding, 'problem' | 'effect' | 'cu
   readonly code:
     | 'shared-machines'
     | 'small-machine'
+    | 'blocking-reads'
     | 'no-login'
     | 'default-password'
     | 'no-application-user'

@@ -82,7 +82,8 @@ export const LIMIT_OPTIONS = {
     min: 0,
     max: 64 * 1_024 * MIB,
     placeholder: 'BYTES',
-    description: 'The size of the read cache of each node. 0 turns the cache off.',
+    description:
+      'A fixed size for the read cache of each node. 0 turns the cache off. Without this option the cache begins with the default, grows while the node and its machine have memory to spare, and shrinks when they run short.',
     commands: LOCAL,
     reloadable: false,
   },

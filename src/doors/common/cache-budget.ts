@@ -42,6 +42,16 @@ export class CacheBudget {
     return true;
   }
 
+  /** Evicts what does not fit, even if it is not idle. */
+  limitTo(bytes: number): void {
+    this.limit_bytes = bytes;
+    for (const cached of this.#held.keys()) {
+      if (this.used_bytes <= bytes) return;
+      this.release(cached);
+      cached.evict();
+    }
+  }
+
   release(cached: Cached): void {
     this.used_bytes -= this.#held.get(cached)?.bytes ?? 0;
     this.#held.delete(cached);

@@ -32,6 +32,10 @@ export class HashSlots {
     return this.#slots[slot + 1] as number;
   }
 
+  move(slot: number, address: number): void {
+    this.#slots[slot + 1] = address;
+  }
+
   add(hash: number, address: number): void {
     this.size += 1;
     // At most three of four slots are taken.

@@ -33,6 +33,18 @@ describe('a set of ranges', () => {
     expect(set.size).toBe(2);
   });
 
+  it('finds a key by its bytes as by its string', () => {
+    const key = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff'), maxLength: 3 });
+    fc.assert(
+      fc.property(fc.array(fc.tuple(key, key), { maxLength: 4 }), key, (ranges, sought) => {
+        const set = new RangeSet();
+        for (const [lo, hi] of ranges) set.add(lo, hi);
+        expect(set.hasBytes(Buffer.from(`x${sought}x`, 'latin1'), 1, 1 + sought.length)).toBe(set.has(sought));
+      }),
+      { numRuns: 1_000 },
+    );
+  });
+
   it('agrees with a flag per key', () => {
     fc.assert(
       fc.property(fc.array(rangeArbitrary), fc.array(rangeArbitrary), rangeArbitrary, (first, second, [lo, hi]) => {

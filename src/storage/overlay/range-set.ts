@@ -37,6 +37,18 @@ export class RangeSet {
     return at < this.#lo.length && (this.#lo[at] as ByteKey) <= key && key < (this.#hi[at] as ByteKey);
   }
 
+  /** As `has` for the key data[from, to). A flush asks this for every cached key, and a string for each would cost most of the time. */
+  hasBytes(data: Uint8Array, from: number, to: number): boolean {
+    let low = 0;
+    let high = this.#hi.length;
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (isBelow(data, from, to, this.#hi[middle] as ByteKey)) high = middle;
+      else low = middle + 1;
+    }
+    return low < this.#lo.length && !isBelow(data, from, to, this.#lo[low] as ByteKey);
+  }
+
   /** The first part of [lo, hi) that is not in the set, or the last with `reverse`; null when there is none. */
   firstGap(lo: ByteKey, hi: ByteKey, reverse: boolean): KeyRange | null {
     const at = this.#firstWithHiAtLeast(reverse ? hi : lo);
@@ -70,6 +82,15 @@ export class RangeSet {
     }
     return low;
   }
+}
+
+function isBelow(data: Uint8Array, from: number, to: number, bound: ByteKey): boolean {
+  const length = Math.min(to - from, bound.length);
+  for (let i = 0; i < length; i += 1) {
+    const difference = (data[from + i] as number) - bound.charCodeAt(i);
+    if (difference !== 0) return difference < 0;
+  }
+  return to - from < bound.length;
 }
 
 /** As `firstGap`, for what is in none of the sets. */

@@ -233,3 +233,57 @@ describe('runs of entries', () => {
     expect(get(cache, 'late')).toEqual(value);
   });
 });
+
+describe('a pool whose limit changes', () => {
+  const large = Buffer.alloc(200);
+  const drain = (steps: Generator<void>) => [...steps];
+
+  function grown(keys: number) {
+    const pool = new ReadCachePool(16_000);
+    pool.limitTo(1e9);
+    const cache = pool.open();
+    for (let i = 0; i < keys; i++) add(cache, `k${i}`, large);
+    return { pool, cache };
+  }
+
+  it('holds more values when it has grown, and forgets the oldest when it shrinks', () => {
+    const { pool, cache } = grown(2_000);
+    expect(cache.size).toBe(2_000);
+    pool.limitTo(100_000);
+    expect(pool.heldBytes).toBeLessThanOrEqual(100_000);
+    expect([get(cache, 'k0'), get(cache, 'k1999')]).toEqual([undefined, large]);
+    pool.limitTo(0);
+    expect([cache.size, pool.heldBytes]).toEqual([0, 0]);
+  });
+
+  it('grows no further than its data when a few keys are overwritten, and keeps the others', () => {
+    const { pool, cache } = grown(2_000);
+    const { liveBytes } = pool.values;
+    for (let i = 0; i < 50_000; i++) cache.replace(hashed.of(`k${i % 10}`), Buffer.alloc(200, i));
+    expect(pool.heldBytes).toBeLessThan(2 * liveBytes);
+    expect([cache.size, pool.values.liveBytes]).toEqual([2_000, liveBytes]);
+    expect([get(cache, 'k9'), get(cache, 'k1000')]).toEqual([Buffer.alloc(200, 49_999), large]);
+  });
+
+  it('moves no key out of the way of a range that is being deleted', () => {
+    const { cache } = grown(2_000);
+    add(cache, 'hot', large);
+    const ranges = new RangeSet();
+    ranges.add('k', 'l');
+    const steps = cache.deleteRanges(ranges);
+    steps.next();
+    for (let i = 0; i < 5_000; i++) cache.replace(hashed.of('hot'), large);
+    drain(steps);
+    expect(cache.size).toBe(1);
+  });
+
+  it('gives runs no more of the heap than at first, and takes it back too', () => {
+    const { pool, cache } = grown(0);
+    const store = new MemoryStore();
+    for (let i = 0; i < 2_000; i++) cache.scan(store, `k${i}`, 'z', false, () => true);
+    expect(pool.heldBytes).toBeGreaterThan(0);
+    expect(pool.heldBytes).toBeLessThanOrEqual(8_000);
+    pool.limitTo(0);
+    expect([cache.size, pool.heldBytes]).toEqual([0, 0]);
+  });
+});

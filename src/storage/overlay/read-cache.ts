@@ -4,6 +4,7 @@
  *
  * Each overlay has a cache of its own, and those of a node share a pool of memory: what is read gets the room, and who changes a
  * range looks through the keys of one tablet only. Runs take up to half of the pool, in two generations; values take the rest.
+ * A pool can be given more memory than it began with. Only values get that, since runs are objects that V8 has to mark.
  *
  * Once the room is nearly used, a key gets in only when it was asked for twice within a while: under reads that are spread
  * over more keys than there is room for, nearly everything would be forgotten before it is read again.
@@ -22,8 +23,9 @@ const OPEN_PART = 3 / 4;
 /** Larger values cost little more from the store, for what they would push out. */
 const VALUE_BYTES_MAX = 16 * 1024;
 /** Bits that remember keys which were asked for once, by hash; emptied when a quarter of them may be set. */
-const SEEN_BITS = 2 ** 18;
-const SEEN_MAX = SEEN_BITS / 4;
+const SEEN_BITS = { min: 2 ** 18, max: 2 ** 28 };
+/** About one bit for each value that fits. With fewer, a large pool that is full would admit next to nothing. */
+const BYTES_PER_SEEN_BIT = 256;
 
 export class ReadCache {
   readonly #pool: ReadCachePool;
@@ -108,6 +110,7 @@ export class ReadCache {
     if (value !== null && value.length > VALUE_BYTES_MAX) return;
     this.#values.add(key, value);
     this.#pool.makeRoom();
+    this.#pool.values.compact();
   }
 }
 
@@ -115,9 +118,8 @@ export class ReadCache {
 export class ReadCachePool implements RunMemory {
   readonly values: ValueMemory;
   readonly #caches = new Set<ReadCache>();
-  readonly #bytesMax: number;
-  /** Of runs. */
-  readonly #generationBytes: number;
+  readonly #firstBytesMax: number;
+  #bytesMax: number;
   #youngBytes = 0;
   #oldBytes = 0;
   #hasForgottenRuns = false;
@@ -128,7 +130,28 @@ export class ReadCachePool implements RunMemory {
   constructor(bytesMax: number) {
     this.values = new ValueMemory(bytesMax);
     this.#bytesMax = bytesMax;
-    this.#generationBytes = bytesMax / 4;
+    this.#firstBytesMax = bytesMax;
+  }
+
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  get heldBytes(): number {
+    return this.values.heldBytes + this.#youngBytes + this.#oldBytes;
+  }
+
+  /** Of runs. */
+  get #generationBytes(): number {
+    return Math.min(this.#firstBytesMax, this.#bytesMax) / 4;
+  }
+
+  /** Forgets at once what does not fit. */
+  limitTo(bytesMax: number): void {
+    this.#bytesMax = bytesMax;
+    while (Math.max(this.#youngBytes, this.#oldBytes) > this.#generationBytes) this.#turn();
+    this.makeRoom();
+    if (this.#seen !== null && this.#seen.length * 32 < this.#seenBits()) this.#seen = null;
   }
 
   open(): ReadCache {
@@ -163,16 +186,22 @@ export class ReadCachePool implements RunMemory {
     return this.#bytesMax - this.#youngBytes - this.#oldBytes;
   }
 
+  #seenBits(): number {
+    const bits = 2 ** Math.floor(Math.log2(this.#bytesMax / BYTES_PER_SEEN_BIT));
+    return Math.min(SEEN_BITS.max, Math.max(SEEN_BITS.min, bits));
+  }
+
   /** Remembers that it is asked for now. */
   #wasAskedFor(key: ByteKey): boolean {
-    this.#seen ??= new Uint32Array(SEEN_BITS / 32);
+    this.#seen ??= new Uint32Array(this.#seenBits() / 32);
     const seen = this.#seen;
-    const hash = hashOf(key) % SEEN_BITS;
+    const bits = seen.length * 32;
+    const hash = hashOf(key) & (bits - 1);
     const word = seen[hash >>> 5] as number;
     const bit = 1 << (hash & 31);
     if ((word & bit) !== 0) return true;
     this.#seenCount += 1;
-    if (this.#seenCount > SEEN_MAX) {
+    if (this.#seenCount > bits / 4) {
       this.#seenCount = 0;
       seen.fill(0);
     } else seen[hash >>> 5] = word | bit;

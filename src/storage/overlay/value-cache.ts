@@ -22,6 +22,10 @@ const BLOCKS_MAX = 2 ** (31 - PLACE_BITS);
 const BLOCK_WORDS_MIN = 64;
 /** A pool has at least so many blocks. */
 const POOL_BLOCKS_MIN = 16;
+/** A pool that has grown holds at most about this multiple of its live records. Under random overwrites, each then costs 0.7 moves. */
+const HELD_PER_LIVE = 1.5;
+/** Bytes of old blocks that are compacted for each byte that is added: enough to get through a stretch of blocks without garbage. */
+const COMPACTED_PER_ADDED = 4;
 
 export interface CacheBlock {
   readonly cache: ValueCache;
@@ -41,9 +45,30 @@ export class ValueMemory {
   heldBytes = 0;
   /** The part of it that has not been removed or replaced. */
   liveBytes = 0;
+  /** Since the last call of `compact`. */
+  addedBytes = 0;
+  readonly #uncompactedBytes: number;
+  #dueBytes = 0;
 
+  /** Up to `bytesMax`, nothing is compacted. */
   constructor(bytesMax: number) {
+    this.#uncompactedBytes = bytesMax;
     this.blockWords_max = Math.min(2 ** PLACE_BITS, Math.floor(bytesMax / POOL_BLOCKS_MIN / WORD_BYTES));
+  }
+
+  /**
+   * Moves the live records of the oldest block to the newest, if much is garbage. Without that, overwrites of a few keys would fill all the
+   * memory that the pool may borrow. A pool that has not grown only forgets its oldest block.
+   */
+  compact(): void {
+    const isWasteful = this.heldBytes > this.#uncompactedBytes + HELD_PER_LIVE * this.liveBytes;
+    if (isWasteful) this.#dueBytes += COMPACTED_PER_ADDED * this.addedBytes;
+    if (isWasteful && this.#dueBytes > 0) {
+      const [oldest] = this.blocks;
+      this.#dueBytes -= oldest?.memory.byteLength ?? 0;
+      oldest?.cache.evacuate(oldest);
+    }
+    this.addedBytes = 0;
   }
 
   shrinkTo(bytes: number): void {
@@ -65,6 +90,8 @@ export class ValueCache {
   #freeNumbers: number[] = [];
   #open: CacheBlock | undefined;
   #liveBytes = 0;
+  /** Calls of `removeRanges` that have not ended. */
+  #removals = 0;
 
   constructor(memory: ValueMemory) {
     this.#memory = memory;
@@ -89,9 +116,9 @@ export class ValueCache {
   add(key: HashedKey, value: Uint8Array | null): void {
     const mark = value === null ? 0 : value.length + 1;
     const size = KEY + key.recordWords + wordsOf(mark - 1);
-    let block = this.#open;
-    if (block === undefined || block.used + size > block.words.length) block = this.#openBlock(size);
+    const block = this.#blockWithRoom(size);
     if (block === undefined) return;
+    this.#memory.addedBytes += size * WORD_BYTES;
     const at = block.used;
     block.used += size;
     block.words[at] = mark;
@@ -117,14 +144,39 @@ export class ValueCache {
   /** Yields after about as much as the largest block holds. */
   *removeRanges(ranges: RangeSet): Generator<void> {
     let words = 0;
-    for (const block of this.#blocks.slice()) {
-      if (block === undefined || this.#blocks[block.number] !== block) continue;
-      this.#removeFrom(block, ranges);
-      words += block.used;
-      if (words <= PLACE_MASK) continue;
-      words = 0;
-      yield;
+    this.#removals += 1;
+    try {
+      for (const block of this.#blocks.slice()) {
+        if (block === undefined || this.#blocks[block.number] !== block) continue;
+        this.#removeFrom(block, ranges);
+        words += block.used;
+        if (words <= PLACE_MASK) continue;
+        words = 0;
+        yield;
+      }
+    } finally {
+      this.#removals -= 1;
     }
+  }
+
+  /** Gives up the block, and keeps its records. Not during `removeRanges`: one could move to a block that it has passed, and stay. */
+  evacuate(block: CacheBlock): void {
+    if (block === this.#open) this.#open = undefined;
+    const { words, used } = block;
+    for (let at = 0; at < used && this.#removals === 0; at += recordWords(words, at)) {
+      if ((words[at] as number) >= 0) this.#move(words, at);
+    }
+    this.forget(block);
+  }
+
+  #move(words: Int32Array, at: number): void {
+    const size = recordWords(words, at);
+    const to = this.#blockWithRoom(size);
+    if (to === undefined) return;
+    to.words.set(words.subarray(at, at + size), to.used);
+    this.#slots.move(this.#find(walked.ofRecord(words, at + KEY)), (to.number << PLACE_BITS) | to.used);
+    to.used += size;
+    words[at] = ~(words[at] as number);
   }
 
   forget(block: CacheBlock): void {
@@ -161,7 +213,7 @@ export class ValueCache {
     for (let at = 0; at < used; at += recordWords(words, at)) {
       if ((words[at] as number) < 0) continue;
       const from = (at + KEY + 1) * WORD_BYTES;
-      if (ranges === null || ranges.has(bytes.latin1Slice(from, from + (words[at + KEY] as number))))
+      if (ranges === null || ranges.hasBytes(bytes, from, from + (words[at + KEY] as number)))
         this.remove(walked.ofRecord(words, at + KEY));
     }
   }
@@ -171,6 +223,11 @@ export class ValueCache {
     this.#liveBytes += bytes;
     this.#memory.liveBytes += bytes;
     this.#memory.heldBytes += sign * SLOT_BYTES;
+  }
+
+  #blockWithRoom(words: number): CacheBlock | undefined {
+    const block = this.#open;
+    return block === undefined || block.used + words > block.words.length ? this.#openBlock(words) : block;
   }
 
   /** Undefined when the addresses are used up, at 8 GiB for one tablet. */

@@ -15,18 +15,18 @@ import type { RaftState } from './recovered-state.ts';
 const INFLIGHT_BYTES_MAX = 4 * 1024 * 1024;
 
 export class ReplicaFactory {
+  readonly readCache: ReadCachePool;
   readonly #options: TabletHostOptions;
   readonly #link: TabletHostLink;
   readonly #retention: LogRetention;
   readonly #oracle: SupportOracle;
-  readonly #caches: ReadCachePool;
 
   constructor(options: TabletHostOptions, link: TabletHostLink, retention: LogRetention) {
     const { support } = options;
     this.#options = options;
     this.#link = link;
     this.#retention = retention;
-    this.#caches = new ReadCachePool(options.readCacheBytes);
+    this.readCache = new ReadCachePool(options.readCacheBytes);
     this.#oracle = {
       supportFor: (other) => support.supportFor(nodeOf(other)),
       supportFrom: (other) => support.supportFrom(nodeOf(other)),
@@ -39,7 +39,7 @@ export class ReplicaFactory {
       id,
       replica,
       raft: this.raft(id, replica, state),
-      overlay: new Overlay(store, state.applied, this.#caches.open()),
+      overlay: new Overlay(store, state.applied, this.readCache.open()),
       ranges: (content) => rangesOf(id, content),
       appliedTerm: state.appliedTerm,
       confState: state.snapshot.confState,
