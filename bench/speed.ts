@@ -24,7 +24,7 @@ ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}
     'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
     rounds: { default: '3', help: 'turns of each subject in a row' },
     seconds: { default: '', help: 'how long a turn is measured; 3, and 65 for writes beside Redis' },
-    warmup: { default: '1', help: 'seconds of load before each turn; four times as many in the first round' },
+    warmup: { default: '', help: 'seconds of load before each turn, mostly 1; four times as many in the first round' },
     keys: { default: '', help: 'instead of 200,000 or a million' },
     save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/speed.md and speed.json' },
     profile: { default: '', help: 'a folder for ROW.cpuprofile: one node of the working tree in the last round' },
@@ -37,7 +37,7 @@ function settingsOf(row: Row): Settings {
   return {
     rounds: Math.max(1, Math.floor(flags.number('rounds'))),
     seconds: given('seconds') ?? row.seconds ?? 3,
-    warmup: flags.number('warmup'),
+    warmup: given('warmup') ?? row.warmup ?? 1,
     keys: given('keys') ?? row.keys ?? 200_000,
   };
 }

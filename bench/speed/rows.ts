@@ -16,6 +16,7 @@ export interface Row {
   readonly runsOnRedis: boolean;
   readonly keys?: number;
   readonly seconds?: number;
+  readonly warmup?: number;
 }
 
 const PIPELINE = 16;
@@ -53,6 +54,12 @@ function million(row: Row): Row {
   return { ...row, name: `million-${row.name}`, title: `${row.title}, a million keys`, keys: 1_000_000 };
 }
 
+/** More than a read cache holds without growing. The keys enter it as they are written, and the longer warm-up reads those that did not. */
+function fourMillion(row: Row): Row {
+  const title = `${row.title}, four million keys`;
+  return { ...row, name: `four-million-${row.name}`, title, keys: 4_000_000, warmup: 3 };
+}
+
 function single(command: Command): Row {
   const { name, title, work } = besideRedis(command, PIPELINE);
   return {
@@ -88,6 +95,7 @@ function cql(point: Parameters<typeof cqlWork>[0]): Row {
 export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
   strings: plainAndPipelined(GET, SET),
   million: [...plainAndPipelined(GET), besideRedis(SET, PIPELINE)].map(million),
+  'four-million': [besideRedis(GET, PIPELINE), besideRedis(GET, 1), besideRedis(SET, PIPELINE)].map(fourMillion),
   hashes: plainAndPipelined(
     { command: ['HGET', KEY, MEMBER], expects: '$', isWrite: false, fill: hashes },
     { command: ['HSET', KEY, MEMBER, VALUE], expects: ':', isWrite: true, fill: hashes },
