@@ -1,6 +1,9 @@
 /**
  * The one table of how a node divides its memory budget (process-memory.ts). A share is a limit, not a reservation: the read cache
  * borrows what the others leave unused (node/cache-sizes.ts). docs/internals/resources.md shows this table to operators.
+ *
+ * From 3 GiB on, unflushed writes, the kept log, writes in flight and arguments have their full default limits (node/machine-limits.ts).
+ * Up to 8 GiB those are more than their parts here: larger flushes cost less, and `PRESSURE` still holds the node within its budget.
  */
 import { assert } from './assert.ts';
 import { memoryBudget_bytes } from './process-memory.ts';
@@ -77,6 +80,11 @@ assert(
 
 export function partOf(name: Share | Portion): number {
   return name in SHARES ? SHARES[name as Share] : PORTIONS[name as Portion].part;
+}
+
+/** For a limit that is derived from a portion which an option or a maximum may have changed. */
+export function portionsIn(share: Share, portion: Portion): number {
+  return SHARES[share] / PORTIONS[portion].part;
 }
 
 export function share_bytes(name: Share | Portion): number {

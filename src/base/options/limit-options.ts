@@ -59,7 +59,7 @@ export const LIMIT_OPTIONS = {
     max: 1_024 * 1_024 * MIB,
     placeholder: 'BYTES',
     description:
-      'The memory that one node may use for the requests and replies of all its clients. Beyond it, the node closes the connections that use the most. Large requests wait while a sixteenth of it is under way. 0 means a quarter of the available memory.',
+      'The memory that one node may use for the requests and replies of all its clients. Beyond it, the node closes the connections that use the most. Large requests wait while a sixteenth of it is under way. 0 means a quarter of the memory budget.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -1,5 +1,6 @@
 /** Makes the TabletHost of a member: the cluster's options, and the numbers that no option sets. */
 
+import { portionsIn } from '../../base/memory-shares.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { NODE_TABLETS } from '../../tablet/flush/write-pace.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
@@ -91,7 +92,7 @@ export function makeHost(from: {
     busyFlushInterval_ms: options.busyFlushInterval_ms,
     walBytesMax: options.walBytesMax ?? NODE_TABLETS * overlayBytesMax,
     flushChangesMax: FLUSH_CHANGES_MAX.value,
-    retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax / 4,
+    retainedLogBytes: options.retainedLogBytes ?? overlayBytesMax * portionsIn('keptLog', 'tabletUnflushed'),
     backlog: {
       disk: options.disk,
       folder: `${options.folder}/backlog`,

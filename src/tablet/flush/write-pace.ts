@@ -3,13 +3,14 @@
  * memory. Clients that wait for their replies are slowed down to what the store takes, all alike and long before there is no more
  * room; those that do not are read from no further once enough of theirs is unanswered. Reads are not held back.
  */
+import { portionsIn } from '../../base/memory-shares.ts';
 
 /** In parts of the limit: up to here nobody is slowed down. */
 const FREE_PART = 0.25;
 /** Reached where the limit is, and never passed: one large value can be several limits, and clients do not wait for minutes. */
 const DELAY_MS_MAX = 4_000;
 /** The limit of the node, in limits of a tablet: the store serves all of them. */
-export const NODE_TABLETS = 4;
+export const NODE_TABLETS = portionsIn('unflushed', 'tabletUnflushed');
 /** It rises at once and falls in steps: a flush lets go of much, and soon there will be as much again. */
 const FALL = 0.05;
 

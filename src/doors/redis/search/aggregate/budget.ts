@@ -1,12 +1,13 @@
 /** The memory and the work of one aggregation. Work is counted in bytes that are read or made. */
 import { assert } from '../../../../base/assert.ts';
-import { share_bytes } from '../../../../base/memory-shares.ts';
+import { portionsIn, share_bytes } from '../../../../base/memory-shares.ts';
 import { threshold } from '../../../../base/thresholds.ts';
 import { replyError } from '../../protocol/errors.ts';
 
-/** One aggregation may hold its portion of the node's memory, up to this maximum. All together may hold twice as much. */
+/** One aggregation may hold its portion of the node's memory, up to this maximum. */
 export const AGGREGATION_BYTES_MAX = 256 * 1_048_576;
 export const USABLE_BYTES = Math.min(AGGREGATION_BYTES_MAX, share_bytes('aggregation'));
+const ALL_BYTES_MAX = USABLE_BYTES * portionsIn('aggregations', 'aggregation');
 /** A step cannot pause within a row, so this bounds both the wait of other clients and the memory of interim values. */
 export const ROW_WORK_MAX = 32 * 1_048_576;
 /** What it costs to pass a row on, whatever the step does with it. */
@@ -44,8 +45,8 @@ export class Budget {
     processBytes += bytes;
     if (this.#bytes > USABLE_BYTES)
       throw replyError(`ERR the aggregation needs more than ${USABLE_BYTES} bytes: narrow it, or use WITHCURSOR`);
-    if (processBytes > 2 * USABLE_BYTES)
-      throw replyError(`ERR the aggregations of this node hold more than ${2 * USABLE_BYTES} bytes: try again`);
+    if (processBytes > ALL_BYTES_MAX)
+      throw replyError(`ERR the aggregations of this node hold more than ${ALL_BYTES_MAX} bytes: try again`);
   }
 
   release(bytes: number): void {
