@@ -17,6 +17,8 @@ const { values } = parseArgs({
     seed: { type: 'string', default: '0' },
     // 3, and with --groups 4.
     nodes: { type: 'string' },
+    // Of each node. With more than one, single processes and supervisors are killed too.
+    processes: { type: 'string', default: '1' },
     // The database of the SQL workloads moves to new groups, each with a reader.
     groups: { type: 'boolean', default: false },
     nemesis: { type: 'string', default: FAULT_KINDS.join(',') },
@@ -52,6 +54,7 @@ const report = await runAndShow({
   seed: Number(values.seed) || randomInt(1, 2 ** 31),
   seconds: Math.max(2, Math.round(Number(values.minutes) * 60)),
   nodes,
+  processes: Number(values.processes),
   groups: values.groups,
   clients: Number(values.clients),
   faults,

@@ -21,12 +21,18 @@ export const STANDBY_MUTATIONS: readonly Mutation[] = [
     'Promise.resolve(version).then(() => undefined)',
   ),
   inBases('replica-without-files-counts-as-loaded', 'base-loading.ts', 'answers.every((isTaken) => isTaken)', 'true'),
-  inBases(
-    'late-files-are-taken',
-    'base-loading.ts',
-    'cursor.step === step && cursor.round < round && cursor.base !== undefined',
-    'true',
-  ),
+  {
+    name: 'late-files-are-taken',
+    // No seed delays a request for longer than its round, and lets it arrive all the same.
+    testFile: 'src/cluster/standby/base-loading.test.ts',
+    edits: [
+      {
+        file: 'src/cluster/standby/base-loading.ts',
+        find: 'cursor.step === step && cursor.round < round && cursor.base !== undefined',
+        replace: 'true',
+      },
+    ],
+  },
   inBases('new-base-keeps-old-keys', 'base-loading.ts', ') dropKeys(transaction, span);', ') queue.touch();'),
   {
     name: 'files-lie-below-a-deleted-range',

@@ -25,7 +25,7 @@ import { type Command, type CommandContext, ExitCode } from './command.ts';
 import { accessRequest } from './first-access.ts';
 import { refuseLocalCluster } from './local-folder.ts';
 import { readyLine } from './ready-line.ts';
-import { serveSupervisor } from './start/machine-process.ts';
+import { asErrorOfProcess, serveSupervisor } from './start/machine-process.ts';
 import type { StartRun } from './start/run-machine.ts';
 import { listenForStop, type StopSignals } from './stop-signals.ts';
 import { followLabOrders } from './up/lab-link.ts';
@@ -110,7 +110,8 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   if (backup !== undefined) node.console.fullBackups.offer(backup);
   if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
   const follower = new ScheduledFollower(node, options, log);
-  const before = await Promise.race([serve(node, context, logger, () => follower.whenCopied()), told]);
+  const serving = serve(node, context, logger, () => follower.whenCopied());
+  const before = await Promise.race([number === 1 ? serving : serving.catch(asErrorOfProcess), told]);
   if (before !== 'stop') {
     backup?.start(node);
     await Promise.race([told, node.whenRemoved()]);

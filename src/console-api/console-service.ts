@@ -82,7 +82,7 @@ export class ConsoleService implements ConsoleSource {
       return node
         .setDrained(isDrained, (warning) => warnings.push(warning))
         .then(
-          async () => ({ leads: await countLed(node, isDrained ? NEW_LEADERS_MS : 0), warnings, failure: null }),
+          async () => ({ leads: await this.countLed(isDrained), warnings, failure: null }),
           (error: unknown) => ({ leads: 0, warnings, failure: describeError(error) }),
         );
     });
@@ -147,6 +147,18 @@ export class ConsoleService implements ConsoleSource {
     return answer.leads;
   }
 
+  /** A node that has stepped down is listed as leader until it hears of its successor, which is waited for after a drain. */
+  async countLed(isDrained: boolean): Promise<number> {
+    const { clock } = this.#node.cluster;
+    const end_ms = clock.monotonic_ms() + (isDrained ? NEW_LEADERS_MS : 0);
+    for (;;) {
+      const status = this.#node.status();
+      const leads = tabletsLedBy(status, status.self).length;
+      if (leads === 0 || clock.monotonic_ms() >= end_ms) return leads;
+      await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
+    }
+  }
+
   async lab(request: LabRequest): Promise<Lab> {
     if (this.#lab !== null) return await this.#lab(request);
     throw new FolkmootError(
@@ -154,17 +166,5 @@ export class ConsoleService implements ConsoleSource {
       'failures can be tried only on a local cluster',
       'Start one with folkmoot up.',
     );
-  }
-}
-
-/** A node that has stepped down is listed as leader until it hears of its successor, which is waited for. */
-async function countLed(node: ConsoleNode, wait_ms: number): Promise<number> {
-  const { clock } = node.cluster;
-  const end_ms = clock.monotonic_ms() + wait_ms;
-  for (;;) {
-    const status = node.status();
-    const leads = tabletsLedBy(status, status.self).length;
-    if (leads === 0 || clock.monotonic_ms() >= end_ms) return leads;
-    await new Promise<void>((resolve) => clock.after(POLL_MS, resolve));
   }
 }

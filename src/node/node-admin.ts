@@ -143,6 +143,8 @@ export class NodeAdmin implements AdminSource {
     };
     const other = (node: NodeId, isNow: boolean): Promise<unknown> => this.console.setDrained(node, isNow, onWarning);
     await setMachineDrained(this.status(), isDrained, { own, other });
+    // The other processes have handed over, but this one may not have heard of their successors yet.
+    if (isDrained && this.#siblings !== undefined) await this.console.countLed(true);
   }
 
   nextStep(): string {

@@ -94,7 +94,7 @@ export class TestNode implements ClusterNode {
   }
 
   get pids(): readonly number[] {
-    const pids = [...this.child.processes].sort(([a], [b]) => a - b).map(([, pid]) => pid);
+    const pids = [...this.child.processes].sort(([a], [b]) => a - b).flatMap(([, pid]) => pid ?? []);
     return pids.length > 0 || this.pid === undefined ? pids : [this.pid];
   }
 

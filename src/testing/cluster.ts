@@ -65,6 +65,8 @@ export interface Cluster {
 
   /** SIGKILL: the process ends without a word to anyone. */
   kill(node: ClusterNode): Promise<void>;
+  /** With the option `processes`: SIGKILL to the supervisor alone. Resolves when its processes have ended too. */
+  killSupervisor(node: ClusterNode): Promise<void>;
   /** SIGTERM: the node hands its leadership over and ends. Rejects when it does not end cleanly. */
   stop(node: ClusterNode): Promise<void>;
   /** Starts a node that does not run; resolves when it serves, or when its ports are bound with `ready: false`. */
@@ -242,6 +244,10 @@ class TestCluster implements Cluster {
 
   async kill(node: ClusterNode): Promise<void> {
     await this.#own(node).child.kill();
+  }
+
+  async killSupervisor(node: ClusterNode): Promise<void> {
+    await this.#own(node).child.killSupervisor();
   }
 
   async stop(node: ClusterNode): Promise<void> {

@@ -1,6 +1,6 @@
 /** What `folkmoot start` does besides running its node, when that is one of a machine's processes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { describeError } from '../../base/errors.ts';
+import { describeError, FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { MachineProcess } from '../../node/machine/supervisor-link.ts';
 import type { Node } from '../../node/node.ts';
@@ -22,6 +22,15 @@ export function serveSupervisor(node: Node, { link, place }: MachineProcess, log
     return link.tell({ type: 'removed', isMachineLeaving: first === undefined || first.leaving === true });
   });
   if (place.number > place.wanted) void leave(node, logger);
+}
+
+/** A further process has no option for each of its ports, which the usual cure would name. */
+export function asErrorOfProcess(cause: unknown): never {
+  const { code, text } = describeError(cause);
+  if (code !== 'PORT_TAKEN') throw cause;
+  const cure =
+    'Further processes take the 95 ports that follow --peer-port: stop that process, or choose another peer port.';
+  throw new FolkmootError(code, text, cure, { cause });
 }
 
 /** The cluster may refuse for a time, as when a tablet has no majority or no other process has room. */

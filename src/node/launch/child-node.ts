@@ -48,7 +48,7 @@ export class ChildNode {
   onReport: (message: ChildReport) => void = () => undefined;
   #run: Run | undefined;
   /** By their numbers, where the child is a supervisor. */
-  #processes: ReadonlyMap<number, number> = new Map();
+  #processes: ReadonlyMap<number, number | undefined> = new Map();
   #paused = false;
   #ending = false;
   readonly #crashes: string[] = [];
@@ -67,8 +67,11 @@ export class ChildNode {
     return this.running ? this.#run?.process.pid : undefined;
   }
 
-  /** The ids of the processes of a node that runs several, by their numbers from 1. `pid` is then that of their supervisor. */
-  get processes(): ReadonlyMap<number, number> {
+  /**
+   * The ids of the processes of a node that runs several, by their numbers from 1. `pid` is then that of their supervisor. They are
+   * undefined in a container, whose ids mean other processes here.
+   */
+  get processes(): ReadonlyMap<number, number | undefined> {
     return this.running ? this.#processes : new Map();
   }
 
@@ -116,8 +119,11 @@ export class ChildNode {
     this.#ending = false;
     this.#processes = new Map();
     child.on('message', (message) => {
-      if (isChildReport(message) && message.type === 'processes')
-        this.#processes = new Map(message.pids.map(({ number, pid }) => [number, pid]));
+      if (!isChildReport(message)) return;
+      if (message.type === 'process-failed') this.#crashes.push(`${name}: ${message.text}\n${this.logTail()}`);
+      if (message.type !== 'processes') return;
+      const isHere = message.self === child.pid;
+      this.#processes = new Map(message.pids.map(({ number, pid }) => [number, isHere ? pid : undefined]));
     });
     this.#keepLog(child);
     const run = watch(child, this);
@@ -152,6 +158,12 @@ export class ChildNode {
     await this.#end('SIGKILL');
   }
 
+  /** SIGKILL to the child alone. If it is a supervisor, its processes have to notice that. */
+  async killSupervisor(): Promise<void> {
+    this.#processes = new Map();
+    await this.#end('SIGKILL');
+  }
+
   /** SIGTERM: the node hands its leadership over and ends. */
   async stop(): Promise<ExitStatus> {
     // A stopped process takes SIGTERM only when it goes on.
@@ -174,7 +186,7 @@ export class ChildNode {
 
   /** A supervisor cannot pass these signals on. It comes first, so that it starts no process again. */
   #signalAll(signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void {
-    const pids = [...this.processes.values()];
+    const pids = [...this.processes.values()].filter((pid) => pid !== undefined);
     this.#run?.process.kill(signal);
     for (const pid of pids) {
       try {

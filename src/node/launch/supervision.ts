@@ -8,13 +8,20 @@ export interface ReportedError {
   readonly cure: string;
 }
 
+export interface ProcessId {
+  readonly number: number;
+  readonly pid: number;
+}
+
 /** From the node to its parent. */
 export type ChildReport =
   | { readonly type: 'listening' }
   | { readonly type: 'ready'; readonly line: string }
   | ({ readonly type: 'failed' } & ReportedError)
-  /** From a machine's supervisor, whenever one of its processes has started or ended. */
-  | { readonly type: 'processes'; readonly pids: readonly { readonly number: number; readonly pid: number }[] }
+  /** From a machine's supervisor, whenever one of its processes has started or ended. `self` is its own id. */
+  | { readonly type: 'processes'; readonly self: number; readonly pids: readonly ProcessId[] }
+  /** From a machine's supervisor: a process has failed, and is started again. One that was killed has not failed. */
+  | { readonly type: 'process-failed'; readonly text: string }
   | { readonly type: 'lab-request'; readonly id: number; readonly request: LabRequest };
 
 /** From `folkmoot up` to a node. */
@@ -28,7 +35,7 @@ export type ParentOrder =
 
 export function isChildReport(message: unknown): message is ChildReport {
   if (typeof message !== 'object' || message === null || !('type' in message)) return false;
-  return ['listening', 'ready', 'failed', 'processes', 'lab-request'].includes(String(message.type));
+  return ['listening', 'ready', 'failed', 'processes', 'process-failed', 'lab-request'].includes(String(message.type));
 }
 
 /** Tells the parent, when there is one; resolves when it has left this process. */

@@ -181,7 +181,9 @@ export class Supervisor {
       } else {
         shortRuns = performance.now() - startedAt_ms < STEADY_RUN_MS ? shortRuns + 1 : 1;
         const pause_ms = restartPause_ms(shortRuns);
-        this.#log.error({ pause_ms }, `${errorOf(run, status).message}; process ${number} is started again`);
+        const { message: text } = errorOf(run, status);
+        this.#log.error({ pause_ms }, `${text}; process ${number} is started again`);
+        if (status.signal !== 'SIGKILL' && status.code !== 0) this.#options.report({ type: 'process-failed', text });
         await this.#pause(pause_ms);
       }
     }
@@ -206,7 +208,7 @@ export class Supervisor {
     if (run === undefined) this.#running.delete(number);
     else this.#running.set(number, run);
     const pids = [...this.#running.values()].flatMap(({ number, pid }) => (pid === undefined ? [] : { number, pid }));
-    this.#options.report({ type: 'processes', pids });
+    this.#options.report({ type: 'processes', self: process.pid, pids });
   }
 
   /** False when the machine stops first. */

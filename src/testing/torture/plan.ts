@@ -18,7 +18,7 @@ export interface FaultSpec {
   readonly concern: 'processes' | 'network' | 'members' | 'disk' | 'clients' | 'clocks' | 'schema';
   readonly nodes_min: number;
   /** Means that only some runs have. */
-  readonly needs?: 'containers';
+  readonly needs?: 'containers' | 'processes';
   /** Every door has to serve again before the next disruption; the others may hit a cluster that still recovers. */
   readonly isTimed?: true;
 }
@@ -177,6 +177,27 @@ export const FAULTS = {
     duration_ms: [2_000, 5_000],
     concern: 'disk',
     nodes_min: 1,
+  },
+  'kill-process': {
+    what: 'kill -9 of one process of a machine, which its supervisor starts again',
+    duration_ms: [300, 1_500],
+    concern: 'processes',
+    nodes_min: 1,
+    needs: 'processes',
+  },
+  'pause-process': {
+    what: 'SIGSTOP of one process of a machine, longer than the lease',
+    duration_ms: [900, 4_000],
+    concern: 'processes',
+    nodes_min: 1,
+    needs: 'processes',
+  },
+  'kill-supervisor': {
+    what: 'kill -9 of the supervisor of a machine',
+    duration_ms: [300, 3_000],
+    concern: 'processes',
+    nodes_min: 1,
+    needs: 'processes',
   },
 } as const satisfies Record<string, FaultSpec>;
 

@@ -45,6 +45,8 @@ export interface TortureOptions {
   readonly seed: number;
   readonly seconds: number;
   readonly nodes: number;
+  /** Of each node; 1 when left out. */
+  readonly processes?: number;
   /** Kinds of disruptions; all when left out. */
   readonly faults?: readonly FaultKind[];
   /** Clients of each workload on each door; 3 when left out. */
@@ -103,13 +105,16 @@ const SHOWN = 4;
 
 /** Rejects only when the run cannot be made at all; what the cluster does wrong is in the report. */
 export async function torture(options: TortureOptions): Promise<TortureResult> {
-  const { nodes, logFolder, network } = options;
+  const { nodes, processes = 1, logFolder, network } = options;
   const postgres = await findBinaries({ user: await findSystemUser(undefined) });
   const noPostgres = 'problem' in postgres ? postgres.problem : undefined;
   if (options.groups === true && noPostgres !== undefined)
     throw new FolkmootError('BAD_REQUEST', `groups need PostgreSQL: ${noPostgres}`, 'Install it.');
   const dataFolder = options.disks === true ? await mkdtemp(join(tmpdir(), 'folkmoot-torture-')) : undefined;
-  const disks = dataFolder === undefined ? undefined : await Disks.mount(dataFolder, nodes, options.groups ? 2 : 1);
+  const disks =
+    dataFolder === undefined
+      ? undefined
+      : await Disks.mount(dataFolder, nodes, Math.max(processes, options.groups ? 2 : 1));
   try {
     const cluster = await createCluster({
       nodes: foundersOf(options.seed, nodes),
@@ -118,6 +123,7 @@ export async function torture(options: TortureOptions): Promise<TortureResult> {
       options: {
         'request-timeout-ms': SERVER_TIMEOUT_MS,
         postgres: noPostgres === undefined ? 'on' : 'off',
+        ...(processes > 1 && { processes }),
         ...swarm(options.seed),
       },
       ...(logFolder === undefined ? {} : { logFolder }),
@@ -175,7 +181,10 @@ class Run {
   async run(): Promise<TortureResult> {
     await this.#attempt('growing from one node', () => grow(this.#cluster, this.#options.nodes));
     const { workloads, leftOut } = await this.#workloads();
-    const faults = (this.#options.faults ?? FAULT_KINDS).filter((kind) => {
+    const { faults: asked = FAULT_KINDS, processes = 1 } = this.#options;
+    const applies = (spec: FaultSpec): boolean => spec.needs !== 'processes' || processes > 1;
+    const faults = asked.filter((kind) => {
+      if (!applies(FAULTS[kind])) return false;
       const why = this.#whyNot(FAULTS[kind]);
       if (why !== undefined) leftOut.push(`${kind} (${FAULTS[kind].what}): ${why}`);
       return why === undefined;

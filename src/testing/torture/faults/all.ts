@@ -8,7 +8,17 @@ import { corrupt, diskFull, rollBack } from './disk.ts';
 import { address, addressAll, container, signalGroup } from './machines.ts';
 import { move, remove, reshape, transfer } from './members.ts';
 import { bridge, halves, isolate, link, oneWay, ring } from './network.ts';
-import { kill, killAll, killLeader, pause, pauseLeader, restart } from './processes.ts';
+import {
+  kill,
+  killAll,
+  killLeader,
+  killProcess,
+  killSupervisor,
+  pause,
+  pauseLeader,
+  pauseProcess,
+  restart,
+} from './processes.ts';
 import { revoke } from './revocation.ts';
 import { schema } from './schema.ts';
 import { packetLoss, slowDisk } from './sickness.ts';
@@ -45,4 +55,7 @@ export const carryOut: Readonly<Record<FaultKind, Fault>> = {
   link,
   'packet-loss': packetLoss,
   'slow-disk': slowDisk,
+  'kill-process': killProcess,
+  'pause-process': pauseProcess,
+  'kill-supervisor': killSupervisor,
 };

@@ -1,5 +1,6 @@
 /** Orders of an operator: leadership handed over, a node added or removed, replicas moved, tablets split and merged. */
 import type { TabletStatus } from '../../../admin/cluster-status.ts';
+import { machineOf } from '../../../cluster/machines.ts';
 import type { Fault } from '../fault.ts';
 import { untilInPlace } from '../last-reads.ts';
 import { removeNode, untilGroupsAreWhole } from '../sql-groups.ts';
@@ -36,11 +37,12 @@ export const move: Fault = async ({ cluster, disruption, added, say }) => {
   const { order, draw } = disruption;
   await untilInPlace(cluster);
   if (added < ADDED_MAX) say(`${(await cluster.addNode()).name} has joined`);
-  const { tablets } = await cluster.status();
+  const { tablets, nodes: members } = await cluster.status();
   const tablet = tablets[draw % tablets.length] as TabletStatus;
+  const holders = members.filter(({ id }) => tablet.replicas.includes(id)).map(machineOf);
   const nodes = order.map((index) => cluster.nodes[index]).concat(cluster.nodes.slice(order.length));
-  const to = nodes.findLast((node) => node !== undefined && !tablet.replicas.includes(node.id));
-  const from = nodes.find((node) => node !== undefined && tablet.replicas.includes(node.id));
+  const to = nodes.findLast((node) => node !== undefined && !holders.includes(node.id));
+  const from = nodes.find((node) => node !== undefined && holders.includes(node.id));
   if (to === undefined || from === undefined) return async () => undefined;
   say(`replica of tablet ${tablet.id} from ${from.name} to ${to.name}`);
   const find = async () => (await cluster.status()).tablets.find(({ id }) => id === tablet.id);

@@ -1,6 +1,7 @@
 /** Faults of processes: killed, stopped and started, paused. */
 import type { ClusterNode } from '../../cluster-node.ts';
 import type { Fault, FaultContext } from '../fault.ts';
+import { RECOVERY_MS_MAX } from '../recovery.ts';
 
 export const kill: Fault = (context) => killOne(context, context.node(0), '');
 
@@ -36,6 +37,49 @@ export const restart: Fault = async (context) => {
   await cluster.stop(node);
   return () => startAgain(context, node);
 };
+
+export const killSupervisor: Fault = async (context) => {
+  const { cluster, reach, say } = context;
+  const node = context.node(0);
+  if (!node.running) return nothing;
+  say(`kill -9 the supervisor of ${node.name}`);
+  reach.setUp([node], false);
+  await cluster.killSupervisor(node);
+  return () => startAgain(context, node);
+};
+
+export const killProcess: Fault = async (context) => {
+  const victim = signalProcess(context, 'SIGKILL');
+  if (victim === undefined) return nothing;
+  const { node, pid, count } = victim;
+  const isBack = async (): Promise<boolean> =>
+    node.pids.length >= count && !node.pids.includes(pid) && (await context.cluster.status(node)).self !== 0;
+  return async () => {
+    await context.cluster.waitFor(isBack, { timeout_ms: RECOVERY_MS_MAX, what: `a new process of ${node.name}` });
+    context.reach.setUp([node], true);
+  };
+};
+
+export const pauseProcess: Fault = async (context) => {
+  const victim = signalProcess(context, 'SIGSTOP');
+  if (victim === undefined) return nothing;
+  return async () => {
+    process.kill(victim.pid, 'SIGCONT');
+    context.reach.setUp([victim.node], true);
+  };
+};
+
+/** The machine counts as down meanwhile, since some tablets lack its replica. Undefined when none of its processes is known to run. */
+function signalProcess({ node: nodeAt, disruption, reach, say }: FaultContext, signal: 'SIGKILL' | 'SIGSTOP') {
+  const node = nodeAt(0);
+  const count = node.pids.length;
+  const pid = node.pids[disruption.draw % count];
+  if (pid === undefined || pid === node.pid || node.paused) return undefined;
+  say(`${signal} process ${1 + (disruption.draw % count)} of ${node.name}`);
+  reach.setUp([node], false);
+  process.kill(pid, signal);
+  return { node, pid, count };
+}
 
 async function killOne(context: FaultContext, node: ClusterNode, why: string): Promise<() => Promise<void>> {
   const { cluster, reach, say } = context;

@@ -4,6 +4,7 @@
  */
 
 import { postgresGroupsOf } from '../../../admin/cluster-status.ts';
+import { machineOf } from '../../../cluster/machines.ts';
 import { FIRST_GROUP } from '../../../pg/group/group-record.ts';
 import type { Cluster } from '../../cluster.ts';
 import type { ClusterNode } from '../../cluster-node.ts';
@@ -78,7 +79,7 @@ async function replaceDead(context: JobContext): Promise<void> {
   await cluster.kill(server);
   await cluster.waitFor(
     ({ nodes, tablets }) =>
-      nodes.every(({ id, alive }) => alive === (id !== server.id)) &&
+      nodes.every((node) => node.alive === (machineOf(node) !== server.id)) &&
       tablets.every(({ leader }) => leader !== 0 && leader !== server.id),
     { timeout_ms: BOUND_MS, what: `a cluster that works without ${server.name}` },
   );
