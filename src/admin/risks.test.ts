@@ -81,3 +81,9 @@ test('a tablet whose newcomers are dead has its majority', () => {
   const moving = { replicas: APART, rebuilding: [4, 5], leaving: [2, 3] };
   expect(['aaaBC', 'aAAbc'].map((zones) => stoppedTablets(statusOf(zones, moving, APART, APART)))).toEqual([0, 1]);
 });
+
+test('a process is at risk with its machine', () => {
+  const layout = layoutOf(statusOf('aaa', { replicas: [2, 3] }, [], []));
+  const nodes = layout.nodes.map((node) => (node.id === 3 ? { ...node, sibling: { machine: 1, number: 2 } } : node));
+  expect(risksOf({ ...layout, nodes }).map(({ name }) => name)).toEqual(['db-1', 'db-2']);
+});

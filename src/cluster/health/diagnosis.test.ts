@@ -26,3 +26,13 @@ test('a peer is lossy by the word of a majority with good links among them', () 
   expect(found([2, 3], [3])).toEqual([]);
   expect(found([3], [1, 3])).toEqual([]);
 });
+
+test('links and witnesses count by machines', () => {
+  // The nodes from 10 on are processes of machine 1.
+  const machineOf = (node: number): number => (node >= 10 ? 1 : node);
+  const cut = (...unreachable: number[]): Vitals => ({ unreachable, lossy: [], sync_ms: 1 });
+  const siblings = [10, 11, 12];
+  const peers = new Map([[2, cut(1, ...siblings)], [3, cut()], ...siblings.map((node) => [node, cut(2)] as const)]);
+  expect(diagnose(1, cut(2), peers, String, machineOf)).toMatchObject({ kind: 'outage', witnesses: [3] });
+  expect(findLossyPeers(1, { unreachable: [], lossy: [2] }, peers, 3, machineOf).size).toBe(0);
+});

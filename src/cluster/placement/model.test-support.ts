@@ -1,6 +1,8 @@
 /** The metadata and the states of its nodes, changed as the leaders of the metadata and of the tablets would. */
+
 import { NO_PORTS } from '../../base/ports.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
+import { byMachine, numberOf, processesOf } from '../machines.ts';
 import { leavingNode, tabletOf } from '../metadata/membership-changes.ts';
 import {
   type ClusterRecord,
@@ -80,6 +82,22 @@ export class Model {
     this.state = withNode(this.state, node);
   }
 
+  node(id: number): NodeRecord {
+    return this.state.nodes.get(id) as NodeRecord;
+  }
+
+  /** A further process joins `machine`, with the lowest free number. Returns its id. */
+  addProcess(machine: number): number {
+    const { nodes, removed } = this.state;
+    const taken = processesOf([...nodes.values()], machine).map(numberOf);
+    let number = 2;
+    while (taken.includes(number)) number += 1;
+    const id = nodes.size + removed.size + 1;
+    const { zone, host } = this.node(machine);
+    this.join({ ...nodeIn(zone, id, host), sibling: { machine, number } });
+    return id;
+  }
+
   plan(): Plan {
     return planMoves(this.state, { ...WELL, ...this.conditions });
   }
@@ -90,7 +108,7 @@ export class Model {
     return plan;
   }
 
-  wish(wish: Wish, voters = [...this.state.nodes.keys()]): void {
+  wish(wish: Wish, voters = [...byMachine(this.state.nodes.values()).keys()]): void {
     this.state = decide(this.state, wish, { ...WELL, ...this.conditions }, voters).state;
   }
 

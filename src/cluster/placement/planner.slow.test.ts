@@ -1,12 +1,18 @@
-/** Random joins, deaths, removals, factors and preferred zones over uneven zones and disks. The rules are checked by trying each loss. */
+/**
+ * Random joins, deaths, removals, factors and preferred zones over uneven zones, disks and numbers of processes. The rules are checked
+ * by trying each loss.
+ */
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FolkmootError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
+import { countMachines, isFirstProcess, machineOf, processesOf } from '../machines.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
 import { incoming, isConfirmed, isMember, nodesOf } from '../metadata/tablet-record.ts';
 import { misplacedTablets } from './balance.ts';
+import { Lanes } from './lanes.ts';
 import { Model, nodeIn } from './model.test-support.ts';
 import type { Wish } from './wishes.ts';
 
@@ -19,14 +25,16 @@ class World {
   readonly #prng: Prng;
   readonly #zones: string;
   readonly #bytes = new Map<number, number>();
-  /** What each disk has beside the replicas that its node has or gets. */
+  /** What the disk of each machine has beside the replicas that its processes have or get. */
   readonly #disks = new Map<number, number>();
   readonly #diedAt = new Map<number, number>();
   /** The real members of each tablet. */
   readonly #voters = new Map<number, number[]>();
+  readonly #processesMax: number;
   #now = 0;
 
-  constructor(seed: number, nodes: number, tablets: number) {
+  constructor(seed: number, nodes: number, tablets: number, processesMax: number) {
+    this.#processesMax = processesMax;
     const prng = new Prng(seed);
     this.#prng = prng;
     this.#zones = prng.pick(['a', 'ab', 'abc', 'aaabc', 'aabbcd']);
@@ -38,7 +46,11 @@ class World {
     }
     const used = this.#used();
     for (const node of this.model.state.nodes.keys()) this.#disks.set(node, (used.get(node) ?? 0) + this.#drawRoom());
+    for (let machine = 1; machine <= nodes && processesMax > 1; machine++)
+      for (let count = prng.pick([1, processesMax, processesMax]); count > 1; count--) this.model.addProcess(machine);
   }
+
+  #machineOf = (id: number): number => machineOf(this.model.state.nodes.get(id) ?? { id });
 
   #drawRoom(): number {
     const mean = this.model.tablets.length / this.model.state.nodes.size;
@@ -50,7 +62,8 @@ class World {
   #used(): Map<number, number> {
     const used = new Map<number, number>();
     for (const [id, nodes] of this.#voters)
-      for (const node of nodes) used.set(node, (used.get(node) ?? 0) + 2 * (this.#bytes.get(id) ?? 0));
+      for (const machine of nodes.map(this.#machineOf))
+        used.set(machine, (used.get(machine) ?? 0) + 2 * (this.#bytes.get(id) ?? 0));
     return used;
   }
 
@@ -63,7 +76,10 @@ class World {
       isFit: this.#isAlive,
       isGone: isDeadFor(GONE_STEPS),
       isLost: isDeadFor(LOST_STEPS),
-      sizes: { tablets: this.#bytes, free },
+      sizes: {
+        tablets: this.#bytes,
+        free: new Map([...this.model.state.nodes.keys()].map((node) => [node, free.get(this.#machineOf(node)) ?? 0])),
+      },
     };
     return free;
   }
@@ -72,6 +88,10 @@ class World {
     const prng = this.#prng;
     const { nodes, removed } = this.model.state;
     const node = prng.pick([...nodes.keys()]);
+    if (this.#processesMax > 1 && prng.chance(0.3)) {
+      this.#disturbMachine(this.#machineOf(node));
+      return;
+    }
     const event = prng.pick(['join', 'join', 'die', 'die', 'return', 'remove', 'remove', 'factor', 'zone', 'prefer']);
     if (event === 'join') {
       const id = nodes.size + removed.size + 1;
@@ -86,6 +106,13 @@ class World {
     if (event === 'prefer' && nodes.get(node)?.leaving !== true)
       this.#wish({ type: 'setPreferredZone', zone: prng.chance(0.8) ? (nodes.get(node)?.zone ?? '') : null });
     if (event === 'factor') this.#wish({ type: 'setReplicationFactor', factor: prng.pick([1, 2, 3, 3, 5]) });
+  }
+
+  #disturbMachine(machine: number): void {
+    if (this.#prng.chance(0.3)) {
+      for (const { id } of processesOf([...this.model.state.nodes.values()], machine))
+        if (this.#isAlive(id)) this.#diedAt.set(id, this.#now);
+    } else if (this.model.node(machine).leaving !== true) this.model.addProcess(machine);
   }
 
   #wish(wish: Wish): void {
@@ -124,10 +151,10 @@ class World {
       nodesOf(tablet).filter((node) => !isMember(before.get(tablet.id) as TabletRecord, node)),
     );
     for (const tablet of this.model.tablets) {
-      for (const node of incoming(tablet).map(nodeOf))
-        free.set(node, (free.get(node) ?? 0) - 2 * (this.#bytes.get(tablet.id) ?? 0));
+      for (const machine of incoming(tablet).map(nodeOf).map(this.#machineOf))
+        free.set(machine, (free.get(machine) ?? 0) - 2 * (this.#bytes.get(tablet.id) ?? 0));
     }
-    const unfit = sentTo.filter((node) => (free.get(node) ?? 0) < 0 || !this.#isAlive(node));
+    const unfit = sentTo.filter((node) => (free.get(this.#machineOf(node)) ?? 0) < 0 || !this.#isAlive(node));
     if (unfit.length > 0) expect.fail(`replicas go to nodes that are dead or lack the room: ${unfit}`);
     return changed.length > 0;
   }
@@ -135,7 +162,7 @@ class World {
   #checkSurvival(before: TabletRecord, after: TabletRecord): void {
     const { nodes, cluster } = this.model.state;
     const zoneOf = (node: number): string => nodes.get(node)?.zone ?? '';
-    const staying = [...nodes.values()].filter(({ leaving }) => !leaving).map(({ id }) => id);
+    const staying = [...nodes.values()].filter((node) => !node.leaving && isFirstProcess(node)).map(({ id }) => id);
     const count = Math.min(cluster?.replicationFactor ?? 0, staying.length);
     const living = (group: readonly number[]): number => group.filter(this.#isAlive).length;
     const survivesZones = (group: readonly number[]): boolean =>
@@ -149,7 +176,7 @@ class World {
       if (!holds)
         expect.fail(`${rule}: ${JSON.stringify({ before, after, dead: [...this.#diedAt.keys()], staying, count })}`);
     };
-    check('no node has two replicas', new Set(now).size === now.length);
+    check('no machine has two replicas', new Set(now.map(this.#machineOf)).size === now.length);
     check('as many replicas live', living(now) >= Math.min(count, ...earlier.map(living)));
     check('it survives the loss of a zone', !(zonesSuffice && earlier.every(survivesZones)) || survivesZones(now));
   }
@@ -167,8 +194,8 @@ class World {
   }
 }
 
-function run(seed: number, nodes: number, tablets: number, events: number): void {
-  const world = new World(seed, nodes, tablets);
+function run(seed: number, nodes: number, tablets: number, events: number, processes = 1): void {
+  const world = new World(seed, nodes, tablets, processes);
   for (let event = 0; event < events; event++) {
     world.disturb();
     world.step(0.5);
@@ -179,7 +206,11 @@ function run(seed: number, nodes: number, tablets: number, events: number): void
   const { state } = world.model;
   const staying = [...state.nodes.values()].filter(({ leaving }) => !leaving);
   expect(staying).toHaveLength(state.nodes.size);
-  const count = Math.min(state.cluster?.replicationFactor ?? 0, staying.length);
+  const count = Math.min(state.cluster?.replicationFactor ?? 0, countMachines(staying));
+  const lanes = new Lanes(staying);
+  expect(
+    world.model.tablets.filter((tablet) => lanes.crossings(nodesOf(tablet).map((id) => world.model.node(id))) > 0),
+  ).toEqual([]);
   expect(world.model.tablets.filter((tablet) => !isConfirmed(tablet) || tablet.replicas.length !== count)).toEqual([]);
   expect([world.model.plan().waits, misplacedTablets(state)]).toEqual([[], []]);
   const preferred = staying.filter(({ zone }) => zone === state.cluster?.preferredZone).map(({ id }) => id);
@@ -187,15 +218,22 @@ function run(seed: number, nodes: number, tablets: number, events: number): void
   if (preferred.length > 0) expect(ledElsewhere).toEqual([]);
 }
 
-test('the rules hold after every step, and the planner comes to rest with all in place', () => {
-  const seeds = fc.noShrink(fc.integer({ min: 1, max: 2 ** 30 }));
-  fc.assert(
-    fc.property(seeds, fc.integer({ min: 1, max: 9 }), (seed, nodes) => run(seed, nodes, 8, 40)),
-    { numRuns: 200 },
-  );
-});
+test.each([1, 2, 4])(
+  'the rules hold after every step, and the planner comes to rest with all in place: %i processes',
+  (processes) => {
+    const seeds = fc.noShrink(fc.integer({ min: 1, max: 2 ** 30 }));
+    fc.assert(
+      fc.property(seeds, fc.integer({ min: 1, max: 9 }), (seed, nodes) => run(seed, nodes, 8, 40, processes)),
+      { numRuns: 200 },
+    );
+  },
+);
 
 // Only computation, whose end `comeToRest` bounds in steps. A timeout could not interrupt it, and would only judge the machine.
 test.each([1, 2, 3])('also with 100 nodes and 2,000 tablets: seed %i', { timeout: 0 }, (seed) =>
   run(seed, 100, 2_000, 30),
+);
+
+test.each([1, 2, 3])('and with three machines of up to 32 processes: seed %i', { timeout: 0 }, (seed) =>
+  run(seed, 3, 384, 30, 32),
 );

@@ -4,7 +4,7 @@ import type { ReplicaId } from '../../raft/types.ts';
 import { put, Rig, type Station, TABLET, turns } from '../../tablet/host-rig.test-support.ts';
 import { replicaId } from '../../tablet/replica-id.ts';
 import type { TabletRecord } from '../metadata/metadata.ts';
-import { TabletMembers, type TabletMembersOptions } from './tablet-members.ts';
+import { nextVoters, TabletMembers, type TabletMembersOptions } from './tablet-members.ts';
 
 const [ONE, TWO, THREE, FOUR] = [1, 2, 3, 4].map((node) => replicaId(node, 1)) as [
   ReplicaId,
@@ -139,4 +139,17 @@ it('a voter is removed only when a majority of those that stay is alive', async 
   expect(leader.tablet.confState).toMatchObject({ voters: BEFORE, votersOutgoing: [] });
   await rig.start(rig.station(2));
   await rig.until(shrink);
+});
+
+// Node 1 leads, and could not hand over. Node 11 is on its machine.
+it.each([
+  { voters: [1, 2, 3], wanted: [4, 2, 3], next: [1, 2, 3, 4] },
+  { voters: [1, 2, 3], wanted: [11, 2, 3], next: [2, 3, 11] },
+  { voters: [1, 2, 3], wanted: [11, 12, 13], next: [1, 12, 13] },
+  { voters: [1], wanted: [11], next: [1, 11] },
+  { voters: [1, 11], wanted: [11, 2, 3], next: [11, 2, 3] },
+])('goes from $voters to $wanted by way of $next', ({ voters, wanted, next }) => {
+  const idsOf = (nodes: number[]): number[] => nodes.map((node) => replicaId(node, 1));
+  const { joining, leaving } = nextVoters(replicaId(1, 1), idsOf(wanted), idsOf(voters), (node) => node % 10);
+  expect([...idsOf(voters), ...joining].filter((replica) => !leaving.includes(replica))).toEqual(idsOf(next));
 });
