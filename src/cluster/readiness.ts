@@ -1,4 +1,6 @@
 /** Whether this node, and the cluster as this node sees it, can serve: what the start waits for and the probes report. */
+import { nodeOf } from '../tablet/replica-id.ts';
+import { isFirstProcess } from './machines.ts';
 import type { Tablet } from '../tablet/tablet.ts';
 import type { TabletHost } from '../tablet/tablet-host.ts';
 import { isSameNode } from './membership/administration.ts';
@@ -43,7 +45,7 @@ export class Readiness {
   }
 
   /**
-   * Whether the metadata has the voters that it can have with the nodes that live. A new cluster begins with one, and would
+   * Whether the metadata has the voters that it can have with the machines that live. A new cluster begins with one, and would
    * stand still if that one died.
    */
   get hasMetadataVoters(): boolean {
@@ -54,7 +56,9 @@ export class Readiness {
     const { voters, votersOutgoing } = group.confState;
     const staying = [...metadata().nodes.values()].filter(({ leaving }) => leaving !== true);
     const living = staying.filter(({ id }) => isAlive(id));
-    return votersOutgoing.length === 0 && voters.length >= Math.min(voterCount(living), voterCount(staying));
+    // After a recovery a further process may have a vote, which it is about to give up.
+    const lasting = voters.filter((voter) => isFirstProcess(metadata().nodes.get(nodeOf(voter)) ?? {}));
+    return votersOutgoing.length === 0 && lasting.length >= Math.min(voterCount(living), voterCount(staying));
   }
 
   /** What keeps this node itself from serving; the state of other nodes and their tablets does not count. */

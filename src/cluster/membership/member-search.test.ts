@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ClusterReply, Seed } from './cluster-messages.ts';
-import { MemberSearch } from './member-search.ts';
+import { MemberSearch, whomToAsk } from './member-search.ts';
 
 const seed = (node: number): Seed => ({ node, host: `host${node}`, port: 7000 });
 
@@ -23,4 +23,14 @@ test('members that were heard of are asked, also when the metadata names only on
   });
   expect(found).toContainEqual(seed(3));
   expect(asked.sort()).toEqual(['host1', 'host2']);
+});
+
+test('of the further processes one is asked at a time, and each has its turn', () => {
+  const places = [1, 2, 3].map((port) => ({ host: 'a', port }));
+  const known = places.slice(1).map((place) => ({ ...place, sibling: { machine: 1, number: place.port } }));
+  const asked = [0, 1].map((turn) => whomToAsk([...places, ...known], turn).map(({ port }) => port));
+  expect(asked).toEqual([
+    [1, 2],
+    [1, 3],
+  ]);
 });

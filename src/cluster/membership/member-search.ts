@@ -12,11 +12,13 @@ import type { ClusterReply, Seed } from './cluster-messages.ts';
 /** While a member is missing, it is searched for after 1, 2, 4 ... ticks: it may be gone for good. */
 const TICKS_MAX = 16;
 
+type Place = HostPort & Pick<Seed, 'sibling'>;
+
 export interface MemberSearchOptions {
   readonly clusterId: () => string;
   readonly self: () => NodeId;
   /** Whom to ask beside those that were heard of: where members are, may be, or were at first. */
-  readonly addresses: () => readonly HostPort[];
+  readonly addresses: () => readonly Place[];
   readonly ask: (address: HostPort) => Promise<ClusterReply | null>;
   /** Members, and where each may be; a node may be among them more than once. */
   readonly found: (members: readonly Seed[]) => void;
@@ -30,6 +32,7 @@ export class MemberSearch {
   #asking = false;
   #ticks = 0;
   #pause_ticks = 1;
+  #turn = 0;
 
   constructor(options: MemberSearchOptions) {
     this.#options = options;
@@ -54,15 +57,15 @@ export class MemberSearch {
     this.step();
   }
 
-  /** Asks everybody once; does nothing while that is under way. */
+  /** Asks every machine once; does nothing while that is under way. */
   step(): void {
     if (this.#asking) return;
     this.#asking = true;
     // Metadata that is still on its way may name fewer members than were heard of, and only such as are gone.
     const heardOf = [...this.#known.values()].filter(({ node }) => node !== this.#options.self());
-    const places = [...heardOf, ...this.#options.addresses()];
-    const addresses = new Map(places.map(({ host, port }) => [`${host} ${port}`, { host, port }]));
-    void Promise.all([...addresses.values()].map((address) => this.#askOne(address))).finally(() => {
+    this.#turn += 1;
+    const addresses = whomToAsk([...heardOf, ...this.#options.addresses()], this.#turn);
+    void Promise.all(addresses.map((address) => this.#askOne(address))).finally(() => {
       this.#asking = false;
     });
   }
@@ -72,9 +75,21 @@ export class MemberSearch {
     const answer = await ask(address);
     if (answer === null || answer.clusterId === '') return;
     if (answer.clusterId !== clusterId()) return foundOther?.(address);
-    const self = { node: answer.node, ...address };
+    const self = { ...answer.seeds.find(({ node }) => node === answer.node), node: answer.node, ...address };
     const others = answer.seeds.filter(({ node }) => node !== answer.node);
     this.learn([...others, self]);
     found([...this.#known.values(), ...others, self]);
   }
+}
+
+/**
+ * Each address once. Of further processes only one, in turn: they know what their first ones know, and each answer names all members.
+ * Were all asked, the work of a cluster that starts would grow with the cube of its processes.
+ */
+export function whomToAsk(places: readonly Place[], turn: number): HostPort[] {
+  const keyOf = ({ host, port }: HostPort): string => `${host} ${port}`;
+  const further = [...new Set(places.filter(({ sibling }) => sibling !== undefined).map(keyOf))];
+  const addresses = new Map(places.map(({ host, port }) => [keyOf({ host, port }), { host, port }]));
+  for (const [at, key] of further.entries()) if (at !== turn % further.length) addresses.delete(key);
+  return [...addresses.values()];
 }

@@ -177,3 +177,14 @@ it("moves votes until no zone has a majority, the leader's too", async () => {
   await council.until(() => String(zones()) === 'a,b,c');
   expect(council.replica(council.leader)?.confState.voters).toHaveLength(3);
 });
+
+it('takes the only vote from a further process, which a recovery may leave with it', async () => {
+  council = new Council(3);
+  await council.found(1);
+  await council.write((transaction, { nodes }) => {
+    putNode(transaction, { ...(nodes.get(1) as NodeRecord), sibling: { machine: 2, number: 2 } });
+  });
+  const members = () => (council.leader > 1 ? council.replica(council.leader)?.confState : undefined);
+  await council.until(() => String(members()?.learners.map(nodeOf)) === '1');
+  expect(members()?.voters.map(nodeOf)).toEqual([2, 3]);
+});

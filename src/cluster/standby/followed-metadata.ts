@@ -139,7 +139,8 @@ export function replaceTablets(
   const term = Math.max(term_min, ...node.view().tablets.map(({ term }) => term));
   // A tablet that is founded on dead nodes may never have a majority.
   const living = new Map([...state.nodes].filter(([id, { leaving }]) => node.isAlive(id) && leaving !== true));
-  const nodes = countMachines(living.values()) >= cluster.replicationFactor ? living : state.nodes;
+  const wanted = Math.min(cluster.replicationFactor, countMachines(state.nodes.values()));
+  const nodes = countMachines(living.values()) >= wanted ? living : state.nodes;
   const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };
   for (const id of state.tablets.keys()) deleteTablet(transaction, id);
   for (const [number, { slotFirst, slotLast, sections }] of spans.entries())
