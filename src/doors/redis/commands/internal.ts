@@ -10,7 +10,7 @@ import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../exe
 import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../execution/visit-counts.ts';
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
-import { slotRanges } from '../keys/key-layout.ts';
+import { metaRangeStart, slotRanges } from '../keys/key-layout.ts';
 import { countsDeleted } from '../keys/key-totals.ts';
 import { POSITION_BITS } from '../keys/scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
@@ -247,8 +247,8 @@ export function keyNear(context: CommandContext, draw: number, goesOn?: () => bo
     found = key;
     return false;
   };
-  context.keyspace.scanSlot(context.slot, take, draw * 2 ** (POSITION_BITS - 32), goesOn);
-  if (found === undefined) context.keyspace.scanSlot(context.slot, take, 0, goesOn);
+  context.keyspace.scanSlot(context.slot, take, metaRangeStart(context.slot, draw * 2 ** (POSITION_BITS - 32)), goesOn);
+  if (found === undefined) context.keyspace.scanSlot(context.slot, take, undefined, goesOn);
   return found;
 }
 
@@ -272,7 +272,7 @@ function keyAt(
     return before-- > 0;
   };
   for (const { slot } of [...counts.slice(start), ...counts.slice(0, start)]) {
-    context.keyspace.scanSlot(slot, take, 0, goesOn);
+    context.keyspace.scanSlot(slot, take, undefined, goesOn);
     if (found !== undefined || !goesOn()) break;
   }
   return found;

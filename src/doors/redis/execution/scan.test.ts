@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { LongWork } from '../../../tablet/long-work.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 import { formatCursor, parseCursor, WHOLE_SLOT_KEYS_MAX } from './scan.ts';
@@ -11,7 +12,10 @@ beforeEach(async () => {
   doors = await startDoors(3, 6);
   client = await doors.single();
 });
-afterEach(() => doors.stop());
+afterEach(() => {
+  vi.restoreAllMocks();
+  return doors.stop();
+});
 
 /** A whole iteration; `between` runs after each call. */
 async function scanAll(
@@ -53,6 +57,44 @@ describe('SCAN', () => {
     expect(cursor).not.toBe('0');
     expect(first.length).toBeLessThan(150);
     expect((await scanAll(['COUNT', '100'])).sort()).toEqual([...keys].sort());
+  });
+
+  describe('in a large slot', () => {
+    const keys = Array.from({ length: 3_000 }, (_, index) => `{tag}${index}`).sort();
+    const step = (cursor: string) => client.line(`SCAN ${cursor} COUNT 100`) as Promise<[string, string[]]>;
+    const moveLeaders = (): void => {
+      for (const { id, leader } of doors.cluster.tablets) doors.cluster.setLeader(id, ((leader ?? 0) % 3) + 1);
+    };
+    const holdVersion = (isHeld: boolean): void => {
+      doors.cluster.upgrade = isHeld ? { from: 5, waitsFor: ['n2'] } : undefined;
+      doors.cluster.version += 1;
+    };
+    beforeEach(() => client.call('MSET', ...keys.flatMap((key) => [key, '1'])));
+
+    test('reads each key about once, also for two scans in step', async () => {
+      const reads = vi.spyOn(LongWork.prototype, 'step');
+      const [first, second] = await Promise.all([scanAll(), scanAll([], undefined, await doors.single())]);
+      expect([first, second, reads.mock.calls.length < 3 * keys.length]).toEqual([keys, keys, true]);
+    });
+
+    test('goes on from a cursor that is used twice, or at another leader', async () => {
+      const [cursor] = await step('0');
+      expect(await step(cursor)).toEqual(await step(cursor));
+      expect(await scanAll(['COUNT', '400'], async () => moveLeaders())).toEqual(keys);
+    });
+
+    test.each([false, true])('loses no key when the next is deleted; another leader: %s', async (moves) => {
+      const [cursor] = await step('0');
+      await client.call('DEL', keys[100] as string);
+      if (moves) moveLeaders();
+      expect((await step(cursor))[1]).toEqual(moves ? keys.slice(0, 100) : keys.slice(101, 201));
+    });
+
+    test('gives cursors that release 0.5 reads until version 6, and takes them afterwards', async () => {
+      holdVersion(true);
+      expect(Number((await step('0'))[0])).toBeLessThan(2 ** 52);
+      expect((await scanAll(['COUNT', '100'], async () => holdVersion(false))).sort()).toEqual(keys);
+    });
   });
 
   test('returns each key that is there throughout, whatever is written in between', async () => {
@@ -137,7 +179,7 @@ describe('SCAN', () => {
 
   test('cursors are decimal numbers that read back', () => {
     fc.assert(
-      fc.property(fc.integer({ min: 0, max: 16_383 }), fc.integer({ min: 0, max: 2 ** 38 - 1 }), (slot, position) => {
+      fc.property(fc.integer({ min: 0, max: 16_383 }), fc.integer({ min: 0, max: 2 ** 39 - 1 }), (slot, position) => {
         expect(parseCursor(formatCursor({ slot, position }))).toEqual({ slot, position });
       }),
     );

@@ -1,31 +1,38 @@
 /**
- * SCAN without state on the server: the cursor says where to go on.
+ * SCAN's cursor says where to go on. It is below 2^53: some clients make a floating-point number of it.
  *
- *   cursor = slot * 2^38 + position,   position = least 38-bit hash of a key still to be returned in that slot
+ *   cursor = [2^52] + slot * 2^38 + the 38-bit hash of the next key, or 0 at the start of a slot
  *
- * Slots are returned whole while there are few keys in them. In a slot with many keys (a hash tag in heavy use) keys are
- * returned in order of their hash, and those of equal hash together, so a key that is there throughout is returned
- * whatever else is written in between. A cursor is below 2^53: some clients make a floating-point number of it.
+ * Slots are returned whole while there are few keys in them. A slot with many keys (a hash tag in heavy use) is returned in parts:
+ *
+ * - With 2^52, from cluster version 6 on: in stored order. The leader has a bookmark with the next key's name. Without that it looks
+ *   for the first key with the hash, and if there is none, begins the slot again.
+ * - Without: in order of the hashes, and those of equal hash together. Each part reads the whole slot.
  */
 
 import { threshold } from '../../../base/thresholds.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
+import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { globMatches } from '../keys/glob.ts';
+import { metaKey, metaRangeStart } from '../keys/key-layout.ts';
 import { POSITION_BITS, scanHash } from '../keys/scan-hash.ts';
 import { TYPE_NAMES, typeOf } from '../keys/value.ts';
 import type { CommandContext } from './context.ts';
 import { visitCounts } from './visit-counts.ts';
 
 const POSITION_RANGE = 2 ** POSITION_BITS;
+const STORED_ORDER = SLOT_COUNT * POSITION_RANGE;
 /** A slot with no more keys than this is returned whole. */
 export const WHOLE_SLOT_KEYS_MAX = threshold('redis.wholeSlotKeys', 512);
-/** A large slot is returned in at most so many parts, since each has to look at all of it. */
+/** In order of the hashes, a large slot is returned in at most so many parts, since each has to look at all of it. */
 const PARTS_MAX = 64;
 /** Keys that have expired and that one step passes over, beyond its count. */
 export const EXPIRED_PASSED_MAX = threshold('redis.expiredPassed', 256);
 
 export interface ScanPlace {
   readonly slot: number;
+  /** The hash, plus POSITION_RANGE in stored order. */
   readonly position: number;
 }
 
@@ -33,14 +40,15 @@ export interface ScanPlace {
 export function parseCursor(text: string): ScanPlace | undefined {
   if (!/^\d{1,20}$/.test(text)) return undefined;
   const value = Number(text);
-  const slot = Math.floor(value / POSITION_RANGE);
   // As Redis does with any number it did not give out itself: an end, not an error.
-  if (!Number.isSafeInteger(value) || slot >= SLOT_COUNT) return { slot: SLOT_COUNT, position: 0 };
-  return { slot, position: value % POSITION_RANGE };
+  if (!Number.isSafeInteger(value)) return { slot: SLOT_COUNT, position: 0 };
+  const slot = Math.floor((value % STORED_ORDER) / POSITION_RANGE);
+  return { slot, position: (value % POSITION_RANGE) + (value >= STORED_ORDER ? POSITION_RANGE : 0) };
 }
 
-export function formatCursor(place: ScanPlace): string {
-  return place.slot >= SLOT_COUNT ? '0' : String(place.slot * POSITION_RANGE + place.position);
+export function formatCursor({ slot, position }: ScanPlace): string {
+  if (slot >= SLOT_COUNT) return '0';
+  return String((position >= POSITION_RANGE ? STORED_ORDER : 0) + slot * POSITION_RANGE + (position % POSITION_RANGE));
 }
 
 export interface ScanFilter {
@@ -60,7 +68,7 @@ export function scanRange(
 ): { keys: string[]; next: ScanPlace } {
   const keys: string[] = [];
   let looked = 0;
-  let next: ScanPlace = { slot: last + 1, position: 0 };
+  let next: ScanPlace | undefined;
   const slots: { slot: number; size: number }[] = [];
   let sizes = 0;
   visitCounts(context, place.slot, last, (slot, size) => {
@@ -73,10 +81,13 @@ export function scanRange(
     const step = scanSlot(context, slot, position, size, count - looked, filter, keys);
     looked += step.looked;
     next = step.rest >= 0 ? { slot, position: step.rest } : { slot: slot + 1, position: 0 };
-    if (step.rest >= 0 || looked >= count) return { keys, next };
+    if (step.rest >= 0 || looked >= count) break;
+    // Fewer slots than asked for are left only at the end of the range.
+    if (sizes < count) next = undefined;
   }
-  // Fewer slots than asked for are left only at the end of the range.
-  return { keys, next: sizes < count ? { slot: last + 1, position: 0 } : next };
+  // Only now: a step that waits for the disk begins again.
+  if (place.position >= POSITION_RANGE) context.keyspace.bookmarks.release(formatCursor(place));
+  return { keys, next: next ?? { slot: last + 1, position: 0 } };
 }
 
 /** `rest`: the position to go on at; -1 when the slot is done. */
@@ -96,6 +107,8 @@ function scanSlot(
     });
     return { looked: size, rest: -1 };
   }
+  if (position === 0 ? context.hasVersion(ClusterVersion.v0_6) : position >= POSITION_RANGE)
+    return scanInStoredOrder(context, { slot, position }, wanted, filter, keys);
   const entries: { key: string; hash: number; passes: boolean }[] = [];
   context.keyspace.scanSlot(slot, (key, value) => {
     const hash = scanHash(key);
@@ -108,6 +121,48 @@ function scanSlot(
   while (end > 0 && end < entries.length && entries[end]?.hash === entries[end - 1]?.hash) end += 1;
   for (const entry of entries.slice(0, end)) if (entry.passes) keys.push(entry.key);
   return { looked: end, rest: entries[end]?.hash ?? -1 };
+}
+
+function scanInStoredOrder(
+  context: CommandContext,
+  place: ScanPlace,
+  wanted: number,
+  filter: ScanFilter,
+  keys: string[],
+): { looked: number; rest: number } {
+  const { keyspace } = context;
+  const { slot } = place;
+  let [looked, passed, rest] = [0, 0, -1];
+  const visit = (key: string, value?: Buffer): boolean => {
+    if (looked >= wanted || passed >= wanted + EXPIRED_PASSED_MAX.value) {
+      const position = POSITION_RANGE + scanHash(key);
+      if (keyspace.bookmarks.hold(formatCursor({ slot, position }), metaKey(slot, key))) {
+        rest = position;
+        return false;
+      }
+    }
+    if (value === undefined) passed += 1;
+    else looked += 1;
+    if (value !== undefined && passes(filter, key, value)) keys.push(key);
+    return true;
+  };
+  keyspace.scanSlot(slot, visit, startOf(context, place), visit);
+  return { looked, rest };
+}
+
+function startOf({ keyspace }: CommandContext, place: ScanPlace): ByteKey {
+  const { slot, position } = place;
+  let from = metaRangeStart(slot, 0);
+  if (position === 0) return from;
+  const marked = keyspace.bookmarks.find(formatCursor(place));
+  if (marked !== undefined) return marked;
+  const search = (key: string): boolean => {
+    if (POSITION_RANGE + scanHash(key) !== position) return true;
+    from = metaKey(slot, key);
+    return false;
+  };
+  keyspace.scanSlot(slot, search, from, search);
+  return from;
 }
 
 /** One step in a database above 0, whose keys are stored in order of their hash. The cursor is the position alone. */
@@ -131,7 +186,7 @@ export function scanDatabase(
     previous = hash;
     return next === 0;
   };
-  context.keyspace.scanSlot(context.slot, visit, Math.min(position, POSITION_RANGE), visit);
+  context.keyspace.scanSlot(context.slot, visit, metaRangeStart(context.slot, Math.min(position, POSITION_RANGE)), visit);
   return { keys, next };
 }
 

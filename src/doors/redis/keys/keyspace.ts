@@ -42,6 +42,7 @@ import {
   storedKeyOf,
 } from './key-layout.ts';
 import { countChanged } from './key-totals.ts';
+import { ScanBookmarks } from './scan-bookmarks.ts';
 import {
   copyStamp,
   expireOf,
@@ -88,6 +89,7 @@ export class Keyspace {
   /** Is told of each key that is found. */
   reader: { keyRead(slot: number, key: string): void } | undefined;
   readonly indexes = new IndexCache();
+  readonly bookmarks = new ScanBookmarks();
   #transaction: Transaction = noTransaction;
   /** The entry read last, expired or not: each write follows a read of the same key. */
   #cachedSlot = -1;
@@ -374,20 +376,19 @@ export class Keyspace {
   }
 
   /**
-   * Visits the keys of a slot that are there, until a visitor returns false. `position`: see `metaRangeStart`. `passOver` visits
-   * those that have expired.
+   * Visits the keys of a slot that are there, until a visitor returns false. `passOver` visits those that have expired.
    */
   scanSlot(
     slot: number,
     visit: (key: string, value: Buffer) => boolean,
-    position = 0,
+    from = metaRangeStart(slot, 0),
     passOver?: (key: string) => boolean,
   ): void {
     const visitor: Visitor = (metaBytes, value) => {
       const key = this.userKey(slot, storedKeyOf(metaBytes));
       return this.#isExpired(slot, value) ? (passOver?.(key) ?? true) : visit(key, value);
     };
-    this.#transaction.scan(metaRangeStart(slot, position), metaRangeEnd(slot), false, visitor);
+    this.#transaction.scan(from, metaRangeEnd(slot), false, visitor);
   }
 }
 
