@@ -102,3 +102,40 @@ test('one prefetch brings the pages of all runs and then the block', async () =>
   await expect.poll(() => coldReads.misses - misses).toBe(5);
   expect([rig.store.get(key(4_500))?.toString(), coldReads.stalls]).toEqual(['value', stalls]);
 });
+
+test.each([false, true])('a long scan over many cold files begins again seldom; descending: %s', async (reverse) => {
+  const rig = new StoreRig({ ...SMALL, blockBytes: 1_024, fileBytes: 256 * 1024 });
+  const prng = new Prng(1);
+  const key = (number: number) => keyOf(0, 0, `${number}`.padStart(5, '0'));
+  const value = () => Array.from({ length: 40 }, () => prng.uint32().toString(36)).join('');
+  const entries = Array.from({ length: 16_000 }, (_, number): Change => [key(number), value()]);
+  const open = rig.disk.openToRead.bind(rig.disk);
+  const cached = new Set<string>();
+  let isCold = false;
+  rig.disk.openToRead = (path) => {
+    const file = open(path);
+    const read = file.read.bind(file);
+    const pagesOf = (from: number, bytes: number) =>
+      Array.from({ length: ((from + bytes - 1) >> 9) - (from >> 9) + 1 }, (_, at) => `${path} ${(from >> 9) + at}`);
+    const willNeed = (from: number, bytes: number) => {
+      if (isCold) for (const page of pagesOf(from, bytes)) cached.add(page);
+    };
+    return Object.assign(file, {
+      willNeed,
+      read: (from: number, bytes: number) => read(from, bytes).finally(() => willNeed(from, bytes)),
+      readCached: (from: number, into: Buffer) =>
+        (!isCold || pagesOf(from, into.length).every((page) => cached.has(page))) && file.readNow(from, into) > 0,
+    });
+  };
+  await rig.open({ descriptorsMax: 100 });
+  await rig.write({ entries });
+  await rig.merged();
+  isCold = true;
+  let visits = 0;
+  await withoutStalls(rig.store.coldReads, () => {
+    rig.store.scan(key(0), key(entries.length), reverse, () => ++visits > 0);
+    return true;
+  });
+  expect(rig.store.coldReads.stalls).toBe(0);
+  expect(visits / entries.length).toBeLessThan(2);
+});

@@ -6,8 +6,8 @@ import { assert } from '../../base/assert.ts';
 import type { Clock, Timer } from '../../base/clock.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { COLD_WAITS_MAX, type ColdReads } from '../cold-reads.ts';
-import type { Miss, OpenFiles } from './open-files.ts';
-import type { StoreReader } from './store-reader.ts';
+import type { CutScan, Miss, OpenFiles } from './open-files.ts';
+import { bytesOfParts, type StoreReader } from './store-reader.ts';
 
 /** More is waited for in turns with the others. */
 const PIECE_BYTES = threshold('storage.cold-piece-bytes', 512 * 1024, 1_024);
@@ -18,9 +18,18 @@ const PREFETCHING_MAX = 256;
 /** After so many prefetches without a miss, the data counts as being in memory again. */
 const WARM_PREFETCHES = 10_000;
 
+/** A scan that has passed so much waits for a multiple of it, over all files, since it begins again. Shorter ones have the kernel's readahead. */
+const LONG_SCAN_BYTES = threshold('storage.long-scan-bytes', 128 * 1024, 256);
+const AHEAD_FACTOR = 7;
+/** What is read ahead has to stay in the kernel's cache of a small machine. */
+const AHEAD_BYTES_MAX = 64 * 1024 * 1024;
+
+/** `isRead` is false for a read that is overdue. */
+type Resume = (isRead: boolean) => void;
+
 interface Waiting extends Miss {
   from: number;
-  resume: (() => void) | null;
+  readonly resume: Resume;
 }
 
 export class ColdQueue implements ColdReads {
@@ -73,7 +82,7 @@ export class ColdQueue implements ColdReads {
     const mayWait = waits < COLD_WAITS_MAX.value && this.#prefetching.size < PREFETCHING_MAX;
     if (missing === 'index' && mayWait && !this.#prefetching.has(key)) {
       this.#prefetching.add(key);
-      this.#enqueue(() => {
+      this.#enqueue(this.#files.lastMiss as Miss, () => {
         this.#prefetching.delete(key);
         this.#prefetch(key, waits + 1);
       });
@@ -83,20 +92,45 @@ export class ColdQueue implements ColdReads {
 
   whenRead(resume: () => void): Timer {
     this.waits += 1;
-    return this.#enqueue(resume);
-  }
-
-  #enqueue(resume: () => void): Timer {
-    const { file, from, to } = this.#files.lastMiss as Miss;
-    const waiting: Waiting = { file, from, to, resume };
-    this.#queue.push(waiting);
-    this.#timer ??= this.#clock.after(RETRY_MS, this.#retryAll);
-    if (!this.#isReading) this.#readFirst();
+    const { lastMiss, cutScan } = this.#files;
+    let isCancelled = false;
+    const end = (): void => {
+      if (!isCancelled) resume();
+    };
+    this.#after(lastMiss as Miss, end, cutScan === undefined ? end : () => this.#readAhead(cutScan, 0, end));
     return {
       cancel: () => {
-        waiting.resume = null;
+        isCancelled = true;
       },
     };
+  }
+
+  /** Finding the parts takes pages of indexes, each of which may be a wait. */
+  #readAhead(scan: CutScan, waits: number, end: () => void): void {
+    const passed = bytesOfParts(this.#reader.partsOf(scan.passed, scan.reverse, AHEAD_BYTES_MAX).parts);
+    const bytes = passed < LONG_SCAN_BYTES.value ? 0 : Math.min(AHEAD_FACTOR * passed, AHEAD_BYTES_MAX);
+    const { parts, needsIndex } = this.#reader.partsOf(scan.rest, scan.reverse, bytes);
+    if (needsIndex && waits < COLD_WAITS_MAX.value)
+      this.#after(this.#files.lastMiss as Miss, end, () => this.#readAhead(scan, waits + 1, end));
+    else this.#readParts(parts, end);
+  }
+
+  #readParts(parts: Miss[], end: () => void): void {
+    let part = parts.shift();
+    while (part !== undefined && this.#files.isCached(part)) part = parts.shift();
+    if (part === undefined) end();
+    else this.#after(part, end, () => this.#readParts(parts, end));
+  }
+
+  /** Calls `next` when the part has been read, and `end` when that is overdue. */
+  #after(part: Miss, end: () => void, next: () => void): void {
+    this.#enqueue(part, (isRead) => (isRead && !this.#isClosed ? next() : end()));
+  }
+
+  #enqueue({ file, from, to }: Miss, resume: Resume): void {
+    this.#queue.push({ file, from, to, resume });
+    this.#timer ??= this.#clock.after(RETRY_MS, this.#retryAll);
+    if (!this.#isReading) this.#readFirst();
   }
 
   /** Those who wait go on now, and find out for themselves. */
@@ -121,18 +155,12 @@ export class ColdQueue implements ColdReads {
       this.#timer?.cancel();
       this.#timer = queue.length === 0 ? undefined : this.#clock.after(RETRY_MS, this.#retryAll);
       if (queue.length > 0) this.#readFirst();
-      done.forEach(resumeOnce);
+      for (const { resume } of done) resume(true);
     });
   }
 
   readonly #retryAll = (): void => {
     this.#timer = undefined;
-    this.#queue.splice(0).forEach(resumeOnce);
+    for (const { resume } of this.#queue.splice(0)) resume(false);
   };
-}
-
-function resumeOnce(waiting: Waiting): void {
-  const { resume } = waiting;
-  waiting.resume = null;
-  resume?.();
 }

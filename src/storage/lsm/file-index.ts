@@ -143,6 +143,15 @@ export class FileIndex {
     return [this.blockFrom(bound.of(lo)), this.blocksBefore(bound.of(hi))];
   }
 
+  /** Where the rows of the blocks first <= block < end are in the file. */
+  pagesOf(first: number, end: number): { from: number; to: number } {
+    const { pages } = this;
+    return {
+      from: pages.positionOf(first >> this.#pageShift),
+      to: pages.positionOf(((end - 1) >> this.#pageShift) + 1),
+    };
+  }
+
   firstKey(block: number): ByteKey {
     const row = this.#rowOf(block);
     return this.#cache.bytes.latin1Slice(

@@ -196,7 +196,7 @@ export class LsmStore implements OrderedStore {
   }
 
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
-    this.#open().walk(lo, hi, reverse, (key, entry) => visit(key, entry.value(true)));
+    this.#open().scan(lo, hi, reverse, visit);
   }
 
   firstKey(lo: ByteKey, hi: ByteKey): ByteKey | undefined {

@@ -27,6 +27,13 @@ export interface Miss {
   readonly to: number;
 }
 
+/** A scan that a miss has interrupted: what it has passed, and what it had before it. */
+export interface CutScan {
+  readonly passed: KeyRange;
+  readonly rest: KeyRange;
+  readonly reverse: boolean;
+}
+
 export interface OpenFilesOptions {
   readonly disk: Pick<Disk, 'openToRead'>;
   readonly folder: string;
@@ -49,6 +56,8 @@ export class OpenFiles implements FileSource {
   misses = 0;
   stalls = 0;
   lastMiss: Miss | undefined;
+  /** Where that one was part of a scan. */
+  cutScan: CutScan | undefined;
   failure: unknown = null;
   /** Those that a listing has lacked. That they cannot be opened is damage. */
   readonly gone = new WeakSet<StoredFile>();
@@ -137,7 +146,10 @@ export class OpenFiles implements FileSource {
   #missed(descriptor: ReadOnlyFile, miss: Miss): void {
     this.misses += 1;
     if (this.#interruption === null) this.stalls += 1;
-    else this.lastMiss = miss;
+    else {
+      this.lastMiss = miss;
+      this.cutScan = undefined;
+    }
     descriptor.willNeed?.(miss.from, miss.to - miss.from);
   }
 

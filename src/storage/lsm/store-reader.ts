@@ -2,14 +2,22 @@
 import { AssertionError } from '../../base/assert.ts';
 import { threshold } from '../../base/thresholds.ts';
 import { hidesKeys } from '../errors.ts';
-import { type ByteKey, common, type KeyRange, type KeyWalker, rangeOfKey, SKIPPED_MAX } from '../ordered-store.ts';
+import {
+  type ByteKey,
+  common,
+  type KeyRange,
+  type KeyWalker,
+  rangeOfKey,
+  SKIPPED_MAX,
+  type Visitor,
+} from '../ordered-store.ts';
 import { RangeSet } from '../overlay/range-set.ts';
 import { KeyBytes } from './key-bytes.ts';
 import { firstAfter, touches } from './key-ranges.ts';
-import { RECORDS_FIRST, type Stripe } from './layout.ts';
+import { RECORDS_FIRST, type Run, type Stripe } from './layout.ts';
 import type { Manifest } from './manifest.ts';
 import { MergedRuns } from './merged-runs.ts';
-import type { OpenFiles } from './open-files.ts';
+import type { Miss, OpenFiles } from './open-files.ts';
 import { damagedFrom } from './sorted-file.ts';
 
 /** So many deletions in a row are remembered as an empty stretch, so that the head of a queue is cheap to read. */
@@ -88,6 +96,65 @@ export class StoreReader implements KeyWalker {
     } finally {
       this.#files.interruptWith(outer);
     }
+  }
+
+  scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
+    let last: ByteKey | undefined;
+    try {
+      this.walk(lo, hi, reverse, (key, entry) => {
+        last = key;
+        return visit(key, entry.value(true));
+      });
+    } catch (error) {
+      if (last !== undefined && this.#files.isInterruption(error)) {
+        const [below, above] = [
+          { lo, hi: last },
+          { lo: last, hi },
+        ];
+        this.#files.cutScan = { passed: reverse ? above : below, rest: reverse ? below : above, reverse };
+      }
+      throw error;
+    }
+  }
+
+  /**
+   * Where about the first `bytes` of a range lie, with their rows in the indexes; the last when `reverse`. It ends early at a page of an index that the kernel has to
+   * read, which is then the last miss, and at any error.
+   */
+  partsOf(range: KeyRange, reverse: boolean, bytes: number): { parts: Miss[]; needsIndex: boolean } {
+    const { stripes } = this.#state;
+    const parts: Miss[] = [];
+    const outer = this.#files.interruptWith(PREFETCHING);
+    try {
+      let place = Math.min(firstAfter(stripes, reverse ? range.hi : range.lo), stripes.length - 1);
+      for (let left = bytes, stripe = stripes[place]; stripe !== undefined && left > 0; stripe = stripes[place]) {
+        const own = stripe.runs.flatMap((run) => this.#partOf(run, range));
+        const total = bytesOfParts(own);
+        // The keys of the runs alternate, so each gives the same share.
+        for (const part of own) parts.push(total <= left ? part : shareOf(part, left / total, reverse));
+        left -= total;
+        if (reverse ? stripe.lo <= range.lo : stripe.hi >= range.hi) break;
+        place += reverse ? -1 : 1;
+      }
+      return { parts, needsIndex: false };
+    } catch (error) {
+      if (error instanceof AssertionError) throw error;
+      return { parts, needsIndex: error === PREFETCHING };
+    } finally {
+      this.#files.interruptWith(outer);
+    }
+  }
+
+  #partOf(run: Run, range: KeyRange): Miss[] {
+    const within = common(run, range);
+    if (within === null || !touches(run.file.extents, within)) return [];
+    const { index } = this.#files.open(run.file, within);
+    const [first, end] = index.blocksOf(within);
+    if (first >= end) return [];
+    return [
+      { file: run.file, ...index.pagesOf(first, end) },
+      { file: run.file, from: index.positionOf(first), to: index.positionOf(end) },
+    ];
   }
 
   /** A deletion that follows `passedMax` others in a row is visited like a key. */
@@ -178,4 +245,13 @@ export class StoreReader implements KeyWalker {
     if (reverse) keys.reverse();
     return keys.every((key) => visit(key, { value: () => Buffer.from(records.get(key) as Buffer), skip: () => 0 }));
   }
+}
+
+export function bytesOfParts(parts: readonly Miss[]): number {
+  return parts.reduce((sum, { from, to }) => sum + to - from, 0);
+}
+
+function shareOf({ file, from, to }: Miss, share: number, fromEnd: boolean): Miss {
+  const bytes = Math.ceil((to - from) * share);
+  return fromEnd ? { file, from: to - bytes, to } : { file, from, to: from + bytes };
 }
