@@ -22,6 +22,7 @@ import { isDump, type RdbValue, readDump, writeDump } from '../rdb/value.ts';
 import { dumpStream, restoreStream } from '../streams/dump.ts';
 import { RedisStream } from '../streams/stream.ts';
 import { bytesOf } from '../strings/stored-string.ts';
+import { setString } from '../strings/string-editor.ts';
 import { type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { putDocument, textOf } from './json-document.ts';
 
@@ -123,9 +124,8 @@ function parseDump(context: CommandContext): RdbValue {
 }
 
 export function writeValue(context: CommandContext, key: string, value: RdbValue, expire_ms: number): void {
-  const { keyspace, slot } = context;
   if (value.type === 'string') {
-    keyspace.putString(slot, key, value.value, 0, value.value.length, expire_ms);
+    setString(context, key, value.value, 0, value.value.length, expire_ms);
     return;
   }
   if (value.type === 'json') {

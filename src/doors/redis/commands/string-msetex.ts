@@ -62,7 +62,7 @@ export const msetex = {
       const before = options.keepExpire ? keyspace.find(slot, key) : undefined;
       const expire_ms = before === undefined ? options.expire_ms : expireOf(before);
       if (options.expire_ms !== 0 && expire_ms <= context.now_ms) keyspace.remove(slot, key);
-      else putArgument(context, slot, key, 3 + position * 2, expire_ms);
+      else putArgument(context, key, 3 + position * 2, expire_ms);
     }
     context.reply.constant(Constant.one);
   },

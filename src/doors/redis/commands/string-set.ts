@@ -5,21 +5,15 @@ import { expireOf } from '../keys/value.ts';
 import { arityText, ErrorText, replyError } from '../protocol/errors.ts';
 import { Constant } from '../protocol/reply-writer.ts';
 import { lengthOf, replyString } from '../strings/stored-string.ts';
-import { editString } from '../strings/string-editor.ts';
+import { editString, setString } from '../strings/string-editor.ts';
 import { allKeys, type CommandSpec, oneKey } from '../table/command-spec.ts';
 import { expireOption, isExpireOption } from './expire-options.ts';
 import { holds, isComparison } from './string-compare.ts';
 
 /** Stores argument `index` at the key. */
-export function putArgument(
-  context: CommandContext,
-  slot: number,
-  key: string,
-  index: number,
-  expire_ms: number,
-): void {
+export function putArgument(context: CommandContext, key: string, index: number, expire_ms: number): void {
   const { request } = context;
-  context.keyspace.putString(slot, key, request.buffer, request.start(index), request.end(index), expire_ms);
+  setString(context, key, request.buffer, request.start(index), request.end(index), expire_ms);
 }
 
 interface SetOptions {
@@ -65,7 +59,7 @@ function parseSetOptions(context: CommandContext): SetOptions {
 function runSet(context: CommandContext): void {
   const key = context.key(1);
   if (context.request.count === 3) {
-    putArgument(context, context.slot, key, 2, 0);
+    putArgument(context, key, 2, 0);
     context.reply.ok();
     return;
   }
@@ -87,7 +81,7 @@ function setWithOptions(context: CommandContext, key: string): void {
   if (!met) return;
   if (options.keepExpire && value !== undefined) expire_ms = expireOf(value);
   if (options.expireOption !== '' && expire_ms <= context.now_ms) keyspace.remove(slot, key);
-  else putArgument(context, slot, key, 2, expire_ms);
+  else putArgument(context, key, 2, expire_ms);
 }
 
 function conditionMet(context: CommandContext, options: SetOptions, value: Buffer | undefined): boolean {
@@ -125,7 +119,7 @@ export const setnx = {
       context.reply.constant(Constant.zero);
       return;
     }
-    putArgument(context, context.slot, key, 2, 0);
+    putArgument(context, key, 2, 0);
     context.reply.constant(Constant.one);
   },
 } as const satisfies CommandSpec;
@@ -133,7 +127,7 @@ export const setnx = {
 function runSetWithTime(context: CommandContext, option: 'EX' | 'PX'): void {
   const key = context.key(1);
   const expire_ms = expireOption(context, option, 2);
-  putArgument(context, context.slot, key, 3, expire_ms);
+  putArgument(context, key, 3, expire_ms);
   context.reply.ok();
 }
 
@@ -178,7 +172,7 @@ export const getset = {
     const value = context.keyspace.findString(context.slot, key);
     if (value === undefined) context.reply.null();
     else replyString(context, context.slot, value);
-    putArgument(context, context.slot, key, 2, 0);
+    putArgument(context, key, 2, 0);
   },
 } as const satisfies CommandSpec;
 
@@ -214,7 +208,7 @@ export const append = {
     const key = context.key(1);
     const value = keyspace.findString(slot, key);
     if (value === undefined) {
-      putArgument(context, slot, key, 2, 0);
+      putArgument(context, key, 2, 0);
       context.reply.integer(request.length(2));
       return;
     }
@@ -288,5 +282,5 @@ function putPairs(context: CommandContext, name: string): void {
   if (count % 2 === 0) throw replyError(arityText(name));
   const keys: string[] = [];
   for (let index = 1; index < count; index += 2) keys.push(context.key(index));
-  for (const [position, key] of keys.entries()) putArgument(context, context.slot, key, position * 2 + 2, 0);
+  for (const [position, key] of keys.entries()) putArgument(context, key, position * 2 + 2, 0);
 }

@@ -186,7 +186,12 @@ export function scanDatabase(
     previous = hash;
     return next === 0;
   };
-  context.keyspace.scanSlot(context.slot, visit, metaRangeStart(context.slot, Math.min(position, POSITION_RANGE)), visit);
+  context.keyspace.scanSlot(
+    context.slot,
+    visit,
+    metaRangeStart(context.slot, Math.min(position, POSITION_RANGE)),
+    visit,
+  );
   return { keys, next };
 }
 

@@ -3,6 +3,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds, shrunkThresholds } from '../../../base/thresholds.ts';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
+import { LongWork } from '../../../tablet/long-work.ts';
 import { LeaderTransaction } from '../../../tablet/tablet-transaction.ts';
 import { startDoors } from '../door.test-support.ts';
 import { LimitText } from '../json/limits.ts';
@@ -59,9 +60,10 @@ async function expectCheap({ client }: Awaited<ReturnType<typeof start>>, lines:
 }
 
 test('a part of a large string costs what it touches', async () => {
-  const rig = await start();
+  const rig = await start(4);
   await rig.client.line(`SET k ${MEGABYTE}`);
   expect(rig.elements()).toHaveLength(0);
+  rig.setVersion(5);
   await rig.client.line('EXPIRE k 9000');
   expect(rig.elements()).toHaveLength(1);
   await expectCheap(rig, 'PERSIST k|EXPIRE k 8000|STRLEN k|RENAME k {k}2|RENAME {k}2 k');
@@ -72,6 +74,19 @@ test('a part of a large string costs what it touches', async () => {
     BITFIELD k INCRBY u8 0 1 SET u8 7000000 1|EXPIRE k 7000|SETBIT sparse 4000000000 1|COPY sparse {sparse}2`,
   );
   expect(await rig.client.line('MEMORY USAGE k')).toBeGreaterThan(MEGABYTE.length);
+});
+
+test('listing keys and TTL read no large string, and SET over one leaves nothing to reclaim', async () => {
+  const { client, elements } = await start();
+  await client.last(`SET a ${MEGABYTE} EX 9000|MSET b ${MEGABYTE}`);
+  await client.call('RESTORE', 'c', '0', (await client.line('DUMP b')) as string);
+  const steps = vi.spyOn(LongWork.prototype, 'step');
+  await client.last('KEYS *|SCAN 0 COUNT 100|TTL a|TYPE b|EXISTS c|STRLEN a|RANDOMKEY');
+  expect(steps.mock.calls.reduce((sum, [value]) => sum + (value?.length ?? 0), 0)).toBeLessThan(2_000);
+  const before = elements().map(([key]) => key);
+  await client.line(`SET a y${MEGABYTE}`);
+  expect(elements().map(([key]) => key)).toEqual(before);
+  expect([(await client.line('GET a')) === `y${MEGABYTE}`, await client.line('TTL a')]).toEqual([true, -1]);
 });
 
 test('a wide path asks the disk for all pages at once', async () => {

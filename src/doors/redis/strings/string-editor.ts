@@ -1,7 +1,8 @@
 /**
  * Changes parts of a string. A large one is cut into pieces (stored-string.ts) at its first such change, and not by SET: most
- * strings are only ever written and read as a whole, which is fastest in one entry.
+ * strings are only ever written and read as a whole, which is fastest in one piece.
  */
+import { claimRoom, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ElementSpace } from '../collections/element-space.ts';
@@ -38,24 +39,54 @@ export function editString(context: EditContext, before: Buffer | undefined, byt
   return isInPieces ? new PieceEditor(context, before, length) : new PayloadEditor(context, before, length);
 }
 
+/** Sets a key to the bytes source[start, end). A large string becomes a single piece, so that listing keys and TTL do not read it. */
+export function setString(
+  context: EditContext,
+  key: string,
+  source: Buffer,
+  start: number,
+  end: number,
+  expire_ms: number,
+): void {
+  const { keyspace, slot } = context;
+  if (!isDetached(context, end - start)) {
+    keyspace.putString(slot, key, source, start, end, expire_ms);
+    return;
+  }
+  const bytes = source.subarray(start, end);
+  // Writing over the old piece leaves nothing to reclaim.
+  const id = idOfSinglePiece(keyspace.findStored(slot, key)) ?? keyspace.newCollectionId(slot);
+  const piece = (bytes.length >= ROOM_DATA_BYTES_MIN ? claimRoom(bytes, 0) : null) ?? Buffer.from(bytes);
+  keyspace.put(slot, key, putSinglePiece(context, id, piece, expire_ms), expire_ms);
+}
+
+function isDetached(context: EditContext, bytes: number): boolean {
+  return bytes > ATTACHED_BYTES_MAX.value && context.hasVersion(ClusterVersion.v0_5);
+}
+
+function idOfSinglePiece(value: Buffer | undefined): string | undefined {
+  if (value === undefined || typeOf(value) !== ValueType.string || !hasFlag(value, ValueFlag.elementsOutside))
+    return undefined;
+  const { id, count } = readLargeHead(value);
+  return count === 1 ? id : undefined;
+}
+
+/** Returns the metadata value, which has to be stored. */
+function putSinglePiece({ keyspace, slot }: StringPlace, id: string, piece: Buffer, expire_ms: number): Buffer {
+  const bytes = piece.length;
+  new ElementSpace(keyspace.transaction, slot, id).put(pieceKey(0), piece);
+  return newLargeValue(keyspace, ValueType.string, expire_ms, { id, count: 1, bytes, levels: 0, expiring: bytes });
+}
+
 /**
  * For a command that writes a metadata value again with another name or expiry time. A large string moves out of it, so that
  * the next such command is cheap. It becomes a single piece, which GET need not copy. The result has to be stored.
  */
 export function detachString(context: EditContext, value: Buffer): Buffer {
   if (typeOf(value) !== ValueType.string || hasFlag(value, ValueFlag.elementsOutside)) return value;
-  const bytes = lengthOf(value);
-  if (bytes <= ATTACHED_BYTES_MAX.value || !context.hasVersion(ClusterVersion.v0_5)) return value;
-  const { keyspace, slot } = context;
-  const id = keyspace.newCollectionId(slot);
-  new ElementSpace(keyspace.transaction, slot, id).put(pieceKey(0), bytesOf(context, value));
-  return newLargeValue(keyspace, ValueType.string, expireOf(value), {
-    id,
-    count: 1,
-    bytes,
-    levels: 0,
-    expiring: bytes,
-  });
+  if (!isDetached(context, lengthOf(value))) return value;
+  const id = context.keyspace.newCollectionId(context.slot);
+  return putSinglePiece(context, id, bytesOf(context, value), expireOf(value));
 }
 
 class PayloadEditor implements StringEditor {
