@@ -3,7 +3,7 @@
 import { BURST } from './burst.ts';
 import { CQL_QUEUE } from './cql-queue.ts';
 import { CQL_REMOVALS } from './cql-removal.ts';
-import { MIXED } from './mixed.ts';
+import { MIXED, STEADY } from './mixed.ts';
 import { IDLE, START, WARM_UP } from './new-and-idle.ts';
 import { REDIS_REMOVALS } from './redis-removals.ts';
 import type { LatencyRow } from './row.ts';
@@ -11,6 +11,7 @@ import type { LatencyRow } from './row.ts';
 export const ROWS: readonly LatencyRow[] = [
   BURST,
   MIXED,
+  STEADY,
   ...REDIS_REMOVALS,
   CQL_QUEUE,
   ...CQL_REMOVALS,

@@ -1,7 +1,7 @@
 /** The rows of `npm run bench -- speed`. Those of a group share their servers, and its reads come first. */
 import { KEY, MEMBER, SCORE, valueText } from '../load/requests.ts';
 import { VALUE_BYTES } from '../measure/points.ts';
-import { atSinglePorts, type Command, commandWork, fillBy, MEMBERS } from './command-work.ts';
+import { atSinglePorts, type Command, commandWork, fillBy, MEMBERS, rankWork } from './command-work.ts';
 import { cqlWork } from './cql-work.ts';
 import { BULLMQ_WORK, sharedWork } from './library-work.ts';
 import type { Work } from './work.ts';
@@ -100,6 +100,16 @@ export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
     { command: ['ZRANGE', KEY, '0', `${MEMBERS - 1}`], expects: '*', isWrite: false, fill: sortedSets },
     { command: ['ZADD', KEY, SCORE, MEMBER], expects: ':', isWrite: true, fill: sortedSets },
   ),
+  ranks: [
+    {
+      name: 'zrank',
+      title: 'ZRANK among a million',
+      work: rankWork(),
+      over: 'redis',
+      runsOnRedis: true,
+      keys: 1_000_000,
+    },
+  ],
   single: [GET, SET].map(single),
   shared: [
     shared('incr', 'INCR'),
