@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { assert } from '../../../base/assert.ts';
 import { Prng } from '../../../base/prng.ts';
 import { shrinkThresholds } from '../../../base/thresholds.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
@@ -116,6 +117,7 @@ class Pair {
     }
     expect(index.end(false)).toBe(model[0]);
     expect(index.end(true)).toBe(model[model.length - 1]);
+    for (const [rank, key] of model.entries()) assert(index.rankOf(key, true) === rank, 'fingerprints give the rank');
     // What the tree in memory says, and what the entries say.
     for (const reader of [
       index,
@@ -212,6 +214,19 @@ describe('the counted index', () => {
         pair.check();
       }
     }
+  });
+
+  test('knows the ranks in blocks that are asked for again, but for equal fingerprints, and follows a move within one', () => {
+    const pair = new Pair();
+    pair.build(Array.from({ length: 20_000 }, (_, index) => String(hash(`${index}`))));
+    const ranksAreRight = () => pair.model.every((each, rank) => pair.index.rankOf(each, true) === rank);
+    expect(ranksAreRight()).toBe(true);
+    const [counts, scans] = [vi.spyOn(pair.space, 'count'), vi.spyOn(pair.space, 'scan')];
+    expect([ranksAreRight(), scans.mock.calls.length]).toEqual([true, 0]);
+    expect(counts.mock.calls.length).toBeGreaterThan(0);
+    expect(counts.mock.calls.length).toBeLessThan(100);
+    pair.move(pair.model[10] as string, `${pair.model[20]}x`);
+    expect(ranksAreRight()).toBe(true);
   });
 
   test('writes a few counters for an insertion, whatever the size', () => {

@@ -7,7 +7,7 @@
  * Level 1 cuts the elements into blocks, level 2 cuts the blocks of level 1, and so on. Elements are never touched: an
  * insertion adds one to one counter of 6 bytes on each level. A block that has become too large or too small is put right
  * by looking at that block alone. What has been read of the levels stays in a tree in memory (index-cache.ts); the elements of
- * one block are counted by the store.
+ * one block are counted by the store, or found among their fingerprints in that tree.
  *
  * Invariants, after each method:
  *  1. Every level has the empty separator, and the separators of level n + 1 are separators of level n.
@@ -20,6 +20,7 @@
  */
 import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
+import { scanHashHalves } from '../keys/scan-hash.ts';
 import type { ElementSpace } from './element-space.ts';
 import type { IndexNode, IndexTree } from './index-cache.ts';
 
@@ -148,6 +149,7 @@ export class CountedIndex {
         this.#addAt(level, takes.node, takes.at, 1);
       }
     }
+    if (from !== undefined) this.#forgetElements(from.node, from.at);
     this.#noteEnds(before, after);
     return true;
   }
@@ -182,8 +184,8 @@ export class CountedIndex {
     return separator === '' ? (this.end(false) ?? '') : separator;
   }
 
-  /** The number of elements below `key`, which need not be there. */
-  rankOf(key: string): number {
+  /** The number of elements below `key`, which need not be there. It is cheaper when it is known that it `isThere`. */
+  rankOf(key: string, isThere = false): number {
     const { ceiling } = this.#tree;
     if (ceiling !== undefined && key > ceiling) return this.count;
     let rank = 0;
@@ -191,11 +193,42 @@ export class CountedIndex {
     for (let level = this.levels, node = this.#top(); node !== undefined; level -= 1) {
       const at = placeOf(node, key);
       for (let before = 0; before < at; before += 1) rank += node.counts[before] as number;
+      const place = level === 1 && isThere ? this.#placeByFingerprint(node, at, key) : -1;
+      if (place >= 0) return rank + place;
       from = node.keys[at] as string;
       node = this.#below(level, node, at);
     }
     const start = this.#start(from);
     return key <= start ? rank : rank + this.#space.count(this.#order + start, this.#order + key);
+  }
+
+  /**
+   * -1 when the store has to count. That seeks in every run, and is two thirds of a ZRANK. Reading the whole block costs more still, so
+   * it waits for the second question without a change in between.
+   */
+  #placeByFingerprint(node: IndexNode, at: number, key: string): number {
+    if (node.below[at] === '' && this.#tree.hasRoom) this.#readFingerprints(node, at);
+    node.below[at] ??= '';
+    const prints = node.below[at] as string;
+    if (prints === '') return -1;
+    const print = String.fromCharCode(fingerprintOf(key));
+    const place = prints.indexOf(print);
+    assert(place >= 0, 'an element is among the fingerprints of its block');
+    return prints.includes(print, place + 1) ? -1 : place;
+  }
+
+  #readFingerprints(node: IndexNode, at: number): void {
+    const prints: number[] = [];
+    const [lo, hi] = this.#rangeOf({ node, at });
+    this.#space.scan(lo, hi, false, (key) => prints.push(fingerprintOf(key.slice(1))) > 0);
+    assert(prints.length === node.counts[at], 'counters are true');
+    node.below[at] = String.fromCharCode(...prints);
+    this.#tree.entries += 1;
+  }
+
+  #forgetElements(node: IndexNode, at: number): void {
+    if (node.below[at]) this.#tree.entries -= 1;
+    node.below[at] = undefined;
   }
 
   /** The element with so many below it; undefined past the end. */
@@ -317,6 +350,7 @@ export class CountedIndex {
       low.below.push(...high.below);
       low.end = high.end;
     }
+    if (level === 1) this.#forgetElements(node, right);
     this.#delete(level, node.keys[right] as string);
     this.#addAt(level, node, left, node.counts[right] as number);
     for (const list of [node.keys, node.counts, node.below]) list.splice(right, 1);
@@ -344,11 +378,15 @@ export class CountedIndex {
 
   /** The element of a block with so many of it before it. An index without levels has no blocks. */
   #element(block: Step | undefined, index: number): string {
-    const lo = this.#order + this.#start(block?.node.keys[block.at] ?? '');
-    const end = block?.node.keys[block.at + 1] ?? block?.node.end;
-    const found = this.#space.keyAt(lo, end === undefined ? this.#orderEnd : this.#order + end, index);
+    const found = this.#space.keyAt(...this.#rangeOf(block), index);
     assert(found !== undefined, 'counters are true');
     return found.slice(1);
+  }
+
+  #rangeOf(block: Step | undefined): [lo: string, hi: string] {
+    const lo = this.#order + this.#start(block?.node.keys[block.at] ?? '');
+    const end = block?.node.keys[block.at + 1] ?? block?.node.end;
+    return [lo, end === undefined ? this.#orderEnd : this.#order + end];
   }
 
   // ---- the tree in memory
@@ -378,6 +416,7 @@ export class CountedIndex {
   #addAt(level: number, node: IndexNode, at: number, by: number): number {
     const count = (node.counts[at] as number) + by;
     node.counts[at] = count;
+    if (level === 1) this.#forgetElements(node, at);
     this.#write(level, node.keys[at] as string, count);
     return count;
   }
@@ -403,7 +442,7 @@ export class CountedIndex {
   /** The blocks that one of `level` consists of; undefined when those are elements. */
   #below(level: number, node: IndexNode, at: number): IndexNode | undefined {
     if (level === 1) return undefined;
-    const known = node.below[at];
+    const known = node.below[at] as IndexNode | undefined;
     if (known !== undefined) return known;
     const end = at + 1 < node.keys.length ? node.keys[at + 1] : node.end;
     const below = this.#read(level - 1, node.keys[at] as string, end);
@@ -454,6 +493,10 @@ function placeOf({ keys }: IndexNode, key: string): number {
     else high = middle - 1;
   }
   return low;
+}
+
+function fingerprintOf(key: string): number {
+  return scanHashHalves(key)[1] & 0xffff;
 }
 
 function nodeKey(level: number, separator: string): string {

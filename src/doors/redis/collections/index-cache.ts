@@ -18,8 +18,11 @@ export interface IndexNode {
   /** Separators, ascending. */
   readonly keys: string[];
   readonly counts: number[];
-  /** By place in `keys`: what is below each, as far as it has been read. */
-  readonly below: (IndexNode | undefined)[];
+  /**
+   * By place in `keys`: what is below each, as far as it has been read. On level 1 that is a text with a 16-bit fingerprint for each
+   * element, or empty for a block that has been counted once. A change of the block takes it away.
+   */
+  readonly below: (IndexNode | string | undefined)[];
   /** The separator at which the node's range ends; undefined at the end of the level. */
   end: string | undefined;
 }
@@ -44,6 +47,11 @@ export class IndexTree {
 
   constructor(stamp: string | undefined) {
     this.stamp = stamp;
+  }
+
+  /** Fingerprints count as one more entry for each block. They must not make a tree outgrow the cache. */
+  get hasRoom(): boolean {
+    return this.entries < ENTRIES_MAX.value / 2;
   }
 
   /** Elements and blocks were deleted past the tree. `floor` and `ceiling` stay true. */

@@ -92,7 +92,7 @@ export class RedisSortedSet extends Collection {
   /** The place of a member that is there. */
   rankOf(member: string, score: number): number {
     const { large } = this;
-    if (large !== undefined) return rankIn(large, scoreBytes(score), member);
+    if (large !== undefined) return rankIn(large, scoreBytes(score), member, true);
     return this.packed.indexOf(this.#lowerBound(score, member));
   }
 
@@ -335,8 +335,8 @@ function cutRanks(large: LargePart, from: number, to: number): boolean {
 }
 
 /** The number of elements before `member` with this score, whether it is there or not. */
-function rankIn({ index, space }: LargePart, score: string, member: string): number {
-  if (member.length <= KEPT_BYTES) return index.rankOf(score + member);
+function rankIn({ index, space }: LargePart, score: string, member: string, isThere = false): number {
+  if (member.length <= KEPT_BYTES) return index.rankOf(score + member, isThere);
   const run = score + member.slice(0, KEPT_BYTES);
   let rank = index.rankOf(run);
   space.scan(Order.score + run, afterPrefix(Order.score + run), false, (key, data) => {
