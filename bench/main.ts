@@ -21,6 +21,7 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   'memory-budget': 'many clients with large values, on nodes with little memory',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',
+  processes: 'what further processes on a machine add',
   sites: 'requests and failover over three distant sites',
   cql: 'the Cassandra door beside Apache Cassandra',
   vectors: 'vector search at both doors, beside pgvector',

@@ -30,6 +30,7 @@ USER 10001:10001
 # In a subfolder, since the root of a volume may belong to somebody else.
 ENV FOLKMOOT_DATA=/data/node FOLKMOOT_POSTGRES=on
 VOLUME /data
+# With FOLKMOOT_PROCESSES, the further processes take ports from 7072 to 7166.
 EXPOSE 5432 5433 6379 6380 7070 7071 7071/udp 9042
 # tini reaps the children of a PostgreSQL that was killed. It signals only the node, which hands over first.
 ENTRYPOINT ["tini", "--", "folkmoot"]

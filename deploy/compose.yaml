@@ -5,6 +5,7 @@ name: folkmoot
 x-environment: &environment
   FOLKMOOT_JOIN: db-1,db-2,db-3
   FOLKMOOT_AUTO_INIT: "true"
+  FOLKMOOT_PROCESSES: ${FOLKMOOT_PROCESSES:-1}
   FOLKMOOT_SUPERUSER: admin
   FOLKMOOT_SUPERUSER_PASSWORD: ${FOLKMOOT_SUPERUSER_PASSWORD:?set it to the password of the user admin}
   FOLKMOOT_PEER_SECRET: ${FOLKMOOT_PEER_SECRET:?set it to the output of openssl rand -hex 32, and keep it}

@@ -29,11 +29,12 @@ export async function folkmootCapacity(
   folder: string,
   nodes: number,
   method: Method,
+  processes = 1,
 ): Promise<Capacities> {
-  const flags = [`--tablets=${4 * nodes}`, '--postgres=off', '--split-bytes=0'];
-  const cluster = await FolkmootCluster.create({ root, folder, nodeCount: nodes, flags });
+  const flags = [`--tablets=${4 * nodes * processes}`, '--postgres=off', '--split-bytes=0'];
+  const cluster = await FolkmootCluster.create({ root, folder, nodeCount: nodes, processes, flags });
   try {
-    return await measure(cluster, nodes, method, (cpu_us) => Math.max(...cpu_us));
+    return await measure(cluster, nodes * processes, method, (cpu_us) => Math.max(...cpu_us));
   } finally {
     await cluster.kill();
   }

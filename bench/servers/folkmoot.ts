@@ -1,6 +1,6 @@
 /** Folkmoot nodes, started by the command that users start them with, one process each and children of this one. */
 import { spawn } from 'node:child_process';
-import { mkdirSync } from 'node:fs';
+import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Endpoint } from '../load/client.ts';
 import { pause } from '../load/run.ts';
@@ -16,6 +16,7 @@ const BALANCED_FOR_MS = 3_000;
 const FLUSH_TIMEOUT_MS = 120_000;
 /** An idle node has a few records of its own. */
 const FLUSHED_CELLS_MAX = 1_000;
+const REDIS_PORTS_AFTER_PEER = 32;
 
 export interface FolkmootSetup {
   /** The folder of the package: `bin/folkmoot.js` and `dist/` are in it. */
@@ -24,6 +25,8 @@ export interface FolkmootSetup {
   readonly nodeCount: number;
   /** So many may be added. */
   readonly spareCount?: number;
+  /** Of each node. More than one needs an address for each node. */
+  readonly processes?: number;
   /** Further flags of `folkmoot start`. */
   readonly flags?: readonly string[];
   /** Flags of the Node.js that runs node number `index`. */
@@ -57,8 +60,14 @@ export class FolkmootCluster implements Deployment {
     this.#port = port;
   }
 
+  /** The first processes of all nodes, then their second ones, and so on. */
   get nodes(): readonly Endpoint[] {
-    return this.#hosts.map((host, index) => ({ host, port: this.#portOf(index) }));
+    return Array.from({ length: this.#setup.processes ?? 1 }).flatMap((_, at) =>
+      this.#hosts.map((host, index) => ({
+        host,
+        port: at === 0 ? this.#portOf(index) : this.#peerPortOf(index) + REDIS_PORTS_AFTER_PEER + at,
+      })),
+    );
   }
 
   get folders(): readonly string[] {
@@ -77,7 +86,7 @@ export class FolkmootCluster implements Deployment {
   static async reopen(setup: FolkmootSetup, { hosts, port, nodeCount }: Addresses): Promise<FolkmootCluster> {
     const cluster = new FolkmootCluster({ ...setup, nodeCount }, hosts, port);
     cluster.#formed = true;
-    await Promise.all(cluster.nodes.map((_, index) => cluster.startNode(index)));
+    await Promise.all(cluster.#hosts.map((_, index) => cluster.startNode(index)));
     await cluster.slots();
     return cluster;
   }
@@ -92,7 +101,12 @@ export class FolkmootCluster implements Deployment {
   }
 
   get pids(): readonly number[] {
-    return this.#processes.filter((process) => process?.running === true).map((process) => process?.pid ?? 0);
+    const pids = this.#processes.filter((process) => process?.running === true).map((process) => process?.pid ?? 0);
+    if ((this.#setup.processes ?? 1) === 1) return pids;
+    // Of those that serve, without their supervisors.
+    return pids.flatMap((pid) =>
+      readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').trim().split(' ').map(Number),
+    );
   }
 
   async start(): Promise<void> {
@@ -107,9 +121,9 @@ export class FolkmootCluster implements Deployment {
 
   /** Resolves when the node serves; when `ready` is false, once its process runs. */
   async startNode(index: number, ready = true): Promise<void> {
-    const { root, flags = [], runtimeFlags, launcher } = this.#setup;
+    const { root, flags = [], processes = 1, runtimeFlags, launcher } = this.#setup;
     const port = this.#port + 4 * this.#step(index);
-    const members = this.#hosts.map((host, other) => `${host}:${this.#port + 4 * this.#step(other) + 3}`);
+    const members = this.#hosts.map((host, other) => `${host}:${this.#peerPortOf(other)}`);
     const [command = process.execPath, ...before] = [...(launcher?.(index) ?? []), process.execPath];
     const process_ = new ServerProcess(command, [
       ...before,
@@ -123,7 +137,8 @@ export class FolkmootCluster implements Deployment {
       `--redis-single-port=${port + 1}`,
       `--cql-port=${port + 4}`,
       `--admin-port=${port + 2}`,
-      `--peer-port=${port + 3}`,
+      `--peer-port=${this.#peerPortOf(index)}`,
+      ...(processes > 1 ? [`--processes=${processes}`] : []),
       `--join=${members.join(',')}`,
       '--log-level=warn',
       // As `folkmoot up` chooses for a cluster on one machine.
@@ -207,7 +222,7 @@ export class FolkmootCluster implements Deployment {
 
   /** Where all nodes agree; at first one may not know yet what the others elected. */
   async #agreed(): Promise<SlotRange[] | undefined> {
-    const alive = this.nodes.filter((_, index) => this.#processes[index]?.running);
+    const alive = this.nodes.filter((_, index) => this.#processes[index % this.#hosts.length]?.running);
     const views = await Promise.all(alive.map((node) => slotsOf(node, this.nodes)));
     const texts = new Set(views.map((view) => JSON.stringify(view)));
     return texts.size === 1 ? views[0] : undefined;
@@ -225,6 +240,11 @@ export class FolkmootCluster implements Deployment {
 
   #portOf(index: number): number {
     return this.#port + 4 * this.#step(index);
+  }
+
+  /** The ports of further processes follow it, so with those it comes last. */
+  #peerPortOf(index: number): number {
+    return this.#portOf(index) + ((this.#setup.processes ?? 1) > 1 ? 5 : 3);
   }
 
   /** Nodes with addresses of their own have equal ports, as on real machines; on one address they follow each other. */

@@ -1,5 +1,5 @@
 /** Machines with several processes (`--processes`), through the real command: what the simulator has no supervisor and no ports for. */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { cp, mkdtemp, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import type { ClusterStatus } from '../../src/admin/cluster-status.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { CALM, createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand, until } from '../support/command.ts';
@@ -40,7 +41,7 @@ async function twoProcesses(node: NodeAddress): Promise<[Redis, Redis, number]> 
 
 const at = ({ host, ports }: NodeAddress) => `--host=${host}:${ports.admin}`;
 const get = ({ host, ports }: NodeAddress, path: string) => fetch(`http://${host}:${ports.admin}${path}`);
-const statusOf = async (node: NodeAddress) => (await get(node, '/api/status')).json();
+const statusOf = async (node: NodeAddress) => (await (await get(node, '/api/status')).json()) as ClusterStatus;
 const isReady = (node: NodeAddress) =>
   get(node, '/readyz/node').then(
     ({ ok }) => ok,
@@ -65,7 +66,7 @@ describe('three machines with two processes each', () => {
 
   beforeAll(async () => {
     cluster = await createCalmCluster({ options: { processes: 2 } });
-    [a, b, c] = cluster.nodes;
+    [a, b, c] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
     await fill(a);
   });
   afterAll(() => cluster?.close());
@@ -77,9 +78,9 @@ describe('three machines with two processes each', () => {
     expect(stdout).toMatch(/node-2 .* alive +2 +4 +12 /);
     expect((await folkmoot('status', '--per-process', at(a))).stdout).toMatch(/node-2\/2 .* alive +2 +6 /);
     const { tablets, nodes, metadata } = await cluster.status();
-    const hostOf = (node) => nodes.find(({ id }) => id === node).host;
+    const hostOf = (node: number) => nodes.find(({ id }) => id === node)?.host;
     for (const { replicas } of tablets) expect(new Set(replicas.map(hostOf)).size).toBe(3);
-    expect(metadata.voters).toEqual([a.id, b.id, c.id]);
+    expect(metadata?.voters).toEqual([a.id, b.id, c.id]);
   });
 
   test('a cluster client finds all six processes, and a CQL driver three hosts', async () => {
@@ -103,7 +104,7 @@ describe('three machines with two processes each', () => {
   test('CLIENT LIST, UNBLOCK and KILL reach a connection of the other process', async () => {
     const [one, other, id] = await twoProcesses(a);
     const popped = other.blpop('nothing', 0);
-    await until('the client blocks', async () => /flags=b/.test(await one.client('LIST', 'ID', id)));
+    await until('the client blocks', async () => /flags=b/.test(String(await one.client('LIST', 'ID', id))));
     expect(await one.client('UNBLOCK', id)).toBe(1);
     expect(await popped).toBeNull();
     expect(await one.client('KILL', 'ID', id)).toBe(1);
@@ -127,7 +128,7 @@ describe('three machines with two processes each', () => {
     await reader.get('cached');
     await single(b).set('cached', 'newer');
     await reader.call('CLIENT', 'TRACKING', 'SYNC');
-    expect((await reader.client('TRACKINGINFO')).flat()).toContain('broken_redirect');
+    expect(String(await reader.client('TRACKINGINFO'))).toContain('broken_redirect');
   });
 
   test('a client that closes its side still gets the replies, from both processes', async () => {
@@ -145,7 +146,7 @@ describe('three machines with two processes each', () => {
   });
 
   test('a drain and its undo act on the machine', async () => {
-    const ledByB = ({ nodes, tablets }) =>
+    const ledByB = ({ nodes, tablets }: ClusterStatus) =>
       tablets.filter(({ leader }) => nodes.find(({ id }) => id === leader)?.host === b.host).length;
     expect((await folkmoot('drain', b.host, at(a))).stdout).toContain('node-2 leads nothing any more');
     expect(ledByB(await cluster.status(b))).toBe(0);
@@ -157,12 +158,12 @@ describe('three machines with two processes each', () => {
   });
 
   test('the probes name a process that hangs, and new connections pass it by', async () => {
-    const [, second] = a.pids;
+    const second = a.pids[1] as number;
     process.kill(second, 'SIGSTOP');
     try {
       for (const path of ['/healthz', '/readyz', '/readyz/node', '/readyz/replicas']) {
         const answer = await get(a, path);
-        expect([answer.status, (await answer.json()).reasons]).toEqual([
+        expect([answer.status, ((await answer.json()) as { reasons: string[] }).reasons]).toEqual([
           503,
           expect.arrayContaining(['process 2 does not answer']),
         ]);
@@ -184,7 +185,7 @@ describe('three machines with two processes each', () => {
 
   test.each([0, 1])('the process at place %i is started again when it is killed', async (place) => {
     const before = a.pids;
-    process.kill(before[place], 'SIGKILL');
+    process.kill(before[place] as number, 'SIGKILL');
     await until('a new one runs', () => a.pids.length === 2 && a.pids[place] !== before[place]);
     await until('the machine is ready', () => isReady(a));
     expect(a.pids[1 - place]).toBe(before[1 - place]);
@@ -209,7 +210,7 @@ describe('three machines with two processes each', () => {
       await guess(other, `guess-${count++}`);
       return /node-2\/2.*not looked at/.test(b.logTail(200)) && /node-2 .*not looked at/.test(b.logTail(200));
     });
-    expect(b.logTail(200).match(/a log-in was refused/g).length).toBeLessThan(20);
+    expect(b.logTail(200).match(/a log-in was refused/g)?.length).toBeLessThan(20);
   });
 
   test('a removal takes the whole machine out, and its supervisor ends', async () => {
@@ -249,7 +250,7 @@ describe('one machine', () => {
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'folkmoot-processes-'));
-    [address] = await freeAddresses(1);
+    [address] = (await freeAddresses(1)) as [NodeAddress];
   });
   afterEach(killCommands);
   afterAll(() => rm(folder, { recursive: true, force: true }));
@@ -301,6 +302,24 @@ describe('one machine', () => {
     ]);
   });
 
+  test.skipIf(process.platform !== 'linux')('doctor advises against more processes than cores', async () => {
+    const flags = [
+      `--data=${join(folder, 'crowded')}`,
+      `--listen=${address.host}`,
+      ...portFlags(address.ports),
+      ...CALM_FLAGS,
+    ];
+    const core = /^Cpus_allowed_list:\s+(\d+)/m.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? '0';
+    await new RunningCommand(['start', '--processes=2', ...flags], {}, [
+      'taskset',
+      '-c',
+      core,
+      process.execPath,
+    ]).ready();
+    const { checklist } = JSON.parse((await folkmoot('doctor', '--json', at(address))).stdout);
+    expect(checklist).toContainEqual(expect.objectContaining({ code: 'too-many-processes' }));
+  });
+
   test('below cluster version 6 it serves with one process, and starts the other when the upgrade is finished', async () => {
     const data = join(folder, 'held');
     const held = start(data, '--processes=2', '--hold-cluster-version=5');
@@ -317,7 +336,7 @@ describe('one machine', () => {
 test('recover goes on with all processes of the surviving machine', async () => {
   const nodes = await StartedNodes.make('--processes=2', ...CALM_FLAGS);
   try {
-    const members = await freeAddresses(2);
+    const members = (await freeAddresses(2)) as [NodeAddress, NodeAddress];
     await nodes.startAll(members, 120_000);
     await fill(members[0]);
     await nodes.kill(0, 1);

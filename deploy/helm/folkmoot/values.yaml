@@ -7,6 +7,8 @@ image:
 
 # Before you lower it, run "folkmoot remove" for the last pod.
 replicas: 3
+# Of each pod, from 1 to 32. Give a pod two cores and at least 1Gi of memory for each.
+processes: 1
 postgres: true
 # Set it where pods have only IPv6 addresses, or have those first. Nodes then listen on both families.
 ipv6: false

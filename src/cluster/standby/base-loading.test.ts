@@ -5,9 +5,11 @@ import { ChunkQueue } from './chunk-queue.ts';
 /** A follower of one section, whose store takes files if the section still wants them. */
 function follower() {
   const stored = new Map();
-  const state = { term: 1, get: (key) => stored.get(key), put: (key, value) => stored.set(key, value) };
+  const state = { term: 1, get: stored.get.bind(stored), put: stored.set.bind(stored) };
   const tablet = { replica: 7, raft: { appliedIndex: 10, term: 1 } };
-  const files = { take: async (_tablet, _slices, isWanted) => isWanted(state) };
+  const files = {
+    take: async (_tablet: unknown, _slices: unknown, isWanted: (state: unknown) => boolean) => isWanted(state),
+  };
   const handlers = new Map();
   const node = { clock: { monotonic_ms: () => 0 }, host: { get: () => tablet, files } };
   new BaseLoading({ node, serve: handlers.set.bind(handlers) } as never);

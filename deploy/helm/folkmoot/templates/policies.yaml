@@ -21,7 +21,15 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 6379}, {port: 6380}, {port: 9042}, {port: 5432}, {port: 5433}]
-    - ports: [{port: 7070}, {port: 7071}, {port: 7071, protocol: UDP}]
+    # Further processes of a pod. Their ports stay open when the number falls, since they first have to give their data away.
+    - ports: [{port: 7104, endPort: 7134}]
+    - ports:
+        - {port: 7070}
+        - {port: 7071}
+        - {port: 7071, protocol: UDP}
+        - {port: 7072, endPort: 7102}
+        - {port: 7072, endPort: 7102, protocol: UDP}
+        - {port: 7136, endPort: 7166}
       from:
         - podSelector:
             matchLabels: {{- include "folkmoot.selector" . | nindent 14 }}

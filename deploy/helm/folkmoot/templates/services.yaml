@@ -50,6 +50,9 @@ spec:
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   ports:
     - {name: redis, port: 6379}
+    {{- range untilStep 2 (add1 ($.Values.processes | default 1) | int) 1 }}
+    - {name: redis-{{ . }}, port: {{ add 7102 . }}}
+    {{- end }}
     - {name: cql, port: 9042}
 {{- end }}
 {{- end }}

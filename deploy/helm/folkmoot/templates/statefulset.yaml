@@ -73,6 +73,9 @@ spec:
             - --auto-init
             - {{ printf "--superuser=%s" .Values.superuser | quote }}
             - --postgres={{ if .Values.postgres }}on{{ else }}off{{ end }}
+            {{- if gt (.Values.processes | default 1 | int) 1 }}
+            - --processes={{ .Values.processes }}
+            {{- end }}
             # Port forwards and sidecars arrive on loopback.
             - --admin-trust=none
             {{- if .Values.tlsSecret }}

@@ -1,0 +1,84 @@
+/** What further processes on a machine add: `npm run bench -- processes`. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
+import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { fill, measurePoint, POINTS, type Point } from './measure/points.ts';
+import { Flags } from './options.ts';
+import { type Capacities, folkmootCapacity } from './scale/capacity.ts';
+import { endServersWithThisProcess } from './servers/child.ts';
+import { FolkmootCluster } from './servers/folkmoot.ts';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const UNCACHED_KEYS = 500_000;
+const WARMUP_MS = 2_000;
+
+const flags = Flags.parse(
+  'Compares several processes on each machine with one. Words choose the parts: uncached, capped (needs root).',
+  {
+    rounds: { default: '3', help: 'turns of each side' },
+    seconds: { default: '6', help: 'length of each measurement' },
+    cores: { default: '0.15', help: 'share of a core for each process of "capped"' },
+    out: { default: RESULTS, help: 'where to write processes.md and processes.json' },
+  },
+  ['uncached', 'capped'],
+);
+const folder = makeWorkFolder(ROOT, undefined);
+const remove = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
+endServersWithThisProcess(() => remove(folder));
+const [rounds, window_ms] = [flags.number('rounds'), flags.number('seconds') * 1_000];
+
+/** One machine without replicas, with two processes and with one. The read cache is off, so every read goes to the store. */
+async function uncachedRows(): Promise<ComparedRow[]> {
+  const point = POINTS.find(({ name }) => name === 'get-50-p16') as Point;
+  const sides: { cluster: FolkmootCluster; rates: number[] }[] = [];
+  for (const processes of [2, 1]) {
+    const setup = { root: ROOT, folder: join(folder, `uncached-${processes}`), nodeCount: 1, processes };
+    const cluster = await FolkmootCluster.create({ ...setup, flags: ['--read-cache-bytes=0'] });
+    await fill(cluster, UNCACHED_KEYS);
+    await cluster.untilStored();
+    sides.push({ cluster, rates: [] });
+  }
+  for (let round = 0; round < rounds; round += 1) {
+    for (const { cluster, rates } of sides) {
+      const result = await measurePoint(cluster, point, UNCACHED_KEYS, { warmup_ms: WARMUP_MS, window_ms });
+      if (result.errors > 0) throw new Error(`${result.errors} reads were refused: ${result.errorSamples[0]}`);
+      rates.push(result.opsPerSecond);
+    }
+  }
+  for (const { cluster } of sides) await cluster.kill();
+  const title = 'one machine, two processes: uncached GETs a second, pipeline 16';
+  return [{ name: 'uncached', title, rounds: sides.map(({ rates }) => rates) }];
+}
+
+/** Three machines with three processes each, and with one. The load and the cap are those of `scale`. */
+async function cappedRows(): Promise<ComparedRow[]> {
+  const method = { window_ms, cores: flags.number('cores') };
+  const sides = [3, 1].map((processes) => ({ processes, results: [] as Capacities[] }));
+  for (let round = 0; round < rounds; round += 1) {
+    for (const { processes, results } of sides) {
+      results.push(await folkmootCapacity(ROOT, join(folder, 'capped'), 3, method, processes));
+      console.error(`round ${round + 1}, ${processes} on each machine: ${JSON.stringify(results.at(-1))}`);
+      remove(join(folder, 'capped'));
+    }
+  }
+  const titles = { 'get-50': 'GETs a second', 'set-50': 'SETs a second', 'set-50-p16': 'SETs a second, pipeline 16' };
+  return Object.entries(titles).map(([name, title]) => ({
+    name,
+    title: `three machines, three capped processes each: ${title}`,
+    rounds: sides.map(({ results }) => results.map((capacities) => capacities[name as keyof Capacities])),
+  }));
+}
+
+const machine = describeMachine(ROOT, folder);
+const rows: ComparedRow[] = [];
+for (const [part, measure] of Object.entries({ uncached: uncachedRows, capped: cappedRows }))
+  if (flags.words.length === 0 || flags.words.includes(part)) rows.push(...(await measure()));
+saveComparison(flags.text('out'), 'processes', {
+  machine,
+  settings: { rounds, seconds: flags.number('seconds'), cores: flags.number('cores') },
+  sides: ['several processes', 'one process'],
+  rows,
+});
+process.exit();
