@@ -121,6 +121,17 @@ test('caches shrink below their shares, the cheapest first, so that no client is
   expect(node.held_mib()).toEqual([16, 85]);
 });
 
+test('no client is closed while a large cache is being dropped', () => {
+  const { node, run } = machineWith(1, 65_536, 8_192);
+  run(60);
+  node.own.base_mib = 4_300;
+  for (let step = 0; step < 500; step++) {
+    run(0.01);
+    expect(node.budget.excess_bytes).toBe(0);
+  }
+  expect([...node.held_mib(), node.budget.isShort]).toEqual([64, 0, false]);
+});
+
 test('the page cache keeps room for the files of a large store', () => {
   const budget = { total_bytes: 8_192 * MIB, left_bytes: 7_168 * MIB };
   const loans = [0, 4_096, 5_000, 100_000].map(

@@ -62,6 +62,7 @@ export class CacheSizes {
   /** In the order in which they shrink. */
   readonly #limits: Map<SizedCache, number>;
   #pending_bytes = 0;
+  #isStepping = false;
   #lentAt_ms = Number.NEGATIVE_INFINITY;
   #timer: Timer | undefined;
 
@@ -71,8 +72,9 @@ export class CacheSizes {
     this.#limits = new Map(caches.map((cache) => [cache, cache.share_bytes]));
   }
 
-  /** `lasting_bytes` is the part of `used_bytes` that a collection will not free in time. Returns the pending bytes. */
-  adjust(used_bytes: number, lasting_bytes: number): number {
+  /** `lasting_bytes` is the part of `used_bytes` that a collection will not free in time. Returns whether caches are shrinking; a collection follows that. */
+  adjust(used_bytes: number, lasting_bytes: number): boolean {
+    const before_bytes = this.#pending_bytes;
     const { budget_bytes } = this.#around;
     const kept_bytes = lasting_bytes - this.#pending_bytes;
     // Well below the threshold, since each shrinking costs collections.
@@ -80,7 +82,7 @@ export class CacheSizes {
     if (kept_bytes > budget_bytes * PRESSURE.shrinking) this.#shrink(kept_bytes - relieved_bytes);
     else if (this.#pending_bytes === 0) this.#restore(relieved_bytes - used_bytes);
     this.#lend(used_bytes);
-    return this.#pending_bytes;
+    return this.#isStepping || this.#pending_bytes > before_bytes;
   }
 
   stop(): void {
@@ -143,6 +145,7 @@ export class CacheSizes {
       cache.limitTo(step_bytes);
       isDone &&= step_bytes === limit_bytes;
     }
+    this.#isStepping = !isDone;
     this.#timer = isDone ? this.#collect() : this.#clock.after(STEP_MS, () => this.#step());
   }
 

@@ -69,8 +69,11 @@ export class MemoryBudget implements MemoryPressure {
     this.isShort = used_bytes >= limit_bytes * PRESSURE.short;
     const collected_bytes = isCollected ? this.#least_bytes : 0;
     // Once clients are slowed, the caches do not wait for a collection.
-    const pending_bytes = this.#caches?.adjust(used_bytes, this.isShort ? used_bytes : collected_bytes) ?? 0;
-    this.excess_bytes = Math.max(0, collected_bytes - pending_bytes - exhausted_bytes);
+    if (this.#caches?.adjust(used_bytes, this.isShort ? used_bytes : collected_bytes)) {
+      this.#awaitCollection();
+      return;
+    }
+    this.excess_bytes = Math.max(0, collected_bytes - exhausted_bytes);
     if (used_bytes < limit_bytes * PRESSURE.collecting) return;
     const isOverdue = this.isShort && since_ms >= SHORT_COLLECTION_MS;
     const isNewlyExhausted = isCollected && used_bytes > exhausted_bytes && collected_bytes <= exhausted_bytes;
@@ -78,9 +81,14 @@ export class MemoryBudget implements MemoryPressure {
   }
 
   collect(): void {
+    this.#awaitCollection();
+    this.#memory.collect();
+  }
+
+  /** No client is closed until the collection has shown what it frees. */
+  #awaitCollection(): void {
     this.excess_bytes = 0;
     this.#least_bytes = this.#used_bytes;
     this.#collectedAt_ms = this.#clock.monotonic_ms();
-    this.#memory.collect();
   }
 }
