@@ -70,6 +70,11 @@ export function removedWith<T extends OnMachine>(nodes: Iterable<T>, node: NodeI
   return [...nodes].filter((each) => each.id === node || machineOf(each) === node);
 }
 
+/** For a list that operators read: a first process stands for those of its siblings that are in it too. */
+export function abridged<T extends OnMachine>(nodes: readonly T[]): T[] {
+  return nodes.filter(({ sibling }) => !nodes.some(({ id }) => id === sibling?.machine));
+}
+
 /** For what comes from the network or a file. */
 export function isSibling(value: unknown): value is Sibling {
   if (typeof value !== 'object' || value === null) return false;

@@ -4,10 +4,12 @@
  * An operator's drain leaves each tablet a voter that is not drained. A node first counts itself as drained, and only then asks the
  * other voters whether they are. So of two that are drained at once, at least one learns of the other and gives way.
  */
+
 import { FolkmootError } from '../../base/errors.ts';
 import { flag } from '../../base/shape.ts';
 import { nodeOf } from '../../tablet/replica-id.ts';
 import { ClusterVersion } from '../cluster-version.ts';
+import { abridged, processesOf } from '../machines.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { LeadershipNews } from '../routing/leadership-news.ts';
 import type { Rpc } from '../transport/rpc.ts';
@@ -122,9 +124,9 @@ export class TabletDrain {
 
   #noHeir(tablets: string, state: string): FolkmootError {
     const { metadata, leaders, self } = this.#options;
-    const drained = [...metadata().nodes.values()].filter(
-      ({ id }) => id !== self() && leaders.standingOf(id).isDrained,
-    );
+    const nodes = [...metadata().nodes.values()];
+    const own = processesOf(nodes, self());
+    const drained = abridged(nodes.filter((node) => !own.includes(node) && leaders.standingOf(node.id).isDrained));
     const names = drained.map(({ name }) => name).join(', ');
     return new FolkmootError(
       'CONFLICT',

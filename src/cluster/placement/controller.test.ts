@@ -4,7 +4,7 @@ import { Rig } from '../../tablet/host-rig.test-support.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { MetadataGroup } from '../metadata/group.ts';
-import { METADATA_TABLET, type NodeRecord, putCluster, putNode } from '../metadata/metadata.ts';
+import { METADATA_RANGE, METADATA_TABLET, type NodeRecord, putCluster, putNode } from '../metadata/metadata.ts';
 import { MetadataController } from './controller.ts';
 
 const PORTS = { redis: 1, redisSingle: 2, cql: 5, postgres: 0, postgresRead: 0, admin: 3, peer: 4 };
@@ -16,7 +16,7 @@ class Council {
   readonly #controllers: MetadataController[];
 
   constructor(nodes: number) {
-    this.rig = new Rig(nodes);
+    this.rig = new Rig(nodes, { rangesOf: () => [METADATA_RANGE] });
     this.#groups = this.rig.stations.map(
       (station) =>
         new MetadataGroup(

@@ -1,5 +1,7 @@
 /** Why tablets wait for replicas, and the metadata for a voter, in words for operators. */
+
 import { listed } from '../../base/listed.ts';
+import { abridged } from '../machines.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import type { Wait } from './draft.ts';
@@ -49,5 +51,5 @@ export function explainWaits(state: Metadata, waits: readonly Wait[]): Explained
 }
 
 function namesOf(state: Metadata, nodes: readonly NodeId[]): string {
-  return listed(nodes.map((node) => state.nodes.get(node)?.name ?? String(node)));
+  return listed(abridged(nodes.map((id) => state.nodes.get(id) ?? { id, name: String(id) })).map(({ name }) => name));
 }

@@ -5,7 +5,7 @@
 
 import { FolkmootError } from '../../base/errors.ts';
 import { LAST_RESORT } from '../../base/last-resort.ts';
-import { hasSiblingAmong, removedWith } from '../machines.ts';
+import { abridged, hasSiblingAmong, removedWith } from '../machines.ts';
 import { canDoWithout, membershipVersion, tabletOf } from '../metadata/membership-changes.ts';
 import { type Metadata, type TabletRecord, withNode, withTablets } from '../metadata/metadata.ts';
 import {
@@ -163,7 +163,9 @@ function refuseUnlessSettled({ state: { nodes, tablets }, conditions }: Draft): 
   if (absent.length === 0 && !isMoving) return;
   const cause = isMoving
     ? 'replicas are being copied'
-    : `${absent.map(({ name }) => name).join(', ')} is down or leaving`;
+    : `${abridged(absent)
+        .map(({ name }) => name)
+        .join(', ')} is down or leaving`;
   throw new FolkmootError(
     'CONFLICT',
     `the replication factor cannot be lowered while ${cause}`,
