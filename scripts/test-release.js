@@ -46,6 +46,7 @@ const parts = [
     ...Array.from({ length: 10 }, (_, at) => `sim --seeds=1000 #${at + 1}`),
     'sim --focus=standby --seeds=500',
     'sim --focus=bases --seeds=500',
+    'sim --focus=processes --seeds=500',
   ),
   scripts('torture', 'torture --minutes=60'),
 ];

@@ -1,7 +1,6 @@
 /** Seeds ask for progress once everything has healed. Here a fault stays, and simulated time tells exactly what it costs. */
 import { expect, test } from 'vitest';
 import { assert } from '../src/base/assert.ts';
-import { Prng } from '../src/base/prng.ts';
 import { METADATA_TABLET } from '../src/cluster/metadata/metadata.ts';
 import { nodesOf } from '../src/cluster/metadata/tablet-record.ts';
 import { slotRanges } from '../src/cluster/routing/key-spaces.ts';
@@ -14,30 +13,14 @@ import { nodeOf, replicaId } from '../src/tablet/replica-id.ts';
 import type { Tablet } from '../src/tablet/tablet.ts';
 import { decodeTabletMeta, encodeTabletMeta, metaKey, type TabletMeta } from '../src/tablet/tablet-meta.ts';
 import type { Machine, NodeProcess } from './cluster/machine.ts';
-import { SimWorld } from './cluster/sim-world.ts';
+import type { SimWorld } from './cluster/sim-world.ts';
 import { ClientAttempt } from './load/client.ts';
 import type { SlotOperation } from './load/slot-operation.ts';
 import { whyNotConverged } from './oracles/convergence.ts';
-import { applySizes, drawSwarm, type Swarm } from './swarm.ts';
+import { inWorld } from './scene.test-support.ts';
+import type { Swarm } from './swarm.ts';
 import { EventKind } from './world/scheduler.ts';
 
-/** Three nodes with the default timings and store, on a good network. */
-const SHAPE: Partial<Swarm> = {
-  nodes: 3,
-  replicationFactor: 3,
-  tablets: 1,
-  clients: 0,
-  tick_ms: 50,
-  electionTicks: 3,
-  supportDuration_ms: 600,
-  heartbeat_interval_ms: 100,
-  latency_ms: 0.2,
-  jitter_ms: 0.1,
-  sync_ms: 0.3,
-  syncJitter_ms: 0.5,
-  turn_ms: 0.05,
-  drift: 0,
-};
 const WRITE: SlotOperation = { kind: 'add', key: 0, other: 0, value: '', reverse: false };
 
 interface Scene {
@@ -46,21 +29,12 @@ interface Scene {
   readonly follower: Machine;
 }
 
-/** In a task of its own, since the world runs promise reactions itself. */
 function playFromStart<T>(act: (world: SimWorld) => T, shape: Partial<Swarm>, seed: number): Promise<T> {
-  return new Promise((resolve, reject) => {
-    setImmediate(() => {
-      try {
-        const swarm = drawSwarm(new Prng(1), () => ({ ...SHAPE, ...shape }));
-        applySizes(swarm);
-        const world = new SimWorld(swarm, new Prng(seed));
-        world.start();
-        resolve(act(world));
-      } catch (error) {
-        reject(error);
-      }
-    });
-  });
+  const startAndAct = (world: SimWorld): T => {
+    world.start();
+    return act(world);
+  };
+  return inWorld(startAndAct, shape, seed);
 }
 
 function play<T>(act: (scene: Scene) => T, shape: Partial<Swarm> = {}, seed = 2): Promise<T> {

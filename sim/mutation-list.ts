@@ -315,9 +315,9 @@ export const MUTATIONS: readonly Mutation[] = [
     focus: 'members',
     edits: [
       {
-        file: 'src/cluster/placement/controller.ts',
-        find: 'const isLeaving = node.leaving === true;',
-        replace: 'const isLeaving = false;',
+        file: 'src/cluster/placement/voters.ts',
+        find: 'node.leaving === true || ',
+        replace: '',
       },
       {
         file: 'src/cluster/placement/controller.ts',

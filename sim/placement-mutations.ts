@@ -1,7 +1,12 @@
 /** Mistakes of the planner. */
 import type { Mutation } from './mutation.ts';
+import { PROCESSES_SEED_FIRST } from './swarm.ts';
 
 const FOLDER = 'src/cluster/placement';
+
+function ofProcesses(name: string, file: string, find: string, replace: string): Mutation {
+  return { name, firstSeed: PROCESSES_SEED_FIRST, edits: [{ file, find, replace }] };
+}
 
 export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
   {
@@ -41,6 +46,24 @@ export const PLACEMENT_MUTATIONS: readonly Mutation[] = [
         find: 'const chosen = among(ready, count);',
         replace:
           'const others = voters.filter(({ isLeaving }) => !isLeaving); if (others.length === 4 && count === 3) return others; const chosen = among(ready, count);',
+      },
+    ],
+  },
+  ofProcesses('siblings-vote', `${FOLDER}/voters.ts`, ' || !isFirstProcess(node)', ''),
+  ofProcesses(
+    'replica-is-placed-beside-its-sibling',
+    `${FOLDER}/wishes.ts`,
+    'hasSiblingAmong(draft.siteOf(node), holders)',
+    'false',
+  ),
+  {
+    name: 'sibling-votes-beside-the-leader',
+    testFile: 'src/cluster/replicas/tablet-members.test.ts',
+    edits: [
+      {
+        file: 'src/cluster/replicas/tablet-members.ts',
+        find: 'wanted.length === 1 ? missing',
+        replace: 'true ? missing',
       },
     ],
   },

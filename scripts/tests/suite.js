@@ -19,6 +19,8 @@ export const END_TO_END_FOLDERS = [
 export const MODELS = [
   'sim/backup-reshapes.slow.test.ts',
   'sim/lasting-faults.slow.test.ts',
+  'sim/many-processes.slow.test.ts',
+  'sim/processes.slow.test.ts',
   'sim/simulator.slow.test.ts',
   'src/cluster/placement/planner.slow.test.ts',
   'src/pg/group/group-model.slow.test.ts',
@@ -53,7 +55,7 @@ const ALWAYS = inFolders({
 
 /** They need other people's programs or old releases, or take long. */
 const RELEASE = inFolders({
-  sim: 'simulator.slow',
+  sim: 'many-processes.slow simulator.slow',
   'test/backup': 'distance full-bucket histories',
   'test/cluster': 'addresses growth repeated-writes sites',
   'test/cql': 'drivers gocql python',

@@ -1,8 +1,8 @@
 /** Whether this node, and the cluster as this node sees it, can serve: what the start waits for and the probes report. */
 import { nodeOf } from '../tablet/replica-id.ts';
-import { isFirstProcess } from './machines.ts';
 import type { Tablet } from '../tablet/tablet.ts';
 import type { TabletHost } from '../tablet/tablet-host.ts';
+import { isFirstProcess } from './machines.ts';
 import { isSameNode } from './membership/administration.ts';
 import type { Self } from './membership/cluster-options.ts';
 import { METADATA_TABLET, type Metadata } from './metadata/metadata.ts';
