@@ -6,6 +6,8 @@ import { FlushSchedule } from './flush-schedule.ts';
 
 /** One tablet, written in rounds of half a second. */
 function scheduled({
+  id = 0,
+  node = 0,
   isShortOfDisk = false,
   overlayBytesMax = 2 ** 28,
   isDelete = false,
@@ -14,8 +16,9 @@ function scheduled({
   let now_ms = 0;
   let keys = 0;
   const overlay = new Overlay(new MemoryStore());
-  const tablet = { id: 0, overlay, installing: false };
+  const tablet = { id, overlay, installing: false };
   const schedule = new FlushSchedule({
+    node,
     clock: { monotonic_ms: () => now_ms },
     flushInterval_ms: 10_000,
     busyFlushInterval_ms: 60_000,
@@ -43,6 +46,16 @@ it('lets a tablet that is written without a pause wait longer, until it pauses',
   expect(scheduled().dueAt(() => 1)).toBe(10);
 });
 
+it('spreads busy tablets, and the replicas of each, over the longer interval, which then keeps its length', () => {
+  const ids = Array.from({ length: 12 }, (_, at) => 2 + at);
+  const times = ids.map((id) => scheduled({ id, node: 1 }).dueAt(() => 100));
+  expect(new Set(times.map((second) => Math.floor(second / 10))).size).toBeGreaterThanOrEqual(5);
+  const [first = 0, ...others] = [1, 2, 3].map((node) => scheduled({ id: 2, node }).dueAt(() => 100));
+  for (const other of others) expect(Math.abs(other - first)).toBeGreaterThan(5);
+  const { dueAt } = scheduled({ id: 2, node: 1 });
+  expect([dueAt(() => 100), dueAt(() => 100)]).toEqual([first, first + 60]);
+});
+
 it('does not wait longer on a small disk, with little memory, or with many changes that a scan would stall on', () => {
   expect(scheduled({ isShortOfDisk: true }).dueAt(() => 100)).toBe(0.5);
   expect(scheduled({ overlayBytesMax: 2 ** 20 }).dueAt(() => 100)).toBeLessThan(10);
@@ -62,7 +75,7 @@ it('begins no long flush between the two flushes of a split', () => {
 
 it('flushes only the largest tablets when memory is short, and does not count on what is in flight', () => {
   const takenOf = (applied: number[], inFlight = 0) => {
-    const options = { clock: { monotonic_ms: () => 0 }, flushInterval_ms: 10_000, flushChangesMax: 5_000 };
+    const options = { node: 0, clock: { monotonic_ms: () => 0 }, flushInterval_ms: 10_000, flushChangesMax: 5_000 };
     const schedule = new FlushSchedule({ ...options, limits: { overlayBytesMax: 1_600 } });
     const tablets = applied.map((appliedBytes, id) => {
       const overlay = { appliedBytes, heldBytes: appliedBytes + inFlight, cellCount: 1, scanWork: 0 } as Overlay;

@@ -8,6 +8,8 @@
  *
  * Small flushes cost more merges. A tablet that is written without a pause therefore waits
  * longer. It does not wait for ever, because what it has deleted keeps its room, and counts in its size, until it is flushed.
+ * Its first such wait is shorter, by a part that differs between tablets and between nodes. Otherwise all would be flushed in one wave
+ * each minute, by a store thread that has just started, and a majority of every tablet would be busy at once.
  */
 
 import type { Clock } from '../../base/clock.ts';
@@ -28,7 +30,12 @@ const BUSY_CHANGES_MIN = 1_000;
 /** From the flush that prepares a split or merge to the one that its writers wait for. */
 const KEEP_FREE_MS = 2_000;
 
+/** The fractions of their multiples lie evenly between 0 and 1, however many there are. */
+const TABLET_STEP = (Math.sqrt(5) - 1) / 2;
+const NODE_STEP = Math.SQRT2 - 1;
+
 export interface FlushScheduleOptions {
+  readonly node: number;
   readonly clock: Pick<Clock, 'monotonic_ms'>;
   readonly flushInterval_ms: number;
   readonly busyFlushInterval_ms?: number | undefined;
@@ -52,6 +59,8 @@ interface Turn {
   /** As of the last round. */
   appliedIndex: number;
   isWritten: boolean;
+  /** It was busy when it was flushed last, and has had changes since. */
+  wasBusy: boolean;
 }
 
 export class FlushSchedule {
@@ -70,7 +79,7 @@ export class FlushSchedule {
     const { clock, flushInterval_ms } = this.#options;
     // Spread over the interval, so that the tablets take their turns.
     const age_ms = ((tablet.id % FLUSH_ROUNDS) / FLUSH_ROUNDS) * flushInterval_ms;
-    this.#turns.set(tablet.id, { flushedAt_ms: clock.monotonic_ms() - age_ms, appliedIndex: 0, isWritten: false });
+    this.#turns.set(tablet.id, { flushedAt_ms: clock.monotonic_ms() - age_ms, appliedIndex: 0, isWritten: false, wasBusy: false });
   }
 
   remove(tablet: number): void {
@@ -83,6 +92,7 @@ export class FlushSchedule {
     const { clock, flushInterval_ms } = this.#options;
     if (turn === undefined || flushInterval_ms === 0) return;
     const now_ms = clock.monotonic_ms();
+    turn.wasBusy = false;
     turn.flushedAt_ms = now_ms - ((now_ms - turn.flushedAt_ms) % flushInterval_ms);
   }
 
@@ -146,16 +156,19 @@ export class FlushSchedule {
       if (taken.length > 0 && changes + count > flushChangesMax) continue;
       changes += count;
       turn.flushedAt_ms = now_ms;
+      turn.wasBusy = isBusy(turn, count);
       taken.push(tablet);
     }
     return taken;
   }
 
-  #hasWaited({ overlay: { cellCount } }: Scheduled, turn: Turn, now_ms: number): boolean {
-    const { flushInterval_ms, busyFlushInterval_ms = flushInterval_ms, flushChangesMax } = this.#options;
+  #hasWaited({ id, overlay: { cellCount } }: Scheduled, turn: Turn, now_ms: number): boolean {
+    const { node, flushInterval_ms, busyFlushInterval_ms = flushInterval_ms, flushChangesMax } = this.#options;
     if (cellCount >= flushChangesMax && now_ms < this.#keptFreeUntil_ms) return false;
-    const isBusy = turn.isWritten && cellCount >= BUSY_CHANGES_MIN;
-    return now_ms - turn.flushedAt_ms >= (isBusy ? busyFlushInterval_ms : flushInterval_ms);
+    const waited_ms = now_ms - turn.flushedAt_ms;
+    if (!isBusy(turn, cellCount)) return waited_ms >= flushInterval_ms;
+    const earlier = turn.wasBusy ? 0 : (id * TABLET_STEP + node * NODE_STEP) % 1;
+    return waited_ms >= busyFlushInterval_ms - earlier * (busyFlushInterval_ms - flushInterval_ms);
   }
 
   #holdsMuch({ overlay }: Scheduled): boolean {
@@ -163,4 +176,8 @@ export class FlushSchedule {
     const { cellCount, scanWork } = overlay;
     return isLarge(overlay, limits) || cellCount >= CHANGES_FACTOR_MAX * flushChangesMax || scanWork >= flushChangesMax;
   }
+}
+
+function isBusy({ isWritten }: Turn, changes: number): boolean {
+  return isWritten && changes >= BUSY_CHANGES_MIN;
 }
