@@ -16,6 +16,8 @@ import type { StoreThreadCode } from '../storage/thread/thread-code.ts';
 /** Smaller jobs take less time than it takes to hand them over. */
 const LARGE_CHANGES = threshold('storage.flush-thread-changes', 1_000, 4);
 const LARGE_MERGE_BYTES = threshold('storage.merge-thread-bytes', 128 * 1024, 64);
+/** Their code runs too seldom on the serving thread to be optimized: a flush of 700 changes took 8 ms in one stretch. */
+const SMALL_STEPS = { stepEntries: 128 };
 /** More is made of large values, which cost as much to hand over as to write. */
 const COPY_BYTES_MAX = 128 * 1024 * 1024;
 /**
@@ -72,7 +74,8 @@ export class StoreThread implements JobRunner {
     const locally = (): Promise<StoredFile[]> => this.#local.flush(job, changes, mayRest);
     if (!(changes instanceof TableChanges)) return locally();
     const { count, bytes } = sizeOf(changes);
-    if (count < LARGE_CHANGES.value || bytes > COPY_BYTES_MAX || !this.#reserve(bytes)) return locally();
+    if (count < LARGE_CHANGES.value) return this.#local.flush({ ...job, ...SMALL_STEPS }, changes, mayRest);
+    if (bytes > COPY_BYTES_MAX || !this.#reserve(bytes)) return locally();
     return this.#onThread(locally, async (thread) => {
       const rests = new Rests(mayRest);
       return thread.run(job.number, { flush: job, tables: await this.#share(changes, rests) }, rests);
@@ -80,8 +83,9 @@ export class StoreThread implements JobRunner {
   }
 
   merge(job: MergeJob, mayRest: MayRest): Promise<StoredFile[]> {
+    if (!isLargeMerge(job.inputs.flatMap(({ runs }) => runs)))
+      return this.#local.merge({ ...job, ...SMALL_STEPS }, mayRest);
     const locally = (): Promise<StoredFile[]> => this.#local.merge(job, mayRest);
-    if (!isLargeMerge(job.inputs.flatMap(({ runs }) => runs))) return locally();
     return this.#onThread(locally, (thread) => thread.run(job.number, { merge: job }, new Rests(mayRest)));
   }
 

@@ -30,6 +30,8 @@ export interface Job {
   readonly number: number;
   readonly blockBytes: number;
   readonly fileBytes: number;
+  /** A step also ends after so many entries. */
+  readonly stepEntries?: number;
 }
 
 export interface FlushJob extends Job {
@@ -177,6 +179,7 @@ class Output {
   #builder: FileBuilder | null = null;
   #from: ByteKey = '';
   #entries = 0;
+  #entriesAtPause = 0;
   #cost = 0;
 
   constructor(disk: Disk, job: Job, pause: Pause) {
@@ -232,11 +235,13 @@ class Output {
   }
 
   get isPauseDue(): boolean {
-    return this.#cost >= STEP_BYTES;
+    const { stepEntries = Number.POSITIVE_INFINITY } = this.#job;
+    return this.#cost >= STEP_BYTES || this.#entries - this.#entriesAtPause >= stepEntries;
   }
 
   pause(): Promise<void> {
     this.#cost = 0;
+    this.#entriesAtPause = this.#entries;
     return this.#pause(this.#entries);
   }
 

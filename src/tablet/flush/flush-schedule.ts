@@ -79,7 +79,12 @@ export class FlushSchedule {
     const { clock, flushInterval_ms } = this.#options;
     // Spread over the interval, so that the tablets take their turns.
     const age_ms = ((tablet.id % FLUSH_ROUNDS) / FLUSH_ROUNDS) * flushInterval_ms;
-    this.#turns.set(tablet.id, { flushedAt_ms: clock.monotonic_ms() - age_ms, appliedIndex: 0, isWritten: false, wasBusy: false });
+    this.#turns.set(tablet.id, {
+      flushedAt_ms: clock.monotonic_ms() - age_ms,
+      appliedIndex: 0,
+      isWritten: false,
+      wasBusy: false,
+    });
   }
 
   remove(tablet: number): void {
