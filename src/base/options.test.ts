@@ -68,6 +68,7 @@ describe('the option table', () => {
       'peer-secret',
       'peer-tls',
       'local-users',
+      'process-number',
       'supervised',
     ]);
   });

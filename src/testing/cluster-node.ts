@@ -19,8 +19,8 @@ export interface ClusterNode {
   readonly ports: NodePorts;
   /** undefined while no process runs. */
   readonly pid: number | undefined;
-  /** The operating system's ids of the processes that serve, in order. With the option `processes`, `pid` is their supervisor. */
-  readonly pids: readonly number[];
+  /** With the option `processes`: the system's ids of those that run, in order. `pid` is then their supervisor. */
+  readonly pids?: readonly number[];
   readonly running: boolean;
   readonly paused: boolean;
   readonly dataFolder: string;
@@ -94,8 +94,7 @@ export class TestNode implements ClusterNode {
   }
 
   get pids(): readonly number[] {
-    const pids = [...this.child.processes].sort(([a], [b]) => a - b).flatMap(([, pid]) => pid ?? []);
-    return pids.length > 0 || this.pid === undefined ? pids : [this.pid];
+    return [...this.child.processes].sort(([a], [b]) => a - b).flatMap(([, pid]) => pid ?? []);
   }
 
   get running(): boolean {

@@ -63,10 +63,11 @@ export interface Cluster {
   /** In the order in which they were made. A node stays in the list when it does not run. */
   readonly nodes: readonly ClusterNode[];
 
-  /** SIGKILL: the process ends without a word to anyone. */
-  kill(node: ClusterNode): Promise<void>;
-  /** With the option `processes`: SIGKILL to the supervisor alone. Resolves when its processes have ended too. */
-  killSupervisor(node: ClusterNode): Promise<void>;
+  /**
+   * SIGKILL: the node ends without a word to anyone. With the option `processes`, `only: 'supervisor'` leaves it to the processes to
+   * notice that.
+   */
+  kill(node: ClusterNode, options?: { readonly only?: 'supervisor' }): Promise<void>;
   /** SIGTERM: the node hands its leadership over and ends. Rejects when it does not end cleanly. */
   stop(node: ClusterNode): Promise<void>;
   /** Starts a node that does not run; resolves when it serves, or when its ports are bound with `ready: false`. */
@@ -242,12 +243,9 @@ class TestCluster implements Cluster {
     await this.#learnIds();
   }
 
-  async kill(node: ClusterNode): Promise<void> {
-    await this.#own(node).child.kill();
-  }
-
-  async killSupervisor(node: ClusterNode): Promise<void> {
-    await this.#own(node).child.killSupervisor();
+  async kill(node: ClusterNode, { only }: { readonly only?: 'supervisor' } = {}): Promise<void> {
+    const { child } = this.#own(node);
+    await (only === 'supervisor' ? child.killSupervisor() : child.kill());
   }
 
   async stop(node: ClusterNode): Promise<void> {

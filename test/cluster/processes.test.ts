@@ -40,6 +40,7 @@ async function twoProcesses(node: NodeAddress): Promise<[Redis, Redis, number]> 
 }
 
 const at = ({ host, ports }: NodeAddress) => `--host=${host}:${ports.admin}`;
+const pidsOf = ({ pids = [] }: ClusterNode) => pids;
 const get = ({ host, ports }: NodeAddress, path: string) => fetch(`http://${host}:${ports.admin}${path}`);
 const statusOf = async (node: NodeAddress) => (await (await get(node, '/api/status')).json()) as ClusterStatus;
 const isReady = (node: NodeAddress) =>
@@ -158,7 +159,7 @@ describe('three machines with two processes each', () => {
   });
 
   test('the probes name a process that hangs, and new connections pass it by', async () => {
-    const second = a.pids[1] as number;
+    const second = pidsOf(a)[1] as number;
     process.kill(second, 'SIGSTOP');
     try {
       for (const path of ['/healthz', '/readyz', '/readyz/node', '/readyz/replicas']) {
@@ -184,16 +185,16 @@ describe('three machines with two processes each', () => {
   });
 
   test.each([0, 1])('the process at place %i is started again when it is killed', async (place) => {
-    const before = a.pids;
+    const before = pidsOf(a);
     process.kill(before[place] as number, 'SIGKILL');
-    await until('a new one runs', () => a.pids.length === 2 && a.pids[place] !== before[place]);
+    await until('a new one runs', () => pidsOf(a).length === 2 && pidsOf(a)[place] !== before[place]);
     await until('the machine is ready', () => isReady(a));
-    expect(a.pids[1 - place]).toBe(before[1 - place]);
+    expect(pidsOf(a)[1 - place]).toBe(before[1 - place]);
     await expectAllKeys(a);
   });
 
   test('no process outlives its supervisor', async () => {
-    await cluster.killSupervisor(c);
+    await cluster.kill(c, { only: 'supervisor' });
     await cluster.waitFor(({ nodes }) => nodes.filter(({ host, alive }) => host === c.host && !alive).length === 2);
     expect((await folkmoot('doctor', at(a))).stdout.match(/node-3\S* is dead/g)).toEqual(['node-3 is dead']);
     await expectAllKeys(a);

@@ -44,7 +44,7 @@ export const killSupervisor: Fault = async (context) => {
   if (!node.running) return nothing;
   say(`kill -9 the supervisor of ${node.name}`);
   reach.setUp([node], false);
-  await cluster.killSupervisor(node);
+  await cluster.kill(node, { only: 'supervisor' });
   return () => startAgain(context, node);
 };
 
@@ -53,7 +53,7 @@ export const killProcess: Fault = async (context) => {
   if (victim === undefined) return nothing;
   const { node, pid, count } = victim;
   const isBack = async (): Promise<boolean> =>
-    node.pids.length >= count && !node.pids.includes(pid) && (await context.cluster.status(node)).self !== 0;
+    (node.pids?.length ?? 0) >= count && !node.pids?.includes(pid) && (await context.cluster.status(node)).self !== 0;
   return async () => {
     await context.cluster.waitFor(isBack, { timeout_ms: RECOVERY_MS_MAX, what: `a new process of ${node.name}` });
     context.reach.setUp([node], true);
@@ -72,9 +72,10 @@ export const pauseProcess: Fault = async (context) => {
 /** The machine counts as down meanwhile, since some tablets lack its replica. Undefined when none of its processes is known to run. */
 function signalProcess({ node: nodeAt, disruption, reach, say }: FaultContext, signal: 'SIGKILL' | 'SIGSTOP') {
   const node = nodeAt(0);
-  const count = node.pids.length;
-  const pid = node.pids[disruption.draw % count];
-  if (pid === undefined || pid === node.pid || node.paused) return undefined;
+  const { pids = [] } = node;
+  const count = pids.length;
+  const pid = pids[disruption.draw % count];
+  if (pid === undefined || node.paused) return undefined;
   say(`${signal} process ${1 + (disruption.draw % count)} of ${node.name}`);
   reach.setUp([node], false);
   process.kill(pid, signal);
