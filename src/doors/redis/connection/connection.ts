@@ -76,7 +76,7 @@ export interface ConnectionContext {
 }
 
 export class Connection implements DispatchContext, Waiter, Listener {
-  readonly id: number;
+  id: number;
   readonly requester = this;
   readonly kind: PortKind;
   readonly door: DoorServices;
@@ -505,6 +505,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   /** The node has learned what it needs for this connection's port. */
   portOpened(): void {
     this.isLoading = false;
+    this.door.clients.completeId(this);
     this.#beNobody();
     if (this.#admission.hasMissedContext) this.closeAfterReplies();
   }

@@ -16,7 +16,7 @@ export type PauseMode = 'none' | 'write' | 'all';
 
 /** What the registry needs of a connection. */
 export interface RegisteredClient {
-  readonly id: number;
+  id: number;
   resume(): void;
 }
 
@@ -37,6 +37,13 @@ export class ClientRegistry<Client extends RegisteredClient> {
   nextId(): number {
     this.#lastId += 1;
     return this.#view().self * IDS_PER_NODE + this.#lastId;
+  }
+
+  /** For a client that has not been told its id yet. If it came before this node knew its own, that id names no node. */
+  completeId(connection: Client): void {
+    if (nodeOfClient(connection.id) !== 0 || !this.#connections.delete(connection.id)) return;
+    connection.id = this.nextId();
+    this.add(connection);
   }
 
   /** Throws for the id of another node's client, which this node can neither reach nor call absent. */
