@@ -45,6 +45,7 @@ async function recover(folders: readonly string[], { options, words, print }: Co
   const { metadata } = survey;
   const survivors = survivorsNamed(metadata, words);
   for (const each of all) requireSurvivor(each, survivors);
+  requireFolders(all, survivors);
   const next =
     survivors.length > all.length ? 'run the same on the other survivors, then start them all' : 'start the node';
   if (!options.force && all.every((each) => isPrepared(each, survivors))) {
@@ -86,20 +87,36 @@ function requireSurvivor({ folder, identity, survey }: Found, survivors: readonl
   );
 }
 
+/** A start would wait for ever for a survivor that has no folder. */
+function requireFolders(all: readonly Found[], survivors: readonly NodeId[]): void {
+  const [{ folder, identity, survey }] = all as [Found];
+  const lost = [...survey.metadata.nodes.values()].filter(
+    ({ id, sibling }) =>
+      sibling?.machine === identity.node && survivors.includes(id) && !all.some((each) => each.identity.node === id),
+  );
+  if (lost.length === 0) return;
+  const rest = survivors.filter((node) => !lost.some(({ id }) => id === node));
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    `${folder} has no folder of ${lost.map(({ name }) => name).join(', ')}`,
+    `Put that back. If it is lost, run "folkmoot recover ${rest.join(' ')}" on all survivors.`,
+  );
+}
+
 function isPrepared({ identity: { recovery }, survey }: Found, survivors: readonly NodeId[]): boolean {
   return (
     recovery?.isDone === false && isSame(recovery.survivors, survivors) && isSame(recovery.inventory, survey.inventory)
   );
 }
 
-/** Ascending. A machine survives with all its processes, unless the words name some of those themselves. */
+/** Ascending. A machine survives with all its processes, unless the words name some of those themselves, or give its id. */
 function survivorsNamed(metadata: Metadata, words: readonly string[]): NodeId[] {
   const named = words.map((word) => nodeNamed(metadata, word));
   const withSiblings = named.flatMap((node) => {
     const siblings = [...metadata.nodes.values()]
       .filter(({ sibling }) => sibling?.machine === node)
       .map(({ id }) => id);
-    return siblings.some((id) => named.includes(id)) ? [node] : [node, ...siblings];
+    return words.includes(String(node)) || siblings.some((id) => named.includes(id)) ? [node] : [node, ...siblings];
   });
   return [...new Set(withSiblings)].sort((a, b) => a - b);
 }
