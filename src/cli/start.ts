@@ -99,8 +99,8 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
   const { Node } = await import('../node/node.ts');
   const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
-  // Only a first process forms a cluster, and a password on standard input can be read once.
-  const users = number === 1 ? await accessRequest(context, false) : NO_USERS;
+  // Only a first process forms a cluster. When it is started again, a password from a pipe or a temporary file is gone.
+  const users = place === undefined || place.machine === 0 ? await accessRequest(context, false) : NO_USERS;
   const access = { ...users, standbyOf: await checkStandbyOptions(options) };
   const log = logger.child({ name: processName(nodeName(options), number) });
   const asked = optionsOfProcess(nodeOptionsFrom(options, dataFolder, log, access), number);
@@ -232,6 +232,8 @@ function followParent(logger: RootLogger): void {
   if (process.send === undefined) {
     throw new FolkmootError('OPTION_INVALID', '--supervised without an IPC channel', 'Leave it out.');
   }
+  // The parent may have ended before anybody listened.
+  if (!process.connected) process.exit(ExitCode.failed);
   process.on('message', (order: SupervisorOrder) => {
     if (order.type === 'quiet') logger.setLevel('error');
     else if (order.type === 'log-level') logger.setLevel(order.level);
