@@ -5,7 +5,9 @@
 import { open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessAbsent } from '../../base/absence.ts';
+import { folderError } from '../../base/errors.ts';
 import { PROCESSES_MAX } from '../../base/process-ports.ts';
+import { isLockFile } from '../folder-lock.ts';
 
 const DISCARDED = '.removed';
 
@@ -17,10 +19,19 @@ export function processFolder(dataFolder: string, number: number): string {
   return number === 1 ? dataFolder : join(processesFolder(dataFolder), String(number));
 }
 
-/** The numbers of the further processes that have a folder, ascending. */
+/** The numbers of the further processes that have a folder, ascending. An empty one, which a failed start leaves, does not count. */
 export async function storedProcesses(dataFolder: string): Promise<number[]> {
-  const names = await namesIn(dataFolder);
-  return Array.from({ length: PROCESSES_MAX - 1 }, (_, at) => at + 2).filter((each) => names.includes(String(each)));
+  const stored: number[] = [];
+  try {
+    const names = await namesIn(processesFolder(dataFolder));
+    for (let number = 2; number <= PROCESSES_MAX; number++) {
+      const contents = names.includes(String(number)) ? await namesIn(processFolder(dataFolder, number)) : [];
+      if (!contents.every(isLockFile)) stored.push(number);
+    }
+  } catch (error) {
+    throw folderError(error, dataFolder);
+  }
+  return stored;
 }
 
 /** For a process that the cluster has removed. The rename comes first, so that no start finds half a folder. */
@@ -35,12 +46,11 @@ export async function discardProcessFolder(dataFolder: string, number: number): 
 
 /** Ends what a crash has interrupted. */
 export async function finishDiscards(dataFolder: string): Promise<void> {
-  for (const name of await namesIn(dataFolder)) {
+  for (const name of await namesIn(processesFolder(dataFolder))) {
     if (/^\d+\.removed$/.test(name)) await rm(join(processesFolder(dataFolder), name), { recursive: true });
   }
 }
 
-async function namesIn(dataFolder: string): Promise<string[]> {
-  const folder = processesFolder(dataFolder);
+async function namesIn(folder: string): Promise<string[]> {
   return (await unlessAbsent(folder, () => readdir(folder))) ?? [];
 }
