@@ -16,11 +16,9 @@ export function serveSupervisor(node: Node, { link, place }: MachineProcess, log
       return { notReady: isLeaving(node) ? [] : node.whyNodeIsNotReady(), unhealthy: ok ? [] : reasons };
     },
     metrics: () => node.metricsText(),
+    members: () => (isLeaving(node) ? [] : node.status().nodes.map(({ id }) => id)),
   };
-  void node.whenRemoved().then(() => {
-    const first = node.status().nodes.find(({ id }) => id === place.machine);
-    return link.tell({ type: 'removed', isMachineLeaving: first === undefined || first.leaving === true });
-  });
+  void node.whenRemoved().then(() => link.tell({ type: 'removed' }));
   if (place.number > place.wanted) void leave(node, logger);
 }
 

@@ -4,8 +4,8 @@ export interface Ending {
   readonly number: number;
   /** The supervisor has told all processes to stop. */
   readonly isStopping: boolean;
-  /** The cluster has removed the process: alone, or together with the rest of its machine. */
-  readonly removal: 'process' | 'machine' | null;
+  /** The process was told that it is no member any more. */
+  readonly wasRemoved: boolean;
   /** By a signal, as when the kernel is out of memory. */
   readonly wasKilled: boolean;
   /** Since the supervisor has started, all its processes were ready once. */
@@ -14,14 +14,13 @@ export interface Ending {
 
 /**
  * - `end-machine`: the other processes are stopped, and the command ends as this process has.
- * - `discard`: its folder is deleted, and a new process takes its number if that is still wanted.
+ * - `discard`: if the machine stays without it, its folder is deleted, and a new process takes its number if that is still wanted.
  */
 export type NextStep = 'nothing' | 'end-machine' | 'discard' | 'restart';
 
-export function afterEnd({ number, isStopping, removal, wasKilled, hasMachineServed }: Ending): NextStep {
+export function afterEnd({ number, isStopping, wasRemoved, wasKilled, hasMachineServed }: Ending): NextStep {
   if (isStopping) return 'nothing';
-  if (removal !== null && number === 1) return 'end-machine';
-  if (removal !== null) return removal === 'machine' ? 'nothing' : 'discard';
+  if (wasRemoved) return number === 1 ? 'end-machine' : 'discard';
   // A taken port or a wrong option does not go away, and whoever has started the machine waits to hear of it.
   return hasMachineServed || wasKilled ? 'restart' : 'end-machine';
 }

@@ -25,14 +25,16 @@ export interface Assignment {
 export interface Answers {
   readonly probe: ProcessProbe;
   readonly metrics: string;
+  /** The members of the cluster that the process knows of. None while it is leaving itself. */
+  readonly members: readonly NodeId[];
 }
 export type Topic = keyof Answers;
 
 export type SupervisorOrder =
   | ParentOrder
   | { readonly type: 'log-level'; readonly level: LogLevel }
-  /** With the socket. */
-  | { readonly type: 'connection'; readonly port: SharedPort }
+  /** With the socket; or without, to ask again for its confirmation. */
+  | { readonly type: 'connection'; readonly port: SharedPort; readonly serial: number }
   | { readonly type: 'question'; readonly id: number; readonly topic: Topic }
   /** To the first process, for its `ask-siblings`. */
   | { readonly type: 'sibling-answers'; readonly id: number; readonly answers: readonly Answers[Topic][] };
@@ -40,8 +42,8 @@ export type SupervisorOrder =
 export type ProcessReport =
   | ChildReport
   | { readonly type: 'port'; readonly port: SharedPort; readonly isOpen: boolean }
-  | { readonly type: 'connection-taken' }
+  | { readonly type: 'connection-taken'; readonly serial: number }
   | { readonly type: 'answer'; readonly id: number; readonly answer: Answers[Topic] }
   | { readonly type: 'ask-siblings'; readonly id: number; readonly topic: Topic }
   /** The cluster has taken the process off its list. It ends next. */
-  | { readonly type: 'removed'; readonly isMachineLeaving: boolean };
+  | { readonly type: 'removed' };

@@ -5,7 +5,6 @@ import { FolkmootError } from '../../base/errors.ts';
 import { COMMAND } from '../../base/package.ts';
 import type { SharedPort } from '../../base/process-ports.ts';
 import type { ExitStatus } from '../launch/child-node.ts';
-import type { Ending } from './after-end.ts';
 import type { Answers, Assignment, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
 import type { Taker } from './shared-ports.ts';
 
@@ -15,7 +14,7 @@ export class NodeProcess implements Taker {
   /** From now on it hears orders and questions. */
   isListening = false;
   isReady = false;
-  removal: Ending['removal'] = null;
+  wasRemoved = false;
   /** What it has given as the reason for its end. */
   failure: FolkmootError | undefined;
   readonly #child: ChildProcess;
@@ -60,8 +59,8 @@ export class NodeProcess implements Taker {
     this.#send(order);
   }
 
-  hand(port: SharedPort, socket: Socket): void {
-    const order: SupervisorOrder = { type: 'connection', port };
+  hand(port: SharedPort, serial: number, socket?: Socket): void {
+    const order: SupervisorOrder = { type: 'connection', port, serial };
     if (this.#child.connected) this.#child.send(order, socket, { keepOpen: true }, ignoreEnded);
   }
 
@@ -97,10 +96,10 @@ export class NodeProcess implements Taker {
     if (report.type === 'listening') this.isListening = true;
     else if (report.type === 'ready') this.isReady = true;
     else if (report.type === 'answer') this.#questions.get(report.id)?.(report.answer);
-    else if (report.type === 'removed') this.removal = report.isMachineLeaving ? 'machine' : 'process';
+    else if (report.type === 'removed') this.wasRemoved = true;
     else if (report.type === 'failed') {
       this.failure = new FolkmootError(report.code, report.text, report.cure);
-      if (report.code === 'NODE_REMOVED') this.removal ??= 'process';
+      if (report.code === 'NODE_REMOVED') this.wasRemoved = true;
     }
   }
 }

@@ -20,8 +20,8 @@ const STALL_MS = 250;
 export interface Taker {
   /** A starting process answers that it is loading, so it gets connections only if no other is ready. */
   readonly isReady: boolean;
-  /** The caller keeps its own end of the socket open. */
-  hand(port: SharedPort, socket: Socket): void;
+  /** The caller keeps its own end of the socket open. The process confirms `serial`, also without a socket. */
+  hand(port: SharedPort, serial: number, socket?: Socket): void;
 }
 
 interface Accepted {
@@ -33,7 +33,7 @@ interface Queue {
   readonly taker: Taker;
   readonly openPorts: Set<SharedPort>;
   readonly waiting: Accepted[];
-  unconfirmed: { readonly socket: Socket; readonly timer: NodeJS.Timeout } | null;
+  unconfirmed: { readonly serial: number; readonly socket: Socket; readonly timer: NodeJS.Timeout } | null;
   isStalled: boolean;
 }
 
@@ -43,6 +43,7 @@ export class SharedPorts {
   readonly #queues = new Map<Taker, Queue>();
   /** By port, so that clients that connect to both are spread at both. */
   readonly #turns = { redisSingle: 0, cql: 0 };
+  #lastSerial = 0;
 
   constructor(logger: Logger) {
     this.#log = logger;
@@ -83,9 +84,9 @@ export class SharedPorts {
     }
   }
 
-  confirm(taker: Taker): void {
+  confirm(taker: Taker, serial: number): void {
     const queue = this.#queues.get(taker);
-    if (queue === undefined) return;
+    if (queue?.unconfirmed?.serial !== serial) return;
     release(queue);
     this.#handNext(queue);
   }
@@ -120,12 +121,15 @@ export class SharedPorts {
   #handNext(queue: Queue): void {
     const next = queue.unconfirmed === null ? queue.waiting.shift() : undefined;
     if (next === undefined) return;
+    const serial = ++this.#lastSerial;
     const timer = setInterval(() => {
+      // In a process without a free descriptor, Node.js drops the socket together with its message.
+      if (!queue.isStalled) queue.taker.hand(next.port, serial);
       queue.isStalled = true;
       this.#reassign(queue);
     }, STALL_MS);
-    queue.unconfirmed = { socket: next.socket, timer };
-    queue.taker.hand(next.port, next.socket);
+    queue.unconfirmed = { serial, socket: next.socket, timer };
+    queue.taker.hand(next.port, serial, next.socket);
   }
 }
 

@@ -60,10 +60,10 @@ export class SupervisorLink implements HandedPorts {
   async #follow(order: SupervisorOrder, socket: Socket | undefined): Promise<void> {
     if (order.type === 'connection') {
       const accept = this.#doors.get(order.port);
-      // The door may have closed while the socket was on its way. Without a free descriptor, no socket arrives.
+      // The door may have closed while the socket was on its way.
       if (accept === undefined) socket?.destroy();
       else if (socket !== undefined) accept(socket);
-      await this.tell({ type: 'connection-taken' });
+      await this.tell({ type: 'connection-taken', serial: order.serial });
     } else if (order.type === 'question' && this.answerer !== undefined) {
       await this.tell({ type: 'answer', id: order.id, answer: await this.answerer[order.topic]() });
     } else if (order.type === 'sibling-answers') {

@@ -4,8 +4,8 @@
  *
  *  1. Every folder of a process is started, whatever number is wanted: it may hold replicas.
  *  2. A new folder is made only while the first process runs here as a member of a cluster of version 6.
- *  3. A folder is deleted only when the cluster has removed its process and the first process serves. The folders of a machine that
- *     was removed while it was down stay, as a single node's does.
+ *  3. A folder is deleted only when its process was told that it is removed, and the first process stays in a cluster that no longer
+ *     lists it. The folders of a machine that is removed, or that a cluster was recovered without, stay as a single node's does.
  *  4. No process outlives the supervisor: each ends when its IPC channel closes.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -17,16 +17,17 @@ import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { type Identity, readIdentity } from '../../cluster/membership/identity.ts';
 import type { ExitStatus } from '../launch/child-node.ts';
 import type { ChildReport } from '../launch/supervision.ts';
+import { ownAddresses } from '../own-name.ts';
 import { RealDisk } from '../real-disk.ts';
 import { afterEnd, restartPause_ms, STEADY_RUN_MS } from './after-end.ts';
 import type { Answers, ProcessReport, SupervisorOrder, Topic } from './messages.ts';
 import { NodeProcess } from './node-process.ts';
-import { discardProcessFolder } from './process-folders.ts';
+import { discardProcessFolder, processFolder } from './process-folders.ts';
 import { SharedPorts } from './shared-ports.ts';
 
 const POLL_MS = { starting: 50, serving: 1_000 };
 /** Below the time after which probes and scrapers give up, so that they hear which process is silent. */
-const ANSWER_MS = { probe: 900, metrics: 5_000 } as const satisfies Record<Topic, number>;
+const ANSWER_MS = { probe: 900, metrics: 5_000, members: 5_000 } as const satisfies Record<Topic, number>;
 
 export interface SupervisorOptions {
   readonly options: OptionValues;
@@ -69,6 +70,9 @@ export class Supervisor {
   async run(): Promise<void> {
     const { options, wanted, stored } = this.#options;
     try {
+      // A name may not resolve yet.
+      await ownAddresses(options.listen, this.#log, () => this.#isStopping);
+      if (this.#isStopping) return;
       await this.#ports.listen(options.listen, { redisSingle: options['redis-single-port'], cql: options['cql-port'] });
       for (const number of stored) if (number <= wanted) this.#expected.add(number);
       const kept = [1, ...stored].map((number) => this.#orEnd(this.#keepRunning(number)));
@@ -126,7 +130,7 @@ export class Supervisor {
       const first = this.#running.get(1);
       const isReady = this.#areAllReady();
       // The first process has the folder's lock by then, so what is read is its own identity.
-      const identity = first?.isListening ? await this.#readIdentity() : null;
+      const identity = first?.isListening ? await this.#readIdentity(1) : null;
       if (identity?.node && (identity.clusterVersion ?? 0) >= ClusterVersion.v0_6) {
         this.#machine = identity.node;
         return true;
@@ -140,9 +144,9 @@ export class Supervisor {
     return false;
   }
 
-  /** Null after a failed read: the first process reports what is wrong with its folder. */
-  #readIdentity(): Promise<Identity | null> {
-    return readIdentity(new RealDisk(), this.#options.dataFolder).catch(() => null);
+  /** Null after a failed read: a process itself reports what is wrong with its folder. */
+  #readIdentity(number: number): Promise<Identity | null> {
+    return readIdentity(new RealDisk(), processFolder(this.#options.dataFolder, number)).catch(() => null);
   }
 
   async #untilServing(): Promise<void> {
@@ -165,19 +169,21 @@ export class Supervisor {
     while (!this.#isStopping) {
       const startedAt_ms = performance.now();
       const { run, status } = await this.#runOnce(number);
-      const { removal } = run;
+      const { wasRemoved } = run;
       const facts = { isStopping: this.#isStopping, wasKilled: status.signal !== null };
-      const step = afterEnd({ number, removal, hasMachineServed: this.#hasServed, ...facts });
+      const step = afterEnd({ number, wasRemoved, hasMachineServed: this.#hasServed, ...facts });
       if (step === 'nothing' || step === 'end-machine') {
         if (step === 'end-machine') this.stop();
         // A process that was only just started has no handler for the signal yet.
         const isClean = status.code === 0 || status.signal === 'SIGTERM';
-        if (!isClean && (step === 'end-machine' || removal === null)) throw errorOf(run, status);
+        if (!isClean && (step === 'end-machine' || !wasRemoved)) throw errorOf(run, status);
         this.#expected.delete(number);
         return;
       }
       if (step === 'discard') {
+        this.#expected.delete(number);
         if (!(await this.#discard(number)) || number > this.#options.wanted) return;
+        this.#expected.add(number);
       } else {
         shortRuns = performance.now() - startedAt_ms < STEADY_RUN_MS ? shortRuns + 1 : 1;
         const pause_ms = restartPause_ms(shortRuns);
@@ -213,11 +219,19 @@ export class Supervisor {
 
   /** False when the machine stops first. */
   async #discard(number: number): Promise<boolean> {
-    while (!this.#isStopping && !this.#running.get(1)?.isReady) await this.#pause(POLL_MS.starting);
+    while (!this.#isStopping && !(await this.#staysWithout(number))) await this.#pause(POLL_MS.serving);
     if (this.#isStopping) return false;
     await discardProcessFolder(this.#options.dataFolder, number);
     this.#log.info({}, `process ${number} has left the cluster, and its folder is deleted`);
     return true;
+  }
+
+  /** Whether the machine is a member that goes on without that process. */
+  async #staysWithout(number: number): Promise<boolean> {
+    const first = this.#running.get(1);
+    const members = first?.isReady ? await first.ask('members', ANSWER_MS.members) : null;
+    const identity = await this.#readIdentity(number);
+    return identity !== null && members?.includes(this.#machine) === true && !members.includes(identity.node);
   }
 
   #hear(from: NodeProcess, report: ProcessReport): void {
@@ -239,7 +253,7 @@ export class Supervisor {
         if (this.#isStopping && !this.#ports.hasTakers) this.#ports.close();
         return;
       case 'connection-taken':
-        this.#ports.confirm(from);
+        this.#ports.confirm(from, report.serial);
         return;
       case 'ask-siblings':
         void this.#askSiblings(report.topic).then((answers) =>
