@@ -49,6 +49,7 @@ const parts = [
     'sim --focus=processes --seeds=500',
   ),
   scripts('torture', 'torture --minutes=60'),
+  scripts('torture-processes', 'torture --minutes=20 --processes=2'),
 ];
 
 const names = process.argv.slice(2).filter((word) => word !== '--list');

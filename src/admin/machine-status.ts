@@ -1,5 +1,5 @@
 /** A cluster's status by machines, as operators deal with it. The JSON of `status` lists every process, and these functions sum it up. */
-import { byMachine, machineOf, processesOf } from '../cluster/machines.ts';
+import { byMachine, meantBy, numberOf } from '../cluster/machines.ts';
 import type { NodeId } from '../cluster/view.ts';
 import type { ClusterStatus, NodeStatus, TabletStatus } from './cluster-status.ts';
 
@@ -11,7 +11,7 @@ export interface MachineStatus extends NodeStatus {
 
 export function machinesOf(nodes: readonly NodeStatus[]): MachineStatus[] {
   return [...byMachine(nodes).values()].map((unordered) => {
-    const processes = unordered.toSorted((a, b) => (a.sibling?.number ?? 1) - (b.sibling?.number ?? 1));
+    const processes = unordered.toSorted((a, b) => numberOf(a) - numberOf(b));
     const living = processes.filter(({ alive }) => alive);
     const { drained: _, ...first } = processes[0] as NodeStatus;
     const sick = processes.find((each) => each.sick !== undefined)?.sick;
@@ -49,11 +49,6 @@ export function nodesThat(nodes: readonly NodeStatus[], has: (node: NodeStatus) 
   return machinesOf(nodes).flatMap(({ processes }) =>
     processes.every(has) ? processes.slice(0, 1) : processes.filter(has),
   );
-}
-
-/** Whom a command means that names `node`: a first process stands for its machine, and a further one for itself. */
-export function meantBy(nodes: readonly NodeStatus[], node: NodeId): NodeStatus[] {
-  return processesOf(nodes, node).filter((each) => machineOf(each) === node || each.id === node);
 }
 
 export function tabletsLedBy(

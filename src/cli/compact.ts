@@ -2,9 +2,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AdminClient } from '../admin/admin-client.ts';
-import { meantBy } from '../admin/machine-status.ts';
 import { bytesText } from '../base/count.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { meantBy } from '../cluster/machines.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
 

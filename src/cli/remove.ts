@@ -7,6 +7,7 @@ import type { PlanReport, WaitReport } from '../admin/plan-report.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LAST_RESORT } from '../base/last-resort.ts';
 import type { OptionValues } from '../base/options.ts';
+import { meantBy } from '../cluster/machines.ts';
 import { adminClient, adminClientOf, findNode } from './admin-host.ts';
 import { ExitCode, type SingleCommand } from './command.ts';
 import { planLines } from './dry-run.ts';
@@ -146,7 +147,7 @@ function stillBeingRemoved(status: ClusterStatus, node: NodeStatus, waits: reado
 
 /** Whether the process `id` leaves together with `node`. */
 function isPartOf({ nodes }: ClusterStatus, node: NodeStatus, id: number): boolean {
-  return id === node.id || nodes.some((each) => each.id === id && each.sibling?.machine === node.id);
+  return meantBy(nodes, node.id).some((each) => each.id === id);
 }
 
 /** The node that leaves cannot tell of its end. */

@@ -2,6 +2,7 @@
  * The machines of a cluster. With `--processes`, a machine runs several ordinary nodes. Its first process stands for it: the machine
  * has that node's id, name and ports. The further ones are its siblings (docs/internals/processes.md).
  */
+import { PROCESSES_MAX } from '../base/process-ports.ts';
 
 /** As in view.ts, which imports this file. */
 type NodeId = number;
@@ -41,9 +42,6 @@ export function byMachine<T extends OnMachine>(nodes: Iterable<T>): Map<NodeId, 
   return machines;
 }
 
-/** Of the processes of one machine. */
-export const PROCESSES_MAX = 32;
-
 /** 1 for a machine's first process. */
 export function numberOf({ sibling }: OnMachine): number {
   return sibling?.number ?? 1;
@@ -65,8 +63,8 @@ export function countMachines(nodes: Iterable<OnMachine>): number {
   return machines.size;
 }
 
-/** The nodes that go when `node` is removed: a first process takes its machine along. */
-export function removedWith<T extends OnMachine>(nodes: Iterable<T>, node: NodeId): T[] {
+/** Whom a removal or a drain of `node` concerns: a first process stands for its machine, and a further one for itself. */
+export function meantBy<T extends OnMachine>(nodes: Iterable<T>, node: NodeId): T[] {
   return [...nodes].filter((each) => each.id === node || machineOf(each) === node);
 }
 

@@ -13,7 +13,7 @@ import type { Transaction } from '../../tablet/operation.ts';
 import { nodeOf, replicaId } from '../../tablet/replica-id.ts';
 import type { TabletHost } from '../../tablet/tablet-host.ts';
 import { cannotRunBeside, FIRST_VERSION } from '../cluster-version.ts';
-import { removedWith } from '../machines.ts';
+import { meantBy } from '../machines.ts';
 import { type MetadataGroup, NotMetadataLeader } from '../metadata/group.ts';
 import {
   lostGeneration,
@@ -342,7 +342,7 @@ export class Administration {
   /** Throws when a section of the catalog cannot do without the node, or one that would go with it. */
   askGuards(transaction: Transaction, { nodes }: Metadata, node: NodeId): void {
     const isMember = (other: NodeId): boolean => nodes.has(other) && nodes.get(other)?.leaving !== true;
-    for (const { id } of removedWith(nodes.values(), node))
+    for (const { id } of meantBy(nodes.values(), node))
       if (isMember(id)) this.#removalGuards.check(transaction, id, { stays: isMember, isAlive: this.#options.isAlive });
   }
 

@@ -7,7 +7,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { ReplicaId } from '../../raft/types.ts';
 import type { Transaction } from '../../tablet/operation.ts';
 import { generationOf, nodeOf, replicaId } from '../../tablet/replica-id.ts';
-import { removedWith } from '../machines.ts';
+import { meantBy } from '../machines.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import {
   deleteNode,
@@ -120,7 +120,7 @@ export function unrecoverable(text: string): FolkmootError {
 export function leavingNode(state: Metadata, isNeeded: (node: NodeId) => boolean): NodeRecord | undefined {
   const tablets = [...state.tablets.values()];
   for (const record of state.nodes.values()) {
-    const isNext = record.leaving === true && removedWith(state.nodes.values(), record.id).length === 1;
+    const isNext = record.leaving === true && meantBy(state.nodes.values(), record.id).length === 1;
     const isFree = isNext && !isNeeded(record.id);
     if (isFree && !tablets.some((tablet) => isMember(tablet, record.id))) return record;
   }

@@ -5,7 +5,7 @@
 
 import { FolkmootError } from '../../base/errors.ts';
 import { LAST_RESORT } from '../../base/last-resort.ts';
-import { abridged, hasSiblingAmong, removedWith } from '../machines.ts';
+import { abridged, hasSiblingAmong, meantBy } from '../machines.ts';
 import { canDoWithout, membershipVersion, tabletOf } from '../metadata/membership-changes.ts';
 import { type Metadata, type TabletRecord, withNode, withTablets } from '../metadata/metadata.ts';
 import {
@@ -78,7 +78,7 @@ function removal(
     const text = state.removed.has(node) ? `node ${node} has been removed already` : `there is no node ${node}`;
     throw new FolkmootError('NOT_FOUND', text, 'See folkmoot status.');
   }
-  const records = removedWith(state.nodes.values(), node);
+  const records = meantBy(state.nodes.values(), node);
   const leavers = records.map(({ id }) => id);
   if (state.nodes.size === leavers.length && record.leaving !== true) {
     throw new FolkmootError('CONFLICT', `node ${node} is the only one of the cluster`, 'Let another node join first.');

@@ -1,8 +1,8 @@
 /** An operator's drain of a machine, which its first process carries out: itself, and then the others. */
 import type { ClusterStatus } from '../../admin/cluster-status.ts';
-import { meantBy } from '../../admin/machine-status.ts';
 import { describeError, FolkmootError } from '../../base/errors.ts';
 import { NOTHING_CHANGED } from '../../base/obstacles.ts';
+import { meantBy } from '../../cluster/machines.ts';
 import type { NodeId } from '../../cluster/view.ts';
 
 export interface Drains {

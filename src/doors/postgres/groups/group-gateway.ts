@@ -1,5 +1,5 @@
 /** The parts of a gateway that deal with the servers of one group. */
-import { machineView } from '../../../cluster/machine-view.ts';
+import { countMachines } from '../../../cluster/machines.ts';
 import type { Router } from '../../../cluster/view.ts';
 import { DatabaseUse } from '../database-use.ts';
 import { CausalReads } from '../pool/causal-reads.ts';
@@ -55,7 +55,7 @@ export class GroupGateway extends GatewayContext {
     this.groupId = id;
     this.servers = servers;
     this.routes = new Routes(servers, self);
-    this.room = new ServerRoom(this, this.pools, () => machineView(router.view()).nodes.length);
+    this.room = new ServerRoom(this, this.pools, () => countMachines(router.view().nodes));
     this.causalReads = new CausalReads(this, this.clock);
     this.roles = new RoleKeeper(this, router, first && new RoleMirror(first));
     this.commits = new CommitGuard(

@@ -1,5 +1,5 @@
 /** What SENTINEL, ROLE and INFO answer at the sentinel port. */
-import { machineView } from '../../../cluster/machine-view.ts';
+import { countMachines } from '../../../cluster/machines.ts';
 import type { NodeView } from '../../../cluster/view.ts';
 import type { ClientMemory } from '../../common/client-memory.ts';
 import { arityText, replyError, unknownSubcommandText } from '../protocol/errors.ts';
@@ -67,7 +67,7 @@ function mastersOf({ door, watch }: Sentinel, names: readonly string[]): Fields[
     'role-reported': 'master',
     'num-slaves': 0,
     'num-other-sentinels': watch.peers.length,
-    quorum: Math.floor(machineView(door.topology.view()).nodes.length / 2) + 1,
+    quorum: Math.floor(countMachines(door.topology.view().nodes) / 2) + 1,
   }));
 }
 
