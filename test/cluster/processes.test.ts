@@ -7,12 +7,16 @@ import { join } from 'node:path';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis, Cluster as RedisCluster } from 'ioredis';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { AdminClient } from '../../src/admin/admin-client.ts';
 import type { ClusterStatus } from '../../src/admin/cluster-status.ts';
 import { freeAddresses, type NodeAddress } from '../../src/node/launch/addresses.ts';
 import { CALM, createCalmCluster } from '../support/calm.ts';
 import { folkmoot, killCommands, portFlags, RunningCommand, until } from '../support/command.ts';
+import { DEADLINE_MS } from '../support/deadline.ts';
 import { cqlClient } from '../support/incrementing-clients.ts';
+import { hasPostgres } from '../support/probes.ts';
 import { StartedNodes } from '../support/started-nodes.ts';
+import { withDoors } from '../support/with-doors.ts';
 
 const IDS_PER_NODE = 10 ** 11;
 const KEYS = Array.from({ length: 300 }, (_, at) => `key:${at}`);
@@ -348,4 +352,20 @@ test('recover goes on with all processes of the surviving machine', async () => 
   } finally {
     await nodes.close();
   }
+});
+
+test('with TLS, both processes serve the shared ports, and SQL works beside them', async () => {
+  const options = { processes: 2, postgres: hasPostgres ? 'on' : 'off' };
+  await using cluster = await createCalmCluster({ nodes: 1, tls: true, options });
+  const [{ host, ports }] = cluster.nodes as [ClusterNode];
+  const ca = readFileSync(cluster.ca as string);
+  const admin = new AdminClient({ host, port: ports.admin, ca }, DEADLINE_MS);
+  await admin.changeUser({ do: 'add', name: 'app', password: 'app-secret', superuser: true });
+  const visit = () =>
+    withDoors({ host, ports, ca }, 'app', async (redis, cql, sql) => {
+      expect((await cql.execute('SELECT key FROM system.local')).rowLength).toBe(1);
+      if (sql !== undefined) expect((await sql.query('SELECT 1')).rowCount).toBe(1);
+      return Math.floor((await redis.client('ID')) / IDS_PER_NODE);
+    });
+  expect([await visit(), await visit()].sort()).toEqual([1, 2]);
 });

@@ -14,12 +14,11 @@ test.each<[Partial<Ending>, string]>([
   [{}, 'restart'],
   [{ hasMachineServed: false }, 'end-machine'],
   [{ hasMachineServed: false, wasKilled: true }, 'restart'],
-  [{ removal: 'process' }, 'discard'],
-  [{ removal: 'machine' }, 'nothing'],
-  [{ removal: 'process', number: 1 }, 'end-machine'],
-  [{ removal: 'process', isStopping: true }, 'nothing'],
+  [{ wasRemoved: true }, 'discard'],
+  [{ wasRemoved: true, number: 1 }, 'end-machine'],
+  [{ wasRemoved: true, isStopping: true }, 'nothing'],
 ])('after an end with %o the supervisor does: %s', (facts, step) => {
-  const usual = { number: 2, isStopping: false, removal: null, wasKilled: false, hasMachineServed: true };
+  const usual = { number: 2, isStopping: false, wasRemoved: false, wasKilled: false, hasMachineServed: true };
   expect(afterEnd({ ...usual, ...facts })).toBe(step);
 });
 
