@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { LongWork } from '../../../tablet/long-work.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { scanHash } from '../keys/scan-hash.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 import { formatCursor, parseCursor, WHOLE_SLOT_KEYS_MAX } from './scan.ts';
 
@@ -77,17 +78,34 @@ describe('SCAN', () => {
       expect([first, second, reads.mock.calls.length < 3 * keys.length]).toEqual([keys, keys, true]);
     });
 
-    test('goes on from a cursor that is used twice, or at another leader', async () => {
+    test('goes on from a cursor that is used twice, and ends although leaders move all the time', async () => {
       const [cursor] = await step('0');
-      expect(await step(cursor)).toEqual(await step(cursor));
-      expect(await scanAll(['COUNT', '400'], async () => moveLeaders())).toEqual(keys);
+      expect((await step(cursor))[1]).toEqual((await step(cursor))[1]);
+      expect(new Set(await scanAll(['COUNT', '400'], async () => moveLeaders()))).toEqual(new Set(keys));
     });
 
-    test.each([false, true])('loses no key when the next is deleted; another leader: %s', async (moves) => {
+    test('goes on behind a key that was deleted', async () => {
       const [cursor] = await step('0');
       await client.call('DEL', keys[100] as string);
-      if (moves) moveLeaders();
-      expect((await step(cursor))[1]).toEqual(moves ? keys.slice(0, 100) : keys.slice(101, 201));
+      expect((await step(cursor))[1]).toEqual(keys.slice(101, 201));
+    });
+
+    test.each(['the next key is deleted', 'another scan stops'])('skips no key at a new leader: %s', async (event) => {
+      const [early, late] = ['{tag}10di554', '{tag}dv8cm8'];
+      expect(scanHash(early)).toBe(scanHash(late));
+      await client.call('MSET', early, '1', late, '1');
+      const all = [...keys, early, late].sort();
+      const scanTo = (key: string) => client.line(`SCAN 0 COUNT ${all.indexOf(key)}`) as Promise<[string, string[]]>;
+      let [cursor, found] = await scanTo(early);
+      moveLeaders();
+      if (event === 'another scan stops') await scanTo(late);
+      else await client.call('DEL', early);
+      while (cursor !== '0') {
+        const [next, more] = await step(cursor);
+        [cursor, found] = [next, [...found, ...more]];
+      }
+      const seen = new Set(found);
+      expect(keys.filter((key) => !seen.has(key)).length).toBe(0);
     });
 
     test('gives cursors that release 0.5 reads until version 6, and takes them afterwards', async () => {

@@ -1,19 +1,19 @@
 /**
  * SCAN's cursor says where to go on. It is below 2^53: some clients make a floating-point number of it.
  *
- *   cursor = [2^52] + slot * 2^38 + the 38-bit hash of the next key, or 0 at the start of a slot
+ *   cursor = [2^52] + slot * 2^38 + 38 bits, which are 0 at the start of a slot
  *
  * Slots are returned whole while there are few keys in them. A slot with many keys (a hash tag in heavy use) is returned in parts:
  *
- * - With 2^52, from cluster version 6 on: in stored order. The leader has a bookmark with the next key's name. Without that it looks
- *   for the first key with the hash, and if there is none, begins the slot again.
- * - Without: in order of the hashes, and those of equal hash together. Each part reads the whole slot.
+ * - With 2^52, from cluster version 6 on: in stored order. The bits are the number of the leader's bookmark with the next key's name.
+ * - Without: in order of the hashes, and those of equal hash together. The bits are the next hash. Each part reads the whole slot.
+ *
+ * A scan without a bookmark begins the slot again in order of the hashes. That needs no state, so it ends however often leaders change.
  */
 
 import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { SLOT_COUNT } from '../../../cluster/view.ts';
-import type { ByteKey } from '../../../storage/ordered-store.ts';
 import { globMatches } from '../keys/glob.ts';
 import { metaKey, metaRangeStart } from '../keys/key-layout.ts';
 import { POSITION_BITS, scanHash } from '../keys/scan-hash.ts';
@@ -32,7 +32,7 @@ export const EXPIRED_PASSED_MAX = threshold('redis.expiredPassed', 256);
 
 export interface ScanPlace {
   readonly slot: number;
-  /** The hash, plus POSITION_RANGE in stored order. */
+  /** A hash, or POSITION_RANGE plus the number of a bookmark. */
   readonly position: number;
 }
 
@@ -85,8 +85,6 @@ export function scanRange(
     // Fewer slots than asked for are left only at the end of the range.
     if (sizes < count) next = undefined;
   }
-  // Only now: a step that waits for the disk begins again.
-  if (place.position >= POSITION_RANGE) context.keyspace.bookmarks.release(formatCursor(place));
   return { keys, next: next ?? { slot: last + 1, position: 0 } };
 }
 
@@ -107,12 +105,13 @@ function scanSlot(
     });
     return { looked: size, rest: -1 };
   }
-  if (position === 0 ? context.hasVersion(ClusterVersion.v0_6) : position >= POSITION_RANGE)
-    return scanInStoredOrder(context, { slot, position }, wanted, filter, keys);
+  const step = scanInStoredOrder(context, { slot, position }, wanted, filter, keys);
+  if (step !== undefined) return step;
+  const hash_min = position < POSITION_RANGE ? position : 0;
   const entries: { key: string; hash: number; passes: boolean }[] = [];
   context.keyspace.scanSlot(slot, (key, value) => {
     const hash = scanHash(key);
-    if (hash >= position) entries.push({ key, hash, passes: passes(filter, key, value) });
+    if (hash >= hash_min) entries.push({ key, hash, passes: passes(filter, key, value) });
     return true;
   });
   entries.sort((a, b) => a.hash - b.hash);
@@ -123,46 +122,35 @@ function scanSlot(
   return { looked: end, rest: entries[end]?.hash ?? -1 };
 }
 
+/** Undefined when the step has to go in order of the hashes. */
 function scanInStoredOrder(
   context: CommandContext,
-  place: ScanPlace,
+  { slot, position }: ScanPlace,
   wanted: number,
   filter: ScanFilter,
   keys: string[],
-): { looked: number; rest: number } {
+): { looked: number; rest: number } | undefined {
   const { keyspace } = context;
-  const { slot } = place;
+  const { bookmarks } = keyspace;
+  const { term } = keyspace.transaction;
+  const previous = position >= POSITION_RANGE ? position - POSITION_RANGE : undefined;
+  if (previous === undefined && (position > 0 || !context.hasVersion(ClusterVersion.v0_6))) return undefined;
+  const from = previous === undefined ? metaRangeStart(slot, 0) : bookmarks.use(slot, previous);
+  if (from === undefined || !bookmarks.hasNumber(slot, term)) return undefined;
+  const count = Math.max(wanted, bookmarks.partKeys_min(slot, term));
   let [looked, passed, rest] = [0, 0, -1];
   const visit = (key: string, value?: Buffer): boolean => {
-    if (looked >= wanted || passed >= wanted + EXPIRED_PASSED_MAX.value) {
-      const position = POSITION_RANGE + scanHash(key);
-      if (keyspace.bookmarks.hold(formatCursor({ slot, position }), metaKey(slot, key))) {
-        rest = position;
-        return false;
-      }
+    if (looked >= count || passed >= count + EXPIRED_PASSED_MAX.value) {
+      rest = POSITION_RANGE + bookmarks.add(slot, term, { from: metaKey(slot, key), previous });
+      return false;
     }
     if (value === undefined) passed += 1;
     else looked += 1;
     if (value !== undefined && passes(filter, key, value)) keys.push(key);
     return true;
   };
-  keyspace.scanSlot(slot, visit, startOf(context, place), visit);
+  keyspace.scanSlot(slot, visit, from, visit);
   return { looked, rest };
-}
-
-function startOf({ keyspace }: CommandContext, place: ScanPlace): ByteKey {
-  const { slot, position } = place;
-  let from = metaRangeStart(slot, 0);
-  if (position === 0) return from;
-  const marked = keyspace.bookmarks.find(formatCursor(place));
-  if (marked !== undefined) return marked;
-  const search = (key: string): boolean => {
-    if (POSITION_RANGE + scanHash(key) !== position) return true;
-    from = metaKey(slot, key);
-    return false;
-  };
-  keyspace.scanSlot(slot, search, from, search);
-  return from;
 }
 
 /** One step in a database above 0, whose keys are stored in order of their hash. The cursor is the position alone. */

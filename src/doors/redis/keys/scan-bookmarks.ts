@@ -1,34 +1,69 @@
 /**
- * The keys at which scans of large slots go on, by the hash that their cursors carry (execution/scan.ts). They are only names, so
- * they stay true whatever happens to the data, and a scan whose bookmark is lost looks for the key. One table serves a door.
+ * The keys at which scans of large slots go on, by the number that their cursors carry (execution/scan.ts). They are only names, so
+ * they stay true whatever happens to the data. One table serves a door.
+ *
+ *   number = term * 2^24 + how many the slot has had in that term
+ *
+ * Invariant: no number of a slot is given out twice, by any node, since a slot has one leader in a term and its terms only rise. So a
+ * cursor finds its own bookmark or none.
  */
+import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import type { ByteKey } from '../../../storage/ordered-store.ts';
+import { POSITION_BITS } from './scan-hash.ts';
 
-/** Scans that are under way or were abandoned. */
-const BOOKMARKS_MAX = threshold('redis.scanBookmarks', 1_024, 1);
+/** Two for each scan that is under way, and what others have left. */
+const BOOKMARKS_MAX = threshold('redis.scanBookmarks', 2_048, 1);
+const NUMBERS_PER_TERM = 2 ** 24;
+const TERMS = 2 ** POSITION_BITS / NUMBERS_PER_TERM;
+/** Parts grow towards this size as a term's numbers are used, so that those last for 8 billion keys. */
+const LAST_PART_KEYS = 1_024;
+
+export interface Bookmark {
+  readonly from: ByteKey;
+  /** The number of the scan's bookmark before this one. */
+  readonly previous: number | undefined;
+}
 
 export class ScanBookmarks {
-  /** By cursor, oldest first. Scans with the same COUNT get the same cursors. */
-  readonly #marks = new Map<string, { readonly from: ByteKey; holders: number }>();
+  /** Oldest first. */
+  readonly #marks = new Map<number, Bookmark>();
+  /** By slot. */
+  readonly #given = new Map<number, { readonly term: number; readonly count: number }>();
 
-  find(cursor: string): ByteKey | undefined {
-    return this.#marks.get(cursor)?.from;
+  /** The scan has got this far, so its bookmark before goes. This one stays, since the step may be repeated. */
+  use(slot: number, number: number): ByteKey | undefined {
+    const mark = this.#marks.get(nameOf(slot, number));
+    if (mark?.previous !== undefined) this.#marks.delete(nameOf(slot, mark.previous));
+    return mark?.from;
   }
 
-  /** False when the cursor stands for another key. */
-  hold(cursor: string, from: ByteKey): boolean {
-    const mark = this.#marks.get(cursor) ?? { from, holders: 0 };
-    if (mark.from !== from) return false;
-    mark.holders += 1;
-    this.#marks.delete(cursor);
-    this.#marks.set(cursor, mark);
-    if (this.#marks.size > BOOKMARKS_MAX.value) this.#marks.delete(this.#marks.keys().next().value as string);
-    return true;
+  /** A replica that reads without leading has the term 0. */
+  hasNumber(slot: number, term: number): boolean {
+    return term > 0 && term < TERMS && this.#count(slot, term) < NUMBERS_PER_TERM;
   }
 
-  release(cursor: string): void {
-    const mark = this.#marks.get(cursor);
-    if (mark !== undefined && --mark.holders === 0) this.#marks.delete(cursor);
+  partKeys_min(slot: number, term: number): number {
+    return Math.floor((LAST_PART_KEYS * this.#count(slot, term)) / NUMBERS_PER_TERM);
   }
+
+  /** Returns its number. */
+  add(slot: number, term: number, mark: Bookmark): number {
+    assert(this.hasNumber(slot, term), 'a bookmark has a number of its own');
+    const count = this.#count(slot, term);
+    const number = term * NUMBERS_PER_TERM + count;
+    this.#given.set(slot, { term, count: count + 1 });
+    this.#marks.set(nameOf(slot, number), mark);
+    if (this.#marks.size > BOOKMARKS_MAX.value) this.#marks.delete(this.#marks.keys().next().value as number);
+    return number;
+  }
+
+  #count(slot: number, term: number): number {
+    const given = this.#given.get(slot);
+    return given?.term === term ? given.count : 0;
+  }
+}
+
+function nameOf(slot: number, number: number): number {
+  return slot * 2 ** POSITION_BITS + number;
 }
