@@ -3,6 +3,7 @@ import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
 import { FolkmootError } from '../../base/errors.ts';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
+import { slotOfString } from '../../doors/redis/protocol/slot.ts';
 import { crc64 } from '../../doors/redis/rdb/crc64.ts';
 import { DumpWriter, TRAILER_BYTES } from '../../doors/redis/rdb/dump-writer.ts';
 import {
@@ -15,7 +16,9 @@ import {
   writeKey,
 } from '../../doors/redis/rdb/file.ts';
 import { type Dialect, readDump, writeDump } from '../../doors/redis/rdb/value.ts';
+import { CopiedKeys } from './copied-keys.ts';
 import { readKeys, Tally, versionOf } from './key-copier.ts';
+import { ScratchMap } from './scratch-map.ts';
 import { searchIndexesOf } from './search-indexes.ts';
 import type { RedisAddress } from './server.ts';
 import { Primary, requireSingleEndpoint } from './source.ts';
@@ -57,7 +60,25 @@ async function recordsOf(job: Export, number: number, keys: readonly string[]): 
   return writer.toBuffer();
 }
 
-/** The door's SCAN returns no key twice, which an RDB file must not have. */
+/**
+ * An RDB file must not have a key twice. The door's SCAN repeats keys only of a slot that takes several pages, so it is enough to remember
+ * those of each page's first and last slot.
+ */
+async function* distinctKeys(source: Primary, database: number): AsyncGenerator<string[]> {
+  const seen = new CopiedKeys(await ScratchMap.open());
+  try {
+    for await (const keys of source.keys(database)) {
+      const slots = keys.map(slotOfString);
+      const mayRepeat = (at: number): boolean => slots[at] === slots[0] || slots[at] === slots.at(-1);
+      const watched = keys.filter((_, at) => mayRepeat(at)).map((key) => ({ key, expire_ms: Infinity }));
+      const added = await seen.add(database, watched);
+      yield keys.filter((key, at) => !mayRepeat(at) || added.has(key));
+    }
+  } finally {
+    await seen.close();
+  }
+}
+
 async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   const { source } = job;
   yield fileHeader(job.version);
@@ -65,7 +86,7 @@ async function* contentOf(job: Export): AsyncGenerator<Buffer> {
   const { database } = source.server.address;
   // Not those that INFO names: it leaves out what it cannot count while a leader is missing.
   for (const number of database === undefined ? Array(DATABASE_COUNT).keys() : [database]) {
-    for await (const keys of source.keys(number)) if (keys.length > 0) yield recordsOf(job, number, keys);
+    for await (const keys of distinctKeys(source, number)) if (keys.length > 0) yield recordsOf(job, number, keys);
   }
   const indexes = await searchIndexesOf(source.server, job.print);
   job.indexes = indexes.length;

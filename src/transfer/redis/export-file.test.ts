@@ -1,0 +1,26 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { startDoors } from '../../doors/redis/door.test-support.ts';
+import { ScanBookmarks } from '../../doors/redis/keys/scan-bookmarks.ts';
+import { exportRdbFile } from './export-file.ts';
+import { parseRedisUrl } from './server.ts';
+
+test('a file has each key once, although SCAN begins a large slot again', async () => {
+  const [doors, folder] = [await startDoors(3, 6), mkdtempSync(join(tmpdir(), 'folkmoot-export-'))];
+  onTestFinished(async () => {
+    vi.restoreAllMocks();
+    await doors.stop();
+    rmSync(folder, { recursive: true });
+  });
+  const client = await doors.single();
+  const keys = Array.from({ length: 1_200 }, (_, index) => `${index % 3 === 0 ? '' : '{tag}'}key-${index}-`);
+  await Promise.all(keys.map((key) => client.call('SET', key, '1')));
+  const lost = vi.spyOn(ScanBookmarks.prototype, 'use').mockReturnValue(undefined);
+  const path = join(folder, 'dump.rdb');
+  await exportRdbFile(parseRedisUrl(`redis://127.0.0.1:${client.socket.remotePort}/0`, 0), path, () => {});
+  expect(lost).toHaveBeenCalled();
+  const written = readFileSync(path, 'latin1').match(/key-\d+-/g) ?? [];
+  expect([written.length, new Set(written).size]).toEqual([keys.length, keys.length]);
+});
