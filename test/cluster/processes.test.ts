@@ -338,17 +338,17 @@ describe('one machine', () => {
   });
 });
 
-test('recover goes on with all processes of the surviving machine', async () => {
+test('recover goes on with all processes of the surviving machine, also at a new address', async () => {
   const nodes = await StartedNodes.make('--processes=2', ...CALM_FLAGS);
   try {
-    const members = (await freeAddresses(2)) as [NodeAddress, NodeAddress];
+    const [moved, ...members] = (await freeAddresses(3)) as [NodeAddress, NodeAddress, NodeAddress];
     await nodes.startAll(members, 120_000);
     await fill(members[0]);
     await nodes.kill(0, 1);
     const { stdout, code } = await folkmoot('recover', 'node-2', '--yes', `--data=${nodes.dataOf(1)}`);
     expect([code, stdout]).toEqual([0, expect.stringContaining('Survivors: node-2, node-2/2')]);
-    await nodes.start(1, members[1], members).ready();
-    await expectAllKeys(members[1]);
+    await nodes.start(1, moved, [moved]).ready();
+    await expectAllKeys(moved);
   } finally {
     await nodes.close();
   }

@@ -19,7 +19,7 @@ import {
 } from '../../metadata/metadata.ts';
 import { successorsOf } from '../../reshape/records.ts';
 import { slotKey, TABLE_SPACE_FIRST } from '../../routing/key-spaces.ts';
-import { type ClusterReply, reply } from '../cluster-messages.ts';
+import { type ClusterReply, reply, type Seed } from '../cluster-messages.ts';
 import { IdentityKeeper } from '../identity-keeper.ts';
 import { replicaFinder, surveyStorage } from './inventory.ts';
 import { markSurvivor } from './mark-folder.ts';
@@ -28,6 +28,8 @@ import { finishRecovery } from './recovery-start.ts';
 /** Each has the slot of its id, and one key. */
 const TABLETS = [2, 3];
 const keyOf = (tablet: number): string => `${slotKey(TABLE_SPACE_FIRST, tablet)}key`;
+/** Nodes listen at the port of their id now, so this one at that which follows its first process's. */
+const FURTHER: Seed = { node: 4, host: 'old', port: 7072, sibling: { machine: 3, number: 2 } };
 const HASTY_CLOCK = {
   wall_ms: () => 0,
   monotonic_ms: () => 0,
@@ -37,8 +39,9 @@ const HASTY_CLOCK = {
 function putMetadata(transaction: Transaction): void {
   const counts = { initialNodes: 7, replicationFactor: 7, tabletCount: 2, nextNode: 8, nextTablet: 4 };
   putCluster(transaction, { clusterId: 'old', initialMembers: [], ...counts });
-  for (const id of [1, 2, 3])
-    putNode(transaction, { id, redisId: '', name: `db-${id}`, host: '', zone: '', ports: NO_PORTS, token: '' });
+  const blank = { redisId: '', host: '', zone: '', ports: NO_PORTS, token: '' };
+  for (const id of [1, 2, 3]) putNode(transaction, { id, name: `db-${id}`, ...blank });
+  putNode(transaction, { id: FURTHER.node, name: 'db-3/2', ...blank, sibling: FURTHER.sibling });
   for (const id of TABLETS)
     putTablet(transaction, {
       id,
@@ -66,7 +69,7 @@ class Folder {
   static async of(node: number, ...ahead: number[]): Promise<Folder> {
     const folder = new Folder(node);
     await folder.#disk.makeFolder('/data');
-    await folder.#identity.change({ clusterId: 'old', node });
+    await folder.#identity.change({ clusterId: 'old', node, seeds: [FURTHER] });
     const storage = await folder.#open();
     for (const id of [METADATA_TABLET, ...TABLETS]) {
       const replica = new OfflineReplica(folder.store);
@@ -113,6 +116,10 @@ class Folder {
     const { inventory, metadata } = surveyStorage(await this.#read(), this.spare, this.node);
     await markSurvivor(this.#disk, '/data', this.#identity.current, { survivors, inventory, at_ms: 0 }, metadata);
     await this.#identity.beginLife('');
+  }
+
+  machineOf(node: number): number {
+    return this.#identity.machineOf(node);
   }
 
   get answer(): ClusterReply {
@@ -249,4 +256,11 @@ test('a survivor that waits for a third goes by the newest inventory of the seco
   });
   await late.start(answersOf(...all));
   expect(await waiting.contents()).toEqual([1, 1]);
+});
+
+test('survivors at new addresses find a further process beside its first one, and remember its machine', async () => {
+  const all = await Promise.all([Folder.of(1), Folder.of(3), Folder.of(FURTHER.node)]);
+  for (const folder of all) await folder.mark(1, 3, FURTHER.node);
+  for (const folder of all) await folder.start(answersOf(...all));
+  expect(all.map((folder) => folder.machineOf(FURTHER.node))).toEqual([3, 3, 3]);
 });

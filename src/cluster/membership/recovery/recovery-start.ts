@@ -5,6 +5,7 @@
  */
 
 import { FolkmootError } from '../../../base/errors.ts';
+import { ownPortsOf } from '../../../base/process-ports.ts';
 import type { KeyFinder, OrderedStore } from '../../../storage/ordered-store.ts';
 import { replicaId } from '../../../tablet/replica-id.ts';
 import { copyState, OfflineReplica, ReplicaRewriter } from '../../../tablet/replicas/offline-replicas.ts';
@@ -75,7 +76,7 @@ export async function finishRecovery(options: RecoveryStartOptions): Promise<voi
   }
   await identity.change({
     recovery: { ...recovery, isDone: true, plan: plan.digest },
-    seeds: survivors.map(({ seed }) => seed),
+    seeds: survivors.map(({ seed, inventory: { node } }) => (node.sibling ? { ...seed, sibling: node.sibling } : seed)),
     voters: [plan.sources.get(METADATA_TABLET) as NodeId],
   });
   logger.warn(
@@ -105,8 +106,16 @@ async function findSurvivors(options: RecoveryStartOptions, recovery: Recovery):
         plan: answer.plan,
       });
   };
+  // A machine may have a new address, and --join names only its first process.
+  const besideFirstOnes = (): HostPort[] =>
+    identity.others.flatMap(({ node, sibling }) => {
+      const first = sibling && found.get(sibling.machine)?.seed;
+      if (!first || !missing().includes(node)) return [];
+      return { host: first.host, port: ownPortsOf(first.port, sibling.number).peer };
+    });
   for (let warnAt_ms = 0; missing().length > 0; await delay(clock, POLL_MS)) {
     await Promise.all(others.map(askOne));
+    await Promise.all(besideFirstOnes().map(askOne));
     if (isStopped()) throw new FolkmootError('DRAINING', 'the node was stopped before it served', 'Start it again.');
     if (missing().length === 0 || clock.monotonic_ms() < warnAt_ms) continue;
     warnAt_ms = clock.monotonic_ms() + WARN_INTERVAL_MS;
