@@ -57,6 +57,8 @@ export class MemberAddresses {
   elsewhere(): HostPort[] {
     const { machineOf, current, others } = this.#options.identity;
     const siblings: readonly HostPort[] = others.filter(({ node }) => machineOf(node) === machineOf(current.node));
+    // A further process is told of its first one, perhaps at another address than the members know it by.
+    if (machineOf(current.node) !== current.node && siblings.length === others.length) return [];
     return this.others().filter((place) => !siblings.includes(place));
   }
 
