@@ -83,7 +83,9 @@ function requireSurvivor({ folder, identity, survey }: Found, survivors: readonl
   throw new FolkmootError(
     'OPTION_INVALID',
     `${folder} is the folder of ${survey.inventory.node.name}, which is not among the survivors`,
-    'Name all survivors, this one included.',
+    survey.inventory.node.sibling === undefined
+      ? 'Name all survivors, this one included.'
+      : `Name it by its id, ${identity.node}, on all survivors. If that process had left the cluster, move its folder away instead.`,
   );
 }
 

@@ -28,6 +28,7 @@ export async function adminSurface(): Promise<Surface> {
   const open: Partial<AdminSource> = {
     ready: () => true,
     healthy: () => ({ ok: true, reasons: [] }),
+    probeSiblings: async () => [],
     metricsText: async () => 'folkmoot_x 1\n',
   };
   // `/readyz` looks at it, too, so it is known by what must not leave.

@@ -19,7 +19,6 @@ import {
   TransactionRecords,
 } from '../catalog/catalog-store.ts';
 import { isFollowedSection, type NewTablet } from '../catalog/standby-record.ts';
-import { countMachines } from '../machines.ts';
 import {
   CLUSTER_KEY,
   type ClusterRecord,
@@ -32,6 +31,7 @@ import { emptyTablet } from '../placement/empty-tablet.ts';
 import type { Slot } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
 import { keysOf } from './chunks.ts';
+import { foundingNodes } from './founding-nodes.ts';
 
 /** Tablets that have been replaced may still hold elections, and doors take a later term for a later time. */
 const TERMS_SKIPPED = 100;
@@ -137,10 +137,8 @@ export function replaceTablets(
   const state = readMetadata(transaction);
   const cluster = state.cluster as ClusterRecord;
   const term = Math.max(term_min, ...node.view().tablets.map(({ term }) => term));
-  // A tablet that is founded on dead nodes may never have a majority.
-  const living = new Map([...state.nodes].filter(([id, { leaving }]) => node.isAlive(id) && leaving !== true));
-  const wanted = Math.min(cluster.replicationFactor, countMachines(state.nodes.values()));
-  const nodes = countMachines(living.values()) >= wanted ? living : state.nodes;
+  const founders = foundingNodes([...state.nodes.values()], cluster.replicationFactor, (id) => node.isAlive(id));
+  const nodes = new Map(founders.map((record) => [record.id, record]));
   const replaced = { fence: readCatalogVersion(transaction), term: term + TERMS_SKIPPED };
   for (const id of state.tablets.keys()) deleteTablet(transaction, id);
   for (const [number, { slotFirst, slotLast, sections }] of spans.entries())

@@ -98,7 +98,7 @@ export class DoorPorts {
       throw listenError(error, host, port, ALL_PORTS[name].option);
     }
     server.on('error', (error) => logger.error({ error: error.message }, `${name} port failed`));
-    const bound = (server.address() as AddressInfo).port;
+    const bound = (server.address() as AddressInfo | null)?.port ?? port;
     this.#servers.set(name, { port: bound, isOpen: true, close: (done) => server.close(done) });
   }
 

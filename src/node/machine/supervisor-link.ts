@@ -24,6 +24,7 @@ export class SupervisorLink implements HandedPorts {
   answerer: Answerer | undefined;
   readonly #doors = new Map<PortName, (socket: Socket) => void>();
   readonly #questions = new Map<number, (answers: readonly Answers[Topic][]) => void>();
+  readonly #asked = new Map<Topic, Promise<readonly Answers[Topic][]>>();
   #lastQuestion = 0;
 
   constructor() {
@@ -43,13 +44,17 @@ export class SupervisorLink implements HandedPorts {
     };
   }
 
-  /** For the first process. The supervisor bounds the wait. */
+  /** For the first process. The supervisor bounds the wait. Anybody may call the probes, so callers share a question that is open. */
   askSiblings<T extends Topic>(topic: T): Promise<readonly Answers[T][]> {
-    const id = ++this.#lastQuestion;
-    return new Promise((resolve) => {
-      this.#questions.set(id, (answers) => resolve(answers as readonly Answers[T][]));
-      void this.tell({ type: 'ask-siblings', id, topic });
-    });
+    const answers =
+      this.#asked.get(topic) ??
+      new Promise<readonly Answers[Topic][]>((resolve) => {
+        const id = ++this.#lastQuestion;
+        this.#questions.set(id, resolve);
+        void this.tell({ type: 'ask-siblings', id, topic });
+      }).finally(() => this.#asked.delete(topic));
+    this.#asked.set(topic, answers);
+    return answers as Promise<readonly Answers[T][]>;
   }
 
   /** Resolves when the report has left this process. */
