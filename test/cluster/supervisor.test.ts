@@ -92,9 +92,9 @@ test("the first process is started again without the first user's password", asy
   await until('it has ended', () => machine.stderr.includes('is started again'));
   await until('it serves again', async () => {
     const answer = await fetch(`http://${address.host}:${address.ports.admin}/readyz/node`).catch(() => undefined);
-    return answer?.ok === true || machine.stderr.includes('cannot read');
+    return answer?.ok === true || machine.stderr.includes(file);
   });
-  expect(machine.stderr).not.toContain('cannot read');
+  expect(machine.stderr).not.toContain(file);
 });
 
 test('a connection from before the cluster was formed can get the invalidations of one to another process', async () => {

@@ -224,6 +224,11 @@ describe.skipIf(!hasPostgres)(`the PostgreSQL group${needsPostgres}`, () => {
       await untilGroup(cluster, 'one server', ({ availability }) => availability === 'serving', SETTLE_MS);
       // The others may have cloned it by now, so only the record says that it went on alone.
       expect((await groupOf(cluster)).overrides).toMatchObject([{ epoch: Number(number), pledged: [left.id] }]);
+      // They were started without waiting, and a gateway refuses clients until its node has confirmed the users.
+      for (const { host, ports, name } of [primary, lost]) {
+        const isReady = async (): Promise<boolean> => (await fetch(`http://${host}:${ports.admin}/readyz/node`)).ok;
+        await cluster.waitFor(isReady, { what: `a ready ${name}` });
+      }
       expect(await writers.lost(primary)).toEqual([]);
       await runSql(lost, 'INSERT INTO ledger VALUES (-1)');
     },
