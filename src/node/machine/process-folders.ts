@@ -5,6 +5,7 @@
 import { open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessAbsent } from '../../base/absence.ts';
+import { assert } from '../../base/assert.ts';
 import { folderError } from '../../base/errors.ts';
 import { PROCESSES_MAX } from '../../base/process-ports.ts';
 import { isLockFile } from '../folder-lock.ts';
@@ -36,6 +37,7 @@ export async function storedProcesses(dataFolder: string): Promise<number[]> {
 
 /** For a process that the cluster has removed. The rename comes first, so that no start finds half a folder. */
 export async function discardProcessFolder(dataFolder: string, number: number): Promise<void> {
+  assert(number > 1, 'the data folder itself is never deleted');
   const folder = processFolder(dataFolder, number);
   await rm(`${folder}${DISCARDED}`, { recursive: true, force: true });
   await rename(folder, `${folder}${DISCARDED}`);

@@ -5,6 +5,7 @@
  * A process gets one socket at a time, and confirms it. Node.js would queue more, but never closes them if the process dies.
  */
 import { createServer, type Server, type Socket } from 'node:net';
+import { assert } from '../../base/assert.ts';
 import { listenError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import { ALL_PORTS, type NodePorts } from '../../base/ports.ts';
@@ -121,6 +122,7 @@ export class SharedPorts {
   #handNext(queue: Queue): void {
     const next = queue.unconfirmed === null ? queue.waiting.shift() : undefined;
     if (next === undefined) return;
+    assert(this.#queues.get(queue.taker) === queue, 'a process that has ended gets no socket');
     const serial = ++this.#lastSerial;
     const timer = setInterval(() => {
       // In a process without a free descriptor, Node.js drops the socket together with its message.

@@ -1,5 +1,6 @@
 /** A process's end of the IPC channel to its machine's supervisor. */
 import type { Socket } from 'node:net';
+import { assert } from '../../base/assert.ts';
 import type { PortName } from '../../base/ports.ts';
 import { SHARED_PORTS, type SharedPort } from '../../base/process-ports.ts';
 import type { HandedPorts } from '../../doors/common/handed-ports.ts';
@@ -36,7 +37,8 @@ export class SupervisorLink implements HandedPorts {
   }
 
   open(name: PortName, accept: (socket: Socket) => void): () => void {
-    const port = name as SharedPort;
+    assert(this.has(name) && !this.#doors.has(name), 'a shared port has one door');
+    const port = name;
     this.#doors.set(port, accept);
     void this.tell({ type: 'port', port, isOpen: true });
     return () => {

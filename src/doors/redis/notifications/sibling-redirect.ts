@@ -2,6 +2,7 @@
  * CLIENT TRACKING REDIRECT to a connection of another process of this machine. Invalidations travel in one call at a time. If a call
  * gets no answer, its keys may be lost, so the next one declares the whole cache void.
  */
+import { assert } from '../../../base/assert.ts';
 import type { Clock } from '../../../base/clock.ts';
 import { count, finite, listOf, orNull, recordOf, type TypeOf, text } from '../../../base/shape.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
@@ -84,6 +85,7 @@ export class SiblingRedirect {
 
   async #sendAll(): Promise<void> {
     const { rpc, clock, router } = this.#services;
+    assert(!this.#isSending, 'invalidations travel in one call at a time');
     this.#isSending = true;
     while (!this.isBroken && this.#waiting?.size !== 0) {
       const keys = this.#waiting && [...this.#waiting];
