@@ -1,6 +1,6 @@
 /**
  * What hashes, sets, sorted sets and lists have in common: a metadata value that holds either all elements, packed, or
- * an id below which each element is an entry of its own.
+ * an id below which each element is an entry of its own. Only a list puts several into one (list-pages.ts).
  *
  *   open (the type's own function) -> read, change -> save once
  *
@@ -15,7 +15,7 @@ import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType, writeHeader } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
-import { CountedIndex } from './counted-index.ts';
+import { CountedIndex, type WeightOf } from './counted-index.ts';
 import { ElementSpace } from './element-space.ts';
 import { IndexTree } from './index-cache.ts';
 import type { CollectionLimits } from './limits.ts';
@@ -49,6 +49,8 @@ export class LargePart {
   readonly space: ElementSpace;
   bytes: number;
   expiring: number;
+  /** How many elements an entry holds, where that can be more than one. To be set before `index` is used. */
+  weightOf: WeightOf | undefined;
   readonly #keyspace: Keyspace;
   readonly #slot: number;
   readonly #order: string;
@@ -84,7 +86,7 @@ export class LargePart {
     const { id, count, levels } = this.#head;
     const raw = this.#raw;
     this.#tree = raw === undefined ? new IndexTree(undefined) : this.#keyspace.indexes.open(this.#slot, id, raw);
-    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels);
+    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, this.weightOf);
     return this.#index;
   }
 
@@ -117,7 +119,7 @@ export abstract class Collection {
   /** The metadata value as it was read; undefined for a collection that is new. */
   protected readonly raw: Buffer | undefined;
   protected large: LargePart | undefined;
-  /** Means nothing once it is large. */
+  /** Means nothing once it is large, except in a list. */
   protected packed: PackedElements;
   readonly #traits: CollectionTraits;
   readonly #host: CollectionContext;
@@ -153,7 +155,11 @@ export abstract class Collection {
   protected defers({ count, bytes }: LargePart, elements: number, visits_max: number): boolean {
     if (elements * (1 + bytes / count / VISIT_BYTES) <= visits_max || elements < count * DEFERRED_PART_MIN)
       return false;
-    return this.#host.hasVersion?.(ClusterVersion.v0_4) === true;
+    return this.hasVersion(ClusterVersion.v0_4);
+  }
+
+  protected hasVersion(version: ClusterVersion): boolean {
+    return this.#host.hasVersion?.(version) === true;
   }
 
   get isLarge(): boolean {
@@ -213,10 +219,19 @@ export abstract class Collection {
     return raw !== undefined && hasFlag(raw, ValueFlag.elementsOutside) && readLargeHead(raw).id === part.id;
   }
 
+  protected get isEmpty(): boolean {
+    return (this.large === undefined ? this.packed.bytes : this.large.count) === 0;
+  }
+
+  /** A buffer for the metadata of a large collection, whose first `headEnd` bytes the caller fills. */
+  protected largeValue(headEnd: number): Buffer {
+    return Buffer.allocUnsafe(headEnd);
+  }
+
   /** Writes the metadata, or removes the key when no element is left. */
   save(): void {
     const { keyspace, large } = this;
-    if ((large === undefined ? this.packed.bytes : large.count) === 0) {
+    if (this.isEmpty) {
       if (large !== undefined && !this.#isStored(large)) keyspace.discard(this.slot, large.id);
       if (this.raw !== undefined) keyspace.remove(this.slot, this.key);
       return;
@@ -237,7 +252,7 @@ export abstract class Collection {
     const header = headerBytes(this.expire_ms);
     const at = header + headBytes(next_ms);
     const flags = (large === undefined ? 0 : ValueFlag.elementsOutside) | (next_ms === 0 ? 0 : ValueFlag.fieldsExpire);
-    const value = large === undefined ? this.packed.toValue(at) : Buffer.allocUnsafe(at + LARGE_BYTES);
+    const value = large === undefined ? this.packed.toValue(at) : this.largeValue(at + LARGE_BYTES);
     const { term, sequence } = keyspace.transaction;
     writeHeader(value, this.#traits.type, flags, term, sequence, this.expire_ms);
     writeHead(value, header, this.encoding, next_ms);

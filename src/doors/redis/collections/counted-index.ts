@@ -16,6 +16,9 @@
  *     and at most FAN_MAX entries. With no level at all there are at most LEAF_MAX elements.
  *  4. Blocks below a quarter of that are merged with a neighbour of the same parent, unless there is none.
  *
+ * An entry of a list can hold several elements, up to half of LEAF_MAX, and counts as that many: its weight. Blocks are cut between
+ * entries, so one may exceed LEAF_MAX by less than an entry's weight. Ranks of keys and fingerprints are not for such an index.
+ *
  * Used by all large collections (collection.ts). `levels` and `count` are kept in the collection's metadata.
  */
 import { assert } from '../../../base/assert.ts';
@@ -35,6 +38,14 @@ const leastOf = (size_max: number): number => size_max >> 2;
 const builtOf = (size_max: number): number => size_max - leastOf(size_max);
 const COUNTER_BYTES = 6;
 const LEVELS_MAX = 8;
+
+export type WeightOf = (value: Buffer) => number;
+
+/** An element: its entry, and its place among the elements of that entry. */
+interface Located {
+  readonly key: string;
+  readonly place: number;
+}
 
 interface Entry {
   /** The separator, or on level 0 the element. */
@@ -57,8 +68,10 @@ export class CountedIndex {
   /** First char of the elements that are counted. */
   readonly #order: string;
   readonly #orderEnd: string;
+  readonly #weightOf: WeightOf | undefined;
 
-  constructor(space: ElementSpace, tree: IndexTree, order: string, count: number, levels: number) {
+  constructor(space: ElementSpace, tree: IndexTree, order: string, count: number, levels: number, weightOf?: WeightOf) {
+    this.#weightOf = weightOf;
     this.#space = space;
     this.#tree = tree;
     this.#order = order;
@@ -68,27 +81,32 @@ export class CountedIndex {
   }
 
   /** The element `key`, which was not there, has been put into the space. */
-  inserted(key: string): void {
+  inserted(key: string, weight = 1): void {
     this.#noteEnds(undefined, key);
-    this.count += 1;
-    const size = this.#add(key, 1);
-    if (size <= LEAF_MAX.value) return;
-    if (this.levels === 0) this.#addLevel(undefined);
-    this.#splitLeaf(this.#path(key));
+    this.reweighed(key, weight);
   }
 
   /** The element `key` has been deleted from the space. */
-  removed(key: string): void {
-    assert(this.count > 0, 'an element that is removed was counted');
+  removed(key: string, weight = 1): void {
     this.#noteEnds(key, undefined);
-    this.count -= 1;
-    const size = this.#add(key, -1);
-    assert(size >= 0, 'a block has no fewer than zero elements');
-    if (this.levels > 0 && size < leastOf(LEAF_MAX.value)) this.#merge(1, this.#path(key));
+    this.reweighed(key, -weight);
+  }
+
+  /** The entry `key` has been written with so many more elements, or fewer. */
+  reweighed(key: string, by: number): void {
+    if (by === 0) return;
+    this.#tree.stamp = undefined;
+    this.count += by;
+    const size = this.#add(key, by);
+    assert(size >= 0 && this.count >= 0, 'an element that is removed was counted');
+    if (by > 0 && size > LEAF_MAX.value) {
+      if (this.levels === 0) this.#addLevel(undefined);
+      this.#splitLeaf(this.#path(key));
+    } else if (by < 0 && this.levels > 0 && size < leastOf(LEAF_MAX.value)) this.#merge(1, this.#path(key));
   }
 
   /**
-   * Deletes the elements from <= rank < to from the space, and their blocks, without visiting them. On each level the blocks of the
+   * Deletes the elements from <= rank < to, which are whole entries, from the space, and their blocks, without visiting them. On each level the blocks of the
    * first and the last one become one, which has less than twice the allowed size: a single split puts it right.
    */
   deleteRanks(from: number, to: number): void {
@@ -234,7 +252,18 @@ export class CountedIndex {
   /** The element with so many below it; undefined past the end. */
   at(rank: number): string | undefined {
     if (rank < 0 || rank >= this.count) return undefined;
-    if (rank === 0 || rank === this.count - 1) return this.end(rank > 0);
+    return rank === 0 || rank === this.count - 1 ? this.end(rank > 0) : this.locate(rank).key;
+  }
+
+  /** The element with so many below it, which is there. */
+  locate(rank: number): Located {
+    assert(rank >= 0 && rank < this.count, 'a rank is within the collection');
+    if (rank === 0) return { key: this.end(false) as string, place: 0 };
+    if (rank === this.count - 1) {
+      const key = this.end(true) as string;
+      const weight = this.#weightOf?.(this.#space.get(this.#order + key) as Buffer) ?? 1;
+      return { key, place: weight - 1 };
+    }
     let rest = rank;
     let block: Step | undefined;
     for (let level = this.levels, node = this.#top(); node !== undefined; level -= 1) {
@@ -251,11 +280,11 @@ export class CountedIndex {
   }
 
   /** Makes the index of a space whose elements are `keys`, ascending, and which has none yet. */
-  build(keys: readonly string[]): void {
+  build(keys: readonly string[], weights?: readonly number[]): void {
     assert(this.levels === 0 && this.count === 0, 'an index is built once');
-    this.count = keys.length;
-    if (keys.length <= LEAF_MAX.value) return;
-    let entries = keys.map((key) => ({ key, count: 1 }));
+    this.count = weights === undefined ? keys.length : sum(weights);
+    if (this.count <= LEAF_MAX.value) return;
+    let entries = keys.map((key, at) => ({ key, count: weights?.[at] ?? 1 }));
     for (
       let size = builtOf(LEAF_MAX.value);
       this.levels === 0 || entries.length > FAN_MAX.value;
@@ -269,9 +298,14 @@ export class CountedIndex {
 
   #group(children: readonly Entry[], size: number): Entry[] {
     const groups: Entry[] = [];
-    for (let from = 0; from < children.length; from += size) {
-      const part = children.slice(from, from + size);
-      groups.push({ key: this.#boundary(children, from), count: sum(part.map((child) => child.count)) });
+    for (let at = 0; at < children.length; ) {
+      const from = at;
+      let count = 0;
+      // The size of a block of level 1 is in elements, and that of any other in children.
+      const fits = (child: Entry): boolean => (this.levels === 0 ? count + child.count : at - from + 1) <= size;
+      do count += (children[at++] as Entry).count;
+      while (at < children.length && fits(children[at] as Entry));
+      groups.push({ key: this.#boundary(children, from), count });
     }
     return groups;
   }
@@ -298,8 +332,10 @@ export class CountedIndex {
   #splitLeaf(path: Step[]): void {
     const { node, at } = path[0] as Step;
     const count = node.counts[at] as number;
-    const middle = count >>> 1;
-    const boundary = shortestBetween(this.#element(path[0], middle - 1), this.#element(path[0], middle));
+    const { key, place } = this.#element(path[0], count >>> 1);
+    const middle = (count >>> 1) - place;
+    assert(middle > 0, 'an entry weighs at most half a block');
+    const boundary = shortestBetween(this.#element(path[0], middle - 1).key, key);
     this.#insert(1, node, at, { boundary, count: count - middle, below: undefined });
     this.#splitNode(1, path);
   }
@@ -377,10 +413,22 @@ export class CountedIndex {
   }
 
   /** The element of a block with so many of it before it. An index without levels has no blocks. */
-  #element(block: Step | undefined, index: number): string {
-    const found = this.#space.keyAt(...this.#rangeOf(block), index);
+  #element(block: Step | undefined, index: number): Located {
+    const weightOf = this.#weightOf;
+    let found: string | undefined;
+    let place = 0;
+    if (weightOf === undefined) found = this.#space.keyAt(...this.#rangeOf(block), index);
+    else {
+      place = index;
+      this.#space.scan(...this.#rangeOf(block), false, (key, value) => {
+        const weight = weightOf(value);
+        if (place < weight) found = key;
+        else place -= weight;
+        return found === undefined;
+      });
+    }
     assert(found !== undefined, 'counters are true');
-    return found.slice(1);
+    return { key: found.slice(1), place };
   }
 
   #rangeOf(block: Step | undefined): [lo: string, hi: string] {

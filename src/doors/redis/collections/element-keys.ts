@@ -3,7 +3,7 @@
  *
  *   'd' | hash u48 | member  -> hash: field data; set: member data; sorted set: score and member data
  *   's' | score 8 | member   -> sorted set: the order by score and member
- *   'l' | position           -> list: the element
+ *   'l' | position           -> list: a page (list-pages.ts)
  *   'x' | expire_ms u64 | hash u48 | member -> hash: the order in which fields expire
  *   'i' | level | separator  -> counted-index.ts
  *   'c'                      -> list-bytes.ts, stale-members.ts

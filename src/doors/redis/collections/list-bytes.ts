@@ -7,24 +7,25 @@
 import { threshold } from '../../../base/thresholds.ts';
 import type { LargePart } from './collection.ts';
 import { Order, OrderEnd, TIDY_CURSOR } from './element-keys.ts';
+import type { PageFormat } from './list-pages.ts';
 
 const BATCH_BYTES = threshold('redis.recountedListBytes', 4_096);
 
-/** The element at a position has come, gone or changed its length. */
+/** The page at a position has come, gone or changed its length. */
 export function addBytes(large: LargePart, position: string, bytes: number): void {
   large.bytes = Math.max(0, large.bytes + bytes);
   if (large.expiring > 0 && position < cursorOf(large)) large.expiring += bytes;
 }
 
-/** Before the elements from <= index < to are removed. */
-export function subtractRange(large: LargePart, from: number, to: number): void {
-  visitSizes(large, from, to, (position, bytes) => addBytes(large, position, -bytes));
+/** Before the elements from <= index < to are removed, which are whole pages. */
+export function subtractRange(large: LargePart, format: PageFormat, from: number, to: number): void {
+  visitSizes(large, format, from, to, (position, bytes) => addBytes(large, position, -bytes));
 }
 
-/** Before all but the elements from <= index < to are removed. */
-export function countKept(large: LargePart, from: number, to: number): void {
+/** Before all but the elements from <= index < to are removed, which are whole pages. */
+export function countKept(large: LargePart, format: PageFormat, from: number, to: number): void {
   let sum = 0;
-  visitSizes(large, from, to, (_position, bytes) => {
+  visitSizes(large, format, from, to, (_position, bytes) => {
     sum += bytes;
   });
   setExact(large, sum);
@@ -37,15 +38,15 @@ export function estimateKept(large: LargePart, kept: number): void {
   large.space.put(TIDY_CURSOR, Buffer.alloc(0));
 }
 
-/** A step of the count. Returns how many elements it has looked at. */
-export function recount(large: LargePart): number {
+/** A step of the count. Returns how many pages it has read. */
+export function recount(large: LargePart, format: PageFormat): number {
   const enough = large.expiring + BATCH_BYTES.value;
   let looked = 0;
   let last = '';
   large.space.scan(Order.position + cursorOf(large), OrderEnd.position, false, (key, data) => {
     last = key.slice(1);
     looked += 1;
-    large.expiring += last.length + data.length;
+    large.expiring += format.bytesOf(last, data);
     return large.expiring < enough;
   });
   if (large.expiring < enough) setExact(large, large.expiring - 1);
@@ -65,6 +66,7 @@ function cursorOf({ space }: LargePart): string {
 
 function visitSizes(
   large: LargePart,
+  format: PageFormat,
   from: number,
   to: number,
   visit: (position: string, bytes: number) => void,
@@ -72,8 +74,9 @@ function visitSizes(
   let left = to - from;
   if (left <= 0) return;
   large.space.scan(Order.position + (large.index.at(from) as string), OrderEnd.position, false, (key, data) => {
-    visit(key.slice(1), key.length - 1 + data.length);
-    left -= 1;
+    const position = key.slice(1);
+    visit(position, format.bytesOf(position, data));
+    left -= format.countOf(data);
     return left > 0;
   });
 }

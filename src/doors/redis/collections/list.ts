@@ -1,25 +1,21 @@
 /**
- * Lists. Packed: (text element)*. Large: 'l' entries, position -> element (positions.ts); the counted index turns a place
- * in the list into a position.
+ * Lists. A small one is packed: (text element)*. A large one is a body of pages (list-body.ts), and `packed` then holds its two ends:
+ *
+ *   packed[0, frontCount) | the body | packed[frontCount, ...)
+ *
+ * Invariant: each end of a large list fits a page, so both are empty where pages have the format SINGLE (list-pages.ts).
  */
 
 import { threshold } from '../../../base/thresholds.ts';
-import { afterPrefix } from '../keys/key-layout.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ValueType } from '../keys/value.ts';
 import { Collection, type CollectionContext, type CollectionTraits, type LargePart } from './collection.ts';
-import { Order, OrderEnd } from './element-keys.ts';
-import { addBytes, countKept, estimateKept, recount, subtractRange } from './list-bytes.ts';
-import { NOT_FOUND, type Slice } from './packed-elements.ts';
-import { Encoding, packedTextBytes } from './payload.ts';
-import {
-  FIRST_POSITION,
-  POSITION_BYTES_MAX,
-  positionAfter,
-  positionBefore,
-  positionBetween,
-  spreadPositions,
-  subtreeOf,
-} from './positions.ts';
+import { Order } from './element-keys.ts';
+import { ListBody } from './list-body.ts';
+import { ENDS_HEAD_BYTES, readEndsHead, SINGLE, writeEndsHead } from './list-pages.ts';
+import { NOT_FOUND, PackedElements, type Slice } from './packed-elements.ts';
+import { Encoding, LARGE_BYTES, packedTextBytes } from './payload.ts';
+import { FIRST_POSITION } from './positions.ts';
 
 /** The element is buffer[start, end), until the list changes. `reference` names it for `removeAll`. Returns false to end. */
 export type ListVisitor = (buffer: Buffer, start: number, end: number, reference: string | number) => boolean;
@@ -33,6 +29,10 @@ const LISTPACK_ENTRY_BYTES = 2;
 const SINGLE_DELETES_MAX = threshold('redis.singleListDeletes', 128);
 /** A trim reads the lengths of so many elements. Above what a listpack holds, so that no estimate decides the encoding. */
 const MEASURED_MAX = 5_000;
+/** A push makes a list large at this part of `packed-max-bytes` already: it then rewrites only the ends. */
+const PUSHED_PART_MAX = 1 / 4;
+/** But not a short queue of large jobs. That is often emptied, and a large list would have to be reclaimed each time. */
+const SHORT_QUEUE_MAX = 8;
 
 const TRAITS: CollectionTraits = {
   type: ValueType.list,
@@ -43,176 +43,224 @@ const TRAITS: CollectionTraits = {
 };
 
 export class RedisList extends Collection {
+  #body: ListBody | undefined;
+  /** 0 in a small list. */
+  #frontCount = 0;
+
   constructor(host: CollectionContext, slot: number, key: string, raw: Buffer | undefined) {
     super(host, slot, key, raw, TRAITS);
+    if (this.large === undefined) return;
+    const ends = readEndsHead(raw as Buffer);
+    this.#body = new ListBody(this.large, ends?.next);
+    this.#frontCount = ends?.frontCount ?? 0;
+    this.packed = new PackedElements(raw, 1, 0, LARGE_BYTES + (ends === undefined ? 0 : ENDS_HEAD_BYTES));
   }
 
   // ---- reading
 
   get count(): number {
-    return this.large === undefined ? this.packed.count : this.large.count;
+    return this.packed.count + this.#bodyCount;
+  }
+
+  override get bytes(): number {
+    return this.packed.bytes + (this.large?.bytes ?? 0);
+  }
+
+  get #bodyCount(): number {
+    return this.#body?.count ?? 0;
   }
 
   /** The element at 0 to count - 1. */
   at(index: number): Slice {
-    const { large, packed } = this;
-    if (large === undefined) return packed.slice(packed.offsetOf(index));
-    const buffer = large.space.get(Order.position + (large.index.at(index) as string)) as Buffer;
-    return { buffer, start: 0, end: buffer.length };
+    if (this.#isInBody(index)) return (this.#body as ListBody).at(index - this.#frontCount);
+    return this.packed.slice(this.#offsetOf(index));
   }
 
   /** Visits the elements from `index` on to the end, or with `reverse` to the start. */
   visit(index: number, reverse: boolean, visit: ListVisitor): void {
     if (index < 0 || index >= this.count) return;
-    const { large } = this;
-    if (large === undefined) {
-      this.#visitPacked(index, reverse, visit);
-      return;
+    const bodyCount = this.#bodyCount;
+    const front = this.#frontCount;
+    const end = this.packed.count;
+    const rank = index - front;
+    if (bodyCount === 0) this.#visitPacked(reverse ? 0 : index, reverse ? index + 1 : end, reverse, visit);
+    else if (reverse) {
+      if (!this.#visitPacked(front, index - bodyCount + 1, true, visit)) return;
+      if (rank >= 0 && !this.#body?.visit(Math.min(rank, bodyCount - 1), true, visit)) return;
+      this.#visitPacked(0, Math.min(front, index + 1), true, visit);
+    } else {
+      if (!this.#visitPacked(index, front, false, visit)) return;
+      if (rank < bodyCount && !this.#body?.visit(Math.max(0, rank), false, visit)) return;
+      this.#visitPacked(Math.max(front, index - bodyCount), end, false, visit);
     }
-    const step = (key: string, data: Buffer): boolean => visit(data, 0, data.length, key.slice(1));
-    const start = Order.position + (large.index.at(index) as string);
-    if (reverse) large.space.scan(Order.position, `${start}\0`, true, step);
-    else large.space.scan(start, OrderEnd.position, false, step);
   }
 
-  #visitPacked(index: number, reverse: boolean, visit: ListVisitor): void {
+  /** Visits the packed elements from <= place < to. False when the visitor has ended that. */
+  #visitPacked(from: number, to: number, reverse: boolean, visit: ListVisitor): boolean {
+    if (from >= to) return true;
     const { packed } = this;
     const offsets = reverse ? packed.offsets() : undefined;
-    for (let at = packed.offsetOf(index), place = index; at < packed.end; ) {
+    let at = offsets === undefined ? packed.offsetOf(from) : (offsets[to - 1] as number);
+    for (let left = to - from; left > 0; left -= 1) {
       const end = packed.textEnd(at);
-      if (!visit(packed.buffer, packed.textStart(at), end, at)) return;
-      at = offsets === undefined ? end : (offsets[--place] ?? packed.end);
+      if (!visit(packed.buffer, packed.textStart(at), end, at)) return false;
+      at = offsets === undefined ? end : (offsets[from + left - 2] as number);
     }
+    return true;
+  }
+
+  #isInBody(index: number): boolean {
+    return index >= this.#frontCount && index < this.#frontCount + this.#bodyCount;
+  }
+
+  /** Of an element that is not in the body. */
+  #offsetOf(index: number): number {
+    return this.packed.offsetOf(index < this.#frontCount ? index : index - this.#bodyCount);
+  }
+
+  /** The offset at which the back begins. */
+  get #backStart(): number {
+    return this.packed.offsetOf(this.#frontCount);
+  }
+
+  #countAt(left: boolean): number {
+    return left ? this.#frontCount : this.packed.count - this.#frontCount;
   }
 
   // ---- changing
 
   push(value: string, left: boolean): void {
-    const { packed } = this;
-    const large = this.largeFor(1, packedTextBytes(value));
-    if (large === undefined) {
-      packed.insert(left ? packed.start : packed.end, value);
-      this.#noteGrowth();
-      return;
-    }
-    const end = large.index.end(!left);
-    if (end === undefined) this.#insertAt(large, FIRST_POSITION, value);
-    else this.#insertAt(large, left ? positionBefore(end) : positionAfter(end), value);
+    const bytes = packedTextBytes(value);
+    if (this.#body === undefined && this.#outgrowsPacked(bytes)) this.unpack();
+    const body = this.#body;
+    if (body !== undefined) this.#makeRoomAt(body, left, 1, bytes);
+    if (body === undefined || body.format.fits(1, bytes)) this.#pushPacked(value, left);
+    else body.add([value], left);
     this.#noteGrowth();
+  }
+
+  #outgrowsPacked(moreBytes: number): boolean {
+    const count = this.packed.count + 1;
+    const bytes = this.packed.bytes + moreBytes;
+    if (this.isPast(count, bytes)) return true;
+    const isCostly = count > SHORT_QUEUE_MAX && bytes > this.limits.packedBytes_max * PUSHED_PART_MAX;
+    return isCostly && this.hasVersion(ClusterVersion.v0_6);
+  }
+
+  #pushPacked(value: string, left: boolean): void {
+    const { packed } = this;
+    packed.insert(left ? packed.start : packed.end, value);
+    if (left && this.#body !== undefined) this.#frontCount += 1;
+  }
+
+  /** Moves an end into the body, unless it fits a page with so many more elements and bytes. */
+  #makeRoomAt(body: ListBody, left: boolean, moreElements: number, moreBytes: number): void {
+    const { packed } = this;
+    const count = this.#countAt(left);
+    if (count === 0) return;
+    const from = left ? packed.start : this.#backStart;
+    const to = left ? this.#backStart : packed.end;
+    if (body.format.fits(count + moreElements, to - from + moreBytes)) return;
+    const elements: string[] = [];
+    for (let at = from; at < to; at = packed.next(at)) elements.push(packed.text(at));
+    body.add(elements, left);
+    this.#dropPacked(count, left);
   }
 
   /** Removes the element at an end of a list that has one. */
   pop(left: boolean): string {
-    const { large, packed } = this;
+    const { packed } = this;
     let value: string;
-    if (large === undefined) {
-      const at = packed.offsetOf(left ? 0 : packed.count - 1);
-      value = packed.text(at);
-      packed.remove(at);
+    if (this.#countAt(left) === 0 && this.#bodyCount > 0) {
+      const elements = (this.#body as ListBody).takePage(left);
+      value = (left ? elements.shift() : elements.pop()) as string;
+      this.#makeEndOf(elements, left);
     } else {
-      const position = large.index.end(!left) as string;
-      value = (large.space.get(Order.position + position) as Buffer).latin1Slice();
-      this.#deleteAt(large, position, value.length);
+      value = packed.text(packed.offsetOf(left ? 0 : packed.count - 1));
+      this.#dropPacked(1, left);
     }
     this.#noteShrinkage();
     return value;
   }
 
+  /** What is left of a page becomes an end, which is empty. */
+  #makeEndOf(elements: string[], left: boolean): void {
+    for (const element of left ? elements.reverse() : elements) this.#pushPacked(element, left);
+  }
+
+  /** Removes the first or last packed elements. */
+  #dropPacked(count: number, left: boolean): void {
+    const { packed } = this;
+    packed.remove(packed.offsetOf(left ? 0 : packed.count - count), count);
+    this.#frontCount = left ? Math.max(0, this.#frontCount - count) : Math.min(this.#frontCount, packed.count);
+  }
+
   /** Replaces the element at 0 to count - 1. */
   set(index: number, value: string): void {
-    const { large } = this;
-    if (large === undefined) {
-      this.packed.replaceText(this.packed.offsetOf(index), value);
-      this.#afterGrowth();
-      return;
-    }
-    const position = large.index.at(index) as string;
-    const key = Order.position + position;
-    addBytes(large, position, value.length - (large.space.get(key) as Buffer).length);
-    large.space.put(key, Buffer.from(value, 'latin1'));
-    this.#noteGrowth();
+    if (this.#isInBody(index)) this.#body?.set(index - this.#frontCount, value);
+    else this.packed.replaceText(this.#offsetOf(index), value);
+    this.#afterGrowth();
   }
 
   /** Inserts beside the first element that is `pivot`. False when there is none. */
   insert(pivot: string, value: string, before: boolean): boolean {
-    const { large } = this;
-    if (large === undefined) {
-      const at = this.packed.find(pivot);
+    const { packed } = this;
+    const at = packed.find(pivot);
+    const isInFront = at !== NOT_FOUND && at < this.#backStart;
+    if (isInFront || !this.#body?.insert(pivot, value, before)) {
       if (at === NOT_FOUND) return false;
-      this.packed.insert(before ? at : this.packed.next(at), value);
-      this.#afterGrowth();
-      return true;
+      packed.insert(before ? at : packed.next(at), value);
+      if (isInFront) this.#frontCount += 1;
     }
-    const sought = Buffer.from(pivot, 'latin1');
-    let previous = '';
-    let found: string | undefined;
-    large.space.scan(Order.position, OrderEnd.position, false, (key, data) => {
-      if (data.equals(sought)) found = key.slice(1);
-      else previous = key.slice(1);
-      return found === undefined;
-    });
-    if (found === undefined) return false;
-    if (before) this.#insertBetween(large, previous, found, value);
-    else {
-      const next = large.space.first(`${Order.position}${found}\0`, OrderEnd.position, false)?.key.slice(1);
-      this.#insertBetween(large, found, next, value);
-    }
-    this.#noteGrowth();
+    this.#afterGrowth();
     return true;
   }
 
   /** Removes the elements that `visit` named. */
   removeAll(references: readonly (string | number)[]): void {
-    const { large } = this;
-    if (large === undefined) {
-      for (const at of (references as readonly number[]).toSorted((a, b) => b - a)) this.packed.remove(at);
-    } else {
-      for (const position of references as readonly string[]) {
-        const data = large.space.get(Order.position + position) as Buffer;
-        this.#deleteAt(large, position, data.length);
-      }
+    const backStart = this.#backStart;
+    for (const at of references.filter((each) => typeof each === 'number').sort((a, b) => b - a)) {
+      this.packed.remove(at);
+      if (at < backStart) this.#frontCount -= 1;
     }
+    this.#body?.removeAll(references.filter((each) => typeof each === 'string'));
     this.#noteShrinkage();
   }
 
   /** Keeps the elements from <= index < to. */
   trim(from: number, to: number): void {
-    const { large } = this;
-    if (large === undefined) {
-      const { packed } = this;
-      packed.remove(packed.offsetOf(to), packed.count - to);
-      packed.remove(packed.start, from);
-    } else if (large.count - (to - from) > SINGLE_DELETES_MAX.value) {
-      this.#trimRanges(large, from, to);
+    const bodyCount = this.#bodyCount;
+    const rankOf = (index: number): number => Math.max(0, Math.min(bodyCount, index - this.#frontCount));
+    const [first, end] = [rankOf(from), rankOf(to)];
+    const [before, behind] = [from, this.count - to];
+    if (bodyCount - (end - first) <= SINGLE_DELETES_MAX.value) {
+      this.#drop(before, true);
+      this.#drop(behind, false);
     } else {
-      const gone: string[] = [];
-      const collect = (limit: number) => (_buffer: Buffer, _start: number, _end: number, reference: string | number) =>
-        gone.push(reference as string) < limit;
-      if (from > 0) this.visit(0, false, collect(from));
-      if (to < large.count) this.visit(to, false, collect(large.count));
-      this.removeAll(gone);
+      const fewer = Math.min(end - first, bodyCount - (end - first));
+      this.#body?.trim(first, end, this.defers(this.large as LargePart, fewer, MEASURED_MAX));
+      this.#dropPacked(before - first, true);
+      this.#dropPacked(behind - (bodyCount - end), false);
     }
     this.#noteShrinkage();
   }
 
-  #trimRanges(large: LargePart, from: number, to: number): void {
-    const { count } = large;
-    const kept = to - from;
-    if (this.defers(large, Math.min(kept, count - kept), MEASURED_MAX)) estimateKept(large, kept);
-    else if (kept < count - kept) countKept(large, from, to);
-    else {
-      subtractRange(large, 0, from);
-      subtractRange(large, to, count);
+  /** Removes so many elements from an end, a page at a time. */
+  #drop(count: number, left: boolean): void {
+    const kept = this.count - count;
+    while (this.count > kept) {
+      const rest = this.count - kept;
+      if (this.#bodyCount === 0) this.#dropPacked(rest, left);
+      else if (this.#countAt(left) > 0) this.#dropPacked(Math.min(rest, this.#countAt(left)), left);
+      else this.#makeEndOf((this.#body as ListBody).takePage(left, rest), left);
     }
-    large.index.deleteRanks(to, count);
-    large.index.deleteRanks(0, from);
   }
 
-  /** Does and saves a step of what a trim has left to the background. Returns how many elements it has looked at. */
+  /** Does and saves a step of what a trim has left to the background. Returns how many entries it has read. */
   tidy(): number {
-    const looked = recount(this.large as LargePart);
+    const read = (this.#body as ListBody).tidy();
     this.saveQuietly();
-    return looked;
+    return read;
   }
 
   /** Makes these the only elements. */
@@ -224,40 +272,11 @@ export class RedisList extends Collection {
     this.#noteGrowth();
   }
 
-  #insertBetween(large: LargePart, low: string, high: string | undefined, value: string): void {
-    const position = positionBetween(low, high);
-    this.#insertAt(large, position, value);
-    if (position.length > POSITION_BYTES_MAX) this.#spread(large, subtreeOf(position));
-  }
-
-  /** Writes the positions below a prefix anew, evenly and short: insertions have zigzagged there. */
-  #spread(large: LargePart, prefix: string): void {
-    const entries: { position: string; data: Buffer }[] = [];
-    const lo = `${Order.position}${prefix}\0`;
-    large.space.scan(lo, afterPrefix(Order.position + prefix), false, (key, data) => {
-      return entries.push({ position: key.slice(1), data }) > 0;
-    });
-    for (const { position, data } of entries) this.#deleteAt(large, position, data.length);
-    for (const [index, position] of spreadPositions(prefix, entries.length).entries()) {
-      this.#insertAt(large, position, (entries[index] as { data: Buffer }).data.latin1Slice());
-    }
-  }
-
-  #insertAt(large: LargePart, position: string, value: string): void {
-    large.space.put(Order.position + position, Buffer.from(value, 'latin1'));
-    addBytes(large, position, position.length + value.length);
-    large.index.inserted(position);
-  }
-
-  #deleteAt(large: LargePart, position: string, length: number): void {
-    large.space.delete(Order.position + position);
-    addBytes(large, position, -position.length - length);
-    large.index.removed(position);
-  }
-
   #afterGrowth(): void {
     this.#noteGrowth();
-    if (this.isPast(this.packed.count, this.packed.bytes)) this.unpack();
+    const body = this.#body;
+    if (body !== undefined) for (const left of [true, false]) this.#makeRoomAt(body, left, 0, 0);
+    else if (this.isPast(this.packed.count, this.packed.bytes)) this.unpack();
   }
 
   protected override unpack(): void {
@@ -265,26 +284,32 @@ export class RedisList extends Collection {
   }
 
   #grow(elements: readonly string[]): void {
-    const large = this.restartLarge();
-    const positions: string[] = [];
-    let position = FIRST_POSITION;
-    for (const element of elements) {
-      large.space.put(Order.position + position, Buffer.from(element, 'latin1'));
-      large.bytes += position.length + element.length;
-      positions.push(position);
-      position = positionAfter(position);
-    }
-    large.index.build(positions);
+    this.#body = ListBody.build(this.restartLarge(), elements, this.hasVersion(ClusterVersion.v0_6));
+    this.packed = new PackedElements(undefined, 1, 0);
+    this.#frontCount = 0;
+  }
+
+  // ---- saving
+
+  protected override get isEmpty(): boolean {
+    return this.packed.bytes === 0 && this.#bodyCount === 0;
+  }
+
+  protected override largeValue(headEnd: number): Buffer {
+    const next = this.#body?.next;
+    if (next === undefined) return super.largeValue(headEnd);
+    const value = this.packed.toValue(headEnd + ENDS_HEAD_BYTES);
+    writeEndsHead(value, headEnd, next, this.#frontCount);
+    return value;
   }
 
   // ---- what Redis would call it
 
   /** Bytes of the listpack that Redis would keep, nearly. */
   #listpackBytes(): number {
-    const { large } = this;
-    const bytes = large === undefined ? this.packed.bytes : large.bytes - large.count * FIRST_POSITION.length;
-    const overhead = large === undefined ? LISTPACK_ENTRY_BYTES - 1 : LISTPACK_ENTRY_BYTES;
-    return LISTPACK_HEADER_BYTES + bytes + this.count * overhead;
+    // What `bytes` has for each element beside its text: a position, or mostly one byte of length.
+    const included = this.#body?.format === SINGLE ? FIRST_POSITION.length : 1;
+    return LISTPACK_HEADER_BYTES + this.bytes + this.count * (LISTPACK_ENTRY_BYTES - included);
   }
 
   #exceedsListpack(share: number): boolean {

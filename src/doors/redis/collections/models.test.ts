@@ -266,8 +266,8 @@ describe('a list', () => {
 
   test('agrees with an array', () => {
     fc.assert(
-      fc.property(limits, fc.array(change, { maxLength: 40 }), (packed, changes) => {
-        const rig = new CollectionRig(packed);
+      fc.property(limits, fc.boolean(), fc.array(change, { maxLength: 40 }), (packed, isNewest, changes) => {
+        const rig = Object.assign(new CollectionRig(packed), { hasVersion: () => isNewest });
         const model: string[] = [];
         for (const { kind, words, at } of changes) {
           rig.begin();
@@ -292,25 +292,30 @@ describe('a list', () => {
     );
   });
 
-  test('keeps its order when insertions zigzag at one place until positions are written anew', () => {
-    const rig = new CollectionRig(PACKED_LIMITS[0]);
-    rig.begin();
-    const list = openList(rig, SLOT, KEY);
-    const model = ['low', 'high'];
-    for (const each of model) list.push(each, false);
-    let [low, high] = ['low', 'high'];
-    for (let count = 0; count < 2_600; count += 1) {
-      const next = `n${count}`;
-      list.insert(count % 2 === 0 ? high : low, next, count % 2 === 0);
-      model.splice(count % 2 === 0 ? model.indexOf(high) : model.indexOf(low) + 1, 0, next);
-      if (count % 2 === 0) high = next;
-      else low = next;
-    }
-    list.save();
-    const found: string[] = [];
-    list.visit(0, false, (buffer, start, end) => found.push(textOf(buffer, start, end)) > 0);
-    expect(found).toEqual(model);
-    const longest = Math.max(...rig.keys().map((key) => key.length));
-    expect(longest).toBeLessThan(700);
-  });
+  test.each([5, 6])(
+    'keeps its order when insertions zigzag until positions are written anew (version %i)',
+    (version) => {
+      const rig = Object.assign(new CollectionRig(PACKED_LIMITS[0]), {
+        hasVersion: (needed: number) => needed <= version,
+      });
+      rig.begin();
+      const list = openList(rig, SLOT, KEY);
+      const model = ['low', 'high'];
+      for (const each of model) list.push(each, false);
+      let [low, high] = ['low', 'high'];
+      for (let count = 0; count < 2_600; count += 1) {
+        const next = `n${count}`.padEnd(300);
+        list.insert(count % 2 === 0 ? high : low, next, count % 2 === 0);
+        model.splice(count % 2 === 0 ? model.indexOf(high) : model.indexOf(low) + 1, 0, next);
+        if (count % 2 === 0) high = next;
+        else low = next;
+      }
+      list.save();
+      const found: string[] = [];
+      list.visit(0, false, (buffer, start, end) => found.push(textOf(buffer, start, end)) > 0);
+      expect(found).toEqual(model);
+      const longest = Math.max(...rig.keys().map((key) => key.length));
+      expect(longest).toBeLessThan(700);
+    },
+  );
 });

@@ -33,10 +33,10 @@ export class PackedElements {
   #count = UNCOUNTED;
   #isShared = true;
 
-  /** `value`: the metadata value; undefined for no elements. */
-  constructor(value: Buffer | undefined, texts: 1 | 2, tailBytes: number) {
+  /** `value`: the metadata value; undefined for no elements. The first `skipped` bytes of its body are something else. */
+  constructor(value: Buffer | undefined, texts: 1 | 2, tailBytes: number, skipped = 0) {
     this.buffer = value ?? NO_ELEMENTS;
-    this.start = bodyStart(this.buffer);
+    this.start = bodyStart(this.buffer) + skipped;
     this.end = this.buffer.length;
     this.tailBytes = tailBytes;
     this.#hasTwoTexts = texts === 2;

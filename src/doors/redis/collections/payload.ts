@@ -5,7 +5,7 @@
  *   u64 next_ms         only with ValueFlag.fieldsExpire: when the next field of the hash expires, or (from cluster
  *                       version 4) since when a list or sorted set waits to be tidied
  *   then small:         the elements, packed one after the other (each type's own file)
- *   or large:           collection id, 10 bytes | count u48 | bytes u48 | levels u8 | expiring u48
+ *   or large:           collection id, 10 bytes | count u48 | bytes u48 | levels u8 | expiring u48; a list may go on (list-pages.ts)
  *
  * `count` counts elements that are stored, expired fields included; `bytes` is the sum of the elements' bytes; `levels`
  * belongs to the counted index; `expiring` is the number of fields that have an expiry time (for the other types see

@@ -1,6 +1,6 @@
 /**
- * Positions of list elements: byte texts between any two of which there is another, so that an insertion moves no
- * element. A position is one or more digits of 48 bits, compared as texts; its last digit is never 0.
+ * Positions of a list's pages: byte texts between any two of which there is another, so that an insertion moves no
+ * other page. A position is one or more digits of 48 bits, compared as texts; its last digit is never 0.
  *
  * Pushes count the first digit up or down from the middle: 10,000 a second at one end last for four hundred years. An
  * insertion between neighbours goes one digit deeper when there is no room, and leaves room on both sides there for
@@ -13,7 +13,7 @@ const STEP = 2 ** 20;
 
 export const FIRST_POSITION = digit(MIDDLE);
 
-/** A list with a longer one than this has its positions there written anew (list.ts). */
+/** A list with a longer one than this has its positions there written anew (list-body.ts). */
 export const POSITION_BYTES_MAX = 600;
 
 export function positionBefore(position: string): string {
@@ -58,7 +58,12 @@ export function subtreeOf(position: string): string {
   return position.slice(0, DIGIT_BYTES * 2);
 }
 
-function digit(value: number): string {
+export function firstDigitOf(position: string): number {
+  return readDigit(position, 0);
+}
+
+/** The position that has this one digit. */
+export function digit(value: number): string {
   const high = Math.floor(value / 0x1_0000_0000);
   return String.fromCharCode(
     high >>> 8,

@@ -1,15 +1,22 @@
 /** Long ranges are removed while the background tidies up after earlier ones, beside a twin that does all at once. */
 import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { RedisList } from './list.ts';
 import { openList, openSortedSet } from './open.ts';
 import { nextExpiryOf } from './payload.ts';
 import { CollectionRig, PACKED_LIMITS } from './rig.test-support.ts';
 import type { RedisSortedSet } from './sorted-set.ts';
 
-function twins<T extends RedisList | RedisSortedSet>(open: (rig: CollectionRig, slot: number, key: string) => T) {
-  const eager = new CollectionRig(PACKED_LIMITS[0]);
-  const deferring = Object.assign(new CollectionRig(PACKED_LIMITS[0]), { hasVersion: () => true });
+function twins<T extends RedisList | RedisSortedSet>(
+  open: (rig: CollectionRig, slot: number, key: string) => T,
+  version = 6,
+) {
+  const rigOf = (defers: boolean) =>
+    Object.assign(new CollectionRig(PACKED_LIMITS[0]), {
+      hasVersion: (needed: number) => (needed === ClusterVersion.v0_4 ? defers : needed <= version),
+    });
+  const [eager, deferring] = [rigOf(false), rigOf(true)];
   const both = (act: (collection: T) => unknown): void => {
     const [expected, actual] = [eager, deferring].map((rig) => {
       const collection = open(rig.begin(), 1, 'k');
@@ -28,8 +35,8 @@ function twins<T extends RedisList | RedisSortedSet>(open: (rig: CollectionRig, 
   return { both, tidy };
 }
 
-test('the size of a list is exact after changes on both sides of its recount', () => {
-  const { both, tidy } = twins(openList);
+test.each([5, 6])('the size of a list is exact after changes on both sides of its recount (version %i)', (version) => {
+  const { both, tidy } = twins(openList, version);
   const random = new Prng(1);
   both((list) => list.replace(Array.from({ length: 14_000 }, (_, at) => 'x'.repeat(at >> 9))));
   both((list) => list.trim(6_000, 13_900));

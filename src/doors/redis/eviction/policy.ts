@@ -1,4 +1,5 @@
 /** The settings of eviction, and what a key counts against `maxmemory`. */
+import { entriesOf } from '../collections/list-pages.ts';
 import { readLargeHead } from '../collections/payload.ts';
 import { ELEMENT_PREFIX_BYTES } from '../keys/key-layout.ts';
 import { hasFlag, typeOf, ValueFlag, ValueType } from '../keys/value.ts';
@@ -40,7 +41,7 @@ export function sizeOfKey(key: string, value: Buffer): number {
   if (!hasFlag(value, ValueFlag.elementsOutside)) return bytes;
   const head = readLargeHead(value);
   const groupRecords = typeOf(value) === ValueType.stream ? head.expiring : 0;
-  const overhead = (head.count + groupRecords) * (ENTRY_OVERHEAD_BYTES + ELEMENT_PREFIX_BYTES);
+  const overhead = (entriesOf(value, head) + groupRecords) * (ENTRY_OVERHEAD_BYTES + ELEMENT_PREFIX_BYTES);
   // Members that a trim has left to the background count as freed, each with the mean size.
   const stale = typeOf(value) === ValueType.sortedSet ? head.expiring : 0;
   const staleBytes = stale === 0 ? 0 : Math.round(head.bytes * (stale / (stale + head.count)));

@@ -1,0 +1,260 @@
+/**
+ * The pages of a large list (list-pages.ts), as one sequence of elements. The counted index turns a rank in it into a position and
+ * a place in that page.
+ *
+ * Invariants:
+ *  1. No page is empty.
+ *  2. The index hears of each page as soon as it is written, since it reads the pages when it splits a block.
+ *  3. With packed pages, all positions lie between `next.front` and `next.back`.
+ */
+import { assert } from '../../../base/assert.ts';
+import { afterPrefix } from '../keys/key-layout.ts';
+import type { LargePart } from './collection.ts';
+import { Order, OrderEnd } from './element-keys.ts';
+import { addBytes, countKept, estimateKept, recount, subtractRange } from './list-bytes.ts';
+import { cutIntoPages, elementsOf, type NextPositions, PACKED, type PageFormat, SINGLE } from './list-pages.ts';
+import type { Slice } from './packed-elements.ts';
+import {
+  digit,
+  FIRST_POSITION,
+  firstDigitOf,
+  POSITION_BYTES_MAX,
+  positionAfter,
+  positionBefore,
+  positionBetween,
+  spreadPositions,
+  subtreeOf,
+} from './positions.ts';
+
+/** As `ListVisitor`. The reference is the position, and one char for the place in the page. */
+type BodyVisitor = (buffer: Buffer, start: number, end: number, reference: string) => boolean;
+
+export class ListBody {
+  readonly format: PageFormat;
+  /** Undefined for the format SINGLE, whose metadata has no room for them. */
+  readonly next: NextPositions | undefined;
+  readonly #large: LargePart;
+
+  constructor(large: LargePart, next: NextPositions | undefined) {
+    this.#large = large;
+    this.next = next;
+    this.format = next === undefined ? SINGLE : PACKED;
+    if (next !== undefined) large.weightOf = PACKED.countOf;
+  }
+
+  /** Writes the elements into a large part that has none. */
+  static build(large: LargePart, elements: readonly string[], isPacked: boolean): ListBody {
+    const first = firstDigitOf(FIRST_POSITION);
+    const format = isPacked ? PACKED : SINGLE;
+    const pages = cutIntoPages(format, elements);
+    const body = new ListBody(large, isPacked ? { front: first - 1, back: first + pages.length } : undefined);
+    const positions = pages.map((page, at) => {
+      const position = digit(first + at);
+      large.space.put(Order.position + position, page);
+      large.bytes += format.bytesOf(position, page);
+      return position;
+    });
+    large.index.build(positions, pages.map(format.countOf));
+    return body;
+  }
+
+  // ---- reading
+
+  get count(): number {
+    return this.#large.count;
+  }
+
+  at(rank: number): Slice {
+    const { key, place } = this.#large.index.locate(rank);
+    const buffer = this.#page(key);
+    const bounds = this.format.boundsOf(buffer);
+    return { buffer, start: bounds[2 * place] as number, end: bounds[2 * place + 1] as number };
+  }
+
+  /** Visits the elements from `rank` on. False when the visitor has ended that. */
+  visit(rank: number, reverse: boolean, visit: BodyVisitor): boolean {
+    const { space, index } = this.#large;
+    const first = index.locate(rank);
+    let firstPlace: number | undefined = first.place;
+    let goesOn = true;
+    const visitPage = (key: string, page: Buffer): boolean => {
+      const position = key.slice(1);
+      const bounds = this.format.boundsOf(page);
+      const count = bounds.length / 2;
+      for (let at = firstPlace ?? (reverse ? count - 1 : 0); goesOn && at >= 0 && at < count; at += reverse ? -1 : 1) {
+        goesOn = visit(
+          page,
+          bounds[2 * at] as number,
+          bounds[2 * at + 1] as number,
+          position + String.fromCharCode(at),
+        );
+      }
+      firstPlace = undefined;
+      return goesOn;
+    };
+    const start = Order.position + first.key;
+    if (reverse) space.scan(Order.position, `${start}\0`, true, visitPage);
+    else space.scan(start, OrderEnd.position, false, visitPage);
+    return goesOn;
+  }
+
+  // ---- changing at the ends
+
+  /** Puts the elements, in their order, before the first or behind the last. */
+  add(elements: readonly string[], left: boolean): void {
+    const pages = cutIntoPages(this.format, elements);
+    for (const page of left ? pages.reverse() : pages) this.#insertPage(this.#takePosition(left), page);
+  }
+
+  /** Removes the page at an end of a body that has one. Returns its elements, without the outermost `dropped`. */
+  takePage(left: boolean, dropped = 0): string[] {
+    const position = this.#large.index.end(!left) as string;
+    const page = this.#page(position);
+    this.#deletePage(position, page);
+    // The next page at this end takes the same key, so that a stack leaves no trail of tombstones.
+    const { next } = this;
+    if (next !== undefined && left) next.front = firstDigitOf(position);
+    else if (next !== undefined) next.back = firstDigitOf(position) + (position.length > FIRST_POSITION.length ? 1 : 0);
+    const count = this.format.countOf(page);
+    if (dropped >= count) return [];
+    const elements = elementsOf(this.format, page);
+    return left ? elements.slice(dropped) : elements.slice(0, count - dropped);
+  }
+
+  #takePosition(left: boolean): string {
+    const { next } = this;
+    if (next !== undefined) return digit(left ? next.front-- : next.back++);
+    const end = this.#large.index.end(!left);
+    if (end === undefined) return FIRST_POSITION;
+    return left ? positionBefore(end) : positionAfter(end);
+  }
+
+  // ---- changing anywhere
+
+  set(rank: number, value: string): void {
+    const { key, place } = this.#large.index.locate(rank);
+    this.#edit(key, (elements) => elements.with(place, value));
+  }
+
+  /** Inserts beside the first element that is `pivot`. False when there is none. */
+  insert(pivot: string, value: string, before: boolean): boolean {
+    if (this.count === 0) return false;
+    const sought = Buffer.from(pivot, 'latin1');
+    let found: string | undefined;
+    this.visit(0, false, (buffer, start, end, reference) => {
+      if (end - start === sought.length && sought.compare(buffer, start, end) === 0) found = reference;
+      return found === undefined;
+    });
+    if (found === undefined) return false;
+    const place = placeOf(found) + (before ? 0 : 1);
+    this.#edit(found.slice(0, -1), (elements) => elements.toSpliced(place, 0, value));
+    return true;
+  }
+
+  /** Removes the elements that `visit` named. Pages are not joined: at worst each is left with one element. */
+  removeAll(references: readonly string[]): void {
+    const placesByPosition = new Map<string, number[]>();
+    for (const reference of references) {
+      const position = reference.slice(0, -1);
+      placesByPosition.set(position, [...(placesByPosition.get(position) ?? []), placeOf(reference)]);
+    }
+    for (const [position, places] of placesByPosition)
+      this.#edit(position, (elements) => elements.filter((_, place) => !places.includes(place)));
+  }
+
+  /** Keeps the elements from <= rank < to, by range deletions. With `isDeferred` the background counts the bytes that stay. */
+  trim(from: number, to: number, isDeferred: boolean): void {
+    const large = this.#large;
+    const kept = to - from;
+    if (to < large.count) this.#cutPageAt(to, false);
+    const first = kept === 0 ? to : from - this.#cutPageAt(from, true);
+    const { count } = large;
+    if (isDeferred) estimateKept(large, kept);
+    else if (kept < count - kept) countKept(large, this.format, first, first + kept);
+    else {
+      subtractRange(large, this.format, 0, first);
+      subtractRange(large, this.format, first + kept, count);
+    }
+    large.index.deleteRanks(first + kept, count);
+    large.index.deleteRanks(0, first);
+  }
+
+  /** A step of what a trim has left to the background. Returns how many pages it has read. */
+  tidy(): number {
+    return recount(this.#large, this.format);
+  }
+
+  /** Removes from the page of `rank` the elements before that one, or the rest. Returns the place that it had in its page. */
+  #cutPageAt(rank: number, dropsBefore: boolean): number {
+    const { key, place } = this.#large.index.locate(rank);
+    if (place > 0) this.#edit(key, (elements) => (dropsBefore ? elements.slice(place) : elements.slice(0, place)));
+    return place;
+  }
+
+  /** Replaces a page by as many as the changed elements need. */
+  #edit(position: string, change: (elements: string[]) => string[]): void {
+    const { format } = this;
+    const large = this.#large;
+    const before = this.#page(position);
+    const [page, ...more] = cutIntoPages(format, change(elementsOf(format, before)));
+    if (page === undefined) {
+      this.#deletePage(position, before);
+      return;
+    }
+    large.space.put(Order.position + position, page);
+    addBytes(large, position, format.bytesOf(position, page) - format.bytesOf(position, before));
+    large.index.reweighed(position, format.countOf(page) - format.countOf(before));
+    if (more.length > 0) this.#insertBehind(position, more);
+  }
+
+  #insertBehind(first: string, pages: readonly Buffer[]): void {
+    const following = this.#large.space.first(`${Order.position}${first}\0`, OrderEnd.position, false);
+    const high = following?.key.slice(1) ?? (this.next && digit(this.next.back));
+    let position = first;
+    let tooLong: string | undefined;
+    for (const page of pages) {
+      position = positionBetween(position, high);
+      this.#insertPage(position, page);
+      if (position.length > POSITION_BYTES_MAX) tooLong = position;
+    }
+    if (tooLong !== undefined) this.#spread(subtreeOf(tooLong));
+  }
+
+  /** Writes the positions below a prefix anew, evenly and short: insertions have zigzagged there. */
+  #spread(prefix: string): void {
+    const entries: { position: string; page: Buffer }[] = [];
+    const lo = `${Order.position}${prefix}\0`;
+    this.#large.space.scan(lo, afterPrefix(Order.position + prefix), false, (key, page) => {
+      return entries.push({ position: key.slice(1), page }) > 0;
+    });
+    for (const { position, page } of entries) this.#deletePage(position, page);
+    for (const [at, position] of spreadPositions(prefix, entries.length).entries())
+      this.#insertPage(position, (entries[at] as { page: Buffer }).page);
+  }
+
+  // ---- pages
+
+  #page(position: string): Buffer {
+    const page = this.#large.space.get(Order.position + position);
+    assert(page !== undefined, 'a page that the index names is there');
+    return page;
+  }
+
+  #insertPage(position: string, page: Buffer): void {
+    const large = this.#large;
+    large.space.put(Order.position + position, page);
+    addBytes(large, position, this.format.bytesOf(position, page));
+    large.index.inserted(position, this.format.countOf(page));
+  }
+
+  #deletePage(position: string, page: Buffer): void {
+    const large = this.#large;
+    large.space.delete(Order.position + position);
+    addBytes(large, position, -this.format.bytesOf(position, page));
+    large.index.removed(position, this.format.countOf(page));
+  }
+}
+
+function placeOf(reference: string): number {
+  return reference.charCodeAt(reference.length - 1);
+}
