@@ -43,14 +43,21 @@ const DEFERRED_PART_MIN = 1 / 512;
 /** To read so many bytes costs as much as to visit an element. */
 const VISIT_BYTES = 1_024;
 
+/** What the index has to know where an entry holds several elements. */
+export interface Paging {
+  readonly weightOf: WeightOf;
+  /** All entries lie between these, which the metadata has. */
+  bounds(): readonly [floor: string, ceiling: string];
+}
+
 /** The elements of a large collection. */
 export class LargePart {
   readonly id: string;
   readonly space: ElementSpace;
   bytes: number;
   expiring: number;
-  /** How many elements an entry holds, where that can be more than one. To be set before `index` is used. */
-  weightOf: WeightOf | undefined;
+  /** Of a list with packed pages, which sets it before `index` is used. */
+  paging: Paging | undefined;
   readonly #keyspace: Keyspace;
   readonly #slot: number;
   readonly #order: string;
@@ -85,13 +92,22 @@ export class LargePart {
     if (this.#index !== undefined) return this.#index;
     const { id, count, levels } = this.#head;
     const raw = this.#raw;
-    this.#tree = raw === undefined ? new IndexTree(undefined) : this.#keyspace.indexes.open(this.#slot, id, raw);
-    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, this.weightOf);
+    const { paging } = this;
+    const isCached = raw !== undefined && this.#isWorthCaching;
+    this.#tree = isCached ? this.#keyspace.indexes.open(this.#slot, id, raw) : new IndexTree(undefined);
+    if (paging !== undefined) [this.#tree.floor, this.#tree.ceiling] = paging.bounds();
+    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, paging?.weightOf);
     return this.#index;
+  }
+
+  /** Without levels, a tree knows only the ends. */
+  get #isWorthCaching(): boolean {
+    return this.paging === undefined || this.levels > 0;
   }
 
   /** All that was changed is written, and `value` is the metadata from now on. */
   saved(value: Buffer): void {
+    if (!this.#isWorthCaching) return;
     const { indexes } = this.#keyspace;
     if (this.#tree !== undefined) indexes.save(this.#slot, this.id, this.#tree, value);
     else if (this.#raw !== undefined) indexes.saveUntouched(this.#slot, this.id, this.#raw, value);

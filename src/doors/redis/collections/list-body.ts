@@ -8,6 +8,7 @@
  *  3. With packed pages, all positions lie between `next.front` and `next.back`.
  */
 import { assert } from '../../../base/assert.ts';
+import { threshold } from '../../../base/thresholds.ts';
 import { afterPrefix } from '../keys/key-layout.ts';
 import type { LargePart } from './collection.ts';
 import { Order, OrderEnd } from './element-keys.ts';
@@ -18,6 +19,7 @@ import {
   digit,
   FIRST_POSITION,
   firstDigitOf,
+  isDeep,
   POSITION_BYTES_MAX,
   positionAfter,
   positionBefore,
@@ -29,6 +31,11 @@ import {
 /** As `ListVisitor`. The reference is the position, and one char for the place in the page. */
 type BodyVisitor = (buffer: Buffer, start: number, end: number, reference: string) => boolean;
 
+type PageVisitor = (position: string, page: Buffer) => boolean;
+
+/** Up to so many pages are read one by one, which the read cache answers, and without the index. A scan costs as much as they all. */
+const COUNTED_PAGES_MAX = threshold('redis.countedListPages', 24);
+
 export class ListBody {
   readonly format: PageFormat;
   /** Undefined for the format SINGLE, whose metadata has no room for them. */
@@ -39,7 +46,8 @@ export class ListBody {
     this.#large = large;
     this.next = next;
     this.format = next === undefined ? SINGLE : PACKED;
-    if (next !== undefined) large.weightOf = PACKED.countOf;
+    if (next !== undefined)
+      large.paging = { weightOf: PACKED.countOf, bounds: () => [digit(next.front), digit(next.back)] };
   }
 
   /** Writes the elements into a large part that has none. */
@@ -47,7 +55,10 @@ export class ListBody {
     const first = firstDigitOf(FIRST_POSITION);
     const format = isPacked ? PACKED : SINGLE;
     const pages = cutIntoPages(format, elements);
-    const body = new ListBody(large, isPacked ? { front: first - 1, back: first + pages.length } : undefined);
+    const body = new ListBody(
+      large,
+      isPacked ? { front: first - 1, back: first + pages.length, hasDeep: false } : undefined,
+    );
     const positions = pages.map((page, at) => {
       const position = digit(first + at);
       large.space.put(Order.position + position, page);
@@ -65,37 +76,54 @@ export class ListBody {
   }
 
   at(rank: number): Slice {
-    const { key, place } = this.#large.index.locate(rank);
-    const buffer = this.#page(key);
-    const bounds = this.format.boundsOf(buffer);
-    return { buffer, start: bounds[2 * place] as number, end: bounds[2 * place + 1] as number };
+    let found: Slice | undefined;
+    this.visit(rank, false, (buffer, start, end) => {
+      found = { buffer, start, end };
+      return false;
+    });
+    return found as Slice;
   }
 
   /** Visits the elements from `rank` on. False when the visitor has ended that. */
   visit(rank: number, reverse: boolean, visit: BodyVisitor): boolean {
-    const { space, index } = this.#large;
-    const first = index.locate(rank);
-    let firstPlace: number | undefined = first.place;
+    const { next, format } = this;
+    const isCounted = next !== undefined && !next.hasDeep && next.back - next.front <= COUNTED_PAGES_MAX.value;
+    const fromEnd = reverse ? this.count - 1 - rank : rank;
+    const first = isCounted || (next !== undefined && fromEnd === 0) ? undefined : this.#large.index.locate(rank);
+    /** The elements that come before the first one to visit, in the pages that are read. */
+    let skipped = first === undefined ? fromEnd : undefined;
     let goesOn = true;
-    const visitPage = (key: string, page: Buffer): boolean => {
-      const position = key.slice(1);
-      const bounds = this.format.boundsOf(page);
+    const visitPage = (position: string, page: Buffer): boolean => {
+      const bounds = format.boundsOf(page);
       const count = bounds.length / 2;
-      for (let at = firstPlace ?? (reverse ? count - 1 : 0); goesOn && at >= 0 && at < count; at += reverse ? -1 : 1) {
-        goesOn = visit(
-          page,
-          bounds[2 * at] as number,
-          bounds[2 * at + 1] as number,
-          position + String.fromCharCode(at),
-        );
+      skipped ??= reverse ? count - 1 - (first?.place ?? 0) : (first?.place ?? 0);
+      for (let passed = skipped; goesOn && passed < count; passed += 1) {
+        const at = reverse ? count - 1 - passed : passed;
+        const reference = position + String.fromCharCode(at);
+        goesOn = visit(page, bounds[2 * at] as number, bounds[2 * at + 1] as number, reference);
       }
-      firstPlace = undefined;
+      skipped = Math.max(0, skipped - count);
       return goesOn;
     };
-    const start = Order.position + first.key;
-    if (reverse) space.scan(Order.position, `${start}\0`, true, visitPage);
-    else space.scan(start, OrderEnd.position, false, visitPage);
+    if (isCounted) this.#getPages(next, reverse, visitPage);
+    else this.#scanPages(first?.key, reverse, visitPage);
     return goesOn;
+  }
+
+  #getPages({ front, back }: NextPositions, reverse: boolean, visit: PageVisitor): void {
+    for (let passed = 1; passed < back - front; passed += 1) {
+      const position = digit(reverse ? back - passed : front + passed);
+      const page = this.#large.space.get(Order.position + position);
+      if (page !== undefined && !visit(position, page)) return;
+    }
+  }
+
+  /** From the page at `first` on, or from the end. */
+  #scanPages(first: string | undefined, reverse: boolean, visit: PageVisitor): void {
+    let [lo, hi] = this.#range();
+    if (first !== undefined && reverse) hi = `${Order.position}${first}\0`;
+    else if (first !== undefined) lo = Order.position + first;
+    this.#large.space.scan(lo, hi, reverse, (key, page) => visit(key.slice(1), page));
   }
 
   // ---- changing at the ends
@@ -108,17 +136,47 @@ export class ListBody {
 
   /** Removes the page at an end of a body that has one. Returns its elements, without the outermost `dropped`. */
   takePage(left: boolean, dropped = 0): string[] {
-    const position = this.#large.index.end(!left) as string;
-    const page = this.#page(position);
+    const { position, page } = this.#endPage(left);
     this.#deletePage(position, page);
     // The next page at this end takes the same key, so that a stack leaves no trail of tombstones.
     const { next } = this;
     if (next !== undefined && left) next.front = firstDigitOf(position);
-    else if (next !== undefined) next.back = firstDigitOf(position) + (position.length > FIRST_POSITION.length ? 1 : 0);
+    else if (next !== undefined) next.back = firstDigitOf(position) + (isDeep(position) ? 1 : 0);
+    if (this.count === 0) this.#tightenBounds();
     const count = this.format.countOf(page);
     if (dropped >= count) return [];
     const elements = elementsOf(this.format, page);
     return left ? elements.slice(dropped) : elements.slice(0, count - dropped);
+  }
+
+  /** Of a body that has one. */
+  #endPage(left: boolean): { position: string; page: Buffer } {
+    const { index, space } = this.#large;
+    const { next } = this;
+    if (next === undefined) {
+      const position = index.end(!left) as string;
+      return { position, page: this.#page(position) };
+    }
+    const position = digit(left ? next.front + 1 : next.back - 1);
+    const page = next.hasDeep ? undefined : space.get(Order.position + position);
+    if (page !== undefined) return { position, page };
+    const found = space.first(...this.#range(), !left);
+    assert(found !== undefined, 'pages lie between the next positions');
+    return { position: found.key.slice(1), page: found.value };
+  }
+
+  /** Keeps later scans from passing the tombstones of pages that have gone from the ends. */
+  #tightenBounds(): void {
+    const { next } = this;
+    if (next === undefined) return;
+    if (this.count === 0) {
+      next.back = next.front + 1;
+      next.hasDeep = false;
+      return;
+    }
+    const { position } = this.#endPage(true);
+    next.front = firstDigitOf(position) - (isDeep(position) ? 0 : 1);
+    next.back = firstDigitOf(this.#endPage(false).position) + 1;
   }
 
   #takePosition(left: boolean): string {
@@ -158,8 +216,14 @@ export class ListBody {
       const position = reference.slice(0, -1);
       placesByPosition.set(position, [...(placesByPosition.get(position) ?? []), placeOf(reference)]);
     }
-    for (const [position, places] of placesByPosition)
-      this.#edit(position, (elements) => elements.filter((_, place) => !places.includes(place)));
+    let hasEmptied = false;
+    for (const [position, places] of placesByPosition) {
+      this.#edit(position, (elements) => {
+        hasEmptied ||= places.length === elements.length;
+        return elements.filter((_, place) => !places.includes(place));
+      });
+    }
+    if (hasEmptied) this.#tightenBounds();
   }
 
   /** Keeps the elements from <= rank < to, by range deletions. With `isDeferred` the background counts the bytes that stay. */
@@ -177,6 +241,7 @@ export class ListBody {
     }
     large.index.deleteRanks(first + kept, count);
     large.index.deleteRanks(0, first);
+    this.#tightenBounds();
   }
 
   /** A step of what a trim has left to the background. Returns how many pages it has read. */
@@ -215,6 +280,7 @@ export class ListBody {
     for (const page of pages) {
       position = positionBetween(position, high);
       this.#insertPage(position, page);
+      if (this.next !== undefined) this.next.hasDeep ||= isDeep(position);
       if (position.length > POSITION_BYTES_MAX) tooLong = position;
     }
     if (tooLong !== undefined) this.#spread(subtreeOf(tooLong));
@@ -233,6 +299,13 @@ export class ListBody {
   }
 
   // ---- pages
+
+  /** The keys that pages can have. */
+  #range(): [lo: string, hi: string] {
+    const { next } = this;
+    if (next === undefined) return [Order.position, OrderEnd.position];
+    return [`${Order.position}${digit(next.front)}\0`, Order.position + digit(next.back)];
+  }
 
   #page(position: string): Buffer {
     const page = this.#large.space.get(Order.position + position);

@@ -6,7 +6,7 @@
  *
  * The metadata of a list with packed pages goes on behind the large head, which counts only what is in pages:
  *
- *   next front u48 | next back u48 | elements of the front u8 | the front, then the back, as packed texts
+ *   next front u48 | next back u48 | has deep positions u8 | elements of the front u8 | the front, then the back, as packed texts
  *
  * Front and back are the elements before the first page and behind the last, each at most a full page. A push or pop rewrites only
  * these, however long the list is, and a page is written or deleted once for many elements.
@@ -16,11 +16,11 @@ import { typeOf, ValueType } from '../keys/value.ts';
 import { LEAF_MAX } from './counted-index.ts';
 import { bodyStart, LARGE_BYTES, type LargeHead, PackedReader, packedTextBytes, putText } from './payload.ts';
 
-const USUAL_PAGE_BYTES = 512;
+const USUAL_PAGE_BYTES = 384;
 const USUAL_PAGE_ELEMENTS = 32;
 const PAGE_BYTES_MAX = threshold('redis.listPageBytes', USUAL_PAGE_BYTES, 4);
 const PAGE_ELEMENTS_MAX = threshold('redis.listPageElements', USUAL_PAGE_ELEMENTS);
-export const ENDS_HEAD_BYTES = 6 + 6 + 1;
+export const ENDS_HEAD_BYTES = 6 + 6 + 1 + 1;
 
 export interface PageFormat {
   /** Whether so many elements with so many packed bytes may share a page, or an end. */
@@ -91,6 +91,8 @@ export function cutIntoPages(format: PageFormat, elements: readonly string[]): B
 export interface NextPositions {
   front: number;
   back: number;
+  /** Whether a page may have a position of several digits. Otherwise the next page is found by counting, without a scan. */
+  hasDeep: boolean;
 }
 
 /** Where the head of the ends begins in the metadata of a large list. */
@@ -102,14 +104,15 @@ function endsStart(value: Buffer): number {
 export function readEndsHead(value: Buffer): { next: NextPositions; frontCount: number } | undefined {
   const at = endsStart(value);
   if (at === value.length) return undefined;
-  const next = { front: value.readUIntBE(at, 6), back: value.readUIntBE(at + 6, 6) };
-  return { next, frontCount: value[at + 12] as number };
+  const next = { front: value.readUIntBE(at, 6), back: value.readUIntBE(at + 6, 6), hasDeep: value[at + 12] === 1 };
+  return { next, frontCount: value[at + 13] as number };
 }
 
 export function writeEndsHead(value: Buffer, at: number, next: NextPositions, frontCount: number): void {
   value.writeUIntBE(next.front, at, 6);
   value.writeUIntBE(next.back, at + 6, 6);
-  value.writeUInt8(frontCount, at + 12);
+  value.writeUInt8(next.hasDeep ? 1 : 0, at + 12);
+  value.writeUInt8(frontCount, at + 13);
 }
 
 /** How many entries hold the elements of any large value. For packed pages that is an estimate. */

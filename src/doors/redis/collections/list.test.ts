@@ -150,6 +150,24 @@ test('a short queue of large jobs stays one value', () => {
   expect(rig.run((list) => list.isLarge)).toBe(false);
 });
 
+test('a list that one command has made stays one value', () => {
+  const rig = new ListRig(DEFAULT_LIMITS);
+  rig.run((list) => {
+    for (let count = 0; count < 50; count += 1) list.push('x'.repeat(64), false);
+  });
+  expect(rig.run((list) => list.isLarge)).toBe(false);
+});
+
+test('reads and pops of a list of a few pages need no scan', () => {
+  const rig = new ListRig(DEFAULT_LIMITS);
+  for (let count = 0; count < 50; count += 1) rig.run((list) => list.push('x'.repeat(64), false));
+  const scan = vi.spyOn(ElementSpace.prototype, 'scan');
+  onTestFinished(() => scan.mockRestore());
+  rig.run((list) => [list.at(25), textsFrom(list, 0, false), textsFrom(list, 30, true)]);
+  for (let count = 0; count < 40; count += 1) rig.run((list) => list.pop(count % 2 === 0));
+  expect(scan).not.toHaveBeenCalled();
+});
+
 test('for maxmemory, a list in pages is little larger than its elements', () => {
   const rig = new ListRig(DEFAULT_LIMITS);
   for (let count = 0; count < 50; count += 1) rig.run((list) => list.push('x'.repeat(64), false));

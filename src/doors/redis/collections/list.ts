@@ -29,8 +29,8 @@ const LISTPACK_ENTRY_BYTES = 2;
 const SINGLE_DELETES_MAX = threshold('redis.singleListDeletes', 128);
 /** A trim reads the lengths of so many elements. Above what a listpack holds, so that no estimate decides the encoding. */
 const MEASURED_MAX = 5_000;
-/** A push makes a list large at this part of `packed-max-bytes` already: it then rewrites only the ends. */
-const PUSHED_PART_MAX = 1 / 4;
+/** A push that finds a list above this part of `packed-max-bytes` makes it large: later ones then rewrite only the ends. */
+const PUSHED_PART_MAX = 1 / 8;
 /** But not a short queue of large jobs. That is often emptied, and a large list would have to be reclaimed each time. */
 const SHORT_QUEUE_MAX = 8;
 
@@ -141,9 +141,8 @@ export class RedisList extends Collection {
 
   #outgrowsPacked(moreBytes: number): boolean {
     const count = this.packed.count + 1;
-    const bytes = this.packed.bytes + moreBytes;
-    if (this.isPast(count, bytes)) return true;
-    const isCostly = count > SHORT_QUEUE_MAX && bytes > this.limits.packedBytes_max * PUSHED_PART_MAX;
+    if (this.isPast(count, this.packed.bytes + moreBytes)) return true;
+    const isCostly = count > SHORT_QUEUE_MAX && (this.raw?.length ?? 0) > this.limits.packedBytes_max * PUSHED_PART_MAX;
     return isCostly && this.hasVersion(ClusterVersion.v0_6);
   }
 

@@ -62,6 +62,11 @@ export function firstDigitOf(position: string): number {
   return readDigit(position, 0);
 }
 
+/** Whether it has more than one digit. */
+export function isDeep(position: string): boolean {
+  return position.length > DIGIT_BYTES;
+}
+
 /** The position that has this one digit. */
 export function digit(value: number): string {
   const high = Math.floor(value / 0x1_0000_0000);
