@@ -3,6 +3,7 @@ import { getHeapStatistics } from 'node:v8';
 import { type Portion, partOf, type Share, share_bytes } from '../base/memory-shares.ts';
 import type { OptionName } from '../base/options.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
+import { OVERLAY_BYTES_MAX } from '../cluster/replicas/make-host.ts';
 import { releaseMemory } from './garbage.ts';
 import type { ProcessMemory } from './memory-budget.ts';
 import type { NodeOptions } from './node-api.ts';
@@ -39,11 +40,16 @@ export function fittedToMemory(
   options: NodeOptions,
   memory_bytes: number,
   given: ReadonlySet<OptionName>,
+  budget_bytes = memoryBudget_bytes(),
 ): NodeOptions {
   const requestWindow_bytes_min = given.has('max-inflight-bytes') ? options.inflight_bytes_max : 0;
   const isReadCacheFixed = given.has('read-cache-bytes');
-  if (memory_bytes >= AMPLE_MEMORY_BYTES) return { ...options, requestWindow_bytes_min, isReadCacheFixed };
-  const share = (name: Share | Portion): number => Math.ceil((memory_bytes * partOf(name)) / MIB) * MIB;
+  const share = (name: Share | Portion, of_bytes = memory_bytes): number =>
+    Math.ceil((of_bytes * partOf(name)) / MIB) * MIB;
+  // Unflushed writes lie mostly outside V8's heap, so an ample heap does not bound them.
+  const unflushed_bytes_max = Math.min(OVERLAY_BYTES_MAX, share('tabletUnflushed', budget_bytes));
+  const ample = { ...options, unflushed_bytes_max, requestWindow_bytes_min, isReadCacheFixed };
+  if (memory_bytes >= AMPLE_MEMORY_BYTES) return ample;
   const fitted = (name: OptionName, bytes: number, of: Share | Portion): number =>
     given.has(name) ? bytes : Math.min(bytes, share(of));
   const sizes = {
@@ -53,5 +59,5 @@ export function fittedToMemory(
     unflushed_bytes_max: share('tabletUnflushed'),
   };
   options.logger.info({ memory_bytes, ...sizes }, 'default limits are lowered to fit the memory');
-  return { ...options, ...sizes, requestWindow_bytes_min, isReadCacheFixed };
+  return { ...ample, ...sizes };
 }

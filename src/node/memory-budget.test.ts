@@ -77,6 +77,15 @@ test('the window has room for a limit of bytes in flight that was set', () => {
   expect(fits).toEqual([true, true, false]);
 });
 
+test.each([
+  [512, 16],
+  [4_096, 128],
+  [65_536, 256],
+])('with %i MiB, a tablet may hold %i MiB of unflushed writes', (memory, unflushed) => {
+  const options = fittedToMemory(completeNodeOptions({ dataFolder: 'unused' }), memory * MIB, new Set(), memory * MIB);
+  expect(options.unflushed_bytes_max).toBe(unflushed * MIB);
+});
+
 function fillBacklog(rig: RouterRig) {
   const [clock, output] = [new ManualClock(), new FrameBuffer()];
   rig.replyBacklog = new ReplyBacklog(clock);

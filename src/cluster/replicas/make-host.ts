@@ -22,7 +22,7 @@ const RAFT_HEARTBEAT_TICKS = 10;
 /** A scan that has to sort so many takes 40 ms of the main thread. */
 const FLUSH_CHANGES_MAX = threshold('tablet.flush-changes', 32_000, 4);
 /** For one tablet: past it writes are refused with TRYAGAIN until the store has caught up. */
-const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;
+export const OVERLAY_BYTES_MAX = 256 * 1024 * 1024;
 const BATCH_BYTES_MAX = 1024 * 1024;
 /**
  * The log ended in a write that was cut off, or whose last batch is damaged: they look the same (storage/wal/recovery.ts). A
