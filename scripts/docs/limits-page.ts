@@ -67,7 +67,7 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
     ],
     [
       'writes that are not yet flushed to the store',
-      '256 MiB for a tablet, 1 GiB for a node',
+      "256 MiB for a tablet, 1 GiB for a node; at most an eighth of the node's memory",
       'Writers are slowed down from a quarter of that.',
     ],
     [

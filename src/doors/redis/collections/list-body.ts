@@ -33,7 +33,7 @@ type BodyVisitor = (buffer: Buffer, start: number, end: number, reference: strin
 
 type PageVisitor = (position: string, page: Buffer) => boolean;
 
-/** Up to so many pages are read one by one, which the read cache answers, and without the index. A scan costs as much as they all. */
+/** Up to so many pages are read one by one, which the read cache answers, and without the index. A scan costs about as much. */
 const COUNTED_PAGES_MAX = threshold('redis.countedListPages', 24);
 
 export class ListBody {
