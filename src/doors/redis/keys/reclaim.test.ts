@@ -53,7 +53,8 @@ describe('a large collection that is gone', () => {
     'leaves one entry, and its elements go in one piece: %s',
     async (name) => {
       await fill(name, 'k', 3_000);
-      expect(stored().elements).toBeGreaterThan(3_000);
+      // A page of a list holds up to 32 elements.
+      expect(stored().elements).toBeGreaterThan(name === 'RPUSH' ? 3_000 / 32 : 3_000);
       const before = stored().all;
       expect(await client.line('DEL k')).toBe(1);
       // Metadata and count are gone, the reclaim entry is new: nothing else was touched.
