@@ -48,6 +48,8 @@ export interface Paging {
   readonly weightOf: WeightOf;
   /** All entries lie between these, which the metadata has. */
   bounds(): readonly [floor: string, ceiling: string];
+  /** Whether the bounds lead straight to the entries at the ends. Otherwise tombstones may lie between. */
+  hasTightBounds(): boolean;
 }
 
 /** The elements of a large collection. */
@@ -95,14 +97,14 @@ export class LargePart {
     const { paging } = this;
     const isCached = raw !== undefined && this.#isWorthCaching;
     this.#tree = isCached ? this.#keyspace.indexes.open(this.#slot, id, raw) : new IndexTree(undefined);
-    if (paging !== undefined) [this.#tree.floor, this.#tree.ceiling] = paging.bounds();
+    if (paging !== undefined) this.#tree.narrow(...paging.bounds());
     this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, paging?.weightOf);
     return this.#index;
   }
 
   /** Without levels, a tree knows only the ends. */
   get #isWorthCaching(): boolean {
-    return this.paging === undefined || this.levels > 0;
+    return this.levels > 0 || !this.paging?.hasTightBounds();
   }
 
   /** All that was changed is written, and `value` is the metadata from now on. */

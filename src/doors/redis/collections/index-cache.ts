@@ -54,6 +54,12 @@ export class IndexTree {
     return this.entries < ENTRIES_MAX.value / 2;
   }
 
+  /** No element lies outside of these either. */
+  narrow(floor: string, ceiling: string): void {
+    if (floor > this.floor) this.floor = floor;
+    if (this.ceiling === undefined || ceiling < this.ceiling) this.ceiling = ceiling;
+  }
+
   /** Elements and blocks were deleted past the tree. `floor` and `ceiling` stay true. */
   forget(): void {
     this.stamp = undefined;

@@ -46,8 +46,12 @@ export class ListBody {
     this.#large = large;
     this.next = next;
     this.format = next === undefined ? SINGLE : PACKED;
-    if (next !== undefined)
-      large.paging = { weightOf: PACKED.countOf, bounds: () => [digit(next.front), digit(next.back)] };
+    if (next === undefined) return;
+    large.paging = {
+      weightOf: PACKED.countOf,
+      bounds: () => [digit(next.front), digit(next.back)],
+      hasTightBounds: () => !next.hasDeep,
+    };
   }
 
   /** Writes the elements into a large part that has none. */
@@ -87,9 +91,10 @@ export class ListBody {
   /** Visits the elements from `rank` on. False when the visitor has ended that. */
   visit(rank: number, reverse: boolean, visit: BodyVisitor): boolean {
     const { next, format } = this;
-    const isCounted = next !== undefined && !next.hasDeep && next.back - next.front <= COUNTED_PAGES_MAX.value;
+    const isFlat = next !== undefined && !next.hasDeep;
+    const isCounted = isFlat && next.back - next.front <= COUNTED_PAGES_MAX.value;
     const fromEnd = reverse ? this.count - 1 - rank : rank;
-    const first = isCounted || (next !== undefined && fromEnd === 0) ? undefined : this.#large.index.locate(rank);
+    const first = isCounted || (isFlat && fromEnd === 0) ? undefined : this.#large.index.locate(rank);
     /** The elements that come before the first one to visit, in the pages that are read. */
     let skipped = first === undefined ? fromEnd : undefined;
     let goesOn = true;
@@ -151,14 +156,15 @@ export class ListBody {
 
   /** Of a body that has one. */
   #endPage(left: boolean): { position: string; page: Buffer } {
-    const { index, space } = this.#large;
+    const { space } = this.#large;
     const { next } = this;
-    if (next === undefined) {
-      const position = index.end(!left) as string;
+    // Any number of deep pages can have gone from below one digit. Only the index remembers how far that went.
+    if (next === undefined || next.hasDeep) {
+      const position = this.#large.index.end(!left) as string;
       return { position, page: this.#page(position) };
     }
     const position = digit(left ? next.front + 1 : next.back - 1);
-    const page = next.hasDeep ? undefined : space.get(Order.position + position);
+    const page = space.get(Order.position + position);
     if (page !== undefined) return { position, page };
     const found = space.first(...this.#range(), !left);
     assert(found !== undefined, 'pages lie between the next positions');

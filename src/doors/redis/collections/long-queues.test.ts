@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { MemoryStore } from '../../../storage/memory-store.test-support.ts';
 import { Overlay } from '../../../storage/overlay/overlay.ts';
+import { CommandContext } from '../execution/context.ts';
 import { OfflineExecutor, type OrderedMap } from '../offline-executor.ts';
 import { Request } from '../protocol/request.ts';
 
@@ -13,8 +14,8 @@ class CountingStore extends MemoryStore {
   }
 }
 
-/** How many entries are read by `lines`, after `length` commands whose writes are all in the store. */
-function entriesRead(fill: string, length: number, lines: readonly string[]): number {
+/** How many entries are read by `lines`, after `first` and `length` more commands whose writes are all in the store. */
+function entriesRead(fill: string, length: number, lines: readonly string[], first?: string): number {
   const store = new CountingStore();
   const overlay = new Overlay(store);
   let batch = overlay.openBatch(1);
@@ -29,6 +30,7 @@ function entriesRead(fill: string, length: number, lines: readonly string[]): nu
   };
   const executor = new OfflineExecutor(1);
   const run = (line: string) => executor.run(map, Request.from(line.split(' ')));
+  if (first !== undefined) run(first);
   for (let number = 1; number <= length; number += 1) run(fill.replaceAll('#', String(number)));
   batch.seal();
   overlay.commit(batch, 1);
@@ -61,3 +63,21 @@ test.each(['LPOP q', 'RPOP q'])('%s finds many elements with one scan', (pop) =>
 test('trimming a stream does not count the entries that stay', () => {
   expect(entriesRead('XADD q # f v', 4_000, ['XADD q 4001 f v', 'XTRIM q MAXLEN 2900'])).toBeLessThan(2_000);
 });
+
+/** The offline executor writes the oldest format otherwise. */
+function usePages(): void {
+  const hasVersion = vi.spyOn(CommandContext.prototype, 'hasVersion').mockReturnValue(true);
+  onTestFinished(() => hasVersion.mockRestore());
+}
+
+test.each(['LPOP q', 'RPOP q', 'LPOP q 1', 'RPOP q 1', 'LTRIM q 1 -1'])(
+  '%s does not walk over the removed pages that insertions had made',
+  (pop) => {
+    usePages();
+    const long = 'x'.repeat(400);
+    const first = `RPUSH q${` ${long}`.repeat(12)}`;
+    const pops = 300;
+    const read = entriesRead(`LINSERT q AFTER ${long} ${long}#`, pops, Array(pops).fill(pop), first);
+    expect(read).toBeLessThan(10 * pops);
+  },
+);
