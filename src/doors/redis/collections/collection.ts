@@ -15,7 +15,7 @@ import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { expireOf, hasFlag, headerBytes, ValueFlag, type ValueType, writeHeader } from '../keys/value.ts';
 import { COPY_BYTES_MAX } from './copy.ts';
-import { CountedIndex, type WeightOf } from './counted-index.ts';
+import { CountedIndex, type Weights } from './counted-index.ts';
 import { ElementSpace } from './element-space.ts';
 import { IndexTree } from './index-cache.ts';
 import type { CollectionLimits } from './limits.ts';
@@ -44,8 +44,7 @@ const DEFERRED_PART_MIN = 1 / 512;
 const VISIT_BYTES = 1_024;
 
 /** What the index has to know where an entry holds several elements. */
-export interface Paging {
-  readonly weightOf: WeightOf;
+export interface Paging extends Weights {
   /** All entries lie between these, which the metadata has. */
   bounds(): readonly [floor: string, ceiling: string];
   /** Whether the bounds lead straight to the entries at the ends. Otherwise tombstones may lie between. */
@@ -98,7 +97,7 @@ export class LargePart {
     const isCached = raw !== undefined && this.#isWorthCaching;
     this.#tree = isCached ? this.#keyspace.indexes.open(this.#slot, id, raw) : new IndexTree(undefined);
     if (paging !== undefined) this.#tree.narrow(...paging.bounds());
-    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, paging?.weightOf);
+    this.#index = new CountedIndex(this.space, this.#tree, this.#order, count, levels, paging);
     return this.#index;
   }
 

@@ -39,7 +39,11 @@ const builtOf = (size_max: number): number => size_max - leastOf(size_max);
 const COUNTER_BYTES = 6;
 const LEVELS_MAX = 8;
 
-export type WeightOf = (value: Buffer) => number;
+export interface Weights {
+  weightOf(value: Buffer): number;
+  /** Whether elements are so large that most have an entry to themselves. Only a hint. */
+  isMostlySingle(): boolean;
+}
 
 /** An element: its entry, and its place among the elements of that entry. */
 interface Located {
@@ -68,10 +72,10 @@ export class CountedIndex {
   /** First char of the elements that are counted. */
   readonly #order: string;
   readonly #orderEnd: string;
-  readonly #weightOf: WeightOf | undefined;
+  readonly #weights: Weights | undefined;
 
-  constructor(space: ElementSpace, tree: IndexTree, order: string, count: number, levels: number, weightOf?: WeightOf) {
-    this.#weightOf = weightOf;
+  constructor(space: ElementSpace, tree: IndexTree, order: string, count: number, levels: number, weights?: Weights) {
+    this.#weights = weights;
     this.#space = space;
     this.#tree = tree;
     this.#order = order;
@@ -261,7 +265,7 @@ export class CountedIndex {
     if (rank === 0) return { key: this.end(false) as string, place: 0 };
     if (rank === this.count - 1) {
       const key = this.end(true) as string;
-      const weight = this.#weightOf?.(this.#space.get(this.#order + key) as Buffer) ?? 1;
+      const weight = this.#weights?.weightOf(this.#space.get(this.#order + key) as Buffer) ?? 1;
       return { key, place: weight - 1 };
     }
     let rest = rank;
@@ -414,14 +418,18 @@ export class CountedIndex {
 
   /** The element of a block with so many of it before it. An index without levels has no blocks. */
   #element(block: Step | undefined, index: number): Located {
-    const weightOf = this.#weightOf;
+    const weights = this.#weights;
+    const range = this.#rangeOf(block);
     let found: string | undefined;
     let place = 0;
-    if (weightOf === undefined) found = this.#space.keyAt(...this.#rangeOf(block), index);
+    // The store counts entries without reading their values.
+    const count = block?.node.counts[block.at] ?? this.count;
+    if (weights === undefined || (weights.isMostlySingle() && this.#space.count(...range) === count))
+      found = this.#space.keyAt(...range, index);
     else {
       place = index;
-      this.#space.scan(...this.#rangeOf(block), false, (key, value) => {
-        const weight = weightOf(value);
+      this.#space.scan(...range, false, (key, value) => {
+        const weight = weights.weightOf(value);
         if (place < weight) found = key;
         else place -= weight;
         return found === undefined;

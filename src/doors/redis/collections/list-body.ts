@@ -35,6 +35,8 @@ type PageVisitor = (position: string, page: Buffer) => boolean;
 
 /** Up to so many pages are read one by one, which the read cache answers, and without the index. A scan costs about as much. */
 const COUNTED_PAGES_MAX = threshold('redis.countedListPages', 24);
+/** Pages before the wanted one are read too, and one with a single element can have any size. */
+const COUNTED_BYTES_MAX = 32_768;
 
 export class ListBody {
   readonly format: PageFormat;
@@ -49,6 +51,7 @@ export class ListBody {
     if (next === undefined) return;
     large.paging = {
       weightOf: PACKED.countOf,
+      isMostlySingle: () => !PACKED.fits(2, (2 * large.bytes) / large.count),
       bounds: () => [digit(next.front), digit(next.back)],
       hasTightBounds: () => !next.hasDeep,
     };
@@ -92,7 +95,8 @@ export class ListBody {
   visit(rank: number, reverse: boolean, visit: BodyVisitor): boolean {
     const { next, format } = this;
     const isFlat = next !== undefined && !next.hasDeep;
-    const isCounted = isFlat && next.back - next.front <= COUNTED_PAGES_MAX.value;
+    const isCounted =
+      isFlat && next.back - next.front <= COUNTED_PAGES_MAX.value && this.#large.bytes <= COUNTED_BYTES_MAX;
     const fromEnd = reverse ? this.count - 1 - rank : rank;
     const first = isCounted || (isFlat && fromEnd === 0) ? undefined : this.#large.index.locate(rank);
     /** The elements that come before the first one to visit, in the pages that are read. */

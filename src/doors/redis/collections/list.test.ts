@@ -185,3 +185,28 @@ test('a stack that grows and shrinks writes its pages to the same keys', () => {
   }
   expect(new Set(put.mock.calls.map(([key]) => key)).size).toBeLessThan(20);
 });
+
+test.each([20, 100, 400])('among %i large elements, one is found without reading the others', (length) => {
+  const rig = new ListRig(DEFAULT_LIMITS);
+  const element = (index: number): string => `${index}`.padEnd(20_000, '.');
+  for (let index = 0; index < length; index += 1) rig.run((list) => list.push(element(index), false));
+  let bytes = 0;
+  const { get, scan } = ElementSpace.prototype;
+  vi.spyOn(ElementSpace.prototype, 'get').mockImplementation(function (this: ElementSpace, key) {
+    const value = get.call(this, key);
+    bytes += value?.length ?? 0;
+    return value;
+  });
+  vi.spyOn(ElementSpace.prototype, 'scan').mockImplementation(function (this: ElementSpace, lo, hi, reverse, visit) {
+    scan.call(this, lo, hi, reverse, (key, value) => {
+      bytes += value.length;
+      return visit(key, value);
+    });
+  });
+  onTestFinished(() => void vi.restoreAllMocks());
+  for (const index of [length - 1, length - 2, length / 2]) {
+    bytes = 0;
+    expect(rig.run((list) => textsFrom(list, index, false, 1))).toEqual([element(index)]);
+    expect(bytes).toBeLessThan(4 * 20_000);
+  }
+});
