@@ -70,6 +70,15 @@ function usePages(): void {
   onTestFinished(() => hasVersion.mockRestore());
 }
 
+test.each(['LPOP q', 'RPOP q', 'LPOP q 1', 'LTRIM q 1 -1'])(
+  '%s does not walk over the pages that were removed before',
+  (pop) => {
+    usePages();
+    const pops = 100;
+    expect(entriesRead(`RPUSH q ${'x'.repeat(400)}#`, 600, Array(pops).fill(pop))).toBeLessThan(10 * pops);
+  },
+);
+
 test.each(['LPOP q', 'RPOP q', 'LPOP q 1', 'RPOP q 1', 'LTRIM q 1 -1'])(
   '%s does not walk over the removed pages that insertions had made',
   (pop) => {

@@ -32,3 +32,14 @@ test('values of different tablets that have the same id stay apart in one databa
   doors[0]?.loader.load(state, [...keyItems(state, tablet, '*', 'salt', [{ from: 0, to: 1 }])], tablet, false);
   expect([await client.last('SELECT 1|GETRANGE a -1 -1'), await client.line('GETRANGE b -1 -1')]).toEqual(['a', 'b']);
 });
+
+test.each([3, 300])('a large list that has %i elements left is restored with its ends', async (length) => {
+  const { cluster, doors, single, stop } = await startDoors(1, 1);
+  onTestFinished(stop);
+  const client = await single();
+  const elements = Array.from({ length: 1_000 }, (_, n) => `element-${n}`);
+  await client.last(`RPUSH list ${elements.join(' ')}|LTRIM list ${2 - length} -1|LPUSH list a b`);
+  const [tablet, state] = [cluster.tabletOf(0), cluster.storeOf(0).transaction()];
+  doors[0]?.loader.load(state, [...keyItems(state, tablet, '*', 'salt', [{ from: 0, to: 1 }])], tablet, false);
+  expect(await client.last('SELECT 1|LRANGE list 0 -1')).toEqual(['b', 'a', ...elements.slice(2 - length)]);
+});
