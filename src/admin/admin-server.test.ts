@@ -55,6 +55,7 @@ const source: AdminSource = {
     hasOrdinaryUser: true,
   }),
   postgresCheckups: () => Promise.resolve([]),
+  standbyCheckup: () => Promise.resolve([]),
   checkup: () => Promise.resolve({ now_ms: 0, status: source.status(), vitals: [], lastSeal_ms: null }),
   status: () => status,
   ready: () => ready,

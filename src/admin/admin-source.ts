@@ -1,7 +1,7 @@
 /** The node as the admin port sees it; `node/node-admin.ts` implements it. */
 
 import type { ErrorCode } from '../base/errors.ts';
-import type { PlannedOptions } from '../base/obstacles.ts';
+import type { Obstacle, PlannedOptions } from '../base/obstacles.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
 import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
 import type { Reshaper } from '../cluster/reshape/reshaper.ts';
@@ -61,6 +61,8 @@ export interface AdminSource {
   checkup(): Promise<Checkup>;
   /** Enters every database, so it is not for polling. */
   postgresCheckups(): Promise<readonly PostgresCheckup[]>;
+  /** What a standby would meet if it took over. */
+  standbyCheckup(): Promise<readonly Obstacle[]>;
   loginCheckup(): Promise<LoginCheckup>;
   moves(): Promise<readonly MoveStatus[]>;
   /** True when every door serves. */

@@ -75,11 +75,15 @@ export const ROUTES: readonly Route[] = [
     summary:
       'The findings of `folkmoot doctor`: each has a code, a severity, the problem, its effect and the fix (`cure`). `checklist` has the open points of the production checklist, in the same form; users who are no superusers do not get it.',
     answer: async (source, { caller }) => {
-      const [checkup, postgres] = await Promise.all([source.checkup(), source.postgresCheckups()]);
+      const [checkup, postgres, takeover] = await Promise.all([
+        source.checkup(),
+        source.postgresCheckups(),
+        source.standbyCheckup(),
+      ]);
       // It names the ways in, such as a default password.
       const isOrdinaryUser = caller.user !== '' && !caller.isSuperuser;
       const checklist = isOrdinaryUser ? undefined : checklistOf(checkup, await source.loginCheckup());
-      return json(200, { findings: findingsOf({ ...checkup, postgres }), checklist });
+      return json(200, { findings: findingsOf({ ...checkup, postgres, takeover }), checklist });
     },
   },
   {

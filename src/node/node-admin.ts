@@ -6,6 +6,7 @@ import type { Checkup, LoginCheckup, PostgresCheckup } from '../admin/doctor/che
 import { mergeMetrics } from '../admin/merge-metrics.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
+import type { Obstacle } from '../base/obstacles.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
 import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
@@ -28,6 +29,7 @@ import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
 import { postgresStatus } from './postgres-status.ts';
 import { checkLogins } from './setup-checkups.ts';
+import { StandbySurvey } from './standby-survey.ts';
 import { storeAdmin } from './store-admin.ts';
 
 /** The answers that depend on how far the node is with starting or stopping. */
@@ -42,6 +44,7 @@ export class NodeAdmin implements AdminSource {
   readonly plans: AdminSource['plans'];
   readonly store: StoreAdmin;
   readonly console: ConsoleService;
+  readonly survey: StandbySurvey;
 
   constructor(parts: NodeParts, life: Life) {
     this.#parts = parts;
@@ -50,6 +53,7 @@ export class NodeAdmin implements AdminSource {
     const { logger } = options;
     this.#drain = new NodeDrain(cluster, groups, options.drainTimeout_ms);
     this.plans = new NodePlans(cluster, groups, this.#drain, () => this.status());
+    this.survey = new StandbySurvey(cluster, groups);
     this.store = storeAdmin(() => cluster.storage?.store, logger);
     this.console = new ConsoleService({
       cluster,
@@ -111,6 +115,10 @@ export class NodeAdmin implements AdminSource {
   postgresCheckups(): Promise<readonly PostgresCheckup[]> {
     const { groups, cluster, clock } = this.#parts;
     return Promise.all(groups.all.map((group) => checkGroup(group, cluster.rpc, clock)));
+  }
+
+  standbyCheckup(): Promise<readonly Obstacle[]> {
+    return this.survey.obstacles();
   }
 
   loginCheckup(): Promise<LoginCheckup> {

@@ -8,6 +8,7 @@ import type { ClusterStatus, HealthReport, MoveStatus } from '../admin/cluster-s
 import type { Checkup } from '../admin/doctor/checkup.ts';
 import type { PlannedOptions } from '../base/obstacles.ts';
 import type { UserChange, UserRow } from '../cluster/access/users.ts';
+import type { TryTargets } from '../cluster/standby/survey.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import type { ConsoleService } from '../console-api/console-service.ts';
 import type { SessionFilter } from '../doors/postgres/session-list.ts';
@@ -120,6 +121,11 @@ export class Node implements NodeApi {
 
   setReplicationFactor(factor: number): Promise<void> {
     return this.#admin.setReplicationFactor(factor);
+  }
+
+  /** For `folkmoot start` alone, which knows the targets of backups. */
+  offerTargets(tryTargets: TryTargets): void {
+    this.#admin.survey.offer(tryTargets);
   }
 
   backupRequest(name: string, message: Buffer): Promise<Buffer> {

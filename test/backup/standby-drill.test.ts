@@ -16,14 +16,15 @@ import { hasPostgres, hasS3, RCLONE } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { hasSites, SiteNetwork } from '../support/sites/site-network.ts';
 
+const page = new Page('docs/operations/standby.md');
 const WAIT = { timeout: 300_000, interval: 500 };
 const LEDGER = `'${process.execPath}' '${fileURLToPath(new URL('../support/sites/ledger.js', import.meta.url))}'`;
 const DOORS = ['redis', 'cql', 'sql'];
-const [EAST, WEST] = [1, 11];
+const [EAST, WEST, THIRD] = [1, 11, 21];
 const REGIONS = { east: [EAST], west: [WEST, 12, 13] };
+const REBUILT = page.under('Build the lost region anew')[0] as string;
 const canRun = hasSites && hasPostgres && hasS3();
 
-const page = new Page('docs/operations/standby.md');
 const nodes = new Map<number, RunningCommand>();
 let network: SiteNetwork;
 let shell: ManualShell;
@@ -37,20 +38,23 @@ const get = async <Answer>(machine: number, path: string): Promise<Answer> =>
     await on(machine, `curl --max-time 30 --cacert "$FOLKMOOT_CA" https://${addressOf(machine)}:7070/api/${path}`),
   );
 
-async function start(machine: number): Promise<void> {
+/** `more` replaces the options of the page's set-up. The third cluster has one node, and stands in the west. */
+async function start(machine: number, more?: object): Promise<void> {
   const isEast = machine === EAST;
   const config = {
     name: `db-${machine}`,
     data: join(folder, `data-${machine}`),
     listen: addressOf(machine),
-    ...(isEast ? { tablets: 2 } : { tablets: 3, join: REGIONS.west.map(addressOf), 'auto-init': true }),
+    ...(isEast || machine === THIRD
+      ? { tablets: 2 }
+      : { tablets: 3, join: REGIONS.west.map(addressOf), 'auto-init': true }),
     'tls-dir': join(folder, 'certs', addressOf(machine)),
     postgres: 'on',
     superuser: isEast ? 'admin' : 'until-the-copy',
     's3-endpoint': `http://${addressOf(isEast ? EAST : WEST)}:9000`,
     'standby-s3-endpoint': `http://${addressOf(isEast ? WEST : EAST)}:9000`,
     's3-credentials-file': join(folder, 'credentials'),
-    ...JSON.parse(page.under('Set it up')[isEast ? 0 : 1] as string),
+    ...(more ?? JSON.parse(page.under('Set it up')[isEast ? 1 : 2] as string)),
   };
   const file = join(folder, `node-${machine}.json`);
   await writeFile(file, JSON.stringify(config));
@@ -113,6 +117,21 @@ async function expectFollowing(machine: number): Promise<number[]> {
 const findingsAt = async (machine: number) =>
   (await get<DoctorReport>(machine, 'doctor')).findings.filter(({ code }) => code !== 'disk-low');
 
+async function end(machine: number): Promise<void> {
+  nodes.get(machine)?.killGroup();
+  await nodes.get(machine)?.ended;
+}
+
+/** The data is whole, the primary's backup runs, the standby follows, and `doctor` has nothing against the standby or the backup. */
+async function expectSoundPair(primary: number, standby: number): Promise<void> {
+  await untilWritten();
+  await expectFollowing(standby);
+  for (const machine of [primary, standby]) {
+    const ofPair = async () => (await findingsAt(machine)).filter(({ code }) => /backup|standby/.test(code));
+    await expect.poll(ofPair, WAIT).toEqual([]);
+  }
+}
+
 describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, PostgreSQL and rclone')}`, () => {
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'folkmoot-regions-'));
@@ -130,7 +149,7 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
     );
     for (const [region, machines] of Object.entries(REGIONS)) {
       for (const machine of machines) await network.add(addressOf(machine), region);
-      await mkdir(join(folder, region, 'backups'), { recursive: true });
+      await mkdir(join(folder, region, `${region}-backups`), { recursive: true });
       const [machine = 0] = machines;
       shell.start(
         `exec '${RCLONE}' serve s3 ${region} --addr=${addressOf(machine)}:9000 --auth-key=tester,for-this-test --config=`,
@@ -138,10 +157,12 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
       );
     }
     await network.link('east', 'west', 100);
-    const hosts = Object.values(REGIONS).flat().map(addressOf);
+    await network.add(addressOf(THIRD), 'west');
+    const hosts = [EAST, THIRD].map(addressOf);
     await shell.run(
       `folkmoot cert --dir=certs --hosts=${hosts}\nexport FOLKMOOT_CA=certs/ca.crt FOLKMOOT_USER=admin\n`,
     );
+    await shell.run(page.under('Set it up')[0] as string);
   });
 
   afterAll(async () => {
@@ -154,10 +175,10 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
     await start(EAST);
     writer = shell.start(`exec ${LEDGER} relay ${addressOf(EAST)} ${addressOf(WEST)}`);
     await untilWritten();
-    await Promise.all(REGIONS.west.map(start));
+    await Promise.all(REGIONS.west.map((machine) => start(machine)));
     await expectFollowing(WEST);
-    expect(await on(WEST, `${page.under('Set it up')[2]}`)).toMatch(
-      /^standby of s3:\/\/backups\/east: following, at .*, lag \d/,
+    expect(await on(WEST, `${page.under('Set it up')[3]}`)).toMatch(
+      /^standby of s3:\/\/east-backups\/db: following, at .*, lag \d/,
     );
     await expect.poll(() => findingsAt(WEST), WAIT).toEqual([]);
   });
@@ -165,8 +186,7 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
   test('follows a split and a new full backup without copying anew, and through the death of its follower', async () => {
     const { metadata, nodes: members } = await get<ClusterStatus>(WEST, 'status');
     const victim = Number(members.find(({ id }) => id === metadata?.leader)?.name.slice('db-'.length) ?? WEST);
-    nodes.get(victim)?.killGroup();
-    await nodes.get(victim)?.ended;
+    await end(victim);
     await on(EAST, `export FOLKMOOT_HOST=${addressOf(EAST)}; folkmoot tablets split 2; folkmoot backup --now`);
     await expect.poll(() => nodes.get(EAST)?.stderr.match(/: full backup /g), WAIT).toHaveLength(2);
     await expectFollowing(victim === WEST ? 12 : WEST);
@@ -217,10 +237,39 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
       .toBeTypeOf('number');
     const counts = await countsAt(WEST);
     expect(await countsAt(EAST)).toEqual(counts);
-    writer = shell.start(`FIRST=${(counts[2] as number) + 1} exec ${LEDGER} relay ${addressOf(WEST)}`, {
-      machine: WEST,
-    });
+    writer = shell.start(
+      `FIRST=${(counts[2] as number) + 1} exec ${LEDGER} relay ${[WEST, EAST, THIRD].map(addressOf).join(' ')}`,
+      {
+        machine: WEST,
+      },
+    );
     await untilWritten();
     expect((await expectFollowing(EAST)).filter((count, at) => count <= (counts[at] as number))).toEqual([]);
+  });
+
+  test('is not switched to a rebuilt region that has kept its old target, and is once that has a new one', async () => {
+    const [, switchBack = ''] = page.under('Switch regions on purpose');
+    await end(EAST);
+    await rm(join(folder, `data-${EAST}`), { recursive: true, maxRetries: 15 });
+    await start(EAST, { ...JSON.parse(REBUILT), 'backup-to': 's3://east-backups/db' });
+    await expectFollowing(EAST);
+    expect(await findingsAt(EAST)).toContainEqual(expect.objectContaining({ code: 'standby-unready' }));
+    await expect(on(WEST, switchBack)).rejects.toThrow(/holds the backups of another cluster.*Nothing was changed/s);
+
+    await end(EAST);
+    await start(EAST, JSON.parse(REBUILT));
+    await expectSoundPair(WEST, EAST);
+    expect(await on(WEST, switchBack)).toContain('no write was lost');
+    await expectSoundPair(EAST, WEST);
+  });
+
+  test('moves on to a third cluster, which the old primary follows', async () => {
+    await Promise.all(REGIONS.west.map(end));
+    const { 'backup-to': followed, ...others } = JSON.parse(REBUILT);
+    await start(THIRD, { ...others, 'standby-of': followed, 'backup-to': 's3://west-backups/third' });
+    await expectSoundPair(EAST, THIRD);
+    const command = `folkmoot standby switch --host=${addressOf(THIRD)} --primary=${addressOf(EAST)}`;
+    expect(await on(THIRD, command)).toContain('no write was lost');
+    await expectSoundPair(THIRD, EAST);
   });
 });

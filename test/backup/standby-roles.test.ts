@@ -1,5 +1,5 @@
 /** What an operator does with a standby besides the drill, and gets wrong: two single nodes, and a folder or a bucket. */
-import { mkdtempSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -10,7 +10,8 @@ import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
-import { hasS3 } from '../support/probes.ts';
+import { valueIn } from '../support/postgres-groups.ts';
+import { GATEWAY_POSTGRES_BIN, hasDebianExtensions, hasS3 } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
 import { startTroubledBucket } from '../support/troubled-bucket.ts';
@@ -25,10 +26,12 @@ async function start(name: string, more: object = {}) {
   const options = { postgres: 'off', 'backup-to': target, 'seal-every-ms': 500, ...more };
   const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options });
   onTestFinished(() => cluster.close());
-  const { host, ports } = cluster.nodes[0] as ClusterNode;
+  const node = cluster.nodes[0] as ClusterNode;
+  const { host, ports } = node;
   const admin = `${host}:${ports.admin}`;
   return {
     cluster,
+    node,
     target,
     admin,
     async redis(...words: [string, ...string[]]): Promise<string> {
@@ -71,9 +74,14 @@ test('a delayed standby is rehearsed with, is given wrong targets, and catches u
   expect(await west.redis('SETNX', 'key', 'rehearsed')).toBe('1');
   await Promise.all([east.untilSealed(), west.untilSealed()]);
 
-  await west.standby('follow', join(folder, 'mistyped'));
+  expect(await west.standby('follow', join(folder, 'mistyped'))).toMatch(/^1 .*no backup in .*Nothing was changed/s);
+  expect(await west.standby('follow', west.target)).toMatch(/^1 .*own backups.*Nothing was changed/s);
+  expect(await west.standby('follow', east.target, '--dry-run')).toMatch(/^0 .*is \d+ s old.*nothing was changed/s);
+  expect(await west.redis('SET', 'other', 'written')).toBe('OK');
+
+  await west.standby('follow', join(folder, 'mistyped'), '--force');
   await shows('standby-behind', 'FolkmootStandbyBehind');
-  await west.standby('follow', west.target);
+  await west.standby('follow', west.target, '--force');
   await shows('standby-stopped', 'FolkmootStandbyStopped');
   expect(await west.standby('status')).toMatch(/^1 .*STOPPED: .*own backups/s);
   expect(await west.redis('GET', 'key')).toBe('rehearsed');
@@ -84,6 +92,49 @@ test('a delayed standby is rehearsed with, is given wrong targets, and catches u
   expect(await west.redis('GETSET', 'key', 'promoted')).toBe('later');
   await expect.poll(east.findings, POLL).toContain('backup-failing');
 });
+
+/** PostgreSQL finds its libraries relative to its programs. */
+function postgresWithout(library: string): string {
+  const root = mkdtempSync(join(tmpdir(), 'fm-machine-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const libraries = join(GATEWAY_POSTGRES_BIN, '../lib');
+  chmodSync(root, 0o755);
+  cpSync(GATEWAY_POSTGRES_BIN, join(root, GATEWAY_POSTGRES_BIN), { recursive: true });
+  mkdirSync(join(root, libraries));
+  symlinkSync('/usr/share', join(root, 'usr/share'));
+  for (const file of readdirSync(libraries).filter((each) => each !== library))
+    symlinkSync(join(libraries, file), join(root, libraries, file));
+  return join(root, GATEWAY_POSTGRES_BIN);
+}
+
+const hasDebian = hasDebianExtensions();
+
+test.skipIf(!hasDebian)(
+  `a switch is refused for what SQL would lose or break, and says so when it is forced${needs(hasDebian, 'PostgreSQL from Debian')}`,
+  async () => {
+    const old = await start('old', { postgres: 'on', 'postgres-bin': GATEWAY_POSTGRES_BIN });
+    const sql = (text: string) => valueIn(old.node, 'postgres', text);
+    await expect.poll(() => sql('SELECT 1').catch(String), POLL).toBeTypeOf('number');
+    await sql('CREATE UNLOGGED TABLE scratch AS SELECT 1 AS id; CREATE EXTENSION pg_trgm');
+    await old.untilSealed();
+    const next = await start('next', {
+      postgres: 'on',
+      'postgres-bin': postgresWithout('pg_trgm.so'),
+      'standby-of': old.target,
+    });
+    await expect.poll(next.findings, POLL).toContain('standby-unready');
+    const switchOver = (...flags: string[]) => next.standby('switch', `--primary=${old.admin}`, ...flags);
+
+    await expect
+      .poll(switchOver, POLL)
+      .toMatch(/^1 .*lacks the library pg_trgm.*unlogged tables.*Nothing was changed.*--force/s);
+    expect(await switchOver('--force', '--dry-run')).toMatch(/^0 .*nothing was changed.*unlogged tables/s);
+    expect(await next.standby('promote', '--dry-run')).toMatch(/^0 .*nothing was changed.*unlogged tables/s);
+    expect(await old.redis('SET', 'key', 'written')).toBe('OK');
+    expect(await switchOver('--force')).toMatch(/^0 (?!.*no write was lost).*in spite of the warnings/s);
+    expect(await next.redis('GETSET', 'key', 'switched')).toBe('written');
+  },
+);
 
 test('all or nothing leaves a standby as it is while its folder is gone', async () => {
   const north = await start('north');
@@ -114,7 +165,7 @@ test.skipIf(!hasS3())(
     await primary.untilSealed();
     await primary.cluster.close();
     const promote = ({ admin }: { admin: string }) =>
-      new RunningCommand(['standby', 'promote', '--restore-point=newest', '--yes', `--host=${admin}`]);
+      new RunningCommand(['standby', 'promote', '--restore-point=newest', '--yes', '--force', `--host=${admin}`]);
 
     for (const [standby, status, code] of [
       [busy, 503, 'SlowDown'],

@@ -1,4 +1,5 @@
 /** What `folkmoot doctor` goes by, and what it finds. The JSON of `/api/doctor`: fields may be added, none is renamed or removed. */
+import type { Obstacle } from '../../base/obstacles.ts';
 import type { BackupHealth } from '../../cluster/backup/backup-health.ts';
 import type { NodeId, Slot } from '../../cluster/view.ts';
 import type { ClusterStatus, StoreMigration } from '../cluster-status.ts';
@@ -25,6 +26,8 @@ export interface Checkup {
   readonly waits?: readonly WaitReport[];
   /** Left out by the console, which asks again and again. */
   readonly postgres?: readonly PostgresCheckup[];
+  /** What a standby would meet if it took over. Left out by the console too. */
+  readonly takeover?: readonly Obstacle[];
 }
 
 /** What the servers and databases of one group have answered. */
@@ -152,6 +155,7 @@ export type FindingCode =
   | 'standby-behind'
   | 'standby-stopped'
   | 'standby-promoted'
+  | 'standby-unready'
   | 'hot-slot'
   | 'login-unavailable';
 

@@ -10,6 +10,7 @@ import { deadNodeFindings, machineFindings, memberFindings } from './node-findin
 import { placementFindings } from './placement-findings.ts';
 import { standbyFindings } from './standby-findings.ts';
 import { hotSlotFindings, tabletFindings } from './tablet-findings.ts';
+import { takeoverFindings } from './takeover-findings.ts';
 import { uncheckedFindings } from './unchecked-findings.ts';
 import { versionFindings } from './version-findings.ts';
 
@@ -27,6 +28,7 @@ const CHECKS: readonly ((checkup: Checkup) => Iterable<Finding>)[] = [
   hotSlotFindings,
   backupFindings,
   standbyFindings,
+  takeoverFindings,
 ];
 /** What a node without a majority still knows: the state of the nodes that it reaches. */
 const CHECKS_WHEN_CUT_OFF: typeof CHECKS = [

@@ -11,6 +11,7 @@ import { StandbyLink } from './standby-link.ts';
 import { findStep } from './step-plan.ts';
 
 const PACING = { sleep: async () => {}, report: () => {} };
+const PLAN = { isTargetNamed: true, checkAgain: async () => {} };
 const NOTE = { backupTo: 'west', failure: null, time_ms: 0, progress: '' };
 const POINT = { clusterId: 'east', metadataIndex: 1, time_ms: 0 };
 const FOLLOWING = { ...FIRST_PRIMARY, phase: 'following', primaryId: 'east', point: POINT };
@@ -39,7 +40,14 @@ test.each([null, { isStaged: false }])('a standby that has lost its SQL is not p
 test('a switch is taken back when the standby loses its SQL in the last step', async () => {
   const east = clusterAt('east', FIRST_PRIMARY);
   const west = clusterAt('west', FOLLOWING, () => east.state.record.phase !== 'primary');
-  await expect(switchOver(west.link, east.link, PACING)).rejects.toThrow('usable data');
+  await expect(switchOver(west.link, east.link, PLAN, PACING)).rejects.toThrow('usable data');
+  expect([east.state.record.phase, west.state.record.phase]).toEqual(['primary', 'following']);
+});
+
+test('a switch is taken back when the read-only primary has a new obstacle', async () => {
+  const [east, west] = [clusterAt('east', FIRST_PRIMARY), clusterAt('west', FOLLOWING)];
+  const checkAgain = () => Promise.reject(new Error(east.state.record.phase));
+  await expect(switchOver(west.link, east.link, { ...PLAN, checkAgain }, PACING)).rejects.toThrow('demoted');
   expect([east.state.record.phase, west.state.record.phase]).toEqual(['primary', 'following']);
 });
 

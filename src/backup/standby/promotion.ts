@@ -105,13 +105,25 @@ export function checkSwitch(
   return note.backupTo;
 }
 
+export interface SwitchPlan {
+  /** As in the record of the old primary. */
+  readonly isTargetNamed: boolean;
+  /** Runs once the primary is read-only. If it throws, the switch is taken back. */
+  readonly checkAgain: () => Promise<void>;
+}
+
 /** The primary ends its writes, the standby applies all of them, and the two change places. */
-export async function switchOver(standby: StandbyLink, primary: StandbyLink, pacing: Pacing): Promise<StandbyRecord> {
+export async function switchOver(
+  standby: StandbyLink,
+  primary: StandbyLink,
+  { isTargetNamed, checkAgain }: SwitchPlan,
+  pacing: Pacing,
+): Promise<StandbyRecord> {
   const [own, other] = await Promise.all([standby.state(), primary.state()]);
   const target = checkSwitch(own, other, { standby: standby.clusterId, primary: primary.clusterId });
   if (!hasHandedOver(other.record, standby.clusterId)) {
     await standby.checkWhole();
-    const { steps } = await endWrites(standby, primary, pacing).catch(async (error: unknown) => {
+    const { steps } = await endWrites(standby, primary, checkAgain, pacing).catch(async (error: unknown) => {
       await takeBack(standby, primary, pacing).catch(() =>
         pacing.report(
           'the primary may still refuse writes: run this command again, or "folkmoot standby promote" on it',
@@ -122,7 +134,7 @@ export async function switchOver(standby: StandbyLink, primary: StandbyLink, pac
     const change = {
       steps,
       target,
-      isTargetNamed: false,
+      isTargetNamed,
       primaryId: standby.clusterId,
       generation: nextGeneration(own.record),
     };
@@ -136,10 +148,12 @@ export async function switchOver(standby: StandbyLink, primary: StandbyLink, pac
 async function endWrites(
   standby: StandbyLink,
   primary: StandbyLink,
+  checkAgain: () => Promise<void>,
   { sleep, report }: Pacing,
 ): Promise<StandbyRecord> {
   const { record, metadataIndex } = await primary.demote();
   if (record.phase !== 'demoted') throw changedMeanwhile();
+  await checkAgain();
   report('the primary refuses writes; waiting for its next restore point');
   for (let end_ms: number | undefined; ; await sleep(POLL_MS)) {
     const { record: own, now_ms } = await standby.state();
@@ -171,7 +185,7 @@ async function takeBack(standby: StandbyLink, primary: StandbyLink, pacing: Paci
   pacing.report('the switch was taken back, and the primary takes writes again');
 }
 
-function hasHandedOver(record: StandbyRecord, standbyId: string): boolean {
+export function hasHandedOver(record: StandbyRecord, standbyId: string): boolean {
   return successorOf(record) === standbyId;
 }
 

@@ -1,10 +1,12 @@
 /** A standby or its primary, as the follower and the commands drive it. Nothing here needs the target, and all of it may be repeated. */
+import { errnoOf } from '../../base/errors.ts';
 import { type Asker, NO_DATA } from '../../cluster/backup/messages.ts';
 import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import type { StageRequest } from '../../cluster/standby/all-sections.ts';
 import type { FollowerNote } from '../../cluster/standby/standby-health.ts';
 import type { EarlyApply, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { Survey, SurveyRequest } from '../../cluster/standby/survey.ts';
 import type { Change } from '../../cluster/standby/transitions.ts';
 import type { SqlRole } from './parts.ts';
 
@@ -26,6 +28,16 @@ export class StandbyLink {
 
   state(): Promise<StandbyState> {
     return this.#ask('standby-state', null);
+  }
+
+  /** Null from a node of release 0.5. */
+  async survey(request: SurveyRequest): Promise<Survey | null> {
+    try {
+      return (await this.#cluster.ask<Survey>('standby-survey', request)).result;
+    } catch (error) {
+      if (errnoOf(error) === 'BAD_REQUEST') return null;
+      throw error;
+    }
   }
 
   /** Resolves with the record afterwards, also if the change did not apply to it. */

@@ -3,6 +3,7 @@ import { FolkmootError } from '../../base/errors.ts';
 import type { Point } from '../../cluster/catalog/standby-record.ts';
 import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
+import { REPLACED_TEXT } from '../../cluster/standby/look-ahead.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
 import type { Change } from '../../cluster/standby/transitions.ts';
 import { joinSections } from '../followed-tablets.ts';
@@ -109,7 +110,7 @@ export async function checkNotReplaced(feed: Feed, generation: number, ownId: st
   }
   throw new FolkmootError(
     'WRONG_CLUSTER',
-    `the cluster ${mark.clusterId} has been promoted in place of this standby's primary`,
+    `the cluster ${mark.clusterId} ${REPLACED_TEXT}`,
     'Run "folkmoot standby follow TARGET" with the --backup-to of that cluster.',
   );
 }

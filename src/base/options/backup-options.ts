@@ -102,11 +102,11 @@ export const BACKUP_OPTIONS = {
   },
   'dry-run': {
     ...RESTORE,
-    commands: ['restore', 'recover', 'remove', 'drain', 'replication-factor'],
+    commands: ['restore', 'recover', 'remove', 'drain', 'replication-factor', 'standby'],
     type: 'boolean',
     default: false,
     placeholder: '',
-    description: 'Show what would be restored, moved or given up, and change nothing.',
+    description: 'Show what would be restored, moved, given up or lost, and change nothing.',
   },
   'without-sql': {
     ...RESTORE,

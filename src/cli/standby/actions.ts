@@ -2,13 +2,15 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PostgresRole } from '../../backup/sql/role.ts';
-import { checkSwitch, follow, promote, switchOver } from '../../backup/standby/promotion.ts';
+import { afterDemotion, beforeFollowing, beforePromotion, beforeSwitch } from '../../backup/standby/gather.ts';
+import { checkSwitch, follow, hasHandedOver, promote, switchOver } from '../../backup/standby/promotion.ts';
 import { StandbyLink } from '../../backup/standby/standby-link.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { type Obstacle, passObstacles } from '../../base/obstacles.ts';
 import type { OptionValues } from '../../base/options.ts';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
-import { FIRST_PRIMARY, successorOf } from '../../cluster/standby/transitions.ts';
+import { FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
 import { adminClient } from '../admin-host.ts';
 import { openLink } from '../backup/link.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
@@ -39,10 +41,10 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
   const { record, note, now_ms } = await standby.state();
   if (record.phase === 'primary' && record.promotion === undefined)
     throw new FolkmootError('BAD_REQUEST', 'this cluster is not a standby', 'Name a node of the standby with --host.');
-  if (!options.force) checkSafe(record);
   const health = standbyHealth(record, note, now_ms);
   const marks = !options['keep-primary'];
   for (const line of standbyLines(health)) print(line);
+  if (!mayGoOn(context, record.phase === 'following' ? await beforePromotion(standby, !marks) : [])) return ExitCode.ok;
   if (record.phase !== 'primary' && record.phase !== 'copying') {
     const risk = "Writes that have not reached the target stay behind, and the old primary's clients must be stopped. ";
     await confirm(options, `${marks && record.phase === 'following' ? risk : ''}Open this cluster for writes?`);
@@ -53,20 +55,6 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
   if (promoted.promotion?.shortfall) warn(`the target may have later restore points: ${promoted.promotion.shortfall}`);
   print(promotedLine(promoted));
   return ExitCode.ok;
-}
-
-function checkSafe(record: StandbyRecord): void {
-  if (successorOf(record) !== undefined) {
-    throw new FolkmootError(
-      'BAD_REQUEST',
-      `this cluster has handed over to ${successorOf(record)}, and has none of the writes that that one may be taking`,
-      'Run the switch again to finish it. If the other cluster is lost, add --force.',
-    );
-  }
-  if (record.isMixed && record.phase === 'following') {
-    const text = 'a recovery has left this standby at no single moment, and it has not copied anew yet';
-    throw new FolkmootError('BAD_REQUEST', text, 'Wait for the copy. If the target is lost, add --force.');
-  }
 }
 
 export async function switchClusters(context: CommandContext): Promise<ExitCode> {
@@ -83,13 +71,26 @@ export async function switchClusters(context: CommandContext): Promise<ExitCode>
     host: options.primary,
     ca: options['primary-ca'] ?? options.ca,
   });
-  const target = checkSwitch(await standby.state(), await primary.state(), {
-    standby: standby.clusterId,
-    primary: primary.clusterId,
-  });
+  const [own, other] = await Promise.all([standby.state(), primary.state()]);
+  const target = checkSwitch(own, other, { standby: standby.clusterId, primary: primary.clusterId });
+  // After the handover nothing can be saved any more, and only finishing brings the writes back.
+  const { obstacles, isTargetNamed } = hasHandedOver(other.record, standby.clusterId)
+    ? { obstacles: [], isTargetNamed: true }
+    : await beforeSwitch(standby, primary, target);
+  if (!mayGoOn(context, obstacles)) return ExitCode.ok;
+  const passed = [...obstacles];
+  const checkAgain = async (): Promise<void> => {
+    const known = passed.map(({ problem }) => problem);
+    const late = (await afterDemotion(primary)).filter(({ problem }) => !known.includes(problem));
+    passObstacles(late, { force: options.force, onWarning: context.warn });
+    passed.push(...late);
+  };
   await confirm(options, `Stop the writes at ${options.primary}, and take them at ${options.host}?`);
-  print(promotedLine(await switchOver(standby, primary, { sleep, report: print })));
-  print(`no write was lost; the cluster at ${options.primary} is now a standby of ${target}`);
+  print(promotedLine(await switchOver(standby, primary, { isTargetNamed, checkAgain }, { sleep, report: print })));
+  const outcome = passed.some(({ isBlocking }) => isBlocking)
+    ? 'switched in spite of the warnings'
+    : 'no write was lost';
+  print(`${outcome}; the cluster at ${options.primary} is now a standby of ${target}`);
   return ExitCode.ok;
 }
 
@@ -97,10 +98,23 @@ export async function followTarget(context: CommandContext): Promise<ExitCode> {
   const { options, words, print } = context;
   const target = standbyTargetOf(words[0] ?? '');
   const cluster = await connect(context, options);
+  const { obstacles, owner, now_ms } = await beforeFollowing(cluster, target);
+  if (owner !== null) {
+    const age_s = Math.max(0, Math.round((now_ms - owner.time_ms) / 1_000));
+    print(`${target} holds the backups of the cluster ${owner.clusterId}; its newest restore point is ${age_s} s old`);
+  }
+  if (!mayGoOn(context, obstacles)) return ExitCode.ok;
   await confirm(options, `Stop the writes at ${options.host}, and replace all its data by the backup in ${target}?`);
   await follow(cluster, target, { sleep, report: print });
   print(`the cluster is now a standby of ${target}; see folkmoot standby status`);
   return ExitCode.ok;
+}
+
+/** Throws for what blocks, and warns of the rest. False after `--dry-run`. */
+function mayGoOn({ options, print, warn }: CommandContext, obstacles: readonly Obstacle[]): boolean {
+  passObstacles(obstacles, { force: options.force, onWarning: warn });
+  if (options['dry-run']) print('the command would go on; nothing was changed');
+  return !options['dry-run'];
 }
 
 async function connect({ print }: CommandContext, options: OptionValues): Promise<StandbyLink> {

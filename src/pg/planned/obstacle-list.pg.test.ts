@@ -31,6 +31,8 @@ describe.skipIf(needsPostgres !== '')(`planned operations${needsPostgres}`, PATI
     await ask('CREATE UNLOGGED TABLE public.scratch ()', 'shop');
     await ask("BEGIN; PREPARE TRANSACTION 'half'", 'shop');
     expect(await verdicts({ operation: 'switchover' })).toEqual(['warn unlogged']);
+    expect(await verdicts({ operation: 'switch' })).toEqual(['refuse unlogged', 'refuse slot']);
+    expect(await verdicts({ operation: 'promotion' })).toEqual(['warn unlogged']);
     expect(await verdicts(shop)).toEqual(['refuse unlogged', 'refuse slot', 'forbid prepared', 'warn pg_dumpall']);
     expect(await verdicts(blog)).toEqual(['warn pg_dumpall']);
     await expect
@@ -40,6 +42,9 @@ describe.skipIf(needsPostgres !== '')(`planned operations${needsPostgres}`, PATI
     await ask("CREATE SUBSCRIPTION feed CONNECTION '' PUBLICATION p WITH (connect = false)", 'shop');
     const obstacles = await findObstacles(blog, ask);
     expect(() => passObstacles(obstacles, { force: true })).toThrow('both groups: feed');
+    expect(await verdicts({ operation: 'follow' })).toEqual([]);
+    await ask('UPDATE pg_subscription SET subenabled = true');
+    expect(await verdicts({ operation: 'follow' })).toEqual(['forbid subscription']);
   });
 
   test('a move waits for an old transaction, unless that began after its first minute of waiting', async () => {

@@ -1,17 +1,18 @@
 /**
- * What a switchover, a move and an upgrade look for on the primary, and what each does about it. Two obstacles depend on the
+ * What a switchover, a move, an upgrade and the changes between two clusters look for, and what each does about it. Two obstacles depend on the
  * server that takes over: copies of slots (group/successor.ts) and files of extensions (file-obstacles.ts).
  */
 
 import { listed } from '../../base/listed.ts';
 import type { Obstacle } from '../../base/obstacles.ts';
+import type { RegionOperation } from '../../cluster/standby/survey.ts';
 import { LEAVING } from '../../postgres-rules/names.ts';
 import { changesRoles } from '../../postgres-rules/role-changes.ts';
 import type { Ask } from '../group/ask-server.ts';
 import { transactionsOlderThan } from './old-transactions.ts';
 
 export type Plan =
-  | { readonly operation: 'switchover' | 'upgrade' }
+  | { readonly operation: 'switchover' | 'upgrade' | RegionOperation }
   /** `isOpen`: false while clients wait. Only the shared catalogs are read then, in one query. */
   | { readonly operation: 'move'; readonly oid: string; readonly database: string; readonly isOpen: boolean };
 
@@ -42,13 +43,20 @@ const CRON_DATABASE = `current_setting('cron.database_name', true)
 const CHECKS: readonly Check[] = [
   {
     // A move waits for them (old-transactions.ts).
-    verdicts: { switchover: 'warn', upgrade: 'warn' },
+    verdicts: { switchover: 'warn', upgrade: 'warn', switch: 'warn' },
     find: transactionsOlderThan(5_000),
     problem: (names) => `long transactions are ended unless they finish within five seconds: ${names}`,
     cure: 'Let them finish.',
   },
   {
-    verdicts: { switchover: 'warn', move: 'refuse', upgrade: 'warn' },
+    verdicts: {
+      switchover: 'warn',
+      move: 'refuse',
+      upgrade: 'warn',
+      switch: 'refuse',
+      promotion: 'warn',
+      rehearsal: 'warn',
+    },
     find: WITH_UNLOGGED,
     problem: (names) => `the contents of unlogged tables and sequences do not reach another server, in ${names}`,
     cure: 'Keep them with ALTER TABLE ... SET LOGGED.',
@@ -58,6 +66,19 @@ const CHECKS: readonly Check[] = [
     find: LOGICAL_SLOTS,
     problem: (names) => `the move loses replication slots: ${names}`,
     cure: 'Drop the slots, and make them anew after the move.',
+  },
+  {
+    verdicts: { switch: 'refuse' },
+    find: `${LOGICAL_SLOTS} WHERE NOT temporary`,
+    problem: (names) => `replication slots do not reach the other cluster: ${names}`,
+    cure: 'Let their consumers catch up, drop the slots, and make them anew after the switch.',
+  },
+  {
+    verdicts: { switch: 'forbid', follow: 'forbid', rehearsal: 'forbid' },
+    find: 'SELECT subname FROM pg_subscription WHERE subenabled',
+    problem: (names) =>
+      `an SQL subscription is enabled, and would take rows from its publisher that the other cluster never gets: ${names}`,
+    cure: 'Run ALTER SUBSCRIPTION ... DISABLE on the primary first, and enable it afterwards in one cluster alone.',
   },
   {
     verdicts: { upgrade: 'warn' },
