@@ -11,7 +11,7 @@ import { folkmoot, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
 import { valueIn } from '../support/postgres-groups.ts';
-import { GATEWAY_POSTGRES_BIN, hasDebianExtensions, hasS3 } from '../support/probes.ts';
+import { GATEWAY_POSTGRES_BIN, hasExtension, hasS3 } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 import { hasPrometheus, startPrometheus } from '../support/prometheus.ts';
 import { startTroubledBucket } from '../support/troubled-bucket.ts';
@@ -107,7 +107,7 @@ function postgresWithout(library: string): string {
   return join(root, GATEWAY_POSTGRES_BIN);
 }
 
-const hasDebian = hasDebianExtensions();
+const hasDebian = GATEWAY_POSTGRES_BIN.startsWith('/usr/lib/postgresql/') && hasExtension('pg_trgm');
 
 test.skipIf(!hasDebian)(
   `a switch is refused for what SQL would lose or break, and says so when it is forced${needs(hasDebian, 'PostgreSQL from Debian')}`,
