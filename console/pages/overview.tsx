@@ -1,6 +1,11 @@
 /** Whether all is well, at a glance, and what to do if it is not. */
 import { useState } from 'preact/hooks';
-import { type NodeStatus, type PostgresGroupStatus, postgresGroupsOf } from '../../src/admin/cluster-status.ts';
+import {
+  type ClusterStatus,
+  type NodeStatus,
+  type PostgresGroupStatus,
+  postgresGroupsOf,
+} from '../../src/admin/cluster-status.ts';
 import type { DataSizes, DoorName } from '../../src/admin/console-api.ts';
 import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
@@ -56,6 +61,21 @@ export function OverviewPage() {
 
 const STANDBY_TONES = { ok: undefined, behind: 'warning', stopped: 'bad' } as const;
 
+/** Null for an ordinary primary. */
+function roleFigure(standby: ClusterStatus['standby']) {
+  if (standby === undefined) return null;
+  const { phase, state, lag_ms, replacedBy } = standby;
+  if (replacedBy !== undefined)
+    return ['Replaced primary', phase === 'primary' ? 'Takes writes' : 'Refuses writes', 'bad'] as const;
+  if (phase === 'primary') return null;
+  if (phase === 'demoting' || phase === 'demoted') return ['Demoted primary', 'Refuses writes', 'bad'] as const;
+  return [
+    'Standby, lag',
+    lag_ms === null ? 'No restore point' : duration(Math.max(1_000, lag_ms)),
+    STANDBY_TONES[state],
+  ] as const;
+}
+
 function Health() {
   const { live } = useCluster();
   const { status, tablets, findings, now_ms, lastBackup_ms } = live;
@@ -79,16 +99,10 @@ function Health() {
               outOf('Nodes up', alive, machines.length, 'bad'),
               outOf('Tablets with a leader', led, tablets.length, 'bad'),
               outOf('Fully replicated', whole, tablets.length, 'warning'),
-              standby !== undefined && standby.phase !== 'primary'
-                ? [
-                    'Standby, lag',
-                    standby.lag_ms === null ? 'No restore point' : duration(Math.max(1_000, standby.lag_ms)),
-                    STANDBY_TONES[standby.state],
-                  ]
-                : [
-                    'Last backup',
-                    lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
-                  ],
+              roleFigure(standby) ?? [
+                'Last backup',
+                lastBackup_ms === null ? 'Never' : `${duration(Math.max(1_000, now_ms - lastBackup_ms))} ago`,
+              ],
               ['Redis and CQL data', size(sizes?.tablets_bytes)],
               ...(postgresGroupsOf(status).length > 0 ? [['SQL data', size(sizes?.sql_bytes)] as const] : []),
             ]}

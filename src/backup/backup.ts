@@ -7,7 +7,7 @@ import type { TargetName } from '../cluster/backup/schedules.ts';
 import { isStreamVersion } from '../cluster/backup/stream.ts';
 import { Chain, type ChainOptions } from './chain.ts';
 import { FullBackupWish } from './full-backup-wish.ts';
-import { admitsStandbys, askGeneration, tellSupersession } from './generation.ts';
+import { admitsStandbys, askStanding, tellSupersession } from './generation.ts';
 import { damaged } from './repository/envelope.ts';
 import { LONG_CHAIN } from './repository/repository.ts';
 import type { RetentionRule, Seal, SealRef } from './repository/types.ts';
@@ -72,19 +72,23 @@ export async function backUp(options: BackupOptions): Promise<void> {
 async function asWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
   const { link, repository } = options;
   const { target, endpoint } = options.targetName ?? { target: repository.location, endpoint: '' };
+  const { generation, steps } = await askStanding(link);
   try {
-    await withWriter(options, (run) => tellSupersession(link, { target, endpoint }).then(() => work(run)));
+    await withWriter(options, generation, (run) => tellSupersession(link, { target, endpoint }).then(() => work(run)));
   } catch (error) {
     // The operator has to see this error, also when the cluster cannot be told.
     if (error instanceof Superseded)
-      await tellSupersession(link, { target, endpoint, mark: error.mark }).catch(() => undefined);
+      await tellSupersession(link, { target, endpoint, mark: error.mark, steps }).catch(() => undefined);
     throw error;
   }
 }
 
-async function withWriter(options: BackupOptions, work: (run: Run) => Promise<void>): Promise<void> {
+async function withWriter(
+  options: BackupOptions,
+  generation: number,
+  work: (run: Run) => Promise<void>,
+): Promise<void> {
   const { clusterId } = options.link;
-  const generation = await askGeneration(options.link);
   const writer = await options.repository.openWriter(clusterId, generation);
   try {
     // Tells a new standby that what the target has from before this cluster's promotion is outdated.

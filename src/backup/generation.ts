@@ -1,5 +1,5 @@
 /** What a backup and its cluster tell each other about promotions. Clusters below version 5 have none. */
-import { type Standing, standbyRefusal } from '../cluster/backup/seal.ts';
+import { type Standing, standbyRefusal, standingOf } from '../cluster/backup/seal.ts';
 import type { SupersessionNote } from '../cluster/backup/supersession.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
 import { METADATA_TABLET } from '../cluster/metadata/metadata.ts';
@@ -10,12 +10,12 @@ export function admitsStandbys({ clusterVersion }: ClusterLink): boolean {
 }
 
 /** Rejects while the cluster is a standby, before anything is copied in vain. */
-export async function askGeneration(link: ClusterLink): Promise<number> {
+export async function askStanding(link: ClusterLink): Promise<Standing> {
   await link.refresh();
-  if (!admitsStandbys(link)) return 0;
+  if (!admitsStandbys(link)) return standingOf(undefined);
   const { result } = await link.ask<Standing>('standing', null);
   if (result.isStandby) throw standbyRefusal();
-  return result.generation;
+  return result;
 }
 
 export async function tellSupersession(link: ClusterLink, note: SupersessionNote): Promise<void> {

@@ -99,6 +99,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   // Loaded here, since the other commands need neither the store nor the doors and should answer at once.
   const { Node } = await import('../node/node.ts');
   const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
+  const { SelfDemotion } = await import('./standby/self-demotion.ts');
   // Only a first process forms a cluster. When it is started again, a password from a pipe or a temporary file is gone.
   const users = place === undefined || place.machine === 0 ? await accessRequest(context, false) : NO_USERS;
   const access = { ...users, standbyOf: await checkStandbyOptions(options) };
@@ -110,6 +111,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   if (backup !== undefined) node.console.fullBackups.offer(backup);
   if (options.supervised && isLoopback(options.listen)) followLabOrders(node);
   const follower = new ScheduledFollower(node, options, log);
+  const demotion = new SelfDemotion(node, options['demote-when-replaced'], log);
   const serving = serve(node, context, logger, () => follower.whenCopied());
   const before = await Promise.race([number === 1 ? serving : serving.catch(asErrorOfProcess), told]);
   if (before !== 'stop') {
@@ -117,6 +119,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
     await Promise.race([told, node.whenRemoved()]);
     await backup?.stop();
   }
+  demotion.stop();
   await follower.stop();
   await stopNode(node, options, logger);
 }

@@ -139,7 +139,7 @@ function registerStandby(metrics: Metrics, { standby }: Cluster): void {
   );
   metrics.gauge(
     'folkmoot_standby_stopped',
-    '1 while a standby cluster cannot follow, or a switch of regions is unfinished',
+    '1 while a standby cluster cannot follow, or a primary is demoted and follows no other yet',
     () => Number(standby.health?.state === 'stopped'),
   );
 }

@@ -6,6 +6,8 @@ export function* standbyFindings({ status: { standby } }: Pick<Checkup, 'status'
   const { phase, state, target, point_ms, lag_ms, reason } = standby;
   const cure = standby.cure || 'Wait, and watch "folkmoot standby status".';
   if (phase === 'primary') {
+    // The findings about backups have it.
+    if (standby.replacedBy !== undefined) return;
     const effect = 'If it comes back, nothing shows there that it has been replaced.';
     yield { code: 'standby-promoted', severity: 'advice', problem: reason, effect, cure };
     return;

@@ -75,12 +75,19 @@ export class StandbyLink {
   async demote(): Promise<StandbyState> {
     const { record } = await this.state();
     if (record.phase === 'primary') await this.checkSubscriptions();
-    const { phase, steps } = await this.change({ type: 'demoting', steps: record.steps });
-    if (phase === 'demoting') {
-      await Promise.all([this.#ask('standby-close', steps), this.#sql?.quiesce()]);
-      await this.change({ type: 'demoted', steps });
-    }
+    await this.completeDemotion(await this.change({ type: 'demoting', steps: record.steps }));
     return this.state();
+  }
+
+  /** From the phase `demoting` on. `patience`: SQL is not waited for any longer when it resolves. */
+  async completeDemotion({ phase, steps }: StandbyRecord, patience?: Promise<void>): Promise<void> {
+    if (phase !== 'demoting') return;
+    const quiet = this.#sql?.quiesce();
+    await Promise.all([
+      this.#ask('standby-close', steps),
+      patience === undefined ? quiet : Promise.race([quiet?.catch(() => undefined), patience]),
+    ]);
+    await this.change({ type: 'demoted', steps });
   }
 
   async checkSubscriptions(): Promise<void> {

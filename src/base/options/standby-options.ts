@@ -23,6 +23,14 @@ export const STANDBY_OPTIONS = {
     description:
       'Keep a standby this far behind its primary, so that a mistake there can be noticed before it arrives.',
   },
+  'demote-when-replaced': {
+    ...NODE,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description:
+      'Refuse writes at all doors once the backup of this cluster finds that a standby was promoted in its place. Give it to all nodes of both clusters.',
+  },
   'restore-point': {
     ...COMMAND,
     type: 'choice',

@@ -7,7 +7,8 @@ export function standbyLines(health: StandbyHealth): string[] {
   return reason === '' ? [roleLine(health)] : [roleLine(health), `  ${detail}`];
 }
 
-function roleLine({ phase, target, point_ms, lag_ms, delay_ms }: StandbyHealth): string {
+function roleLine({ phase, target, point_ms, lag_ms, delay_ms, replacedBy }: StandbyHealth): string {
+  if (replacedBy !== undefined) return `primary, REPLACED, ${phase === 'primary' ? 'still takes writes' : phase}`;
   const point = point_ms === null ? '' : new Date(point_ms).toISOString();
   if (phase === 'primary') return point === '' ? 'primary' : `primary, promoted at the restore point of ${point}`;
   if (phase === 'demoting' || phase === 'demoted') return `primary, ${phase}`;

@@ -3,7 +3,7 @@ import type { StandbyRecord } from '../catalog/standby-record.ts';
 import type { LastSeal } from './records.ts';
 import { isHistoryLost, type Schedule, type ScheduleRecord, type SealName } from './schedules.ts';
 import { standingOf } from './seal.ts';
-import type { Supersession } from './supersession.ts';
+import { type Supersession, supersessionOf } from './supersession.ts';
 
 /** Another node takes the backup over within a minute. */
 const GRACE_MS = 120_000;
@@ -52,7 +52,7 @@ export function backupHealth(records: BackupRecords, now_ms: number): BackupHeal
   const lastSeal = records.lastSeal && { time_ms: records.lastSeal.time_ms, chain: records.lastSeal.chain };
   const { standby, supersessions = [] } = records;
   const { generation, isStandby } = standingOf(standby);
-  const supersededBy = supersessions.find((mark) => mark.generation > generation);
+  const supersededBy = supersessionOf(supersessions, generation);
   if (isStandby || (standby?.phase === 'demoted' && supersededBy !== undefined))
     return { state: 'none', lastSeal, schedules: [], isResting: true };
   const schedules = records.schedules.map((record) =>

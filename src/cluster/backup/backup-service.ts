@@ -16,7 +16,7 @@ import { type SectionRestorer, serveRestoreSteps } from './restore-steps.ts';
 import { serveSchedules } from './schedule-requests.ts';
 import { SCHEDULE_PREFIX, type ScheduleRecord } from './schedules.ts';
 import { Holds, type SealGuest, type SealRequest, type Standing, seal, standbyRefusal, standingOf } from './seal.ts';
-import { SUPERSEDED_PREFIX, type Supersession } from './supersession.ts';
+import { supersessionsIn } from './supersession.ts';
 import { serveTabletReads } from './tablet-reads.ts';
 
 const KEPT_LOG_BYTES = 256 * 1_048_576;
@@ -52,7 +52,7 @@ export class BackupService extends Requests {
       if (this.#standing.isStandby || this.#standing.generation !== generation) throw standbyRefusal();
       return { result: { ...moment, ...(generation > 0 && { generation }) } };
     });
-    this.serve('standing', () => ({ result: this.#standing }));
+    this.serve('standing', () => ({ result: { ...this.#standing, steps: standbyRecordOf(catalog)?.steps ?? 0 } }));
     serveSchedules(this, catalog);
     this.serve('last-seal', () => ({ result: this.lastSeal ?? null }));
     this.serve('health', () => ({ result: { health: this.health, now_ms: node.clock.wall_ms() } }));
@@ -64,10 +64,10 @@ export class BackupService extends Requests {
 
   get health(): BackupHealth {
     const { records } = this.#catalog.section(BACKUP_SECTION);
-    const below = (prefix: string): unknown[] =>
-      [...records].flatMap(([key, record]) => (key.startsWith(prefix) ? [record] : []));
-    const schedules = below(SCHEDULE_PREFIX) as ScheduleRecord[];
-    const supersessions = below(SUPERSEDED_PREFIX) as Supersession[];
+    const schedules = [...records].flatMap(([key, record]) =>
+      key.startsWith(SCHEDULE_PREFIX) ? [record as ScheduleRecord] : [],
+    );
+    const supersessions = supersessionsIn(records);
     const standby = standbyRecordOf(this.#catalog);
     const admitsOlder = clusterVersionOf(this.node.view()) <= ClusterVersion.v0_3;
     const isCutOff = this.#catalog.lease.state === 'lost';

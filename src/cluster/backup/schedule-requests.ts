@@ -1,7 +1,9 @@
 /** The requests that change and read what the catalog says about backups. A leader of 0.3 knows only `sealed`. */
 import type { Shape } from '../../base/shape.ts';
+import type { Transaction } from '../../tablet/operation.ts';
 import { type CatalogRecords, type ClusterCatalog, UNFENCED } from '../catalog/catalog.ts';
 import { TransactionRecords } from '../catalog/catalog-store.ts';
+import { readStandbyRecord } from '../catalog/standby-record.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import { malformed, unavailable } from './messages.ts';
 import { BACKUP_SECTION, type LastSeal, SEAL_KEY } from './records.ts';
@@ -24,13 +26,13 @@ export function serveSchedules(requests: Requests, catalog: ClusterCatalog): voi
   const serveOnLeader = <Args>(
     name: string,
     shape: Shape<Args>,
-    work: (records: CatalogRecords, args: Args) => unknown,
+    work: (records: CatalogRecords, args: Args, transaction: Transaction) => unknown,
   ): void =>
     requests.serve(name, async (args: unknown) => {
       if (!shape(args)) throw malformed(`the request "${name}" cannot be read`);
       return transact(ledTablet(requests.node, METADATA_TABLET), (transaction) => {
         const records = new TransactionRecords(transaction, BACKUP_SECTION);
-        const result = work(records, args) ?? null;
+        const result = work(records, args, transaction) ?? null;
         records.commit();
         return { result };
       });
@@ -41,7 +43,9 @@ export function serveSchedules(requests: Requests, catalog: ClusterCatalog): voi
     noteSupersession(records, { target, endpoint });
     return records.delete(scheduleKey({ target, endpoint }));
   });
-  serveOnLeader('superseded', isSupersessionNote, noteSupersession);
+  serveOnLeader('superseded', isSupersessionNote, (records, note, transaction) =>
+    noteSupersession(records, note, readStandbyRecord(transaction)),
+  );
   catalog.serve(BACKUP_SECTION, (request, records) => {
     const { time_ms, chain, place, schedule } = request as LastSeal;
     records.put(SEAL_KEY, request);

@@ -61,6 +61,8 @@ export interface Standing {
   readonly generation: number;
   /** Its tablets and its SQL may be at different restore points of its primary, so it has no moments of its own. */
   readonly isStandby: boolean;
+  /** `StandbyRecord.steps`, which rises with each change of the role. Left out by release 0.5. */
+  readonly steps?: number;
 }
 
 export function standingOf(record: Pick<StandbyRecord, 'phase' | 'generation'> | undefined): Standing {

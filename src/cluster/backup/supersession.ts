@@ -1,9 +1,10 @@
 /** What a backup tells its cluster when it finds that a standby has been promoted in that cluster's place. From cluster version 5. */
 import { count, optional, recordOf, type Shape, text } from '../../base/shape.ts';
 import type { CatalogRecords } from '../catalog/catalog.ts';
+import type { StandbyRecord } from '../catalog/standby-record.ts';
 import { scheduleKey, type TargetName } from './schedules.ts';
 
-export const SUPERSEDED_PREFIX = 'superseded:';
+const SUPERSEDED_PREFIX = 'superseded:';
 
 export interface PromotionMark {
   /** Of the former standby. */
@@ -18,19 +19,42 @@ export type Supersession = TargetName & PromotionMark;
 export interface SupersessionNote extends TargetName {
   /** Left out when the target has none that stops this cluster's backups. */
   readonly mark?: PromotionMark | undefined;
+  /** `Standing.steps` before the backup looked into the target. Left out by release 0.5. */
+  readonly steps?: number | undefined;
 }
 
 export const isSupersessionNote: Shape<SupersessionNote> = recordOf({
   target: text,
   endpoint: text,
   mark: optional(recordOf({ clusterId: text, generation: count, file: text })),
+  steps: optional(count),
 });
 
-export function noteSupersession(records: CatalogRecords, { target, endpoint, mark }: SupersessionNote): void {
+/** `role`: a note from before its last change may tell of a mark that the operator has deleted since. */
+export function noteSupersession(
+  records: CatalogRecords,
+  { target, endpoint, mark, steps }: SupersessionNote,
+  role?: Pick<StandbyRecord, 'steps'>,
+): void {
+  if (steps !== undefined && steps < (role?.steps ?? 0)) return;
   const key = SUPERSEDED_PREFIX + scheduleKey({ target, endpoint });
   if ((records.get(key) as Supersession | undefined)?.file === mark?.file) return;
   if (mark === undefined) records.delete(key);
   else records.put(key, { ...mark, target, endpoint } satisfies Supersession);
+}
+
+/** At a promotion. A backup finds the marks again that are still there. */
+export function forgetSupersessions(records: CatalogRecords): void {
+  for (const [key] of records.entries(SUPERSEDED_PREFIX)) records.delete(key);
+}
+
+/** `records`: those of the section of backups. */
+export function supersessionsIn(records: ReadonlyMap<string, unknown>): Supersession[] {
+  return [...records].flatMap(([key, record]) => (key.startsWith(SUPERSEDED_PREFIX) ? [record as Supersession] : []));
+}
+
+export function supersessionOf(all: readonly Supersession[], generation: number): Supersession | undefined {
+  return all.find((mark) => mark.generation > generation);
 }
 
 export function describeSupersession({ clusterId, file }: PromotionMark): { problem: string; cure: string } {

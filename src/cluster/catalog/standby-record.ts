@@ -16,8 +16,8 @@ export const STANDBY_KEY = 'state';
  *   following   It serves reads, and applies one step after the other.
  *   promoting   No step begins any more, so the moment of the promotion is settled.
  *   primary     It takes writes.
- *   demoting    A planned switch has begun: writes are refused, and those under way are ending.
- *   demoted     No write is under way. Its backup goes on, until the other cluster has been promoted.
+ *   demoting    It gives up its role: writes are refused, and those under way are ending.
+ *   demoted     No write is acknowledged any more. Its backup goes on, until the other cluster has been promoted.
  */
 export type Phase = 'copying' | 'following' | 'promoting' | 'primary' | 'demoting' | 'demoted';
 
@@ -109,6 +109,8 @@ export interface StandbyRecord {
   readonly withdrawn?: Pick<PromotionRecord, 'time_ms' | 'shortfall'> | undefined;
   /** It has been promoted, and the target has yet to be marked. */
   readonly owesMark?: boolean | undefined;
+  /** Of `demoting` and `demoted`: no command has begun this, but `--demote-when-replaced`. Release 0.5 ignores it. */
+  readonly isSelfDemoted?: boolean | undefined;
 }
 
 interface Sections {

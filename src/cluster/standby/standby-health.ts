@@ -1,6 +1,8 @@
 /** How a standby is doing, as a pure function of its records and the time. `status`, `doctor`, the console and the metrics go by this. */
 import type { Failure } from '../backup/schedules.ts';
+import { describeSupersession, type PromotionMark } from '../backup/supersession.ts';
 import type { Phase, StandbyRecord } from '../catalog/standby-record.ts';
+import { hasOwnData } from './transitions.ts';
 
 export const NOTE_KEY = 'follower';
 /** The follower repeats its note so often. */
@@ -41,16 +43,42 @@ export interface StandbyHealth {
   /** What it is doing or why it is not well, and what to do then. Both may be empty. */
   readonly reason: string;
   readonly cure: string;
+  /** Of a primary, demoted or not, whose backup has found that a standby was promoted in its place. */
+  readonly replacedBy?: PromotionMark;
 }
 
 type Verdict = Pick<StandbyHealth, 'state' | 'reason' | 'cure'>;
 
-export function standbyHealth(record: StandbyRecord, note: StoredNote | undefined, now_ms: number): StandbyHealth {
+/** `mark`: of a later generation, as the cluster's backup has found it. */
+export function standbyHealth(
+  record: StandbyRecord,
+  note: StoredNote | undefined,
+  now_ms: number,
+  mark?: PromotionMark,
+): StandbyHealth {
   const { phase, generation, point } = record;
   const lag_ms = point === null || phase === 'primary' ? null : Math.max(0, Math.round(now_ms - point.time_ms));
   const { target = record.target, delay_ms = 0 } = note ?? {};
-  const verdict = verdictOf(record, note, now_ms, (lag_ms ?? 0) - delay_ms > TOLERANCE_MS);
+  const isLate = (lag_ms ?? 0) - delay_ms > TOLERANCE_MS;
+  const verdict =
+    mark !== undefined && hasOwnData(record) ? replaced(phase, mark) : verdictOf(record, note, now_ms, isLate);
   return { phase, target, generation, point_ms: point?.time_ms ?? null, lag_ms, delay_ms, ...verdict };
+}
+
+function replaced(
+  phase: Phase,
+  { clusterId, generation, file }: PromotionMark,
+): Verdict & Pick<StandbyHealth, 'replacedBy'> {
+  const replacedBy = { clusterId, generation, file };
+  const { problem, cure } = describeSupersession(replacedBy);
+  // The state is about following, and decides the exit code of `standby status`.
+  if (phase === 'primary') return { state: 'ok', reason: problem, cure, replacedBy };
+  return {
+    state: 'stopped',
+    reason: `writes are refused, since a standby (cluster ${clusterId}) was promoted in place of this cluster`,
+    cure: `Run "folkmoot standby follow TARGET" with the new primary's backup target. To keep this cluster instead, delete ${file} and run "folkmoot standby promote".`,
+    replacedBy,
+  };
 }
 
 function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: number, isLate: boolean): Verdict {
@@ -65,6 +93,12 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
     };
   }
   if (phase === 'demoting' || phase === 'demoted') {
+    if (record.isSelfDemoted) {
+      const reason =
+        'writes have been refused since the backup found that a standby was promoted in place of this cluster';
+      const cure = 'To keep this cluster, run "folkmoot standby promote" once the mark of that promotion is deleted.';
+      return { state: 'stopped', reason, cure };
+    }
     const cure =
       'If its command was interrupted, run it again. To take writes here again, run "folkmoot standby promote".';
     return { state: 'stopped', reason: 'writes are refused for a switch to another cluster', cure };

@@ -8,6 +8,7 @@ import type { BackupService } from '../backup/backup-service.ts';
 import { unavailable } from '../backup/messages.ts';
 import { BACKUP_SECTION, openRestore } from '../backup/records.ts';
 import type { BackupNode } from '../backup/requests.ts';
+import { forgetSupersessions, supersessionOf, supersessionsIn } from '../backup/supersession.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
@@ -102,11 +103,14 @@ export class StandbyService {
     serve('standby-close', (steps: number) => this.#close(steps));
   }
 
-  /** Undefined for a cluster that has always been a primary. */
+  /** Undefined for a cluster that has always been a primary, and knows of none in its place. */
   get health(): StandbyHealth | undefined {
     const record = standbyRecordOf(this.#catalog);
     const note = this.#catalog.section(STANDBY_SECTION).records.get(NOTE_KEY) as StoredNote | undefined;
-    return record && standbyHealth(record, note, this.#requests.node.clock.wall_ms());
+    const marks = supersessionsIn(this.#catalog.section(BACKUP_SECTION).records);
+    const mark = supersessionOf(marks, record?.generation ?? 0);
+    if (record === undefined && mark === undefined) return undefined;
+    return standbyHealth(record ?? FIRST_PRIMARY, note, this.#requests.node.clock.wall_ms(), mark);
   }
 
   #transact<T>(work: (transaction: Transaction, record: StandbyRecord) => T): Promise<T> {
@@ -246,6 +250,11 @@ function applyToMetadata(
     return true;
   }
   if (change.type === 'staged' && primaryId === undefined) checkStagedUsers(transaction, change.steps);
+  if (change.type === 'promoted') {
+    const records = new TransactionRecords(transaction, BACKUP_SECTION);
+    forgetSupersessions(records);
+    records.commit();
+  }
   if (change.type !== 'finish' || step === null) return false;
   if (step.sections !== undefined) divideSections(transaction, step.sections);
   return applyCatalogChunks(transaction, step.number);

@@ -130,3 +130,17 @@ test('the generation of a rehearsal is not used again', () => {
     1, 0, 2,
   ]);
 });
+
+test('a replaced primary says so for as long as it has its own data, and never speaks of a switch', () => {
+  const mark = { clusterId: 'west', generation: 1, file: 'the-mark' };
+  const demoted = after(FIRST_PRIMARY, { type: 'demoting', isSelfDemoted: true }, 'demoted');
+  expect(standbyHealth(FIRST_PRIMARY, undefined, 0, mark)).toMatchObject({ state: 'ok', replacedBy: mark });
+  expect(standbyHealth(demoted, undefined, 0, mark)).toMatchObject({
+    state: 'stopped',
+    cure: expect.stringContaining('delete the-mark and run "folkmoot standby promote"'),
+  });
+  expect(standbyHealth(demoted, undefined, 0).reason).toContain('was promoted in place of this cluster');
+  expect(standbyHealth(after(demoted, FOLLOW), undefined, 0, mark).replacedBy).toBeUndefined();
+  const switching = after(demoted, 'take-back', 'promoted', 'demoting');
+  expect(standbyHealth(switching, undefined, 0).reason).toContain('for a switch');
+});

@@ -21,7 +21,7 @@ export type Change = { readonly steps: number } & (
   | { readonly type: 'promoting'; readonly shortfall: string }
   | { readonly type: 'promoted' }
   | { readonly type: 'marked' }
-  | { readonly type: 'demoting' }
+  | { readonly type: 'demoting'; readonly isSelfDemoted?: boolean }
   | { readonly type: 'demoted' }
   | { readonly type: 'take-back' }
   | ({ readonly type: 'follow' } & Pick<StandbyRecord, 'target' | 'isTargetNamed' | 'primaryId' | 'generation'>)
@@ -129,6 +129,7 @@ function unchecked(record: StandbyRecord, change: Change): StandbyRecord | false
           phase: 'demoting',
           steps: steps + 1,
           roleSince: steps + 1,
+          ...(change.isSelfDemoted && { isSelfDemoted: true }),
         }
       );
     case 'demoted':
