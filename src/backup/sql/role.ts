@@ -1,7 +1,7 @@
 /** SQL's part in a standby's changes of phase. The nodes act on the standby's record, and this waits until they have. */
 import { FolkmootError } from '../../base/errors.ts';
 import type { Point, Step } from '../../cluster/catalog/standby-record.ts';
-import type { SqlRole } from '../standby/parts.ts';
+import type { OnWait, SqlRole } from '../standby/parts.ts';
 import { askSql } from './ask.ts';
 import type { SqlOptions } from './capture.ts';
 
@@ -14,12 +14,12 @@ export class PostgresRole implements SqlRole {
     this.#options = options;
   }
 
-  apply(step: Step): Promise<void> {
-    return this.#until('sql-applied', { step: step.number });
+  apply(step: Step, onWait?: OnWait): Promise<void> {
+    return this.#until('sql-applied', { step: step.number }, onWait);
   }
 
-  promote(_point: Point | null): Promise<void> {
-    return this.#until('sql-promoted', {});
+  promote(_point: Point | null, onWait?: OnWait): Promise<void> {
+    return this.#until('sql-promoted', {}, onWait);
   }
 
   quiesce(): Promise<void> {
@@ -44,12 +44,13 @@ export class PostgresRole implements SqlRole {
     );
   }
 
-  async #until(name: 'sql-applied' | 'sql-promoted' | 'sql-quiesced', args: object): Promise<void> {
+  async #until(name: 'sql-applied' | 'sql-promoted' | 'sql-quiesced', args: object, onWait?: OnWait): Promise<void> {
     const { link, report, signal } = this.#options;
     for (let polls = 1; ; polls += 1) {
       signal.throwIfAborted();
       const { result: reason } = await askSql(link, name, args);
       if (reason === '') return;
+      onWait?.(reason);
       if (polls % POLLS_PER_REPORT === 0) report(`waiting for PostgreSQL: ${reason}`);
     }
   }

@@ -13,6 +13,7 @@ import { ErrorAnswer } from '../repository/target.ts';
 import type { ObjectRef, ReadObserver } from '../repository/types.ts';
 import { failureOf } from '../schedule-notes.ts';
 import { bytesOfObjects, isCopiedAsFiles, objectsOfTablets } from '../tablets-part.ts';
+import { Activity } from './activity.ts';
 import { CatchUp } from './catch-up.ts';
 import type { Feed, SqlFollower, Stretch } from './parts.ts';
 import { cutRound, readRounds, roundsOf, sealedRounds } from './rounds.ts';
@@ -51,6 +52,9 @@ export class Follower {
   #failure: FollowerNote['failure'] = null;
   #progress = '';
   #emptyLooks = 0;
+  readonly #activity = new Activity();
+  /** While it completes a promotion, beside the steps and the notes. */
+  #promoting: Activity | undefined;
   /** While a promotion waits for what is left in the target. */
   #catchUp: CatchUp | undefined;
   readonly #reads: ReadObserver = {
@@ -76,6 +80,7 @@ export class Follower {
     while (!signal.aborted) {
       let state: StandbyState | undefined;
       try {
+        this.#activity.awaits('cluster');
         state = await standby.state();
         const hasAdvanced = await this.#advance(state);
         this.#failure = null;
@@ -99,15 +104,19 @@ export class Follower {
   async #watch(): Promise<void> {
     const { standby, target, delay_ms, backupTo, sleep, signal, follows } = this.#options;
     const look = async (): Promise<void> => {
-      const { record, note, now_ms } = await standby.state();
+      const { record, note, now_ms } = await standby.peek();
       if (follows?.(record) === false) return;
       const catchUp = this.#catchUpOf(record);
       // A staged step is finished without the target.
       if (record.step?.isStaged) catchUp?.advanced();
       const problem = catchUp?.problem;
       const progress = problem === undefined ? this.#progress : `waiting for the target: ${problem}`;
+      const wait = (this.#promoting ?? this.#activity).look(now_ms);
       const isNews =
-        note?.failure?.text !== this.#failure?.text || note?.progress !== progress || note.delay_ms !== delay_ms;
+        note?.wait?.since_ms !== wait?.since_ms ||
+        note?.failure?.text !== this.#failure?.text ||
+        note?.progress !== progress ||
+        note.delay_ms !== delay_ms;
       // A command that waits for the promotion takes each note as a sign of life.
       if (catchUp !== undefined || isNews || Math.abs(now_ms - note.time_ms) >= NOTE_MS)
         await standby.note({
@@ -116,19 +125,33 @@ export class Follower {
           backupTo,
           failure: this.#failure,
           progress,
-          isIdle: this.#emptyLooks > 0,
+          isIdle: this.#emptyLooks > 0 && record.step === null && wait === undefined,
+          wait,
         });
       const shortfall = catchUp?.shortfall ?? '';
       const next = shortfall === '' ? record : await this.#stopCatchingUp(record, shortfall);
-      if (next.phase === 'promoting') await standby.completePromotion(next);
+      if (next.phase === 'promoting') void this.#completePromotion(next);
     };
     while (!signal.aborted) {
-      await look().catch((error: unknown) => this.#options.report(`${failureOf(error).text}; trying again`, 'routine'));
+      await look().catch((error: unknown) => this.#reportRetry(error));
       const catchUp = this.#catchUp;
       if (catchUp !== undefined) void this.#probeTarget(catchUp);
       await sleep(WATCH_MS);
       catchUp?.slept(WATCH_MS);
     }
+  }
+
+  async #completePromotion(record: StandbyRecord): Promise<void> {
+    if (this.#promoting !== undefined) return;
+    this.#promoting = new Activity();
+    await this.#options.standby
+      .completePromotion(record, this.#promoting)
+      .catch((error: unknown) => this.#reportRetry(error));
+    this.#promoting = undefined;
+  }
+
+  #reportRetry(error: unknown): void {
+    this.#options.report(`${failureOf(error).text}; trying again`, 'routine');
   }
 
   /** Each request for a promotion begins anew. */
@@ -169,13 +192,14 @@ export class Follower {
     const { record, sections } = state;
     const { step, steps, point } = record;
     if (follows?.(record) === false) return false;
+    this.#activity.awaits('target');
     if (record.owesMark) {
       await this.#mark(record.generation);
       await standby.change({ type: 'marked', steps });
     }
     if (!isFollowing(record)) return false;
     if (step === null) return this.#beginStep(state);
-    if (step.isStaged) await standby.finish(step);
+    if (step.isStaged) await standby.finish(step, this.#activity);
     else {
       const { feed } = await this.#open();
       const stretch = await feed.again(step.isCopy ? null : (point?.seal ?? null), step.to.seal);
@@ -229,6 +253,7 @@ export class Follower {
     }
     const { begin, stretch } = found;
     const { to, isCopy } = begin.step;
+    this.#activity.awaits('cluster');
     const begun = await standby.change(begin);
     // Another follower may have begun another step with that number.
     if (begun.steps !== record.steps + 1 || begun.step?.to.seal !== to.seal || begun.step.isCopy !== isCopy)
@@ -244,16 +269,20 @@ export class Follower {
   async #takeStep({ step, phase }: StandbyRecord, stretch: Stretch, sections: readonly Slot[]): Promise<void> {
     if (step === null || step.isStaged) return;
     const { standby } = this.#options;
+    this.#activity.awaits('stage-tablets');
     const work = [
-      this.#stageTablets(step, stretch, sections, phase === 'copying'),
+      this.#stageTablets(step, stretch, sections, phase === 'copying').finally(() =>
+        this.#activity.awaits('stage-sql'),
+      ),
       this.#stageSql(step, stretch),
     ] as const;
     await Promise.allSettled(work);
     this.#progress = '';
     const [isWhole, sqlPoint = null] = await Promise.all(work);
     if (!isWhole) return;
+    this.#activity.awaits('cluster');
     const { step: staged } = await standby.change({ type: 'staged', steps: step.number, sql: sqlPoint });
-    if (staged?.isStaged) await standby.finish(staged);
+    if (staged?.isStaged) await standby.finish(staged, this.#activity);
   }
 
   /** A step that is tried again for the sake of the tablets does not fetch a base backup again. */
@@ -297,6 +326,7 @@ export class Follower {
       done += bytesOfObjects(rounds[round - 1] ?? []);
       this.#progress = `${megabytes(done)} of ${megabytes(total)} of keys and rows`;
       this.#failure = null;
+      this.#activity.awaits('stage-tablets');
       this.#catchUp?.advanced();
       return true;
     };

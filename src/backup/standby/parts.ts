@@ -49,12 +49,15 @@ export interface SqlFollower {
   stage(step: Step, stretch: Stretch): Promise<unknown>;
 }
 
+/** Told again and again why PostgreSQL is not ready. */
+export type OnWait = (reason: string) => void;
+
 /** Needs no target. Every method may be repeated. */
 export interface SqlRole {
   /** Of a staged step: resolves when reads at the SQL door see it. */
-  apply(step: Step): Promise<void>;
+  apply(step: Step, onWait?: OnWait): Promise<void>;
   /** While `promoting`: resolves when every group has a primary with exactly that point. Null: with the cluster's own data. */
-  promote(point: Point | null): Promise<void>;
+  promote(point: Point | null, onWait?: OnWait): Promise<void>;
   /** While `demoting`: resolves when no client can commit any more. Restore points can still be made. */
   quiesce(): Promise<void>;
   /** Throws when a promotion could never end. */

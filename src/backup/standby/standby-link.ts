@@ -4,8 +4,9 @@ import type { StandbyRecord, Step } from '../../cluster/catalog/standby-record.t
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import type { StageRequest } from '../../cluster/standby/all-sections.ts';
 import type { FollowerNote } from '../../cluster/standby/standby-health.ts';
-import type { EarlyApply, StandbyState } from '../../cluster/standby/standby-service.ts';
+import type { EarlyApply, StandbyState, StateRequest } from '../../cluster/standby/standby-service.ts';
 import type { Change } from '../../cluster/standby/transitions.ts';
+import type { Activity } from './activity.ts';
 import type { SqlRole } from './parts.ts';
 
 export type Sleep = (delay_ms: number) => Promise<void>;
@@ -28,6 +29,11 @@ export class StandbyLink {
     return this.#ask('standby-state', null);
   }
 
+  /** Answers also while some node cannot be told of the last change. */
+  peek(): Promise<StandbyState> {
+    return this.#ask('standby-state', { isPeek: true } satisfies StateRequest);
+  }
+
   /** Resolves with the record afterwards, also if the change did not apply to it. */
   change(change: Change): Promise<StandbyRecord> {
     return this.#ask(COMMANDS.includes(change.type) ? 'standby-command' : 'standby-change', change);
@@ -42,7 +48,8 @@ export class StandbyLink {
     return this.#ask('standby-stage', request, data);
   }
 
-  async applyChunks({ number }: Step): Promise<void> {
+  async applyChunks({ number }: Step, activity?: Activity): Promise<void> {
+    do activity?.awaits('apply-tablets');
     while (await this.#ask<boolean>('standby-apply', number));
   }
 
@@ -52,9 +59,11 @@ export class StandbyLink {
   }
 
   /** Of a staged step. SQL goes first, since reads of tablets may wait from their first chunk until the end. */
-  async finish(step: Step): Promise<StandbyRecord> {
-    await this.#sql?.apply(step);
-    await this.applyChunks(step);
+  async finish(step: Step, activity?: Activity): Promise<StandbyRecord> {
+    activity?.awaits('apply-sql');
+    await this.#sql?.apply(step, (reason) => activity?.explain(reason));
+    await this.applyChunks(step, activity);
+    activity?.awaits('cluster');
     return this.change({ type: 'finish', steps: step.number });
   }
 
@@ -63,11 +72,13 @@ export class StandbyLink {
   }
 
   /** From the phase `promoting` on. */
-  async completePromotion(begun: StandbyRecord): Promise<StandbyRecord> {
-    const record = begun.step === null ? begun : await this.finish(begun.step);
+  async completePromotion(begun: StandbyRecord, activity?: Activity): Promise<StandbyRecord> {
+    const record = begun.step === null ? begun : await this.finish(begun.step, activity);
     const { phase, steps, point } = record;
     if (phase !== 'promoting' || steps !== begun.steps) return record;
-    await Promise.all([this.#ask('standby-close', steps), this.#sql?.promote(point)]);
+    activity?.awaits('promotion');
+    const onWait = (reason: string) => activity?.explain(reason);
+    await Promise.all([this.#ask('standby-close', steps), this.#sql?.promote(point, onWait)]);
     return this.change({ type: 'promoted', steps });
   }
 

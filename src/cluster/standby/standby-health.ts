@@ -10,6 +10,38 @@ export const NOTE_MS = 10_000;
 /** So long a follower may be silent or fail, and so far it may be behind: six restore points of the default schedule. */
 const TOLERANCE_MS = 60_000;
 
+const SEE_STATUS = 'See "folkmoot status" on this cluster for nodes and tablets that do not answer.';
+const WAITS = {
+  cluster: { text: 'all nodes of this cluster to take a change of its record', cure: SEE_STATUS },
+  target: { text: 'the target to answer', cure: 'Check that this cluster can reach the target.' },
+  'stage-tablets': {
+    text: 'keys and rows to get from the target to the tablets',
+    cure: `Check that this cluster can reach the target. ${SEE_STATUS}`,
+  },
+  'stage-sql': {
+    text: 'SQL to get from the target to the PostgreSQL servers',
+    cure: 'A large database takes its time. Otherwise see "folkmoot pg status" on this cluster.',
+  },
+  'apply-sql': {
+    text: 'PostgreSQL to replay a restore point',
+    cure: 'See "folkmoot pg status" on this cluster. If the replay was paused, run SELECT pg_wal_replay_resume() there.',
+  },
+  'apply-tablets': { text: 'the tablets to apply a restore point', cure: SEE_STATUS },
+  promotion: {
+    text: 'the tablets and PostgreSQL to open for writes',
+    cure: 'See "folkmoot status" and "folkmoot pg status" on this cluster.',
+  },
+} as const;
+
+export type WaitKind = keyof typeof WAITS;
+
+export interface Wait {
+  readonly what: WaitKind;
+  /** May be empty. */
+  readonly detail: string;
+  readonly since_ms: number;
+}
+
 /** What the follower says about itself. */
 export interface FollowerNote {
   readonly target: string;
@@ -18,8 +50,10 @@ export interface FollowerNote {
   readonly backupTo: string | null;
   /** Of a long step, in words. */
   readonly progress: string;
-  /** The target had nothing new at its last look. */
+  /** The target had nothing new at its last look, and no step has begun since. */
   readonly isIdle: boolean;
+  /** Of a follower that has not advanced for a while. Release 0.5 neither writes nor reads it. */
+  readonly wait?: Wait | undefined;
   readonly failure: Failure | null;
 }
 
@@ -109,13 +143,19 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
     return { state: 'stopped', reason, cure: 'See the log of the node that leads the metadata.' };
   }
   const { failure, failing_ms, progress, isIdle } = note;
+  const wait = note.wait && describeWait(note.wait, now_ms);
   if (failure !== null) {
     const isStopped = failure.isLasting || isLate || now_ms - (failing_ms ?? now_ms) > TOLERANCE_MS;
     return {
       state: isStopped ? 'stopped' : point === null ? 'behind' : 'ok',
-      reason: failure.text,
+      reason: wait ? `${failure.text}; ${wait.reason}` : failure.text,
       cure: failure.cure,
     };
+  }
+  if (wait !== undefined) {
+    const isBehind = isLate || record.isMixed || (point === null && !step?.isCopy);
+    const reason = step?.isCopy ? `copying a full backup: ${wait.reason}` : wait.reason;
+    return isBehind ? { state: 'behind', reason, cure: wait.cure } : ok(reason);
   }
   if (record.isMixed)
     return { state: 'behind', reason: 'copying anew, since a recovery has left it at no single moment', cure: '' };
@@ -138,6 +178,13 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
   if (isIdle) return { state: 'behind', reason: 'the target has no newer restore point', cure: checkPrimary };
   const cure = 'If the lag grows, give the standby more nodes or a faster way to the target.';
   return { state: 'behind', reason: progress ? `catching up: ${progress}` : 'catching up', cure };
+}
+
+function describeWait({ what, detail, since_ms }: Wait, now_ms: number): Omit<Verdict, 'state'> {
+  // The follower may be of a later release.
+  const { text, cure } = WAITS[what] ?? { text: what, cure: SEE_STATUS };
+  const seconds = Math.max(0, Math.round((now_ms - since_ms) / 1_000));
+  return { reason: `the follower has waited ${seconds} s for ${text}${detail && `: ${detail}`}`, cure };
 }
 
 function ok(reason: string): Verdict {

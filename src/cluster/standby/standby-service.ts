@@ -45,6 +45,11 @@ export interface StandbyState {
   readonly clusterVersion?: number;
 }
 
+export interface StateRequest {
+  /** It does not wait until all nodes have the record, so no step may rest on the answer. Release 0.5 ignores this. */
+  readonly isPeek: boolean;
+}
+
 /** Before the step is staged, a first copy applies the chunks of the sections whose bases were complete in that round. */
 export interface EarlyApply {
   readonly step: number;
@@ -92,7 +97,7 @@ export class StandbyService {
     const serve = <Args>(name: string, handler: (args: Args, data: Buffer) => Promise<unknown>): void =>
       requests.serve(name, async (args: Args, data) => ({ result: (await handler(args, data)) ?? null }));
     serve('standby-record', async () => standbyRecordOf(catalog));
-    serve('standby-state', () => this.#state());
+    serve('standby-state', (request: StateRequest | null) => this.#state(request?.isPeek));
     serve('standby-note', (note: FollowerNote) => this.#transact((transaction) => putNote(transaction, note)));
     serve('standby-change', (change: Change) => this.#change(change));
     // The same under a name of its own, for the audit log.
@@ -124,7 +129,7 @@ export class StandbyService {
     );
   }
 
-  async #state(): Promise<StandbyState> {
+  async #state(isPeek = false): Promise<StandbyState> {
     const state = await this.#transact((transaction, record) => ({
       record,
       note: new TransactionRecords(transaction, STANDBY_SECTION).get(NOTE_KEY) as StoredNote | undefined,
@@ -132,12 +137,12 @@ export class StandbyService {
       now_ms: transaction.now_ms,
     }));
     // The follower asks for the state after each step, and so does one that takes over.
-    if (state.record.unenforced !== undefined) {
+    if (!isPeek && state.record.unenforced !== undefined) {
       await this.#enforce(0);
       await this.#change({ type: 'enforced', steps: state.record.unenforced });
     }
     // Only the fences of the old tablets reach a leader that is cut off from the metadata, so they stay until all doors are closed.
-    if (state.record.step?.tablets !== undefined) {
+    if (!isPeek && state.record.step?.tablets !== undefined) {
       await this.#enforce(0);
       await this.#change({ type: 'replace-tablets', steps: state.record.steps });
       return this.#state();
