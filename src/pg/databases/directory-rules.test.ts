@@ -11,6 +11,14 @@ test('a cluster with one group stores one record', () => {
   expect([...new TestCatalog().now.keys()]).toEqual(['group']);
 });
 
+test("a group that a standby adds has the first one's settings, and the same ones are its own", () => {
+  const catalog = new TestCatalog();
+  const fed = { settings: { own: '1', followed: '1' }, feed: { since: 1, settings: { followed: '1' } } };
+  catalog.edit((records) => records.put('group', { ...readGroup(records), ...fed }));
+  catalog.change(ADD);
+  expect(readGroups(catalog.now)[1]?.[1]).toMatchObject({ settings: fed.settings, ownSettings: ['own'] });
+});
+
 test('a name belongs to one group, and a late word that it is gone does not free it again', () => {
   const catalog = new TestCatalog();
   catalog.change(ADD);

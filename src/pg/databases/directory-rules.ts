@@ -4,6 +4,7 @@ import { type CatalogRecords, CatalogRefusal } from '../../cluster/catalog/catal
 import type { Rewrite } from '../feed/feed-rules.ts';
 import { FIRST_GROUP, type GroupId, type GroupRecord, groupKey, readGroup, type Voter } from '../group/group-record.ts';
 import { changeGroup, type GroupRequest } from '../group/group-rules.ts';
+import { ownSettingsOf, withOwnSettings } from '../group/setting-rules.ts';
 import type { ServerFacts } from '../group/successor.ts';
 import {
   DATABASE_PREFIX,
@@ -55,7 +56,9 @@ export function changeDirectory(
     case 'add-group': {
       const id = newGroupId(records, request.firstHas);
       const formed = changeGroup(null, { type: 'form', voters: request.voters }, records.now_ms);
-      records.put(groupKey(id), { ...accepted(formed), settings: readGroup(records)?.settings });
+      const first = readGroup(records);
+      const added = { ...accepted(formed), settings: first?.settings ?? {} } as GroupRecord;
+      records.put(groupKey(id), withOwnSettings(added, first ? ownSettingsOf(first) : []));
       return id;
     }
     case 'begin-move': {

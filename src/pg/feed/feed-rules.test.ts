@@ -60,6 +60,30 @@ test("settings follow, apart from the standby's own", () => {
   });
 });
 
+const set = (record: GroupRecord, name: string, value: string, isOnStandby: boolean) =>
+  changeGroup(record, { type: 'set', name, value, isOnStandby }, 0) as GroupRecord;
+
+test("a former primary takes the new one's settings, apart from those that it was given as a standby", () => {
+  const settings = { work_mem: '8MB', statement_timeout: '50s', max_standby_streaming_delay: '5s' };
+  const returned = set({ ...OWN, settings }, 'Shared_Buffers', '1GB', true);
+  const followed = { work_mem: '32MB', shared_buffers: '8GB', shared_preload_libraries: 'pg_cron' };
+  expect(after(returned, standbyAt('following', { settings: followed })).settings).toEqual({
+    work_mem: '32MB',
+    shared_preload_libraries: 'pg_cron',
+    Shared_Buffers: '1GB',
+    max_standby_streaming_delay: '5s',
+  });
+});
+
+test("a standby's own settings outlast a time as the primary, unless they are set again in it", () => {
+  const standby = set(set(FED, 'a', 'own', true), 'b', 'own', true);
+  const primary = set(after(standby, standbyAt('promoting'), [100, 100, 100]), 'b', 'for all', false);
+  const again = after(primary, standbyAt('following', { base: 9, settings: { a: 'own', b: 'for all' } }));
+  const later = standbyAt('following', { base: 9, settings: { a: 'new', b: 'new' } });
+  expect(after(again, later).settings).toEqual({ a: 'own', b: 'new' });
+  expect(after(set(again, 'a', 'own', true), later).settings).toEqual({ a: 'new', b: 'new' });
+});
+
 test('the directory is that of the point, and a spare group goes only when no step can need it', () => {
   const records = new Map<string, unknown>(
     Object.entries({ group: FED, 'group.2': OWN, 'database.old': { group: 2 } }),

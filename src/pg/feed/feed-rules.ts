@@ -29,6 +29,7 @@ import {
   openChange,
 } from '../group/group-record.ts';
 import { changeMembers, seenOf } from '../group/members/membership-rules.ts';
+import { ownSettingsOf, withOwnSettings } from '../group/setting-rules.ts';
 import { type GroupPoint, releasedBy, type SqlPoint, sqlOf } from './sql-point.ts';
 
 /** Null for a node that is dead. */
@@ -140,19 +141,20 @@ function withBase(
   };
 }
 
-/** What was set to another value on this cluster stays: its machines may be smaller. */
+/** What was set on this cluster as a standby stays, since its machines may be smaller. What it had as a primary is outdated. */
 function withSettings(record: GroupRecord, since: number, followed: Settings): GroupRecord {
-  const own = Object.entries(record.settings).filter(([name, value]) => record.feed?.settings[name] !== value);
-  const isOwn = (name: string): boolean => own.some(([each]) => each.toLowerCase() === name.toLowerCase());
+  const own = ownSettingsOf(record);
+  const stays = (name: string): boolean => own.includes(name.toLowerCase()) || REPLAY_DELAY.test(name);
   const settings = Object.fromEntries([
-    ...Object.entries(followed).filter(([name]) => !isOwn(name) && !REPLAY_DELAY.test(name)),
-    ...own,
+    ...Object.entries(followed).filter(([name]) => !stays(name)),
+    ...Object.entries(record.settings).filter(([name]) => stays(name)),
   ]);
-  return { ...record, settings, feed: { since, settings: followed } };
+  return withOwnSettings({ ...record, settings, feed: { since, settings: followed } }, own);
 }
 
 /** An ordinary election follows. No server has written, so no lease is waited for. */
-function promoted({ feed: _feed, ...record }: GroupRecord): GroupRecord {
+function promoted(fed: GroupRecord): GroupRecord {
+  const { feed: _feed, ...record } = withOwnSettings(fed, ownSettingsOf(fed));
   return { ...record, epoch: record.epoch + 1, phase: 'recruiting', primary: 0 };
 }
 

@@ -3,6 +3,7 @@
 import type { Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { blockersAmong, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
+import { standingOf } from '../../cluster/backup/seal.ts';
 import { isReadOnly } from '../../cluster/catalog/standby-record.ts';
 import { rankSuccessors } from '../../cluster/leadership/standing.ts';
 import type { NodeId } from '../../cluster/view.ts';
@@ -228,11 +229,17 @@ export class GroupOperations {
     const failure = refusalAfterTrial(value, answer);
     if (failure !== null) throw failure;
     const { self, clock } = this.#link;
+    const request = {
+      type: 'set',
+      name,
+      value,
+      ...(standingOf(this.#link.standby).isStandby && { isOnStandby: true }),
+    } as const;
     if (hidesWarnings(name, value)) {
       const announcement = `${self} ${clock.monotonic_ms()}`;
       await this.#link.change({ type: 'will-hide-warnings', announcement }, { isFenced: true });
-      await this.#link.change({ type: 'set', name, value, announcement });
-    } else await this.#link.change({ type: 'set', name, value });
+      await this.#link.change({ ...request, announcement });
+    } else await this.#link.change(request);
     return answer?.afterRestart ?? [];
   }
 

@@ -14,6 +14,7 @@
  *
  * Version log: 1, fixed voters. 2 adds `learners`, `change` and `revision`, all optional, so version 1 is read as it is.
  * 3 adds `readers`, `readersWanted`, `slots`, `lostSlots` and `choices`, likewise. 5 adds `slots` to pledges, `feed` and `lastBase`.
+ * `ownSettings` is optional too, and release 0.5 keeps it without reading it.
  */
 import type { NodeId } from '../../cluster/view.ts';
 
@@ -147,6 +148,8 @@ export interface GroupRecord {
    * epoch that began with their base backup, and `settings` are those of the other cluster.
    */
   readonly feed?: { readonly since: number; readonly settings: Readonly<Record<string, string>> };
+  /** In lower case: the settings that were set while this cluster was a standby. No primary's replace them, also after a change of roles. */
+  readonly ownSettings?: readonly string[];
   /** The last base that it was fed (`GroupPoint.base`). It outlasts the promotion. */
   readonly lastBase?: number;
   /** Never stored: another group's record, as the servers of a move act on it (groups/move-rules.ts). */

@@ -29,7 +29,7 @@ import {
 } from './group-record.ts';
 import { changeMembers, type MembershipRequest } from './members/membership-rules.ts';
 import { beginRestore, type RestoreRequest } from './restore.ts';
-import { applySetting } from './setting-rules.ts';
+import { applySetting, type SetRequest } from './setting-rules.ts';
 import { type SlotsRequest, withSlots } from './slots/slot-rules.ts';
 import { electionWinner, type ServerFacts } from './successor.ts';
 import { beginUpgrade, type PromotedData, withData } from './upgrade.ts';
@@ -65,7 +65,7 @@ export type GroupRequest =
   /** From an operator or a node that stops: another primary, the best one for target 0. */
   | { readonly type: 'switchover'; readonly epoch: number; readonly target: NodeId }
   | { readonly type: 'upgrade'; readonly epoch: number; readonly version: number }
-  | { readonly type: 'set'; readonly name: string; readonly value: string | null; readonly announcement?: string }
+  | SetRequest
   | { readonly type: 'will-hide-warnings'; readonly announcement: string }
   /** From an operator, who has been asked twice: goes on with those that have pledged. */
   | { readonly type: 'override'; readonly epoch: number };
@@ -113,7 +113,7 @@ function applied(
   now_ms: number,
   facts: ServerFacts,
 ): GroupRecord | string {
-  if (request.type === 'set') return applySetting(record, request.name, request.value, request.announcement);
+  if (request.type === 'set') return applySetting(record, request);
   if (request.type === 'will-hide-warnings') return { ...record, willHideWarnings: request.announcement };
   if (request.type === 'upgrade') return beginUpgrade(record, request.epoch, request.version);
   if (request.type === 'restore') return beginRestore(record, request);

@@ -28,17 +28,47 @@ export function mayHideWarnings({ settings, willHideWarnings }: GroupRecord): bo
   return willHideWarnings !== undefined || areHidden(settings);
 }
 
-/** `announcement`: must still stand. After another call's, or none, a gateway may believe that warnings are shown. */
+export interface SetRequest {
+  readonly type: 'set';
+  readonly name: string;
+  readonly value: string | null;
+  /** Must still stand. After another call's, or none, a gateway may believe that warnings are shown. */
+  readonly announcement?: string;
+  /** The cluster is a standby. Release 0.5 leaves it out. */
+  readonly isOnStandby?: boolean;
+}
+
+/** In lower case: the settings that do not follow another cluster's. Release 0.5 has listed none, so a difference counts too. */
+export function ownSettingsOf({ settings, feed, ownSettings = [] }: GroupRecord): string[] {
+  return Object.entries(settings)
+    .filter(
+      ([name, value]) =>
+        ownSettings.includes(name.toLowerCase()) || (feed !== undefined && feed.settings[name] !== value),
+    )
+    .map(([name]) => name.toLowerCase());
+}
+
+export function withOwnSettings(
+  { ownSettings: _before, ...record }: GroupRecord,
+  names: readonly string[],
+): GroupRecord {
+  return names.length === 0 ? record : { ...record, ownSettings: names };
+}
+
 export function applySetting(
   record: GroupRecord,
-  name: string,
-  value: string | null,
-  announcement?: string,
+  { name, value, announcement, isOnStandby }: SetRequest,
 ): GroupRecord | string {
   const { willHideWarnings, ...rest } = record;
   if (announcement !== undefined && announcement !== willHideWarnings && !areHidden(record.settings))
     return `${name} was not set, since another call has set it meanwhile`;
-  return { ...(isMessageLevel(name) ? rest : record), settings: withSetting(record.settings, name, value) };
+  const others = (record.ownSettings ?? []).filter((each) => each !== name.toLowerCase());
+  // With the primary's value, a setting follows again.
+  const isOwn = isOnStandby && value !== null && value !== record.feed?.settings[name];
+  return withOwnSettings(
+    { ...(isMessageLevel(name) ? rest : record), settings: withSetting(record.settings, name, value) },
+    isOwn ? [...others, name.toLowerCase()] : others,
+  );
 }
 
 /**
