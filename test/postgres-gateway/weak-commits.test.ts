@@ -95,6 +95,25 @@ describe.skipIf(!hasPostgres)(`with a standby that lags${needsPostgres}`, () => 
     });
   });
 
+  test('a demoted cluster ends the sessions that listen, and tells new ones that it is no primary', async () => {
+    const listening = await open({});
+    const ended = new Promise((resolve) => listening.once('end', () => resolve('ended')));
+    await listening.query('LISTEN news');
+    servers.losesCommits = true;
+    onTestFinished(() => {
+      servers.losesCommits = false;
+    });
+    const client = new pg.Client({ host: listening.host, port: listening.port, user: 'postgres' });
+    const told = new Map<string, string>();
+    client.connection.on('parameterStatus', ({ parameterName, parameterValue }) =>
+      told.set(parameterName, parameterValue),
+    );
+    await client.connect();
+    await client.end();
+    expect.soft(told.get('in_hot_standby')).toBe('on');
+    expect(await ended).toBe('ended');
+  });
+
   test.each<[string, string, (string | pg.QueryConfig)[], string?]>([
     ['a function', LOWER, [`SELECT f(''); ${INSERT}`]],
     ['a function in a transaction', LOWER, ['BEGIN', { text: 'SELECT f($1)', values: [''] }, INSERT, 'COMMIT']],

@@ -7,7 +7,7 @@ export class PhaseWatch {
   /** A field, since every write asks. */
   isReadOnly = false;
   readonly #catalog: Catalog;
-  readonly #listeners: (() => void)[] = [];
+  readonly #listeners: ((isDemoted: boolean) => void)[] = [];
   #version = -1;
   #state = '';
   #restoreVersion = -1;
@@ -24,8 +24,9 @@ export class PhaseWatch {
   /**
    * Calls `listener` when the phase has changed or a whole restore has ended, also if this node has missed what was in between. The
    * tablets may hold another history by then, in which ids and stamps repeat, so the listener forgets what it remembers of their keys.
+   * `isDemoted`: the cluster has taken writes until now, and no longer does.
    */
-  watch(listener: () => void): void {
+  watch(listener: (isDemoted: boolean) => void): void {
     this.#listeners.push(listener);
   }
 
@@ -35,7 +36,7 @@ export class PhaseWatch {
     this.#restoreVersion = version;
     if (records.get(COPIED_KEY) === this.#lastCopy) return;
     this.#lastCopy = records.get(COPIED_KEY);
-    for (const listener of this.#listeners) listener();
+    for (const listener of this.#listeners) listener(false);
   }
 
   #load(): void {
@@ -47,7 +48,8 @@ export class PhaseWatch {
     const state = `${phase} ${generation} ${point?.clusterId}`;
     if (state === this.#state) return;
     this.#state = state;
+    const wasReadOnly = this.isReadOnly;
     this.isReadOnly = isReadOnly(this.#catalog);
-    for (const listener of this.#listeners) listener();
+    for (const listener of this.#listeners) listener(this.isReadOnly && !wasReadOnly);
   }
 }

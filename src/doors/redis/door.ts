@@ -171,7 +171,7 @@ export class RedisDoor implements Door {
       for (const connection of this.#connections) connection.leaseChanged();
     });
     const phase = new PhaseWatch(options.catalog);
-    phase.watch(() => this.#phaseChanged());
+    phase.watch((isDemoted) => this.#phaseChanged(isDemoted));
     this.#services = {
       phase,
       router,
@@ -329,12 +329,12 @@ export class RedisDoor implements Door {
     return (await Promise.all([catchUp(), ...sections])).every(Boolean);
   }
 
-  #phaseChanged(): void {
+  #phaseChanged(isDemoted: boolean): void {
     this.#services.executor.forgetKeys();
     this.#admitAll();
     // Not while the catalog is being applied: a client that is unblocked runs its next commands.
     this.#options.clock.endOfTurn(() => {
-      for (const connection of this.#connections) connection.phaseChanged();
+      for (const connection of this.#connections) connection.phaseChanged(isDemoted);
     });
   }
 

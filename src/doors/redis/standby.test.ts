@@ -69,6 +69,19 @@ it('ends a blocked pop and a queued transaction at a demotion, and all connectio
   await expect.poll(() => late.line('INFO clients'), { timeout: 20_000 }).toContain('connected_clients:1\r');
 });
 
+it('closes subscribers at a demotion, and serves those that come afterwards', async () => {
+  await (await standby.single()).line('SUBSCRIBE news');
+  enter('demoting');
+  await expect.poll(() => client.line('INFO clients'), { timeout: 20_000 }).toContain('connected_clients:1\r');
+  const late = await standby.single();
+  await late.line('SUBSCRIBE news');
+  enter('following');
+  for (const text of ['one', 'two']) {
+    expect(await client.line(`PUBLISH news ${text}`)).toBe(1);
+    expect(String(await late.next())).toContain(text);
+  }
+});
+
 it('runs scripts that read on any node, and keeps them until they are flushed', async () => {
   enter('following');
   await writer.line('SET a 1');

@@ -39,6 +39,7 @@ interface ListenerContext extends PoolContext {
 export class Listeners {
   readonly #host: ListenerContext;
   readonly #databases = new Map<string, DatabaseListener>();
+  #refusedWrites = false;
 
   constructor(host: ListenerContext) {
     this.#host = host;
@@ -78,9 +79,13 @@ export class Listeners {
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
+    // After a demotion, notifications are sent in the other cluster.
+    const { refusesWrites } = this.#host.routes;
+    const isDemoted = refusesWrites && !this.#refusedWrites;
+    this.#refusedWrites = refusesWrites;
     for (const [database, listener] of this.#databases) {
       if (listener.isUnused) this.#end(database);
-      else listener.sweep();
+      else listener.sweep(isDemoted);
     }
   }
 
@@ -157,9 +162,9 @@ class DatabaseListener {
     this.#left.add(channel);
   }
 
-  sweep(): void {
+  sweep(isDemoted: boolean): void {
     const connection = this.#connection;
-    if (connection !== null && !this.#host.routes.isRight('primary', connection)) connection.destroy();
+    if (connection !== null && (isDemoted || !this.#host.routes.isRight('primary', connection))) connection.destroy();
     this.#advance();
   }
 

@@ -464,7 +464,10 @@ export class Login {
 
   #run(words: Buffer[], database: DatabaseGateway, start: SessionStart): void {
     const session = new ClientSession(database, start);
-    for (const [name, value] of start.reported.values) words.push(parameterStatus(name, value));
+    // The server of a demoted cluster is a primary for the sake of its backup. libpq must not choose it as one.
+    const { refusesWrites } = database.routes;
+    for (const [name, value] of start.reported.values)
+      words.push(parameterStatus(name, refusesWrites && name === 'in_hot_standby' ? 'on' : value));
     words.push(backendKeyData(start.processId, start.key), READY_IDLE);
     this.#socket.write(Buffer.concat(words));
     this.#unlisten();

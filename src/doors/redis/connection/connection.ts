@@ -497,9 +497,11 @@ export class Connection implements DispatchContext, Waiter, Listener {
     return isWrite && this.door.phase.isReadOnly && !isScript;
   }
 
-  phaseChanged(): void {
+  phaseChanged(isDemoted: boolean): void {
     if (this.blocked !== undefined && this.#writesToStandby(this.blocked.command))
       this.blocked.fail(ErrorText.readOnly);
+    // Publishers go to the new primary, and nothing else would tell a subscriber.
+    if (isDemoted && this.isListening) this.missedMessage();
   }
 
   /** The node has learned what it needs for this connection's port. */
