@@ -12,6 +12,8 @@ const TAKE = {
   argument: recordOf({}),
   result: recordOf({ hasSchedule: flag, begins: flag }),
 };
+/** Nodes before 0.6 keep every wish that they hear. */
+const KEEP = { name: 'console.full-backup-accepted', since: ClusterVersion.v0_6, argument: recordOf({}), result: flag };
 const TIMEOUT_MS = 5_000;
 /** The backup follows the leader of the metadata group. After a crash it first waits out the lease on the target. */
 export const HANDOVER_MS = 60_000;
@@ -20,6 +22,8 @@ const RETRY_MS = 250;
 interface BackupSchedule {
   /** False where another node or command runs the backup. */
   takeFull(): boolean;
+  /** Some node has answered `takeFull` with true. */
+  keepWish(): void;
 }
 
 export class FullBackups {
@@ -29,6 +33,10 @@ export class FullBackups {
   constructor(cluster: Cluster) {
     this.#cluster = cluster;
     cluster.rpc.serve(TAKE, () => ({ hasSchedule: this.hasSchedule, begins: this.#schedule?.takeFull() ?? false }));
+    cluster.rpc.serve(KEEP, () => {
+      this.#schedule?.keepWish();
+      return true;
+    });
   }
 
   get hasSchedule(): boolean {
@@ -45,7 +53,10 @@ export class FullBackups {
     do {
       const { answers, missing } = await askAll(this.#cluster, TAKE, {}, TIMEOUT_MS);
       const runner = answers.find(({ result }) => result.begins);
-      if (runner !== undefined) return runner.name;
+      if (runner !== undefined) {
+        await askAll(this.#cluster, KEEP, {}, TIMEOUT_MS);
+        return runner.name;
+      }
       if (!answers.some(({ result }) => result.hasSchedule)) {
         const cure = 'Start all nodes with --backup-to=TARGET, or run folkmoot backup TARGET.';
         const doubt = missing.length === 0 ? '' : `, as far as is known without an answer from ${missing.join(', ')}`;
@@ -54,10 +65,6 @@ export class FullBackups {
       await pause(RETRY_MS, null, { ref: false });
     } while (performance.now() < deadline_ms);
     const cure = 'Look for "backup" in the logs of the nodes: another command may hold the target.';
-    throw new FolkmootError(
-      'UNAVAILABLE',
-      'no node runs the backup at present; the nodes keep the request until one does, or they restart',
-      cure,
-    );
+    throw new FolkmootError('UNAVAILABLE', 'no node runs the backup at present', cure);
   }
 }

@@ -1,10 +1,7 @@
 /**
- * Every node hears `backup --now`, and keeps it in memory until a new full backup is sealed. So the next writer is told, too, if the
- * one that accepted it ends before it has stored any progress.
+ * Every node hears `backup --now`. Once a writer has accepted it, they keep it in memory until a new full backup is sealed. So the next
+ * writer is told, too, if that one ends before it has stored any progress. A wish that nobody accepts has no effect.
  */
-
-/** Until a writer accepts, the request itself is repeated, after at most 5 s. A reminder ahead of it would make two backups. */
-const QUIET_LOOKS = 7;
 
 /** To the writer's process. With `after` it is a reminder, which may be repeated. */
 export interface WishMessage {
@@ -14,12 +11,13 @@ export interface WishMessage {
 interface Wish {
   /** The newest sealed one when the wish was made; undefined until that is known. */
   chain?: string | null;
-  looks: number;
 }
 
 export class KeptWish {
   readonly #newestChain: () => Promise<string | null>;
   readonly #tell: (message: WishMessage) => boolean;
+  /** The last one that was heard, and the one that was accepted. */
+  #heard: Wish | null = null;
   #wish: Wish | null = null;
 
   /** `tell` is false unless this node runs the writer. */
@@ -30,21 +28,35 @@ export class KeptWish {
 
   /** Whether the writer has been told. */
   make(): boolean {
-    this.#wish = { looks: 0 };
-    void this.look();
-    return this.#tell({});
+    const wish: Wish = {};
+    this.#heard = wish;
+    // Now, since the backup may be sealed before this node hears that it was accepted.
+    this.#newestChain().then(
+      (chain) => {
+        wish.chain ??= chain;
+      },
+      () => undefined,
+    );
+    const isTold = this.#tell({});
+    if (isTold) this.keep();
+    return isTold;
+  }
+
+  /** A writer has accepted the wish that was heard last. */
+  keep(): void {
+    this.#wish = this.#heard ?? this.#wish;
+    this.#heard = null;
   }
 
   /** To be called about once a second. Never rejects. */
   async look(): Promise<void> {
     const wish = this.#wish;
     if (wish === null) return;
-    const isQuiet = wish.looks++ >= QUIET_LOOKS;
     const chain = await this.#newestChain().catch(() => undefined);
     if (chain === undefined || wish !== this.#wish) return;
     wish.chain ??= chain;
     // Without any chain, every writer begins with a full backup.
     if (chain === null || chain !== wish.chain) this.#wish = null;
-    else if (isQuiet) this.#tell({ after: chain });
+    else this.#tell({ after: chain });
   }
 }

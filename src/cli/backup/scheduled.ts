@@ -66,6 +66,10 @@ export class ScheduledBackup {
     return this.#wish?.make() ?? false;
   }
 
+  keepWish(): void {
+    this.#wish?.keep();
+  }
+
   async stop(): Promise<void> {
     clearInterval(this.#timer);
     await this.#child.end();
