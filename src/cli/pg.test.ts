@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { PostgresStatus } from '../admin/cluster-status.ts';
-import { groupLines } from './pg.ts';
+import { groupLines, restartLines } from './pg.ts';
 import { runCommandLine } from './program.ts';
 
 const GROUP: PostgresStatus = {
@@ -37,4 +37,14 @@ test('an action that does not exist, or lacks a word, is refused before anybody 
     'folkmoot pg: folkmoot pg does not understand "switch"\n  It knows status, sessions, terminate, switchover, readers, groups, move, cancel-move, reinit, set, reset, upgrade, override.\n',
     'folkmoot pg: folkmoot pg does not understand "set work_mem"\n  Write folkmoot pg set NAME VALUE.\n',
   ]);
+});
+
+test('a setting that needs a restart names the servers, with the primary last', () => {
+  expect(restartLines({ ...GROUP, primary: 1 }, 2)).toEqual([
+    'the change is not yet in force on node-1, node-2',
+    'to finish, restart node-2, one at a time, then run "folkmoot pg switchover --group=2", and then restart node-1',
+  ]);
+  expect(restartLines({ ...GROUP, primary: 1, servers: GROUP.servers.slice(0, 1) }, 1)[1]).toBe(
+    'to finish, restart node-1',
+  );
 });

@@ -165,9 +165,27 @@ async function change(client: AdminClient, name: string, value: string | null, {
   const { afterRestart } = (await client.call('POST', '/api/postgres/set', { name, value, group: options.group })) as {
     afterRestart: readonly string[];
   };
-  const when = afterRestart.includes(name) ? '; it takes effect after a switchover or a restart of each server' : '';
-  print(`${name} ${value === null ? 'is reset' : `= ${value}`}${when}`);
+  const needsRestart = afterRestart.some((each) => each.toLowerCase() === name.toLowerCase());
+  print(
+    `${name} ${value === null ? 'is reset' : `= ${value}`}${needsRestart ? '; it needs a restart of each server' : ''}`,
+  );
+  if (needsRestart)
+    for (const line of restartLines(chosenGroup(await client.status(), options.group), options.group)) print(line);
   return ExitCode.ok;
+}
+
+/** A switchover alone restarts no standby, so its new primary would have the old value too. */
+export function restartLines({ servers, primary }: PostgresStatus, group: number): string[] {
+  const names = (chosen: typeof servers): string => chosen.map(({ name }) => name).join(', ');
+  const lacking = `the change is not yet in force on ${names(servers)}`;
+  const others = servers.filter(({ node }) => node !== primary);
+  if (others.length === 0 || others.length === servers.length) return [lacking, `to finish, restart ${names(servers)}`];
+  const switchover = `folkmoot pg switchover${group === 1 ? '' : ` --group=${group}`}`;
+  const last = names(servers.filter(({ node }) => node === primary));
+  return [
+    lacking,
+    `to finish, restart ${names(others)}, one at a time, then run "${switchover}", and then restart ${last}`,
+  ];
 }
 
 /** Asked twice: what it would do is said first, and then it has to be asked for in so many words, for that epoch. */
