@@ -4,6 +4,7 @@ import { isThere } from '../base/absence.ts';
 import { FolkmootError, folderError } from '../base/errors.ts';
 import { readIdentity } from '../cluster/membership/identity.ts';
 import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
+import { keepOwner } from '../node/folder-owner.ts';
 import { processesFolder, processFolder, storedProcesses } from '../node/machine/process-folders.ts';
 import { RealDisk } from '../node/real-disk.ts';
 
@@ -19,8 +20,10 @@ export async function withStoppedFolder<T>(
     throw new FolkmootError('OPTION_INVALID', '--data is missing', 'Name the data folder: --data=DIR.');
   }
   const locks: FolderLock[] = [];
+  let giveBack: (() => Promise<void>) | undefined;
   try {
     await access(data);
+    giveBack = await keepOwner(data);
     locks.push(await lockFolder(data));
     if (await isThere(processesFolder(data))) locks.push(await lockFolder(processesFolder(data)));
     const siblings: string[] = [];
@@ -34,5 +37,6 @@ export async function withStoppedFolder<T>(
     throw folderError(error, data);
   } finally {
     for (const lock of locks) await lock.release();
+    await giveBack?.();
   }
 }

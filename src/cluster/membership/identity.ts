@@ -74,6 +74,10 @@ export const NOBODY_YET: Identity = {
 
 const FILE = 'node.json';
 
+export function identityPath(folder: string): string {
+  return `${folder}/${FILE}`;
+}
+
 /** The identity for this life: the stored one with the next epoch, already durable. `token` becomes a new folder's. */
 export async function beginLife(disk: Disk, folder: string, token: string): Promise<Identity> {
   const stored = await readIdentity(disk, folder);
