@@ -100,6 +100,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const { Node } = await import('../node/node.ts');
   const { checkStandbyOptions, ScheduledFollower } = await import('./standby/scheduled-follower.ts');
   const { TargetTrials } = await import('./standby/target-trials.ts');
+  const { SelfDemotion } = await import('./standby/self-demotion.ts');
   // Only a first process forms a cluster. When it is started again, a password from a pipe or a temporary file is gone.
   const users = place === undefined || place.machine === 0 ? await accessRequest(context, false) : NO_USERS;
   const access = { ...users, standbyOf: await checkStandbyOptions(options) };
@@ -113,6 +114,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const follower = new ScheduledFollower(node, options, log);
   const trials = new TargetTrials(node, options, log);
   node.offerTargets((request) => trials.answer(request));
+  const demotion = new SelfDemotion(node, options['demote-when-replaced'], log);
   const serving = serve(node, context, logger, () => follower.whenCopied());
   const before = await Promise.race([number === 1 ? serving : serving.catch(asErrorOfProcess), told]);
   if (before !== 'stop') {
@@ -121,6 +123,7 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
     await backup?.stop();
   }
   trials.stop();
+  demotion.stop();
   await follower.stop();
   await stopNode(node, options, logger);
 }

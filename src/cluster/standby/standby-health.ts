@@ -1,12 +1,46 @@
 /** How a standby is doing, as a pure function of its records and the time. `status`, `doctor`, the console and the metrics go by this. */
 import type { Failure } from '../backup/schedules.ts';
+import { describeSupersession, type PromotionMark } from '../backup/supersession.ts';
 import type { Phase, StandbyRecord } from '../catalog/standby-record.ts';
+import { hasOwnData } from './transitions.ts';
 
 export const NOTE_KEY = 'follower';
 /** The follower repeats its note so often. */
 export const NOTE_MS = 10_000;
 /** So long a follower may be silent or fail, and so far it may be behind: six restore points of the default schedule. */
 const TOLERANCE_MS = 60_000;
+
+const SEE_STATUS = 'See "folkmoot status" on this cluster for nodes and tablets that do not answer.';
+const WAITS = {
+  cluster: { text: 'all nodes of this cluster to take a change of its record', cure: SEE_STATUS },
+  target: { text: 'the target to answer', cure: 'Check that this cluster can reach the target.' },
+  'stage-tablets': {
+    text: 'keys and rows to get from the target to the tablets',
+    cure: `Check that this cluster can reach the target. ${SEE_STATUS}`,
+  },
+  'stage-sql': {
+    text: 'SQL to get from the target to the PostgreSQL servers',
+    cure: 'A large database takes its time. Otherwise see "folkmoot pg status" on this cluster.',
+  },
+  'apply-sql': {
+    text: 'PostgreSQL to replay a restore point',
+    cure: 'See "folkmoot pg status" on this cluster. If the replay was paused, run SELECT pg_wal_replay_resume() there.',
+  },
+  'apply-tablets': { text: 'the tablets to apply a restore point', cure: SEE_STATUS },
+  promotion: {
+    text: 'the tablets and PostgreSQL to open for writes',
+    cure: 'See "folkmoot status" and "folkmoot pg status" on this cluster.',
+  },
+} as const;
+
+export type WaitKind = keyof typeof WAITS;
+
+export interface Wait {
+  readonly what: WaitKind;
+  /** May be empty. */
+  readonly detail: string;
+  readonly since_ms: number;
+}
 
 /** What the follower says about itself. */
 export interface FollowerNote {
@@ -16,8 +50,10 @@ export interface FollowerNote {
   readonly backupTo: string | null;
   /** Of a long step, in words. */
   readonly progress: string;
-  /** The target had nothing new at its last look. */
+  /** The target had nothing new at its last look, and no step has begun since. */
   readonly isIdle: boolean;
+  /** Of a follower that has not advanced for a while. Release 0.5 neither writes nor reads it. */
+  readonly wait?: Wait | undefined;
   readonly failure: Failure | null;
 }
 
@@ -41,16 +77,42 @@ export interface StandbyHealth {
   /** What it is doing or why it is not well, and what to do then. Both may be empty. */
   readonly reason: string;
   readonly cure: string;
+  /** Of a primary, demoted or not, whose backup has found that a standby was promoted in its place. */
+  readonly replacedBy?: PromotionMark;
 }
 
 type Verdict = Pick<StandbyHealth, 'state' | 'reason' | 'cure'>;
 
-export function standbyHealth(record: StandbyRecord, note: StoredNote | undefined, now_ms: number): StandbyHealth {
+/** `mark`: of a later generation, as the cluster's backup has found it. */
+export function standbyHealth(
+  record: StandbyRecord,
+  note: StoredNote | undefined,
+  now_ms: number,
+  mark?: PromotionMark,
+): StandbyHealth {
   const { phase, generation, point } = record;
   const lag_ms = point === null || phase === 'primary' ? null : Math.max(0, Math.round(now_ms - point.time_ms));
   const { target = record.target, delay_ms = 0 } = note ?? {};
-  const verdict = verdictOf(record, note, now_ms, (lag_ms ?? 0) - delay_ms > TOLERANCE_MS);
+  const isLate = (lag_ms ?? 0) - delay_ms > TOLERANCE_MS;
+  const verdict =
+    mark !== undefined && hasOwnData(record) ? replaced(phase, mark) : verdictOf(record, note, now_ms, isLate);
   return { phase, target, generation, point_ms: point?.time_ms ?? null, lag_ms, delay_ms, ...verdict };
+}
+
+function replaced(
+  phase: Phase,
+  { clusterId, generation, file }: PromotionMark,
+): Verdict & Pick<StandbyHealth, 'replacedBy'> {
+  const replacedBy = { clusterId, generation, file };
+  const { problem, cure } = describeSupersession(replacedBy);
+  // The state is about following, and decides the exit code of `standby status`.
+  if (phase === 'primary') return { state: 'ok', reason: problem, cure, replacedBy };
+  return {
+    state: 'stopped',
+    reason: `writes are refused, since a standby (cluster ${clusterId}) was promoted in place of this cluster`,
+    cure: `Run "folkmoot standby follow TARGET" with the new primary's backup target. To keep this cluster instead, delete ${file} and run "folkmoot standby promote".`,
+    replacedBy,
+  };
 }
 
 function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: number, isLate: boolean): Verdict {
@@ -65,6 +127,12 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
     };
   }
   if (phase === 'demoting' || phase === 'demoted') {
+    if (record.isSelfDemoted) {
+      const reason =
+        'writes have been refused since the backup found that a standby was promoted in place of this cluster';
+      const cure = 'To keep this cluster, run "folkmoot standby promote" once the mark of that promotion is deleted.';
+      return { state: 'stopped', reason, cure };
+    }
     const cure =
       'If its command was interrupted, run it again. To take writes here again, run "folkmoot standby promote".';
     return { state: 'stopped', reason: 'writes are refused for a switch to another cluster', cure };
@@ -75,13 +143,19 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
     return { state: 'stopped', reason, cure: 'See the log of the node that leads the metadata.' };
   }
   const { failure, failing_ms, progress, isIdle } = note;
+  const wait = note.wait && describeWait(note.wait, now_ms);
   if (failure !== null) {
     const isStopped = failure.isLasting || isLate || now_ms - (failing_ms ?? now_ms) > TOLERANCE_MS;
     return {
       state: isStopped ? 'stopped' : point === null ? 'behind' : 'ok',
-      reason: failure.text,
+      reason: wait ? `${failure.text}; ${wait.reason}` : failure.text,
       cure: failure.cure,
     };
+  }
+  if (wait !== undefined) {
+    const isBehind = isLate || record.isMixed || (point === null && !step?.isCopy);
+    const reason = step?.isCopy ? `copying a full backup: ${wait.reason}` : wait.reason;
+    return isBehind ? { state: 'behind', reason, cure: wait.cure } : ok(reason);
   }
   if (record.isMixed)
     return { state: 'behind', reason: 'copying anew, since a recovery has left it at no single moment', cure: '' };
@@ -104,6 +178,13 @@ function verdictOf(record: StandbyRecord, note: StoredNote | undefined, now_ms: 
   if (isIdle) return { state: 'behind', reason: 'the target has no newer restore point', cure: checkPrimary };
   const cure = 'If the lag grows, give the standby more nodes or a faster way to the target.';
   return { state: 'behind', reason: progress ? `catching up: ${progress}` : 'catching up', cure };
+}
+
+function describeWait({ what, detail, since_ms }: Wait, now_ms: number): Omit<Verdict, 'state'> {
+  // The follower may be of a later release.
+  const { text, cure } = WAITS[what] ?? { text: what, cure: SEE_STATUS };
+  const seconds = Math.max(0, Math.round((now_ms - since_ms) / 1_000));
+  return { reason: `the follower has waited ${seconds} s for ${text}${detail && `: ${detail}`}`, cure };
 }
 
 function ok(reason: string): Verdict {

@@ -8,6 +8,7 @@ import type { BackupService } from '../backup/backup-service.ts';
 import { unavailable } from '../backup/messages.ts';
 import { BACKUP_SECTION, openRestore } from '../backup/records.ts';
 import type { BackupNode } from '../backup/requests.ts';
+import { forgetSupersessions, supersessionOf, supersessionsIn } from '../backup/supersession.ts';
 import { ledTablet, transact } from '../backup/transact.ts';
 import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { raiseCatalogVersion, TransactionRecords } from '../catalog/catalog-store.ts';
@@ -42,6 +43,11 @@ export interface StandbyState {
   readonly now_ms: number;
   /** Left out by release 0.5, which leads only at version 5. */
   readonly clusterVersion?: number;
+}
+
+export interface StateRequest {
+  /** It does not wait until all nodes have the record, so no step may rest on the answer. Release 0.5 ignores this. */
+  readonly isPeek: boolean;
 }
 
 /** Before the step is staged, a first copy applies the chunks of the sections whose bases were complete in that round. */
@@ -91,7 +97,7 @@ export class StandbyService {
     const serve = <Args>(name: string, handler: (args: Args, data: Buffer) => Promise<unknown>): void =>
       requests.serve(name, async (args: Args, data) => ({ result: (await handler(args, data)) ?? null }));
     serve('standby-record', async () => standbyRecordOf(catalog));
-    serve('standby-state', () => this.#state());
+    serve('standby-state', (request: StateRequest | null) => this.#state(request?.isPeek));
     serve('standby-note', (note: FollowerNote) => this.#transact((transaction) => putNote(transaction, note)));
     serve('standby-change', (change: Change) => this.#change(change));
     // The same under a name of its own, for the audit log.
@@ -102,11 +108,14 @@ export class StandbyService {
     serve('standby-close', (steps: number) => this.#close(steps));
   }
 
-  /** Undefined for a cluster that has always been a primary. */
+  /** Undefined for a cluster that has always been a primary, and knows of none in its place. */
   get health(): StandbyHealth | undefined {
     const record = standbyRecordOf(this.#catalog);
     const note = this.#catalog.section(STANDBY_SECTION).records.get(NOTE_KEY) as StoredNote | undefined;
-    return record && standbyHealth(record, note, this.#requests.node.clock.wall_ms());
+    const marks = supersessionsIn(this.#catalog.section(BACKUP_SECTION).records);
+    const mark = supersessionOf(marks, record?.generation ?? 0);
+    if (record === undefined && mark === undefined) return undefined;
+    return standbyHealth(record ?? FIRST_PRIMARY, note, this.#requests.node.clock.wall_ms(), mark);
   }
 
   #transact<T>(work: (transaction: Transaction, record: StandbyRecord) => T): Promise<T> {
@@ -120,7 +129,7 @@ export class StandbyService {
     );
   }
 
-  async #state(): Promise<StandbyState> {
+  async #state(isPeek = false): Promise<StandbyState> {
     const state = await this.#transact((transaction, record) => ({
       record,
       note: new TransactionRecords(transaction, STANDBY_SECTION).get(NOTE_KEY) as StoredNote | undefined,
@@ -128,12 +137,12 @@ export class StandbyService {
       now_ms: transaction.now_ms,
     }));
     // The follower asks for the state after each step, and so does one that takes over.
-    if (state.record.unenforced !== undefined) {
+    if (!isPeek && state.record.unenforced !== undefined) {
       await this.#enforce(0);
       await this.#change({ type: 'enforced', steps: state.record.unenforced });
     }
     // Only the fences of the old tablets reach a leader that is cut off from the metadata, so they stay until all doors are closed.
-    if (state.record.step?.tablets !== undefined) {
+    if (!isPeek && state.record.step?.tablets !== undefined) {
       await this.#enforce(0);
       await this.#change({ type: 'replace-tablets', steps: state.record.steps });
       return this.#state();
@@ -246,6 +255,11 @@ function applyToMetadata(
     return true;
   }
   if (change.type === 'staged' && primaryId === undefined) checkStagedUsers(transaction, change.steps);
+  if (change.type === 'promoted') {
+    const records = new TransactionRecords(transaction, BACKUP_SECTION);
+    forgetSupersessions(records);
+    records.commit();
+  }
   if (change.type !== 'finish' || step === null) return false;
   if (step.sections !== undefined) divideSections(transaction, step.sections);
   return applyCatalogChunks(transaction, step.number);
