@@ -45,9 +45,7 @@ type Run = BackupOptions & ChainOptions;
 /** A chain that a continuous backup adds to. */
 interface OpenChain {
   readonly full: Omit<SealRef, 'place'>;
-  /** It has a seal of this number, so its last one is found without a listing of all. */
-  reached: number;
-  /** Of a long chain: the check of its earlier seals, which runs beside the new ones, and what it has found. */
+  /** Of a long chain: the check of its earlier seals, which runs beside the new ones from the second on, and what it has found. */
   check?: Promise<void> | undefined;
   readonly failures: unknown[];
 }
@@ -110,12 +108,10 @@ function isInUse(error: unknown): boolean {
 
 async function keepFollowing(run: Run, schedule: Schedule): Promise<never> {
   let full: OpenChain['full'] | undefined = await persist(run, () => run.writer.newestFull());
-  let previous: OpenChain | undefined;
   for (;;) {
-    const newest: OpenChain | undefined = full && { full, reached: 1, failures: [] };
+    const newest: OpenChain | undefined = full && { full, failures: [] };
     // Before the old chain can be pruned.
-    if (newest !== undefined) await tryBridge(run, newest, previous);
-    previous = newest;
+    if (newest !== undefined) await tryBridge(run, newest);
     const ending = new AbortController();
     const own = { ...run, signal: AbortSignal.any([run.signal, ending.signal]) };
     // The old chain gets seals until the new one has its first, however long that takes.
@@ -139,26 +135,26 @@ async function replaceDamaged(run: Run, error: unknown): Promise<Seal> {
 }
 
 /** A bridge only saves standbys a copy, so the backup goes on without one that fails. */
-async function tryBridge(run: Run, newest: OpenChain, previous: OpenChain | undefined): Promise<void> {
+async function tryBridge(run: Run, newest: OpenChain): Promise<void> {
   if (!admitsStandbys(run.link)) return;
   let attempts = 0;
   // A full target needs the pruning that comes afterwards.
   const mayPass = (error: unknown): boolean =>
     isRetriable(error) && !isInUse(error) && error.code !== 'BACKUP_TARGET_FULL' && ++attempts < BRIDGE_ATTEMPTS;
   try {
-    await persist(run, () => bridge(run, newest, previous), mayPass);
+    await persist(run, () => bridge(run, newest), mayPass);
   } catch (error) {
     if (!(error instanceof FolkmootError) || isInUse(error)) throw error;
     run.report(`a standby may have to copy the backup ${newest.full.chain} anew: ${error.message}`);
   }
 }
 
-async function bridge(run: Run, { full }: OpenChain, previous: OpenChain | undefined): Promise<void> {
+async function bridge(run: Run, { full }: OpenChain): Promise<void> {
   const { repository, link, report } = run;
   const [first, later] = await Promise.all([repository.readSeal(full), repository.sealsFrom(full.chain, 2, 1)]);
   const name = first.previousChain;
   if (name === undefined || later.length > 0) return;
-  const last = await lastSealOf(run, name, previous?.full.chain === name ? previous.reached : 1);
+  const last = await lastSealOf(run, name);
   const parent = await repository.readSeal(last);
   await link.refresh();
   // It would report copies that it is not going to make.
@@ -172,8 +168,8 @@ async function bridge(run: Run, { full }: OpenChain, previous: OpenChain | undef
   }
 }
 
-async function lastSealOf({ repository }: Run, chain: string, number_min: number): Promise<SealRef> {
-  const last = (await repository.sealsFrom(chain, number_min, Number.POSITIVE_INFINITY)).at(-1);
+async function lastSealOf({ repository }: Run, chain: string): Promise<SealRef> {
+  const last = await repository.lastSeal(chain);
   if (last === undefined) throw damaged(`seals/${chain}`, 'is missing');
   return last;
 }
@@ -262,17 +258,11 @@ async function startOfFull(run: Run): Promise<{ name: string; saved?: TabletsPar
 async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise<never> {
   const { repository, link, report, signal } = run;
   const name = open.full.chain;
-  const last = await lastSealOf(run, name, open.reached);
+  const last = await lastSealOf(run, name);
   // Seals on top of a chain with a hole would only look like a backup. But checking a long one takes minutes, which would have none.
   const check = async (): Promise<void> => repository.checkPresent(await repository.lineage(last));
   if (last.number < LONG_CHAIN) await check();
-  else {
-    open.check ??= check()
-      .catch((error: unknown) => void open.failures.push(error))
-      .finally(() => {
-        open.check = undefined;
-      });
-  }
+  let isCheckDue = last.number >= LONG_CHAIN;
   const parent = await repository.readSeal(last);
   // A backup that has stood by knows the tablets of long ago, and would take those of the seal for unknown ones.
   await link.refresh();
@@ -285,9 +275,16 @@ async function extend(run: Run, open: OpenChain, { seal_ms }: Schedule): Promise
       // The next check begins so much earlier, or a distant target would lengthen every interval.
       const roundTrip_ms = performance.now() - asked_ms;
       const seal = await chain.seal();
-      open.reached = seal.number;
       if (open.failures.length > 0) throw open.failures.splice(0).at(-1);
       report(sealLine(seal), 'routine');
+      if (isCheckDue && !signal.aborted) {
+        open.check ??= check()
+          .catch((error: unknown) => void open.failures.push(error))
+          .finally(() => {
+            open.check = undefined;
+          });
+      }
+      isCheckDue = false;
       // From the attempt that worked, so that backups which have collided stay apart.
       const next_ms = run.attempts.began_ms + seal_ms - roundTrip_ms;
       await link.refresh();

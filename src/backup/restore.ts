@@ -1,4 +1,5 @@
 /** `folkmoot restore`: its steps, in order. The cluster remembers how far they have come, so running it again resumes it. */
+
 import { FolkmootError } from '../base/errors.ts';
 import { VERSION } from '../base/package.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
@@ -25,6 +26,7 @@ import { CQL_SECTION } from '../doors/cql/schema/records.ts';
 import type { ClusterLink } from './cluster-link.ts';
 import { checkCovered, gapBefore } from './covered-time.ts';
 import { megabytes, Progress } from './progress.ts';
+import { listedSeal } from './repository/repository.ts';
 import type { Seal, SealRef } from './repository/types.ts';
 import { copyTablets } from './restore-copy.ts';
 import { checkNamed, chooseMoves, reportCounts, reportMissingIndexes } from './restored-keys.ts';
@@ -95,8 +97,8 @@ async function chooseSeal(
   { repository, time_ms, report }: RestoreOptions,
   begun: string | undefined,
 ): Promise<SealRef> {
-  const seals = begun === undefined || time_ms !== undefined ? [] : await repository.seals();
-  return seals.find(({ name }) => name === begun) ?? repository.findSeal(time_ms, (line) => report(`warning: ${line}`));
+  const resumed = begun === undefined || time_ms !== undefined ? undefined : await listedSeal(repository, begun);
+  return resumed ?? repository.findSeal(time_ms, (line) => report(`warning: ${line}`));
 }
 
 function checkVersion(link: ClusterLink, lineage: readonly Seal[]): void {

@@ -28,6 +28,7 @@ const STALLS = [
   'write seals/',
   'write progress',
   'write writer',
+  'write chains',
   'read progress',
   'list seals',
   'list data',
@@ -239,8 +240,10 @@ class World {
   async checkNothingIsLost(): Promise<void> {
     if (this.saved === 0) return;
     const repository = await repositoryOn(memoryTarget(this.files), undefined, {});
+    const seals = await repository.seals();
+    expect(await repository.findSeal(), 'the newest seal').toEqual(seals.at(-1));
     // Only a seal that nobody was told of may be newer and not whole.
-    for (const ref of (await repository.seals()).reverse()) {
+    for (const ref of seals.reverse()) {
       const seal = await readWhole(repository, ref).catch(() => null);
       if (seal !== null) return expect(seal.pause_ms, 'the newest whole moment').toBeGreaterThanOrEqual(this.saved);
     }

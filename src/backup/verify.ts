@@ -3,7 +3,6 @@ import { FolkmootError } from '../base/errors.ts';
 import { checkedPiece } from './checked-piece.ts';
 import { Progress, type Report } from './progress.ts';
 import { damaged } from './repository/envelope.ts';
-import { wrongTimes } from './repository/order.ts';
 import { noBackup, objectsOf } from './repository/repository.ts';
 import { inBatches } from './repository/target.ts';
 import type { Repository, SealRef } from './repository/types.ts';
@@ -18,17 +17,17 @@ export interface ChainVerdict {
   readonly bytes: number;
 }
 
-/** Oldest first, chains and seals alike. Throws NOT_FOUND when there is none. `warn`: as for `findSeal`. */
-export async function chainsOf(repository: Repository, warn?: (text: string) => void): Promise<Map<string, SealRef[]>> {
-  const seals = await repository.seals();
-  if (warn !== undefined) for (const line of wrongTimes(seals, Date.now())) warn(line);
-  const chains = new Map<string, SealRef[]>();
-  for (const seal of seals) {
-    if (!chains.has(seal.chain)) chains.set(seal.chain, []);
-    chains.get(seal.chain)?.push(seal);
+/** Oldest first, chains and seals alike. Throws NOT_FOUND when there is none. `warn`: as for `eachChain`. */
+export async function* chainsOf(
+  repository: Repository,
+  warn?: (text: string) => void,
+): AsyncGenerator<[string, SealRef[]]> {
+  let isEmpty = true;
+  for await (const seals of repository.eachChain(warn)) {
+    isEmpty = false;
+    yield [seals[0]?.chain ?? '', seals];
   }
-  if (chains.size === 0) throw noBackup(repository.location);
-  return chains;
+  if (isEmpty) throw noBackup(repository.location);
 }
 
 export function verifyChain(repository: Repository, refs: readonly SealRef[], report: Report): Promise<ChainVerdict> {

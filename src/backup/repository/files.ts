@@ -48,22 +48,25 @@ export class Files {
     return file === null ? null : (JSON.parse(String(await this.#envelope.unwrap(name, file))) as Value);
   }
 
-  /** Oldest first. */
-  async seals(folder = 'seals'): Promise<SealRef[]> {
-    return sealsAmong([...(await this.target.list(folder)).keys()]);
-  }
-
-  async chains(): Promise<string[]> {
-    return (await this.target.names('seals', '', Number.POSITIVE_INFINITY)).filter((name) => /^[\w-]+$/.test(name));
-  }
-
-  async sealsFrom(chain: string, number: number, count_max: number): Promise<SealRef[]> {
-    const names = await this.target.names(`seals/${chain}`, digitsOf(number), count_max);
+  /** All of one chain, oldest first. */
+  async seals(chain: string): Promise<SealRef[]> {
+    const names = await this.target.names(`seals/${chain}`, '', Number.POSITIVE_INFINITY);
     return sealsAmong(names.map((name) => `seals/${chain}/${name}`));
+  }
+
+  /** In the order of their names. A folder may have one without a seal. */
+  async chains(folder: 'seals' | 'data' = 'seals'): Promise<string[]> {
+    return (await this.target.names(folder, '', Number.POSITIVE_INFINITY)).filter((name) => /^[\w-]+$/.test(name));
+  }
+
+  /** The first seals of a chain that have at least this number, oldest first. */
+  async page(chain: string, number: number, count_max: number): Promise<{ seals: SealRef[]; isLast: boolean }> {
+    const names = await this.target.names(`seals/${chain}`, digitsOf(number), count_max);
+    return { seals: sealsAmong(names.map((name) => `seals/${chain}/${name}`)), isLast: names.length < count_max };
   }
 }
 
-function sealsAmong(names: readonly string[]): SealRef[] {
+export function sealsAmong(names: readonly string[]): SealRef[] {
   return inOrder(
     names.flatMap((name) => {
       const [, chain, number, time] = SEAL_NAME.exec(name) ?? [];

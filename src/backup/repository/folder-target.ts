@@ -54,7 +54,13 @@ export class FolderTarget implements Target {
   }
 
   async names(folder: string, after: string, count_max: number): Promise<string[]> {
-    const names = await this.#unlessMissing(folder, (path) => readdir(path));
+    const names = await this.#unlessMissing(folder, (path) =>
+      readdir(path).catch(async (error: unknown) => {
+        // A stray file among the chains has nothing in it, as in a bucket.
+        if (errnoOf(error) === 'ENOTDIR' && folder.includes('/') && (await stat(path)).isFile()) return [];
+        throw error;
+      }),
+    );
     return (names ?? [])
       .filter((name) => name > after && !name.endsWith('.part'))
       .sort()

@@ -1,21 +1,22 @@
 /** A target that has lost its backups gets no new ones unasked: an empty folder may be what an unmounted share has left. */
 import { FolkmootError } from '../../base/errors.ts';
 import { forgetCommand, type History } from '../../cluster/backup/schedules.ts';
-import { DESCRIPTION, type Files } from './files.ts';
+import type { ChainIndex } from './chain-index.ts';
+import { DESCRIPTION } from './files.ts';
 import type { Target } from './target.ts';
 import type { SealRef } from './types.ts';
 
 /** The expected seal may have been deleted by `--keep`, but only in favour of a later one. */
-export async function checkHistory(files: Files, { isOpened, seal }: History): Promise<void> {
+export async function checkHistory(target: Target, index: ChainIndex, { isOpened, seal }: History): Promise<void> {
   if (!isOpened) return;
   // A record that has gone through a release before 0.5 has only times; names of chains begin with one.
   const isThere = ({ chain, time_ms, place }: SealRef): boolean =>
     seal === null ||
     chain === seal.chain ||
     (seal.place === undefined ? chain > seal.chain || time_ms >= seal.time_ms : place >= seal.place);
-  if ((await files.seals()).some(isThere)) return;
-  if (seal !== null) throw historyLost(files.target.location);
-  await checkDescribed(files.target);
+  if ((await index.landmarks()).some(isThere)) return;
+  if (seal !== null) throw historyLost(target.location);
+  await checkDescribed(target);
 }
 
 export async function checkDescribed(target: Target): Promise<void> {

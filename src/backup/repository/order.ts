@@ -37,7 +37,21 @@ export function inOrder<Named extends Omit<SealRef, 'place'>>(seals: readonly Na
       if (place > before) lastOfChain.set(seal.chain, place);
       return { ...seal, place };
     });
-  return placed.sort((a, b) => compare(a.place, b.place) || a.number - b.number || compare(a.name, b.name));
+  return placed.sort(byPlace);
+}
+
+export function byPlace(a: SealRef, b: SealRef): number {
+  return compare(a.place, b.place) || a.number - b.number || compare(a.name, b.name);
+}
+
+/** Of two listings of one chain, each seal once, oldest first. */
+export function joined(a: readonly SealRef[], b: readonly SealRef[]): SealRef[] {
+  return inOrder([...new Map([...a, ...b].map((seal) => [seal.name, seal])).values()]);
+}
+
+/** False for a seal of a release before 0.5. */
+export function hasOwnPlace({ name }: SealRef): boolean {
+  return PLACE_IN_NAME.test(name);
 }
 
 function compare(a: string, b: string): number {
@@ -56,6 +70,16 @@ function laterOf(found: SealRef | undefined, next: SealRef): SealRef {
 /** No seal can have been made later: neither after the newest one, nor after now. */
 export function latestTime(seals: readonly SealRef[], now_ms: number): number {
   return Math.min(seals.at(-1)?.time_ms ?? now_ms, now_ms);
+}
+
+/** A seal with a later time is dated ahead. */
+export function credibleUntil(seals: readonly SealRef[], now_ms: number): number {
+  return latestTime(seals, now_ms) + CLOCK_TOLERANCE_MS;
+}
+
+/** Whether the times of these seals contradict their order. A time can then be in any chain. */
+export function hasContradiction(seals: readonly SealRef[]): boolean {
+  return wrongTimes(seals, Number.POSITIVE_INFINITY).length > 0;
 }
 
 /** One line for each chain that has a time which cannot be true, or contradicts that of the next seal. */

@@ -83,6 +83,13 @@ describe('a folder', () => {
     expect(readdirSync(join(target, 'data/mine'))).toEqual(['file']);
   });
 
+  test('a stray file among the chains is passed over', async () => {
+    const target = newFolder();
+    await filled({ target }, [10]);
+    writeFileSync(join(target, 'seals/README'), '');
+    expect(await textsAt({ target })).toEqual(['secret 10']);
+  });
+
   test('any changed byte and any missing file is named, and earlier moments stay', async () => {
     const target = newFolder();
     const { repository } = await filled({ target }, [10, 20, 30]);

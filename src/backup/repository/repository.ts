@@ -2,12 +2,15 @@
 import { decodeText } from '../../base/decode-text.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type History, NO_HISTORY } from '../../cluster/backup/schedules.ts';
+import { ChainIndex } from './chain-index.ts';
 import { checkFormat, damaged, Envelope, FIRST_FORMAT, PLAIN_FORMAT } from './envelope.ts';
-import { DESCRIPTION, Files, objectName } from './files.ts';
+import { DESCRIPTION, Files, objectName, sealsAmong } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { checkDescribed, checkHistory } from './history.ts';
-import { sealAt, wrongTimes } from './order.ts';
+import { byPlace, hasContradiction, sealAt, wrongTimes } from './order.ts';
+import { Outline } from './outline.ts';
 import { standbyClaim, whileClaimed } from './reader-claims.ts';
+import { PAGE_SEALS } from './seal-search.ts';
 import { inBatches, SEAL_READS_MAX, type Target } from './target.ts';
 import type { ObjectRef, Repository, RepositoryOptions, Seal, SealRef } from './types.ts';
 import { watchedTarget } from './watched-target.ts';
@@ -44,13 +47,14 @@ export async function repositoryOn(
   const target = onSilence === undefined ? plain : watchedTarget(plain, onSilence);
   const envelope = new Envelope(passphrase);
   const files = new Files(target, envelope);
-  const checkExpected = async (): Promise<void> => checkHistory(files, (await history?.()) ?? NO_HISTORY);
+  const index = new ChainIndex(files);
+  const checkExpected = async (): Promise<void> => checkHistory(target, index, (await history?.()) ?? NO_HISTORY);
   await checkExpected();
   const description = await target.read(DESCRIPTION);
   if (description !== null) await checkDescription(parseDescription(description), target.location, envelope);
   else {
     // Without its description, the newest seal shows whether format and passphrase are right.
-    const newest = (await files.seals()).at(-1);
+    const newest = (await index.landmarks()).at(-1);
     if (newest !== undefined) await files.getJson(newest.name);
     else if (!create) throw noBackup(target.location);
     if (create) await describe(target, envelope);
@@ -61,11 +65,13 @@ export async function repositoryOn(
     put: (chain, label, bytes, isCompressed) =>
       files.put(objectName(chain, label), bytes, isCompressed ? PLAIN_FORMAT : FIRST_FORMAT),
     get: (object) => files.get(object),
-    seals: () => files.seals(),
+    seals: async () => (await inBatches(await files.chains(), (chain) => files.seals(chain))).flat().sort(byPlace),
+    eachChain: (warn) => eachChain(index, warn),
     chains: () => files.chains(),
-    sealsFrom: (chain, number, count_max) => files.sealsFrom(chain, number, count_max),
+    sealsFrom: async (chain, number, count_max) => (await files.page(chain, number, count_max)).seals,
+    lastSeal: (chain) => index.lastOf(chain),
     readSeal: ({ name }) => readSeal(files, name),
-    findSeal: (time_ms, warn) => findSeal(files, time_ms, warn),
+    findSeal: (time_ms, warn) => findSeal(index, target.location, time_ms, warn),
     lineage: (seal, known = []) => lineageOf(files, seal, known),
     checkPresent: (lineage) => files.checkPresent(lineage[0]?.chain ?? '', lineage.flatMap(objectsOf)),
     storedBytes: async (chain) => [...(await target.list(`data/${chain}`)).values()].reduce((a, b) => a + b, 0),
@@ -75,7 +81,7 @@ export async function repositoryOn(
     markPromoted: (promotion) => markPromoted(target, promotion),
     checkHistory: checkExpected,
     checkDescribed: () => checkDescribed(target),
-    openWriter: (clusterId, generation) => Writer.open(files, clusterId, generation),
+    openWriter: (clusterId, generation) => Writer.open(files, clusterId, generation, index),
   };
 }
 
@@ -91,7 +97,7 @@ export async function openTarget({ target, s3 }: RepositoryOptions, marker?: str
   }
   if (s3 === undefined) {
     const cure =
-      'Set --s3-endpoint, FOLKMOOT_S3_ACCESS_KEY and FOLKMOOT_S3_SECRET_KEY. Keys that rotate come from --s3-credentials-file or --s3-web-identity-token-file.';
+      'Set --s3-endpoint, FOLKMOOT_S3_ACCESS_KEY and FOLKMOOT_S3_SECRET_KEY. Keys that rotate come from --s3-credentials-file, --s3-credentials-command or --s3-web-identity-token-file.';
     throw new FolkmootError('OPTION_INVALID', 'a bucket needs the address of its server and both keys', cure);
   }
   const { S3Target } = await import('./s3-target.ts');
@@ -133,14 +139,40 @@ async function checkDescription(
   await envelope.unwrap(DESCRIPTION, Buffer.from(keyCheck, 'base64'));
 }
 
-async function findSeal(files: Files, time_ms?: number, warn?: (text: string) => void): Promise<SealRef> {
-  const seals = await files.seals();
-  if (seals.length === 0) throw noBackup(files.target.location);
+async function* eachChain(index: ChainIndex, warn?: (text: string) => void): AsyncGenerator<SealRef[]> {
+  const outline = new Outline(Number.POSITIVE_INFINITY);
+  for (const chain of await index.names()) {
+    const seals = await index.whole(chain);
+    outline.add(seals);
+    if (seals.length > 0) yield seals;
+  }
+  for (const line of wrongTimes(outline.seals(), Date.now())) warn?.(line);
+}
+
+/** Oldest first. The last one up to that time is among them. */
+async function sealsAround(index: ChainIndex, time_ms: number): Promise<SealRef[]> {
+  const landmarks = await index.landmarksAround(time_ms);
+  if (!hasContradiction(landmarks)) return landmarks;
+  for await (const seals of eachChain(index)) {
+    const oldest = seals.reduce((a, b) => (b.time_ms < a.time_ms ? b : a));
+    landmarks.push(sealAt(seals, time_ms) ?? oldest);
+  }
+  return landmarks.sort(byPlace);
+}
+
+async function findSeal(
+  index: ChainIndex,
+  location: string,
+  time_ms?: number,
+  warn?: (text: string) => void,
+): Promise<SealRef> {
+  const seals = await (time_ms === undefined ? index.landmarks() : sealsAround(index, time_ms));
+  if (seals.length === 0) throw noBackup(location);
   if (warn !== undefined) for (const line of wrongTimes(seals, Date.now())) warn(line);
   const found = time_ms === undefined ? seals.at(-1) : sealAt(seals, time_ms);
   if (found !== undefined) return found;
   const oldest_ms = seals.reduce((oldest, seal) => Math.min(oldest, seal.time_ms), Number.POSITIVE_INFINITY);
-  const text = `the oldest moment in ${files.target.location} is ${new Date(oldest_ms).toISOString()}`;
+  const text = `the oldest moment in ${location} is ${new Date(oldest_ms).toISOString()}`;
   throw new FolkmootError('NOT_FOUND', text, 'Name that time or a later one.');
 }
 
@@ -152,7 +184,7 @@ async function readSeal(files: Files, name: string): Promise<Seal> {
 
 async function lineageOf(files: Files, last: SealRef, known: readonly Seal[]): Promise<Seal[]> {
   const byName = new Map(known.map((seal) => [seal.name, seal]));
-  const unknown = (await files.seals(`seals/${last.chain}`)).filter(
+  const unknown = (await files.seals(last.chain)).filter(
     ({ name, number }) => number <= last.number && !byName.has(name),
   );
   // Read ahead, since a chain has thousands. One that fails matters only if it is needed, and is read again then.
@@ -176,6 +208,13 @@ function withoutTablets(seal: Seal): Seal {
   if (part === undefined) return seal;
   const detail = { ...(part.detail as object), tablets: [], positions: [] };
   return { ...seal, parts: { ...seal.parts, tablets: { ...part, detail } } };
+}
+
+/** Undefined when the target no longer has it. */
+export async function listedSeal(repository: Repository, name: string): Promise<SealRef | undefined> {
+  const [wanted] = sealsAmong([name]);
+  const seals = wanted && (await repository.sealsFrom(wanted.chain, wanted.number, PAGE_SEALS));
+  return seals?.find((seal) => seal.name === name);
 }
 
 export function objectsOf({ parts }: Pick<Seal, 'parts'>): ObjectRef[] {

@@ -1,6 +1,6 @@
 /** Which chains a rule such as `within=2d,last=2,daily=7,monthly=12` keeps. */
 import { FolkmootError } from '../../base/errors.ts';
-import { CLOCK_TOLERANCE_MS, latestTime } from './order.ts';
+import { CLOCK_TOLERANCE_MS, credibleUntil, latestTime } from './order.ts';
 import type { RetentionRule, SealRef } from './types.ts';
 
 const HOUR_MS = 3_600_000;
@@ -9,7 +9,7 @@ const DAY_MS = 24 * HOUR_MS;
 const DAYS_SINCE_MONDAY = 3;
 
 /** A gap between seals may be a jump of all clocks if it is this long, and so many times the gap before it. */
-const JUMP = { ms_min: HOUR_MS, factor: 10 };
+export const JUMP = { ms_min: HOUR_MS, factor: 10 };
 
 type Period = Exclude<keyof RetentionRule, 'within_ms' | 'last'>;
 
@@ -40,16 +40,17 @@ export function parseRetention(text: string): RetentionRule {
 
 /** `seals`: oldest first. For the periods, a chain counts for the time of its full backup. */
 export function keptChains(seals: readonly SealRef[], rule: RetentionRule, now_ms: number): Set<string> {
+  // The chain before the newest may have had one more seal while that was being stored.
+  const recent = sealsWithin(seals, rule.within_ms, latestTime(seals, now_ms));
+  return new Set([...keptByCount(seals, rule, now_ms), ...recent.map(({ chain }) => chain)]);
+}
+
+function keptByCount(seals: readonly SealRef[], rule: RetentionRule, now_ms: number): Set<string> {
   const fulls = new Map<string, SealRef>();
   for (const seal of seals) if (seal.number === 1) fulls.set(seal.chain, seal);
   const newestFirst = [...fulls.values()].reverse();
   const ahead = chainsAhead(seals, now_ms);
-  const kept = new Set([
-    ...ahead,
-    ...newestFirst.slice(0, Math.max(1, rule.last)).map(({ chain }) => chain),
-    // The chain before the newest may have had one more seal while that was being stored.
-    ...sealsWithin(seals, rule.within_ms, latestTime(seals, now_ms)).map(({ chain }) => chain),
-  ]);
+  const kept = new Set([...ahead, ...newestFirst.slice(0, Math.max(1, rule.last)).map(({ chain }) => chain)]);
   for (const [name, periodOf] of Object.entries(PERIODS)) {
     const seen = new Set<number | string>();
     for (const full of inTime(newestFirst, ahead)) {
@@ -62,11 +63,24 @@ export function keptChains(seals: readonly SealRef[], rule: RetentionRule, now_m
 }
 
 /**
+ * False when the first seals of the chains and the newest seal show that the rule keeps every chain. That only saves listing them
+ * all: nothing is deleted by this answer.
+ */
+export function mayDelete(landmarks: readonly SealRef[], rule: RetentionRule, now_ms: number): boolean {
+  const fulls = landmarks.filter(({ number }) => number === 1);
+  const kept = keptByCount(landmarks, rule, now_ms);
+  const start_ms = latestTime(landmarks, now_ms) - rule.within_ms;
+  // A chain ends about when the next one begins.
+  for (const [at, { chain }] of fulls.entries()) if ((fulls[at + 1]?.time_ms ?? 0) > start_ms) kept.add(chain);
+  return landmarks.some(({ chain }) => !kept.has(chain));
+}
+
+/**
  * Those with a time after the newest seal's, or after now. Nobody can tell which of the clocks was wrong, so they are all kept:
  * after a clock has fallen back, these are the good backups.
  */
 export function chainsAhead(seals: readonly SealRef[], now_ms: number): Set<string> {
-  const limit_ms = latestTime(seals, now_ms) + CLOCK_TOLERANCE_MS;
+  const limit_ms = credibleUntil(seals, now_ms);
   return new Set(seals.filter(({ time_ms }) => time_ms > limit_ms).map(({ chain }) => chain));
 }
 

@@ -18,7 +18,11 @@ export interface RepositoryOptions {
 }
 
 export type S3Options = S3Server & S3Access;
-export type S3Access = S3Keys | { readonly credentialsFile: string } | WebIdentity;
+export type S3Access =
+  | S3Keys
+  | { readonly credentialsFile: string }
+  | { readonly credentialsCommand: string }
+  | WebIdentity;
 
 export interface S3Keys {
   readonly accessKey: string;
@@ -32,11 +36,18 @@ export interface WebIdentity {
   readonly stsEndpoint: string;
 }
 
+/** What the server is asked to do with each file that it stores. */
+export interface S3Encryption {
+  readonly method: string;
+  readonly kmsKey?: string | undefined;
+}
+
 interface S3Server {
   readonly endpoint: string;
   readonly region: string;
   /** The bucket is named in the host, not in the path. */
   readonly isVirtualHosted?: boolean;
+  readonly encryption?: S3Encryption | undefined;
   /** Told of each attempt, since a read that fails is repeated for minutes before its caller hears of it. */
   readonly reads?: ReadObserver;
 }
@@ -143,16 +154,20 @@ export interface Repository {
   put(chain: string, label: string, bytes: Uint8Array, isCompressed?: boolean): Promise<ObjectRef>;
   /** Checked, decrypted and decompressed. */
   get(object: ObjectRef): Promise<Buffer>;
-  /** Of all chains, oldest first. */
+  /** Of all chains, oldest first. For tests and tools: a year of them takes gigabytes. */
   seals(): Promise<SealRef[]>;
+  /** The same, one chain at a time. At the end, `warn` is told of all times that cannot be true. */
+  eachChain(warn?: (text: string) => void): AsyncIterable<SealRef[]>;
   /** The names of the chains, without a listing of their seals. */
   chains(): Promise<string[]>;
   /** The first seals of a chain that have at least this number, oldest first. */
   sealsFrom(chain: string, number: number, count_max: number): Promise<SealRef[]>;
+  /** The newest of a chain, in a few requests however long that is. */
+  lastSeal(chain: string): Promise<SealRef | undefined>;
   readSeal(seal: Pick<SealRef, 'name'>): Promise<Seal>;
   /**
    * The newest seal, or the one with the last time that is not later. Throws NOT_FOUND, saying what there is.
-   * `warn` is told of times in the target that cannot be true.
+   * It lists a few pages, and tells `warn` of the times in them that cannot be true. If there are such, a time is looked for in all chains.
    */
   findSeal(time_ms?: number, warn?: (text: string) => void): Promise<SealRef>;
   /** The seals from the full backup to this one: together they list all that a restore needs. `known` ones are not read again. */
@@ -168,7 +183,7 @@ export interface Repository {
   writers(): Promise<Writers>;
   /** From then on, writers of earlier generations report no seal as saved and prune nothing. */
   markPromoted(promotion: Promotion): Promise<void>;
-  /** Throws BACKUP_HISTORY_LOST unless the history that it was opened with is there. Lists all seals. */
+  /** Throws BACKUP_HISTORY_LOST unless the history that it was opened with is there. */
   checkHistory(): Promise<void>;
   /** The same if the target has been emptied since it was opened, by one small read. */
   checkDescribed(): Promise<void>;

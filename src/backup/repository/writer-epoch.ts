@@ -13,7 +13,7 @@ import { randomBytes } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
 import { describeSupersession, type PromotionMark } from '../../cluster/backup/supersession.ts';
-import type { Files } from './files.ts';
+import type { ChainIndex } from './chain-index.ts';
 import { epochOf, placeOf } from './order.ts';
 import { inBatches, type Target } from './target.ts';
 import type { Promotion, SealRef, Writers } from './types.ts';
@@ -49,11 +49,10 @@ export class WriterEpoch {
   readonly #ended = new Set<string>();
   #count = 0;
 
-  static async begin(files: Files, generation: number): Promise<WriterEpoch> {
-    const { target } = files;
+  static async begin(target: Target, index: ChainIndex, generation: number): Promise<WriterEpoch> {
     const earlier = epochsIn(await namesIn(target));
     // A copy of the target may lack the folder, and releases before 0.5 write none.
-    const newest = (await files.seals()).at(-1);
+    const newest = (await index.landmarks()).at(-1);
     const epoch = new WriterEpoch(
       target,
       Math.max(newest ? epochOf(newest.place) : 0, ...earlier.values()) + 1,
@@ -97,8 +96,13 @@ export class WriterEpoch {
   }
 
   /** Releases before 0.5 begin no epoch. Only their seals show that this writer's would no longer come last. */
-  checkIsLast(seals: readonly SealRef[]): void {
-    if (seals.some(({ place }) => epochOf(place) > this.#epoch)) throw takenOver(this.#target);
+  async checkIsLast(seals: readonly SealRef[]): Promise<void> {
+    const epoch = seals.reduce((last, { place }) => Math.max(last, epochOf(place)), 0);
+    if (epoch <= this.#epoch) return;
+    await this.confirm();
+    // In the name of that release, since the next writer may not look into the chain that has its seal.
+    await this.#target.write(`${FOLDER}/${epoch}.${this.#id}`, EMPTY);
+    throw takenOver(this.#target);
   }
 
   /** Throws as `confirm` does. */

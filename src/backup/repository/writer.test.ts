@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { Envelope } from './envelope.ts';
-import { Files, objectName } from './files.ts';
+import { Files, objectName, sealsAmong } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { wrongTimes } from './order.ts';
 import { parseRetention } from './retention.ts';
@@ -15,6 +15,10 @@ function newFolder(): string {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-writer-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   return folder;
+}
+
+async function sealsIn({ target }: Files) {
+  return sealsAmong([...(await target.list('seals')).keys()]);
 }
 
 /** The claim of an earlier writer has run out. */
@@ -45,8 +49,8 @@ test.each([
     await next.writer.close();
   };
   let finished: Promise<void> | undefined;
-  slow.list = async (name) => {
-    const found = await target.list(name);
+  slow.names = async (name, after, count_max) => {
+    const found = await target.names(name, after, count_max);
     if (name === 'seals') finished ??= finish();
     await finished;
     return found;
@@ -66,7 +70,7 @@ test('a seal that arrives after the next writer has removed its objects is taken
     await target.write(name, bytes);
   };
   await expect(old.writer.commit(full)).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
-  expect(await old.files.seals()).toEqual([]);
+  expect(await sealsIn(old.files)).toEqual([]);
 });
 
 test('a restore point that arrives after the next writer has begun is not reported as saved', async () => {
@@ -100,7 +104,7 @@ test('no backup is pruned in favour of one that has lost an object', async () =>
   const { chain } = await writer.commit(await storeFull(20));
   rmSync(join(target.location, 'data', chain), { recursive: true });
   await expect(writer.prune(parseRetention('within=0'))).rejects.toMatchObject({ code: 'BACKUP_DAMAGED' });
-  expect(await files.seals()).toHaveLength(2);
+  expect(await sealsIn(files)).toHaveLength(2);
 });
 
 test('one that stalls while it prunes spares the backup that its successor resumes and seals', async () => {
@@ -113,8 +117,8 @@ test('one that stalls while it prunes spares the backup that its successor resum
   await writer.saveProgress(full.chain, 'half');
   await writer.close();
   const pruner = await takeOver(slow);
-  slow.list = async (name) => {
-    const found = await target.list(name);
+  slow.names = async (name, after, count_max) => {
+    const found = await target.names(name, after, count_max);
     if (name === 'seals') await (await takeOver(target)).writer.commit(full);
     return found;
   };
@@ -142,7 +146,7 @@ test('nothing rests on a late seal whose objects a stalled writer is about to de
     await cleaner.writer.removeUnsealed([]);
   };
   await expect(first.writer.commit(full)).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
-  expect(await first.files.seals()).toMatchObject([{ name: good.name }]);
+  expect(await sealsIn(first.files)).toMatchObject([{ name: good.name }]);
 });
 
 test('a claim that is being renewed holds, although its clock is far from ours', async () => {
@@ -168,7 +172,7 @@ test('one that was replaced by an earlier release saves nothing behind the seals
   await expect(writer.commit({ ...full, parent, time_ms: 30 })).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
   await expect(writer.newestFull()).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
   const { name } = await (await takeOver(target)).writer.commit({ ...full, parent, time_ms: 40 });
-  expect((await files.seals()).at(-1)).toMatchObject({ name });
+  expect((await sealsIn(files)).at(-1)).toMatchObject({ name });
 });
 
 test('a late seal of an earlier release is noticed', async () => {
@@ -189,7 +193,7 @@ test('one whose successor has come and gone leaves no seal that looks like a wro
   await next.writer.close();
   const late = old.writer.commit({ ...full, parent, time_ms: 600_000 });
   await expect(late).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
-  expect(wrongTimes(await old.files.seals(), Date.now())).toEqual([]);
+  expect(wrongTimes(await sealsIn(old.files), Date.now())).toEqual([]);
 });
 
 test('one that has ended while its folder was away does not keep its own process out', async () => {
@@ -249,6 +253,20 @@ test('data that cannot be listed for a while does not cost a new backup its seal
     if (name.startsWith('seals/')) takeAway(join(folder, 'data', full.chain));
   };
   const failure = await writer.commit(full).catch((error: unknown) => error);
-  expect(await files.seals()).toHaveLength(1);
+  expect(await sealsIn(files)).toHaveLength(1);
   expect(failure).toMatchObject({ code: 'BACKUP_TARGET_REFUSED' });
+});
+
+test('a late seal of an earlier release in a closed chain does not stop every later writer', async () => {
+  const target = new FolderTarget(newFolder());
+  const { files, writer, storeFull } = await takeOver(target);
+  const old = await writer.commit(await storeFull(10));
+  const full = await storeFull(20);
+  const parent = await writer.commit({ ...full, parent: await writer.commit(full) });
+  await writer.commit({ ...full, parent });
+  await storeEarlierSeal(files, old.chain, 2, 15);
+  await expect(writer.prune(parseRetention('within=0'))).rejects.toMatchObject({ code: 'BACKUP_IN_USE' });
+  const next = await takeOver(target);
+  const { name } = await next.writer.commit(await next.storeFull(30));
+  expect((await sealsIn(files)).at(-1)).toMatchObject({ name });
 });

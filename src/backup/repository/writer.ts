@@ -2,17 +2,22 @@
 import { FolkmootError } from '../../base/errors.ts';
 import { VERSION } from '../../base/package.ts';
 import { ClusterVersion } from '../../cluster/cluster-version.ts';
+import { ChainIndex } from './chain-index.ts';
 import { damaged, sealFormat } from './envelope.ts';
-import { chainName, type Files, sealName } from './files.ts';
-import { CLOCK_TOLERANCE_MS, wrongTimes } from './order.ts';
+import { chainName, type Files, sealName, sealRefOf } from './files.ts';
+import { byPlace, CLOCK_TOLERANCE_MS, credibleUntil, wrongTimes } from './order.ts';
+import { Outline } from './outline.ts';
 import { claimedChains, prepareClaims } from './reader-claims.ts';
-import { chainsAhead, keptChains } from './retention.ts';
+import { chainsAhead, keptChains, mayDelete } from './retention.ts';
+import { FORK_SEALS, PAGE_SEALS } from './seal-search.ts';
 import { inBatches, sideBySide } from './target.ts';
 import type { NewSeal, ObjectRef, RepositoryWriter, RetentionRule, Seal, SealRef } from './types.ts';
 import { prepareWriters, removeAll, takenOver, WriterEpoch } from './writer-epoch.ts';
 import { nullIfDamaged, WriterLease } from './writer-lease.ts';
 
 const PROGRESS = 'progress';
+/** So the end of a chain is always within one page of what the index says. */
+const SEALS_PER_INDEX = PAGE_SEALS / 2;
 
 interface Progress {
   readonly clusterId: string;
@@ -23,14 +28,18 @@ interface Progress {
 
 export class Writer implements RepositoryWriter {
   readonly #files: Files;
+  readonly #index: ChainIndex;
   readonly #clusterId: string;
   readonly #lease: WriterLease;
   readonly #epoch: WriterEpoch;
   #commits = 0;
   #breaksChecked = 0;
+  /** The chain of the last full backup that this writer has made, or was given to go on from. */
+  #current: string | undefined;
+  #isIndexed = false;
 
-  static async open(files: Files, clusterId: string, generation = 0): Promise<Writer> {
-    const seal = await newestReadableSeal(files);
+  static async open(files: Files, clusterId: string, generation = 0, index = new ChainIndex(files)): Promise<Writer> {
+    const seal = await newestReadableSeal(files, index);
     if (seal !== null && seal.clusterId !== clusterId) {
       throw new FolkmootError(
         'WRONG_CLUSTER',
@@ -44,15 +53,16 @@ export class Writer implements RepositoryWriter {
     const lease = new WriterLease(files);
     await lease.take();
     try {
-      return new Writer(files, clusterId, lease, await WriterEpoch.begin(files, generation));
+      return new Writer(files, index, clusterId, lease, await WriterEpoch.begin(files.target, index, generation));
     } catch (error) {
       await lease.release().catch(() => undefined);
       throw error;
     }
   }
 
-  private constructor(files: Files, clusterId: string, lease: WriterLease, epoch: WriterEpoch) {
+  private constructor(files: Files, index: ChainIndex, clusterId: string, lease: WriterLease, epoch: WriterEpoch) {
     this.#files = files;
+    this.#index = index;
     this.#clusterId = clusterId;
     this.#lease = lease;
     this.#epoch = epoch;
@@ -75,7 +85,8 @@ export class Writer implements RepositoryWriter {
   }
 
   async newestFull(): Promise<SealRef | undefined> {
-    const full = await this.#newestFullOf(await this.#files.seals());
+    const full = await this.#newestFullOf(await this.#index.landmarks());
+    this.#current = full?.chain;
     // One that is damaged is reported by whoever tries to go on from it.
     const seal = full && (await this.#files.getJson<Seal>(full.name).catch(nullIfDamaged));
     return seal && (seal.generation ?? 0) !== this.generation ? undefined : full;
@@ -83,7 +94,7 @@ export class Writer implements RepositoryWriter {
 
   /** If no mark is there now, whoever sets one later finds the seal, and deletes nothing. */
   async #newestFullOf(seals: readonly SealRef[]): Promise<SealRef | undefined> {
-    this.#epoch.checkIsLast(seals);
+    await this.#epoch.checkIsLast(seals);
     const full = seals.findLast(({ number }) => number === 1);
     return full === undefined || (await this.#epoch.isBeingDeleted(full.chain)) ? undefined : full;
   }
@@ -105,7 +116,21 @@ export class Writer implements RepositoryWriter {
     };
     await this.#files.putJson(seal.name, seal, sealFormat(seal.clusterVersion ?? 0));
     await (parent === null ? this.#confirmFull(seal) : this.#epoch.confirm());
+    await this.#noteInIndex(seal);
     return seal;
+  }
+
+  async #noteInIndex({ name, chain, number }: Seal): Promise<void> {
+    this.#index.sealed(sealRefOf(name));
+    // The chain before a full backup may still get a seal that is on its way, and a bridge.
+    const firstOpen = number === 1 ? (this.#current ?? chain) : chain;
+    if (number === 1) this.#current = chain;
+    if (this.#isIndexed && number !== 1 && number % SEALS_PER_INDEX !== 0) return;
+    this.#isIndexed = true;
+    // The seal is saved, and an index that is old or missing only costs requests.
+    await this.#index.save(firstOpen).catch((error: unknown) => {
+      if (!(error instanceof FolkmootError)) throw error;
+    });
   }
 
   /** The target may have been emptied or unmounted under a backup that runs for months. */
@@ -115,14 +140,14 @@ export class Writer implements RepositoryWriter {
   }
 
   /**
-   * Listing all seals is too dear for each one. It is done after a break in the lease, and ever more rarely for a seal that the
+   * Listing the ends of all chains is too dear for each one. It is done after a break in the lease, and ever more rarely for a seal that the
    * writer before may still have had on its way. It finds only releases before 0.5, which get no moment from cluster version 5 on.
    */
   async #checkNotReplaced(clusterVersion: number): Promise<void> {
     const { breaks } = this.#lease;
     if (breaks !== this.#breaksChecked || Number.isInteger(Math.log2(this.#commits + 1))) {
       await this.#epoch.confirm();
-      if (clusterVersion < ClusterVersion.v0_5) this.#epoch.checkIsLast(await this.#files.seals());
+      if (clusterVersion < ClusterVersion.v0_5) await this.#epoch.checkIsLast(await this.#index.ends());
     }
     this.#breaksChecked = breaks;
     this.#commits += 1;
@@ -166,14 +191,17 @@ export class Writer implements RepositoryWriter {
   async loadProgress(): Promise<Progress | null> {
     const saved = await this.#files.getJson<Progress>(PROGRESS).catch(nullIfDamaged);
     if (saved?.clusterId !== this.#clusterId || (saved.generation ?? 0) !== this.generation) return null;
-    if ((await this.#files.seals(`seals/${saved.chain}`)).length > 0) return null;
+    if (await this.#isSealed(saved.chain)) return null;
     return (await this.#epoch.isBeingDeleted(saved.chain)) ? null : saved;
   }
 
   async removeUnsealed(kept: readonly ObjectRef[]): Promise<void> {
     const { target } = this.#files;
     const marks = await this.#epoch.confirm();
-    const objects = [...(await target.list('data')).keys()];
+    const begun = await this.#files.chains('data');
+    const sealed = new Set(await this.#index.names());
+    const doubtful = [...begun.filter((chain) => !sealed.has(chain) && isOurs(chain)), ...marks.values()];
+    const objects = (await inBatches([...new Set(doubtful)], (chain) => this.#objectsIn(chain))).flat();
     // Whoever stored these objects has sealed them by now, or has been replaced.
     await this.#epoch.confirm();
     const needed = new Set(kept.map(({ name }) => name));
@@ -191,26 +219,40 @@ export class Writer implements RepositoryWriter {
   }
 
   async #unsealed(objects: readonly string[]): Promise<string[]> {
-    const sealed = new Set((await this.#files.seals()).map(({ chain }) => chain));
-    return objects.filter((name) => chainOf(name) !== '' && !sealed.has(chainOf(name)));
+    const unsealed = new Set<string>();
+    for (const chain of new Set(objects.map(chainOf)))
+      if (isOurs(chain) && !(await this.#isSealed(chain))) unsealed.add(chain);
+    return objects.filter((name) => unsealed.has(chainOf(name)));
+  }
+
+  async #isSealed(chain: string): Promise<boolean> {
+    const { seals, isLast } = await this.#files.page(chain, 1, FORK_SEALS);
+    return seals.length > 0 || !isLast;
+  }
+
+  async #objectsIn(chain: string): Promise<string[]> {
+    return [...(await this.#files.target.list(`data/${chain}`)).keys()];
   }
 
   async prune(rule: RetentionRule, warn?: (text: string) => void): Promise<string[]> {
     const { target } = this.#files;
     await this.#lease.check();
-    const seals = await this.#files.seals();
+    const landmarks = await this.#index.landmarks();
+    const now_ms = Date.now();
+    const isDue = mayDelete(landmarks, rule, now_ms);
+    const { seals, later } = isDue ? await this.#outline(landmarks, now_ms) : { seals: landmarks, later: [] };
+    await this.#epoch.checkIsLast(later);
     const newest = await this.#newestFullOf(seals);
     if (newest === undefined) return [];
-    const now_ms = Date.now();
     for (const line of wrongTimes(seals, now_ms)) warn?.(`warning: ${line}`);
     const ahead = [...chainsAhead(seals, now_ms)];
     if (ahead.length > 0) {
       const cure = 'When the clocks are right, delete their folders below seals and data if you do not need them.';
       warn?.(`warning: --keep cannot tell the age of these backups, and leaves them: ${ahead.join(', ')}. ${cure}`);
     }
-    const kept = keptChains(seals, rule, now_ms);
+    const all = [...new Set(seals.map(({ chain }) => chain))];
+    const kept = new Set(isDue ? [...keptChains(seals, rule, now_ms), ...later.map(({ chain }) => chain)] : all);
     try {
-      const all = [...new Set(seals.map(({ chain }) => chain))];
       const claimed = [...new Set(await claimedChains(target, all))].filter(
         (chain) => all.includes(chain) && !kept.has(chain),
       );
@@ -225,14 +267,31 @@ export class Writer implements RepositoryWriter {
       warn?.(`warning: no old backup is deleted, since one may be in use: ${(error as Error).message}. ${cure}`);
       return [];
     }
-    // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
-    const doomed = seals.filter(({ name, chain }) => chainOf(name) !== '' && !kept.has(chain)).reverse();
-    const chains = [...new Set(doomed.map(({ chain }) => chain))].sort();
-    if (chains.length > 0) await this.#checkSealed(newest);
-    await inBatches(doomed, ({ name }) => target.remove(name));
-    for (const chain of chains)
-      await inBatches([...(await target.list(`data/${chain}`)).keys()], (name) => target.remove(name));
-    return chains;
+    const doomed = all.filter((chain) => isOurs(chain) && !kept.has(chain)).sort();
+    if (doomed.length > 0) await this.#checkSealed(newest);
+    for (const chain of doomed) {
+      // Seals go first, and the newest of them first: after a break, those that are left can still be restored.
+      await inBatches((await this.#files.seals(chain)).reverse(), ({ name }) => target.remove(name));
+      await inBatches(await this.#objectsIn(chain), (name) => target.remove(name));
+    }
+    return doomed;
+  }
+
+  /**
+   * Any seal may have a time that keeps a chain, so all are listed, at a thousandth of what deleting as many costs. The outline ends
+   * with the newest landmark, and `later` has the last seal of each chain that goes on beyond it.
+   */
+  async #outline(landmarks: readonly SealRef[], now_ms: number): Promise<{ seals: SealRef[]; later: SealRef[] }> {
+    const outline = new Outline(credibleUntil(landmarks, now_ms));
+    const later: SealRef[] = [];
+    const newest = landmarks.at(-1);
+    const isLater = (seal: SealRef): boolean => newest === undefined || byPlace(seal, newest) > 0;
+    for (const chain of new Set(landmarks.map((seal) => seal.chain))) {
+      const seals = await this.#index.whole(chain);
+      outline.add(seals.filter((seal) => !isLater(seal)));
+      later.push(...seals.slice(-1).filter(isLater));
+    }
+    return { seals: outline.seals(), later };
   }
 
   async #checkSealed({ name }: SealRef): Promise<void> {
@@ -247,8 +306,8 @@ export class Writer implements RepositoryWriter {
   }
 }
 
-async function newestReadableSeal(files: Files): Promise<Seal | null> {
-  for (const { name } of (await files.seals()).reverse()) {
+async function newestReadableSeal(files: Files, index: ChainIndex): Promise<Seal | null> {
+  for (const { name } of (await index.landmarks()).reverse()) {
     const seal = await files.getJson<Seal>(name).catch(nullIfDamaged);
     if (seal !== null) return seal;
   }
@@ -260,7 +319,11 @@ function labelOf(time_ms: number, parent_ms: number): number {
   return parent_ms - time_ms <= CLOCK_TOLERANCE_MS ? Math.max(time_ms, parent_ms) : time_ms;
 }
 
-/** Empty for a file that is not ours: the folder may have had a `data` before. */
-function chainOf(name: string): string {
-  return /^\w+\/(\d{8}T\d{9}Z-[0-9a-f]{4})\//.exec(name)?.[1] ?? '';
+/** The folder may have had a `data` before. */
+function isOurs(chain: string): boolean {
+  return /^\d{8}T\d{9}Z-[0-9a-f]{4}$/.test(chain);
+}
+
+function chainOf(object: string): string {
+  return object.split('/')[1] ?? '';
 }

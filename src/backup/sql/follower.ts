@@ -1,4 +1,5 @@
 /** Sends the SQL of a standby's step from the target to the servers of each group (docs/internals/standby-sql.md). */
+
 import { randomUUID } from 'node:crypto';
 import { FolkmootError } from '../../base/errors.ts';
 import { type AskOptions, unavailable } from '../../cluster/backup/messages.ts';
@@ -11,6 +12,7 @@ import { isQuorum } from '../../pg/feed/feed-rules.ts';
 import type { GroupPoint, SqlPoint } from '../../pg/feed/sql-point.ts';
 import type { GroupId, GroupRecord } from '../../pg/group/group-record.ts';
 import { Progress } from '../progress.ts';
+import { listedSeal } from '../repository/repository.ts';
 import type { Seal } from '../repository/types.ts';
 import type { SqlFollower, Stretch } from '../standby/parts.ts';
 import { askSql } from './ask.ts';
@@ -76,7 +78,7 @@ export class PostgresFollower implements SqlFollower {
       if (before === undefined || planned?.point.base === step || !(await this.#isLost(group, before))) throw error;
     }
     report('copying SQL again: no server of the standby has what comes before');
-    const last = (await repository.seals()).find(({ name }) => name === seals.at(-1)?.name);
+    const last = await listedSeal(repository, seals.at(-1)?.name ?? '');
     const anew = last && planStep(step, await repository.lineage(last), part);
     if (!anew) throw new FolkmootError('NOT_FOUND', 'the target lacks the base backup of SQL', 'Make a full backup.');
     return this.#send(group, anew, true);

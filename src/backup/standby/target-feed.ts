@@ -220,7 +220,7 @@ export class TargetFeed implements Feed {
     beyond = { place: '', time_ms: 0, isComparable: false },
   ): Promise<Stretch | null> {
     if (full === undefined) return null;
-    const last = (await this.#repository.sealsFrom(full.chain, 1, Number.POSITIVE_INFINITY)).at(-1);
+    const last = await this.#repository.lastSeal(full.chain);
     if (last === undefined || (beyond.isComparable && last.place <= beyond.place)) return null;
     if (last.place <= beyond.place && last.time_ms <= beyond.time_ms) {
       throw new FolkmootError(

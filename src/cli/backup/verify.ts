@@ -10,10 +10,10 @@ export async function verifyBackups(context: CommandContext, repository: Reposit
   const { options, print, warn } = context;
   const time_ms = options.time === undefined ? undefined : parseTime(options.time);
   let damaged = 0;
-  for (const [name, seals] of await chainsOf(repository, warn)) {
+  for await (const [name, seals] of chainsOf(repository, warn)) {
     const { intact, problems, bytes } = await verifyChain(repository, seals, print);
     // A running backup may have deleted it by its rule meanwhile.
-    if (problems.length > 0 && !(await chainsOf(repository)).has(name)) continue;
+    if (problems.length > 0 && (await repository.lastSeal(name)) === undefined) continue;
     for (const problem of problems) print(problem);
     const reach =
       intact === undefined ? 'cannot be restored' : `restorable up to ${new Date(intact.time_ms).toISOString()}`;
