@@ -22,10 +22,11 @@ existingSecret: ""
 tlsSecret: ""
 
 # Further options of "folkmoot start", such as {backup-to: "s3://backups/shop"}. With standby-of the cluster is a standby.
+# A bucket that demands encryption needs s3-encryption, and perhaps s3-kms-key.
 options: {}
 # A Secret whose keys become environment variables, such as FOLKMOOT_S3_SECRET_KEY.
 environmentSecret: ""
-# S3 keys that change while the pods run. Set at most one of the first two.
+# S3 keys that change while the pods run. Set at most one of the first two, or else the option s3-credentials-command.
 s3:
   # A Secret whose key "credentials" is a credentials file of AWS.
   credentialsSecret: ""

@@ -1,13 +1,16 @@
 /** Where the keys for a bucket come from. No failure here quotes a key or a token, since every user may read it. */
+import { exec } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
+import { refusalOf } from './s3-answers.ts';
 import { exchange, textOf } from './s3-http.ts';
 import { ErrorAnswer } from './target.ts';
 import type { S3Keys, S3Options, WebIdentity } from './types.ts';
 
 const STS_IDLE_MS = 10_000;
-/** Every role allows sessions of an hour. */
+const COMMAND_MS = 30_000;
+/** Every role allows sessions of an hour. No keys are used for longer without asking again. */
 const SESSION_MS = 3_600_000;
 const RENEW_AGAIN_MS = 10_000;
 
@@ -20,7 +23,11 @@ export interface KeySource {
 
 export function keySourceOf(options: S3Options): KeySource {
   if ('credentialsFile' in options) return new CredentialsFile(options.credentialsFile);
-  if ('tokenFile' in options) return new AssumedRole(options);
+  if ('credentialsCommand' in options) return new RenewedKeys(() => runCommand(options.credentialsCommand));
+  if ('tokenFile' in options) {
+    checkStsEndpoint(options.stsEndpoint);
+    return new RenewedKeys(() => assumeRole(options));
+  }
   return { current: () => Promise.resolve(options) };
 }
 
@@ -62,18 +69,20 @@ export function parseCredentials(text: string): S3Keys | null {
   return keysOf(['aws_access_key_id', 'aws_secret_access_key', 'aws_session_token'].map((name) => values?.get(name)));
 }
 
-/** Keys from AssumeRoleWithWebIdentity. They are renewed in the background when half of their time is over. */
-class AssumedRole implements KeySource {
-  readonly #identity: WebIdentity;
+interface Grant {
+  readonly keys: S3Keys;
+  readonly expiration: string | undefined;
+}
+
+/** Keys that run out. They are renewed in the background when half of their time is over. */
+class RenewedKeys implements KeySource {
+  readonly #fetch: () => Promise<Grant>;
   /** Its times are of the monotonic clock. */
   #session: { readonly keys: S3Keys; readonly end_ms: number; renew_ms: number } | null = null;
   #renewing: Promise<S3Keys> | null = null;
 
-  constructor(identity: WebIdentity) {
-    this.#identity = identity;
-    if (/^https?:\/\/[^@?#]+$/.test(identity.stsEndpoint) && URL.canParse(identity.stsEndpoint)) return;
-    const text = '--s3-sts-endpoint is not the URL of a server';
-    throw new FolkmootError('OPTION_INVALID', text, 'Write https://HOST[:PORT].');
+  constructor(fetch: () => Promise<Grant>) {
+    this.#fetch = fetch;
   }
 
   async current(): Promise<S3Keys> {
@@ -92,46 +101,90 @@ class AssumedRole implements KeySource {
   }
 
   #renew(): Promise<S3Keys> {
-    this.#renewing ??= this.#assume().finally(() => {
+    this.#renewing ??= this.#begin().finally(() => {
       this.#renewing = null;
     });
     return this.#renewing;
   }
 
-  async #assume(): Promise<S3Keys> {
-    const { tokenFile, roleArn, stsEndpoint: url } = this.#identity;
-    const form = new URLSearchParams({
-      Action: 'AssumeRoleWithWebIdentity',
-      Version: '2011-06-15',
-      RoleArn: roleArn,
-      RoleSessionName: 'folkmoot',
-      DurationSeconds: String(SESSION_MS / 1_000),
-      WebIdentityToken: (await readText(tokenFile, 'token file')).trim(),
-    });
-    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+  async #begin(): Promise<S3Keys> {
     const began_ms = performance.now();
-    const request = { method: 'POST', url, headers, body: Buffer.from(String(form)) };
-    const { status, body } = await exchange(request, STS_IDLE_MS).catch((cause: Error) => {
-      throw this.#failure(`does not answer (${cause.message})`);
-    });
-    const xml = String(body);
-    const keys = keysOf(['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => textOf(xml, name)?.trim()));
-    if (status !== 200 || keys === null)
-      throw this.#failure(`answers ${status} ${/<Code>(\w+)</.exec(xml)?.[1] ?? 'without keys'}`, ErrorAnswer);
+    const { keys, expiration = '' } = await this.#fetch();
     // Keys that seem to have run out already show only that the clocks differ.
-    const stated_ms = Date.parse(textOf(xml, 'Expiration') ?? '') - Date.now();
+    const stated_ms = Date.parse(expiration) - Date.now();
     const life_ms = stated_ms > 0 ? Math.min(stated_ms, SESSION_MS) : SESSION_MS;
     this.#session = { keys, renew_ms: began_ms + life_ms / 2, end_ms: began_ms + life_ms };
     return keys;
   }
+}
 
-  #failure(what: string, Failure = FolkmootError): FolkmootError {
-    return new Failure(
-      'BACKUP_TARGET_UNREACHABLE',
-      `there are no keys for the bucket: ${this.#identity.stsEndpoint} ${what}`,
-      'Check --s3-sts-endpoint, --s3-role-arn, and that the role trusts the token.',
-    );
+function checkStsEndpoint(url: string): void {
+  if (/^https?:\/\/[^@?#]+$/.test(url) && URL.canParse(url)) return;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    '--s3-sts-endpoint is not the URL of a server',
+    'Write https://HOST[:PORT].',
+  );
+}
+
+async function assumeRole({ tokenFile, roleArn, stsEndpoint: url }: WebIdentity): Promise<Grant> {
+  const token = (await readText(tokenFile, 'token file')).trim();
+  const form = new URLSearchParams({
+    Action: 'AssumeRoleWithWebIdentity',
+    Version: '2011-06-15',
+    RoleArn: roleArn,
+    RoleSessionName: 'folkmoot',
+    DurationSeconds: String(SESSION_MS / 1_000),
+    WebIdentityToken: token,
+  });
+  const cure = 'Check --s3-sts-endpoint, --s3-role-arn, and that the role trusts the token.';
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+  const request = { method: 'POST', url, headers, body: Buffer.from(String(form)) };
+  const answer = await exchange(request, STS_IDLE_MS).catch((cause: Error) => {
+    throw noKeys(`${url} does not answer (${cause.message})`, cure);
+  });
+  if (answer.status !== 200) throw noKeys(`${url} ${refusalOf(answer, [token]).text}`, cure, ErrorAnswer);
+  const xml = String(answer.body);
+  const keys = keysOf(['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => textOf(xml, name)?.trim()));
+  if (keys === null) throw noKeys(`${url} answers 200 without keys`, cure, ErrorAnswer);
+  return { keys, expiration: textOf(xml, 'Expiration') };
+}
+
+/** As AWS's `credential_process`. Neither the command nor what it prints is quoted, and it does not get our passphrase. */
+function runCommand(command: string): Promise<Grant> {
+  const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('FOLKMOOT_')));
+  const cure =
+    'Run --s3-credentials-command as this user. It has to print JSON with "Version": 1, AccessKeyId and SecretAccessKey.';
+  return new Promise((resolve, reject) => {
+    exec(command, { env, timeout: COMMAND_MS, killSignal: 'SIGKILL' }, (error, output) => {
+      const grant = error === null ? parseGrant(output) : null;
+      if (grant !== null) return resolve(grant);
+      const end = error?.killed
+        ? `has not ended within ${COMMAND_MS / 1_000} s`
+        : `has ended with ${error?.signal ?? error?.code}`;
+      // Like a refusal by STS it says nothing about the bucket, so a promotion waits.
+      reject(noKeys(`the command ${error === null ? 'has not printed keys' : end}`, cure, ErrorAnswer));
+    }).stdin?.end();
+  });
+}
+
+function parseGrant(output: string): Grant | null {
+  try {
+    const { Version, AccessKeyId, SecretAccessKey, SessionToken, Expiration } = JSON.parse(output) as Record<
+      string,
+      unknown
+    >;
+    const textIn = (value: unknown): string | undefined => (typeof value === 'string' ? value : undefined);
+    const keys = keysOf([AccessKeyId, SecretAccessKey, SessionToken].map(textIn));
+    return Version === 1 && keys !== null ? { keys, expiration: textIn(Expiration) } : null;
+  } catch {
+    // The parser's error quotes the output.
+    return null;
   }
+}
+
+function noKeys(why: string, cure: string, Failure = FolkmootError): FolkmootError {
+  return new Failure('BACKUP_TARGET_UNREACHABLE', `there are no keys for the bucket: ${why}`, cure);
 }
 
 function keysOf([accessKey, secretKey, sessionToken]: readonly (string | undefined)[]): S3Keys | null {

@@ -1,10 +1,12 @@
-/** Signed requests to one bucket, repeated while the server is busy or silent. Redirects are not followed. */
+/** Signed requests to one bucket, repeated while the server is busy or silent. */
 import { createHash } from 'node:crypto';
 import { AwsV4Signer } from 'aws4fetch';
 import { FolkmootError } from '../../base/errors.ts';
 import { retry } from '../../base/retry.ts';
+import { explained, isSkewed, isStray, refusalOf, unanswered } from './s3-answers.ts';
 import { exchange, type HttpRequest } from './s3-http.ts';
 import { type KeySource, keySourceOf } from './s3-keys.ts';
+import { correctedRoute, endpointOf, type Route } from './s3-route.ts';
 import { ErrorAnswer } from './target.ts';
 import type { S3Keys, S3Options } from './types.ts';
 
@@ -30,20 +32,24 @@ export interface S3Request {
 export class S3Requests {
   readonly #location: string;
   readonly #options: S3Options;
-  readonly #origin: string;
-  readonly #bucketUrl: string;
+  readonly #bucket: string;
   readonly #keys: KeySource;
+  #route: Route;
   #hasAnswered = false;
 
   constructor(location: string, bucket: string, options: S3Options) {
-    const { protocol, host, origin } = new URL(options.endpoint);
     this.#location = location;
     this.#options = options;
     this.#keys = keySourceOf(options);
-    this.#origin = options.isVirtualHosted ? `${protocol}//${bucket}.${host}` : origin;
-    this.#bucketUrl = options.isVirtualHosted ? this.#origin : `${origin}/${bucket}`;
-    if (URL.canParse(this.#bucketUrl)) return;
-    throw new FolkmootError('OPTION_INVALID', `${this.#origin} is not an address`, 'Leave --s3-virtual-hosted out.');
+    this.#bucket = bucket;
+    this.#route = { endpoint: endpointOf(options.endpoint), region: options.region, skew_ms: 0 };
+    const url = this.#bucketUrl(this.#route);
+    if (URL.canParse(url)) return;
+    throw new FolkmootError('OPTION_INVALID', `${url} is not an address`, 'Leave --s3-virtual-hosted out.');
+  }
+
+  #bucketUrl({ endpoint }: Route): string {
+    return this.#options.isVirtualHosted ? endpoint.replace('//', `//${this.#bucket}.`) : `${endpoint}/${this.#bucket}`;
   }
 
   /** Resolves with the body of the answer; with null when there is no such key. */
@@ -54,25 +60,36 @@ export class S3Requests {
     let wasRefused = false;
     const attempt = async (): Promise<Buffer | null> => {
       const keys = await this.#keys.current();
-      const signed = await this.#sign(request, keys);
-      const { status, body } = await exchange(signed, idle_ms).catch((cause: Error) => {
+      const route = this.#route;
+      const signed = await this.#sign(request, keys, route);
+      const { origin } = new URL(signed.url);
+      const answer = await exchange(signed, idle_ms).catch((cause: Error) => {
         if (cause.name === 'TimeoutError') idle_ms = Math.max(idle_ms, Math.min(2 * idle_ms, IDLE_MS.max));
-        throw this.#explained(0, cause.message);
+        throw unanswered(this.#location, origin, cause.message);
       });
-      const code = status < 300 ? '' : (/<Code>(\w+)</.exec(body.toString('utf8'))?.[1] ?? '');
-      const hasBadKeys = BAD_KEYS.test(code);
-      if (this.#keys.refused !== undefined && (hasBadKeys || (status === 403 && !wasRefused))) {
+      if (answer.status < 300) {
+        this.#hasAnswered = true;
+        return answer.body;
+      }
+      const refusal = refusalOf(answer, [keys.sessionToken, keys.secretKey, keys.accessKey]);
+      const { status, code } = refusal;
+      const failure = (): FolkmootError => explained(this.#location, origin, refusal);
+      const corrected = correctedRoute(route, answer, refusal, Date.now());
+      if (corrected !== null) {
+        this.#route = corrected;
+        throw passing(failure());
+      }
+      const hasBadKeys = BAD_KEYS.test(code) || (status === 403 && !wasRefused && !isSkewed(code));
+      if (this.#keys.refused !== undefined && hasBadKeys) {
         wasRefused = true;
         this.#keys.refused(keys);
         // Keys that rotate are waited for like a server that is away: their file may be half written, or be renewed late.
-        const { message, cure } = this.#explained(status, code);
-        throw new ErrorAnswer('BACKUP_TARGET_UNREACHABLE', message, cure);
+        throw passing(failure());
       }
-      this.#hasAnswered ||= !isStray(status, code);
+      this.#hasAnswered ||= !isStray(refusal);
       attemptsAtFirst = ATTEMPTS_AT_FIRST_CONTACT.stray;
-      if (status < 300) return body;
       if (status === 404 && code === 'NoSuchKey') return null;
-      throw this.#explained(status, code);
+      throw failure();
     };
     return retry(PAUSES_MS, this.#observed(request, attempt), (error) => {
       const isAbsent = ++attempts >= attemptsAtFirst && !this.#hasAnswered;
@@ -99,57 +116,39 @@ export class S3Requests {
   async #sign(
     { method, key, query = {}, body }: S3Request,
     { accessKey: accessKeyId, secretKey: secretAccessKey, sessionToken }: S3Keys,
+    route: Route,
   ): Promise<HttpRequest> {
-    const { region } = this.#options;
+    const encryption = method === 'PUT' ? this.#options.encryption : undefined;
     const search = Object.entries(query)
       .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
       .join('&');
-    const url = `${this.#bucketUrl}/${key.split('/').map(encodeURIComponent).join('/')}${search && `?${search}`}`;
+    const url = `${this.#bucketUrl(route)}/${key.split('/').map(encodeURIComponent).join('/')}${search && `?${search}`}`;
     const headers = {
       'x-amz-content-sha256': createHash('sha256')
         .update(body ?? '')
         .digest('hex'),
       // The server rejects what was damaged on the way.
       ...(body && { 'content-md5': createHash('md5').update(body).digest('base64') }),
+      // A server refuses these on other requests.
+      ...(encryption && { 'x-amz-server-side-encryption': encryption.method }),
+      ...(encryption?.kmsKey && { 'x-amz-server-side-encryption-aws-kms-key-id': encryption.kmsKey }),
     };
+    const datetime = new Date(Date.now() + route.skew_ms).toISOString().replace(/[:-]|\.\d+/g, '');
+    const scope = { region: route.region, service: 's3', datetime };
     const keys = { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
     try {
-      const signed = await new AwsV4Signer({ method, url, headers, region, service: 's3', ...keys }).sign();
+      const signed = await new AwsV4Signer({ method, url, headers, ...scope, ...keys }).sign();
       return { method, url, headers: Object.fromEntries(signed.headers), body };
     } catch {
       // The signer's own error quotes the key.
       const text = `${this.#location} cannot be used: a request cannot be signed`;
-      const cure = 'Look for a line break or another stray character in the keys, the session token and --s3-region.';
+      const cure =
+        'Look for a line break or another stray character in the keys, the session token, --s3-region and --s3-kms-key.';
       throw new FolkmootError('BACKUP_TARGET_REFUSED', text, cure);
     }
   }
-
-  /** `status`: 0 when there was no answer; `code` then says why. */
-  #explained(status: number, code: string): FolkmootError {
-    const reason = `${this.#origin} ${status === 0 ? `does not answer (${code})` : `answers ${status} ${code}`.trim()}`;
-    const Failure = status === 0 || code === 'NoSuchBucket' ? FolkmootError : ErrorAnswer;
-    if (status === 507 || /Quota|StorageFull/.test(code)) {
-      return new Failure(
-        'BACKUP_TARGET_FULL',
-        `${this.#location} is full: ${reason}`,
-        'Make room, or keep fewer backups.',
-      );
-    }
-    const text = `${this.#location} cannot be used: ${reason}`;
-    if (
-      [0, 408, 429].includes(status) ||
-      isStray(status, code) ||
-      status >= 500 ||
-      ['RequestTimeout', 'BadDigest'].includes(code)
-    ) {
-      return new Failure('BACKUP_TARGET_UNREACHABLE', text, 'Check the server and --s3-endpoint.');
-    }
-    const cure = status === 404 ? 'Create the bucket first.' : 'Check the keys, their rights, and --s3-region.';
-    return new Failure('BACKUP_TARGET_REFUSED', text, cure);
-  }
 }
 
-/** A 404 that says nothing about the key or the bucket, as from a proxy that has lost its route. */
-function isStray(status: number, code: string): boolean {
-  return status === 404 && code !== 'NoSuchKey' && code !== 'NoSuchBucket';
+function passing({ message, cure }: FolkmootError): ErrorAnswer {
+  return new ErrorAnswer('BACKUP_TARGET_UNREACHABLE', message, cure);
 }

@@ -17,11 +17,11 @@ export class S3Target implements Target {
     if (!/^\w[\w.-]*$/.test(bucket) || folders.some((folder) => /^\.\.?$/.test(folder))) {
       throw new FolkmootError('OPTION_INVALID', 'the target is not a bucket and a prefix', 'Write s3://BUCKET/PREFIX.');
     }
-    if (!/^https?:\/\/[^/@?#]+\/?$/.test(options.endpoint) || !URL.canParse(options.endpoint)) {
+    if (!/^https?:\/\/[^/@?#]+(\/[^?#]*)?$/.test(options.endpoint) || !URL.canParse(options.endpoint)) {
       throw new FolkmootError(
         'OPTION_INVALID',
         '--s3-endpoint is not the URL of a server',
-        'Write https://HOST[:PORT].',
+        'Write https://HOST[:PORT][/PATH].',
       );
     }
     this.location = location;

@@ -15,7 +15,7 @@ export const TARGET_OPTIONS = {
   's3-endpoint': {
     ...TEXT,
     placeholder: 'URL',
-    description: 'The URL of the server for an s3:// target. There is no default.',
+    description: 'The URL of the server for an s3:// target. It may have a path. There is no default.',
   },
   's3-region': { ...TEXT, default: 'us-east-1', placeholder: 'REGION', description: 'The region of the bucket.' },
   's3-access-key': { ...TEXT, placeholder: 'ID', description: 'The access key for the bucket.' },
@@ -35,6 +35,12 @@ export const TARGET_OPTIONS = {
     placeholder: 'FILE',
     description:
       'A credentials file of AWS with the keys for the bucket, in the profile "default" or in its only one. Changes take effect at once.',
+  },
+  's3-credentials-command': {
+    ...TEXT,
+    placeholder: 'COMMAND',
+    description:
+      'A shell command that prints the keys for the bucket in the format of credential_process of AWS. It runs again before they expire.',
   },
   's3-web-identity-token-file': {
     ...TEXT,
@@ -59,6 +65,17 @@ export const TARGET_OPTIONS = {
     placeholder: '',
     description: 'Address the bucket as BUCKET.HOST instead of HOST/BUCKET.',
   },
+  's3-encryption': {
+    ...TEXT,
+    placeholder: 'METHOD',
+    description:
+      'The encryption that the server is asked for with each file: AES256, aws:kms, aws:kms:dsse or none. Without it, the default of the bucket applies.',
+  },
+  's3-kms-key': {
+    ...TEXT,
+    placeholder: 'KEY',
+    description: 'The id, alias or ARN of the key for --s3-encryption=aws:kms.',
+  },
   passphrase: {
     ...TEXT,
     placeholder: 'TEXT',
@@ -81,5 +98,22 @@ export const TARGET_OPTIONS = {
     placeholder: 'FILE',
     description:
       'A credentials file for the bucket that a standby follows. The default is the keys that the --s3 options give.',
+  },
+  'standby-s3-credentials-command': {
+    ...STANDBY_TEXT,
+    placeholder: 'COMMAND',
+    description: 'As --s3-credentials-command, for the bucket that a standby follows.',
+  },
+  'standby-s3-encryption': {
+    ...STANDBY_TEXT,
+    placeholder: 'METHOD',
+    description:
+      'The encryption for the small files that a standby writes to the bucket that it follows. The default is --s3-encryption.',
+  },
+  'standby-s3-kms-key': {
+    ...STANDBY_TEXT,
+    placeholder: 'KEY',
+    description:
+      'The KMS key for the bucket that a standby follows. The default is --s3-kms-key, unless --standby-s3-encryption is set.',
   },
 } as const satisfies Record<string, OptionSpec>;

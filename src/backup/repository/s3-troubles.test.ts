@@ -1,0 +1,169 @@
+/** Answers that AWS's own clients outlast, from servers on loopback. */
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { S3Target } from './s3-target.ts';
+import type { S3Options } from './types.ts';
+
+const KEYS = { accessKey: 'tester', secretKey: 'for-this-test' };
+const BYTES = Buffer.from('x');
+
+/** It answers "ok" unless `refuse` has answered. */
+async function serve(refuse: (request: IncomingMessage, response: ServerResponse) => unknown = () => undefined) {
+  const requests: IncomingMessage[] = [];
+  const server = createServer((request, response) => {
+    requests.push(request.resume());
+    refuse(request, response);
+    if (!response.writableEnded) response.end('ok');
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const target = (more: Partial<S3Options> = {}, access: object = KEYS) =>
+    new S3Target('s3://backups/shop', { endpoint, region: 'us-east-1', ...access, ...more } as S3Options);
+  return { endpoint, requests, target };
+}
+
+function error(code: string, more = ''): string {
+  return `<Error><Code>${code}</Code>${more}</Error>`;
+}
+
+test.each([
+  [400, 'ThrottlingException'],
+  [400, 'KMS.ThrottlingException'],
+  [403, 'RequestLimitExceeded'],
+  [403, 'RequestTimeTooSkewed'],
+  [307, 'TemporaryRedirect'],
+  [409, 'OperationAborted'],
+])('one answer %i %s is outlasted', async (status, code) => {
+  const { requests, target } = await serve(
+    (_, response) => requests.length === 1 && response.writeHead(status).end(error(code)),
+  );
+  await target().write('file', BYTES);
+  expect(requests).toHaveLength(2);
+});
+
+test.each(['RequestTimeTooSkewed', 'SignatureDoesNotMatch'])(
+  "after %s, requests have the server's time",
+  async (code) => {
+    const { requests, target } = await serve(({ headers }, response) => {
+      if (!String(headers['x-amz-date']).startsWith('20010203'))
+        response.writeHead(403, { date: 'Sat, 03 Feb 2001 04:05:06 GMT' }).end(error(code));
+    });
+    const bucket = target();
+    await Promise.all([bucket.write('a', BYTES), bucket.write('b', BYTES)]);
+    requests.length = 0;
+    await bucket.read('a');
+    expect(requests).toHaveLength(1);
+  },
+);
+
+test.each([
+  [301, error('PermanentRedirect'), { 'x-amz-bucket-region': 'eu-north-1' }],
+  [400, error('AuthorizationHeaderMalformed', '<Region>eu-north-1</Region>'), {}],
+])('the region that an answer %i names is signed for', async (status, body, named) => {
+  const { target } = await serve(
+    ({ headers }, response) =>
+      headers.authorization?.includes('/eu-north-1/') || response.writeHead(status, named).end(body),
+  );
+  expect(String(await target().read('file'))).toBe('ok');
+});
+
+test('a server that a redirect points to is named, and gets no request', async () => {
+  const other = await serve();
+  const statuses = [307, 301];
+  const { target } = await serve((_, response) =>
+    response.writeHead(statuses.shift() ?? 500, { location: `${other.endpoint}/a?hush` }).end(),
+  );
+  await expect(target().write('file', BYTES)).rejects.toMatchObject({
+    code: 'BACKUP_TARGET_REFUSED',
+    message: expect.stringContaining(`301 (It points to ${other.endpoint}.)`),
+    cure: expect.stringContaining('--s3-endpoint'),
+  });
+  expect(other.requests).toEqual([]);
+});
+
+test("a code with a dot and the server's message are shown, as one line without keys", async () => {
+  const message = `<Message>Key &apos;k&apos;\n\u001b[2J&#x202e;&#99999999; is off for tester ${'.'.repeat(9_000)}</Message>`;
+  const { target } = await serve((_, response) => response.writeHead(400).end(error('KMS.DisabledException', message)));
+  await expect(target().write('file', BYTES)).rejects.toMatchObject({
+    code: 'BACKUP_TARGET_REFUSED',
+    message: expect.stringMatching(/400 KMS\.DisabledException \(Key 'k' \[2J is off for \*\*\* \.{1,300}\)$/),
+    cure: expect.stringContaining('--s3-kms-key'),
+  });
+});
+
+test('the headers for encryption are signed, and sent only with what is stored', async () => {
+  const { requests, target } = await serve();
+  const bucket = target({ encryption: { method: 'aws:kms', kmsKey: 'alias/backups' } });
+  await bucket.write('empty', Buffer.alloc(0));
+  await bucket.read('empty');
+  expect(requests[0]?.headers).toMatchObject({
+    'x-amz-server-side-encryption': 'aws:kms',
+    'x-amz-server-side-encryption-aws-kms-key-id': 'alias/backups',
+    authorization: expect.stringContaining('x-amz-server-side-encryption;x-amz-server-side-encryption-aws-kms-key-id'),
+  });
+  expect(JSON.stringify(requests[1]?.headers)).not.toContain('encryption');
+});
+
+test('an endpoint may have a path', async () => {
+  const { endpoint, requests, target } = await serve();
+  await target({ endpoint: `${endpoint}/storage/v1/s3/` }).read('file');
+  expect(requests.map(({ url }) => url)).toEqual(['/storage/v1/s3/backups/shop/file']);
+});
+
+function keysCommand() {
+  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-keys-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, 'the keys');
+  const give = (AccessKeyId: string, more = {}) =>
+    writeFileSync(
+      file,
+      JSON.stringify({ Version: 1, AccessKeyId, SecretAccessKey: 'hush', SessionToken: 'token', ...more }),
+    );
+  return { give, access: { credentialsCommand: `cat "${file}"` } };
+}
+
+test('a command gives keys once, and again after a refusal and when they have run out', async () => {
+  const { give, access } = keysCommand();
+  let good = 'first';
+  const { requests, target } = await serve(
+    ({ headers }, response) =>
+      headers.authorization?.includes(`=${good}/`) || response.writeHead(400).end(error('ExpiredToken')),
+  );
+  const bucket = target({}, access);
+  give('first');
+  await bucket.read('file');
+  give('second', { Expiration: new Date(Date.now() + 900_000).toISOString() });
+  await bucket.read('file');
+  good = 'second';
+  await bucket.read('file');
+  give('third');
+  good = 'third';
+  const clock = vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 900_000);
+  onTestFinished(() => clock.mockRestore());
+  await bucket.read('file');
+  const keys = requests.map(({ headers }) => /=(\w+)\//.exec(headers.authorization ?? '')?.[1]);
+  expect(keys).toEqual(['first', 'first', 'first', 'second', 'third']);
+  expect(requests[0]?.headers['x-amz-security-token']).toBe('token');
+});
+
+test.each([
+  ['echo hush; echo hush >&2; exit 3', 'has ended with 3'],
+  ['echo {hush', 'has not printed keys'],
+  [`echo '{"Version":2,"AccessKeyId":"hush","SecretAccessKey":"hush"}'`, 'has not printed keys'],
+  ['test -z "$FOLKMOOT_PASSPHRASE" && exit 4', 'has ended with 4'],
+])('the failure of a command quotes neither it nor its output: %s', async (credentialsCommand, text) => {
+  vi.stubEnv('FOLKMOOT_PASSPHRASE', 'hush');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const { requests, target } = await serve();
+  const failure = await target({}, { credentialsCommand })
+    .read('file')
+    .catch((cause) => cause);
+  expect(failure).toMatchObject({ code: 'BACKUP_TARGET_UNREACHABLE', message: expect.stringContaining(text) });
+  expect([`${failure.message}${failure.cause}`.includes('hush'), requests]).toEqual([false, []]);
+});
