@@ -244,7 +244,7 @@ test('a long chain is checked again after an outage', async () => {
   const { answers, stop, options } = await longChain();
   let [attempts, checks] = [0, 0];
   const checkDescribed = async () => (checks > 0 && attempts++ === 0 ? Promise.reject(unavailable('gone')) : undefined);
-  answers['sealed'] = () => attempts > 1 && stop.abort();
+  answers['sealed'] = () => attempts > 2 && stop.abort();
   const checkPresent = async (seals: readonly unknown[]) => void (seals.length === 0 && checks++);
   const repository = { ...options.repository, lineage: async () => [], checkPresent, checkDescribed };
   await backUp({ ...options, repository, follow: { seal_ms: 1, full_ms: 3_600_000 } });
