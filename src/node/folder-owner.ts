@@ -1,8 +1,8 @@
 /** Root may work on the data folder of a node that runs as another account, which could not open the files that root has made. */
 import { constants } from 'node:fs';
-import { lstat, open, readdir } from 'node:fs/promises';
+import { lstat, open, readdir, realpath } from 'node:fs/promises';
 import { join } from 'node:path';
-import { folderError } from '../base/errors.ts';
+import { errnoOf, folderError } from '../base/errors.ts';
 import { identityPath } from '../cluster/membership/identity.ts';
 
 /** Some file systems round their times down to two seconds. */
@@ -23,26 +23,35 @@ export async function keepOwner(folder: string): Promise<(() => Promise<void>) |
   const owner = await lstat(identityPath(folder)).catch(() => undefined);
   if (owner === undefined || owner.uid === 0) return undefined;
   const since_ms = Date.now() - SLACK_MS;
-  return () =>
-    giveEntries(folder, owner, since_ms).catch((error: unknown) => Promise.reject(folderError(error, folder)));
+  return async () => {
+    try {
+      await give(await realpath(folder), owner, since_ms, true);
+    } catch (error) {
+      throw folderError(error, folder);
+    }
+  };
 }
 
-async function giveEntries(folder: string, owner: Owner, since_ms: number): Promise<void> {
-  for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (!entry.isFile() && !entry.isDirectory()) continue;
-    const path = join(folder, entry.name);
-    if ((await lstat(path)).uid === 0) await give(path, owner, since_ms);
-    if (entry.isDirectory()) await giveEntries(path, owner, since_ms);
-  }
-}
-
-/** Through a handle, since the folder's account could put a link in the file's place. */
-async function give(path: string, { uid, gid }: Owner, since_ms: number): Promise<void> {
-  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+/** Through handles, since the folder's account could put a link in the place of a file, or of a folder above it. */
+async function give(path: string, owner: Owner, since_ms: number, isTop = false): Promise<void> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(nullIfReplaced);
+  if (file === null) return;
   try {
     const found = await file.stat();
-    if (found.uid === 0 && found.mtimeMs >= since_ms) await file.chown(uid, gid);
+    // A file with a second name may be one from outside.
+    const isInside = found.isDirectory() ? !isTop : found.nlink === 1;
+    if (isInside && found.uid === 0 && found.mtimeMs >= since_ms) await file.chown(owner.uid, owner.gid);
+    if (!found.isDirectory()) return;
+    const opened = process.platform === 'linux' ? `/proc/self/fd/${file.fd}` : path;
+    for (const entry of await readdir(opened, { withFileTypes: true })) {
+      if (entry.isFile() || entry.isDirectory()) await give(join(opened, entry.name), owner, since_ms);
+    }
   } finally {
     await file.close();
   }
+}
+
+function nullIfReplaced(error: unknown): null {
+  if (['ELOOP', 'ENOENT'].includes(errnoOf(error))) return null;
+  throw error;
 }
