@@ -12,7 +12,10 @@ export const standbyCommand: CommandGroup = {
     {
       syntax: 'status',
       summary: 'show the role and the lag; exit with 1 if it is behind or has stopped following',
-      run: async (context) => (await actions()).showStandby(context),
+      run: async (context) =>
+        context.options.supervised
+          ? (await import('./standby/trial-process.ts')).serveTrial()
+          : (await actions()).showStandby(context),
     },
     {
       syntax: 'promote',

@@ -1,4 +1,5 @@
 /** What an operator does with a standby besides the drill, and gets wrong: two single nodes, and a folder or a bucket. */
+import { execFileSync } from 'node:child_process';
 import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -135,6 +136,19 @@ test.skipIf(!hasDebian)(
     expect(await next.redis('GETSET', 'key', 'switched')).toBe('written');
   },
 );
+
+test('a standby is promoted and stops although its own folder hangs', async () => {
+  const upper = await start('upper');
+  await upper.untilSealed();
+  // Nobody writes to the pipe, so reading it hangs as on a share whose server is gone.
+  mkdirSync(join(folder, 'lower'));
+  execFileSync('mkfifo', [join(folder, 'lower', 'standby-trial')]);
+  const lower = await start('lower', { 'standby-of': upper.target });
+  expect(await lower.findings()).toContain('standby-unready');
+  expect(await lower.standby('promote')).toMatch(/^0 .*no usable answer/s);
+  void lower.cluster.stop(lower.node).catch(() => undefined);
+  await expect.poll(() => lower.node.running, { ...POLL, timeout: 20_000 }).toBe(false);
+});
 
 test('all or nothing leaves a standby as it is while its folder is gone', async () => {
   const north = await start('north');

@@ -5,7 +5,7 @@ import type { History } from '../../cluster/backup/schedules.ts';
 import type { TargetReport } from '../../cluster/standby/survey.ts';
 import { openTarget, repositoryOn } from '../repository/repository.ts';
 import type { Target } from '../repository/target.ts';
-import type { RepositoryOptions } from '../repository/types.ts';
+import type { RepositoryOptions, SealRef } from '../repository/types.ts';
 import { writersOf } from '../repository/writer-epoch.ts';
 import { nullIfDamaged } from '../repository/writer-lease.ts';
 
@@ -14,26 +14,28 @@ const TOKEN = 'standby-trial';
 
 export type Findings = Pick<TargetReport, 'owner' | 'mark' | 'token'>;
 
-export async function readTarget(options: RepositoryOptions): Promise<Findings> {
-  return findingsAt(await openTarget(options), options, {});
+/** Plain data, so that another process can run it. */
+export type Trial = { readonly options: RepositoryOptions } & (
+  | { readonly kind: 'read' | 'mark' }
+  | { readonly kind: 'own'; readonly clusterId: string; readonly history: History }
+);
+
+export async function runTrial(trial: Trial): Promise<Findings> {
+  const { options } = trial;
+  if (trial.kind === 'own') return tryOwnTarget(options, trial.clusterId, trial.history);
+  const target = await openTarget(options);
+  if (trial.kind === 'read') return findingsAt(target, options, {});
+  return { owner: null, mark: (await writersOf(target)).promotion, token: null };
 }
 
 /** Of the target that this cluster will back up to. Nothing is written where another cluster has its backups. */
-export async function tryOwnTarget(
-  options: RepositoryOptions,
-  clusterId: string,
-  history: () => Promise<History>,
-): Promise<Findings> {
+async function tryOwnTarget(options: RepositoryOptions, clusterId: string, history: History): Promise<Findings> {
   const target = await openTarget(options, TOKEN);
-  const found = await findingsAt(target, options, { history });
+  const found = await findingsAt(target, options, { history: async () => history });
   if (found.owner !== null && found.owner.clusterId !== clusterId) return { ...found, token: null };
   const token = `${clusterId} ${createHash('sha256').update(target.location).digest('hex').slice(0, 16)}`;
   await target.write(TOKEN, Buffer.from(token));
   return { ...found, token };
-}
-
-export async function readMark(options: RepositoryOptions): Promise<TargetReport['mark']> {
-  return (await writersOf(await openTarget(options))).promotion;
 }
 
 async function findingsAt(
@@ -43,7 +45,11 @@ async function findingsAt(
 ): Promise<Findings> {
   const newestSeal = async () => {
     const repository = await repositoryOn(target, passphrase, how);
-    return repository.readSeal(await repository.findSeal()).catch(nullIfDamaged);
+    const read = (ref: SealRef) => repository.readSeal(ref).catch(nullIfDamaged);
+    let seal = await read(await repository.findSeal());
+    // A writer, too, goes by the newest one that can be read.
+    for (const ref of seal === null ? (await repository.seals()).reverse() : []) seal ??= await read(ref);
+    return seal;
   };
   const [seal, { promotion }, token] = await Promise.all([
     newestSeal().catch(nullIfEmpty),

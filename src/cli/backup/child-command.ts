@@ -11,6 +11,12 @@ const RESTART_MS = 10_000;
 /** Then it is killed; the next one resumes. */
 const STOP_MS = 5_000;
 
+export function forkCommand(words: readonly string[], variables: NodeJS.ProcessEnv = {}): ChildProcess {
+  const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('FOLKMOOT_'));
+  const env = { ...Object.fromEntries(inherited), ...variables };
+  return fork(COMMAND, [...words, '--supervised'], { env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] });
+}
+
 export class ChildCommand {
   /** It holds the lease of its target. */
   isWriter = false;
@@ -38,13 +44,8 @@ export class ChildCommand {
       );
       onFailure(failure);
     };
-    const inherited = Object.entries(process.env).filter(([name]) => !name.startsWith('FOLKMOOT_'));
     try {
-      const env = { ...Object.fromEntries(inherited), ...variables };
-      this.#watch(
-        fork(COMMAND, [...words, '--supervised'], { env, execArgv: [], stdio: ['ignore', 'ignore', 'pipe', 'ipc'] }),
-        failed,
-      );
+      this.#watch(forkCommand(words, variables), failed);
     } catch (error) {
       failed(this.#processFailure(`cannot be started: ${describeError(error).text}`));
     }

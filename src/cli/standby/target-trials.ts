@@ -1,6 +1,6 @@
 /** A node's answers about the targets that its options name. While its cluster is a standby, it tries its own target unasked too. */
 import { askHistory } from '../../backup/schedule-notes.ts';
-import { type Findings, readMark, readTarget, tryOwnTarget } from '../../backup/standby/target-trial.ts';
+import type { Findings, Trial } from '../../backup/standby/target-trial.ts';
 import { describeError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { OptionValues } from '../../base/options.ts';
@@ -9,6 +9,7 @@ import { isFollowing } from '../../cluster/standby/transitions.ts';
 import { askerOf, type ParentNode, standbyRecordAt } from '../backup/parent-node.ts';
 import { repositoryOptionsOf, standbyRepositoryOptionsOf, targetNameOf } from '../backup/target.ts';
 import { followedTarget, standbyTargetOf } from './standby-target.ts';
+import { runAside } from './trial-process.ts';
 
 const POLL_MS = 5_000;
 /** Between trials that nobody has asked for. */
@@ -58,10 +59,12 @@ export class TargetTrials {
     if (given === undefined) return null;
     if (this.#own !== undefined && performance.now() - this.#own.at_ms < age_ms) return this.#own.report;
     const name = targetNameOf(given, this.#options['s3-endpoint']);
-    const trial = this.#shared('', name.target, async () => {
-      const history = () => askHistory(askerOf(this.#node), name);
-      return tryOwnTarget(await repositoryOptionsOf(given, this.#options), this.#node.status().clusterId, history);
-    });
+    const trial = this.#shared('', name.target, async () => ({
+      kind: 'own',
+      options: await repositoryOptionsOf(given, this.#options),
+      clusterId: this.#node.status().clusterId,
+      history: await askHistory(askerOf(this.#node), name),
+    }));
     return orSilent(
       name.target,
       wait_ms,
@@ -80,30 +83,27 @@ export class TargetTrials {
     return report;
   }
 
-  #read(target: string): Promise<TargetReport> {
-    return this.#shared(`read ${target}`, target, async () =>
-      readTarget(await standbyRepositoryOptionsOf(standbyTargetOf(target), this.#options)),
-    );
+  #read(target: string, kind: 'read' | 'mark' = 'read'): Promise<TargetReport> {
+    return this.#shared(`${kind} ${target}`, target, async () => ({
+      kind,
+      options: await standbyRepositoryOptionsOf(standbyTargetOf(target), this.#options),
+    }));
   }
 
   async #followedMark(): Promise<NodeTargets['followedMark']> {
-    try {
-      const record = await standbyRecordAt(askerOf(this.#node));
-      if (record === undefined) return null;
-      return await readMark(await standbyRepositoryOptionsOf(followedTarget(record, this.#options), this.#options));
-    } catch {
-      // The target may be lost with the primary's region.
-      return null;
-    }
+    const record = await standbyRecordAt(askerOf(this.#node));
+    return record === undefined ? null : (await this.#read(followedTarget(record, this.#options), 'mark')).mark;
   }
 
-  #shared(key: string, target: string, find: () => Promise<Findings>): Promise<TargetReport> {
+  #shared(key: string, target: string, prepare: () => Promise<Trial>): Promise<TargetReport> {
     const known = this.#underWay.get(key);
     if (known !== undefined) return known;
-    const report = find().then(
-      (findings) => ({ target, failure: null, ...findings }),
-      (error: unknown) => failed(target, describeError(error)),
-    );
+    const report = prepare()
+      .then(runAside)
+      .then(
+        (findings) => ({ target, failure: null, ...findings }),
+        (error: unknown) => failed(target, describeError(error)),
+      );
     this.#underWay.set(key, report);
     return report.finally(() => this.#underWay.delete(key));
   }
