@@ -68,6 +68,11 @@ test.skipIf(!hasPostgres)(
     expect(await east.redis('INFO', 'replication')).toContain('accepts_writes:0');
     await expect(east.sql('INSERT INTO rows VALUES (2)')).rejects.toMatchObject({ code: '25006' });
 
+    expect(await east.run('standby', 'promote', '--yes')).toMatch(/^1 .*two clusters would take writes/s);
+    await expect
+      .poll(() => east.run('standby', 'follow', west.target, '--dry-run'), POLL)
+      .toMatch(/^0 .*would go on.*subscription is enabled/s);
+
     // The cluster keeps the report of the mark until its backup looks again.
     rmSync((await east.role())?.replacedBy?.file ?? '');
     expect(await east.run('standby', 'promote', '--yes')).toMatch(/^0 /);

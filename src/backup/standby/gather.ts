@@ -1,5 +1,6 @@
 /** Gathers what each command of `folkmoot standby` has to know, and lets cluster/standby/look-ahead.ts judge it. Nothing here changes a cluster. */
 import type { Obstacle } from '../../base/obstacles.ts';
+import type { Phase } from '../../cluster/catalog/standby-record.ts';
 import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { type ClusterFacts, lookAhead, primarySqlObstacles, wayBack } from '../../cluster/standby/look-ahead.ts';
 import type { SurveyRequest, TargetReport } from '../../cluster/standby/survey.ts';
@@ -8,18 +9,28 @@ import type { StandbyLink } from './standby-link.ts';
 
 const PLANNED_WAIT_MS = 15_000;
 /** A promotion is in a hurry, and its targets may be lost with the other region. So it also takes the last trial of its own target. */
-const HURRIED = { targets: { wait_ms: 1_000, ownAge_ms: 900_000 }, sqlWait_ms: 2_000 };
+const HURRIED = { wait_ms: 2_000, ownAge_ms: 900_000 };
 
 export interface SwitchOutlook {
   readonly obstacles: readonly Obstacle[];
   /** False where the old primary's own `--standby-of` is to count. */
   readonly isTargetNamed: boolean;
+  /** The primary has said what it would lose. */
+  readonly isSurveyed: boolean;
 }
 
-export async function beforePromotion(link: StandbyLink, isRehearsal: boolean): Promise<Obstacle[]> {
+export async function beforePromotion(link: StandbyLink, phase: Phase, isRehearsal: boolean): Promise<Obstacle[]> {
+  const { wait_ms } = HURRIED;
+  if (phase === 'demoting' || phase === 'demoted')
+    return lookAhead({
+      step: 'promote',
+      standby: await factsOf(link, { targets: { ownAge_ms: 0, wait_ms } }),
+      isRehearsal,
+    });
+  if (phase !== 'following') return [];
   const standby = await factsOf(link, {
-    targets: { ...HURRIED.targets, readsMark: !isRehearsal },
-    sql: { operation: isRehearsal ? 'rehearsal' : 'promotion', listsFiles: true, wait_ms: HURRIED.sqlWait_ms },
+    targets: { ...HURRIED, readsMark: !isRehearsal },
+    sql: { operation: isRehearsal ? 'rehearsal' : 'promotion', listsFiles: true, wait_ms },
   });
   return lookAhead({ step: 'promote', standby, isRehearsal });
 }
@@ -39,7 +50,11 @@ export async function beforeSwitch(own: StandbyLink, other: StandbyLink, target:
   // Beside release 0.5 nothing shows where an option leads, so it counts as it does there.
   const isTargetNamed =
     standby.survey !== null && primary.survey !== null && wayBack(standby, primary) !== 'configured';
-  return { obstacles: lookAhead({ step: 'switch', standby, primary }), isTargetNamed };
+  return {
+    obstacles: lookAhead({ step: 'switch', standby, primary }),
+    isTargetNamed,
+    isSurveyed: primary.survey !== null,
+  };
 }
 
 /** What has come into being while the operator read the question, or just before the primary became read-only. */

@@ -4,7 +4,7 @@ import type { PromotionRequest, StandbyRecord } from '../../cluster/catalog/stan
 import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { standbyHealth } from '../../cluster/standby/standby-health.ts';
 import type { StandbyState } from '../../cluster/standby/standby-service.ts';
-import { isFollowing, nextGeneration, successorOf } from '../../cluster/standby/transitions.ts';
+import { isFollowing, nextGeneration, stillCopying, successorOf } from '../../cluster/standby/transitions.ts';
 import type { Report } from '../progress.ts';
 import { FAILING_MS_MAX } from './catch-up.ts';
 import type { Sleep, StandbyLink } from './standby-link.ts';
@@ -20,20 +20,30 @@ export interface Pacing {
   readonly report: Report;
 }
 
+/** Throws where a promotion cannot begin, even by force. Changes nothing. */
+export async function checkPromotion(
+  standby: StandbyLink,
+  request: Omit<PromotionRequest, 'time_ms'>,
+): Promise<StandbyState> {
+  const first = await standby.state();
+  if (request.isAllOrNothing && (first.clusterVersion ?? 0) < ClusterVersion.v0_6) {
+    const cure = 'Upgrade all nodes of the standby, and run "folkmoot upgrade finish" if the version is held.';
+    throw new FolkmootError('WRONG_VERSION', '--all-or-nothing needs cluster version 6; nothing was changed', cure);
+  }
+  if (first.record.phase === 'copying') throw stillCopying();
+  if (first.record.phase === 'following') await standby.checkWhole();
+  if (!request.marks && first.record.phase === 'following' && first.record.point !== null)
+    await standby.checkSubscriptions();
+  return first;
+}
+
 /** Resolves with the record of the new primary. */
 export async function promote(
   standby: StandbyLink,
   request: Omit<PromotionRequest, 'time_ms'>,
   { sleep, report }: Pacing,
 ): Promise<StandbyRecord> {
-  const first = await standby.state();
-  if (request.isAllOrNothing && (first.clusterVersion ?? 0) < ClusterVersion.v0_6) {
-    const cure = 'Upgrade all nodes of the standby, and run "folkmoot upgrade finish" if the version is held.';
-    throw new FolkmootError('WRONG_VERSION', '--all-or-nothing needs cluster version 6; nothing was changed', cure);
-  }
-  if (first.record.phase === 'following') await standby.checkWhole();
-  if (!request.marks && first.record.phase === 'following' && first.record.point !== null)
-    await standby.checkSubscriptions();
+  const first = await checkPromotion(standby, request);
   let record = await standby.change({
     type: 'request-promotion',
     steps: first.record.steps,

@@ -3,7 +3,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { PostgresRole } from '../../backup/sql/role.ts';
 import { afterDemotion, beforeFollowing, beforePromotion, beforeSwitch } from '../../backup/standby/gather.ts';
-import { checkSwitch, follow, hasHandedOver, promote, switchOver } from '../../backup/standby/promotion.ts';
+import {
+  checkPromotion,
+  checkSwitch,
+  follow,
+  hasHandedOver,
+  promote,
+  switchOver,
+} from '../../backup/standby/promotion.ts';
 import { StandbyLink } from '../../backup/standby/standby-link.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { type Obstacle, passObstacles } from '../../base/obstacles.ts';
@@ -44,13 +51,14 @@ export async function promoteStandby(context: CommandContext): Promise<ExitCode>
   const health = standbyHealth(record, note, now_ms);
   const marks = !options['keep-primary'];
   for (const line of standbyLines(health)) print(line);
-  if (!mayGoOn(context, record.phase === 'following' ? await beforePromotion(standby, !marks) : [])) return ExitCode.ok;
+  const catchesUp = isAllOrNothing || which === 'newest' || (which === 'auto' && health.delay_ms === 0);
+  const request = { catchesUp, marks, ...(isAllOrNothing && { isAllOrNothing }) };
+  if (options['dry-run']) await checkPromotion(standby, request);
+  if (!mayGoOn(context, await beforePromotion(standby, record.phase, !marks))) return ExitCode.ok;
   if (record.phase !== 'primary' && record.phase !== 'copying') {
     const risk = "Writes that have not reached the target stay behind, and the old primary's clients must be stopped. ";
     await confirm(options, `${marks && record.phase === 'following' ? risk : ''}Open this cluster for writes?`);
   }
-  const catchesUp = isAllOrNothing || which === 'newest' || (which === 'auto' && health.delay_ms === 0);
-  const request = { catchesUp, marks, ...(isAllOrNothing && { isAllOrNothing }) };
   const promoted = await promote(standby, request, { sleep, report: print });
   if (promoted.promotion?.shortfall) warn(`the target may have later restore points: ${promoted.promotion.shortfall}`);
   print(promotedLine(promoted));
@@ -73,9 +81,13 @@ export async function switchClusters(context: CommandContext): Promise<ExitCode>
   });
   const [own, other] = await Promise.all([standby.state(), primary.state()]);
   const target = checkSwitch(own, other, { standby: standby.clusterId, primary: primary.clusterId });
+  if (other.record.phase === 'demoting' || other.record.phase === 'demoted')
+    context.warn('the primary refuses writes until the switch is finished, or "folkmoot standby promote" is run on it');
+  const isHandedOver = hasHandedOver(other.record, standby.clusterId);
+  if (!isHandedOver) await standby.checkWhole();
   // After the handover nothing can be saved any more, and only finishing brings the writes back.
-  const { obstacles, isTargetNamed } = hasHandedOver(other.record, standby.clusterId)
-    ? { obstacles: [], isTargetNamed: true }
+  const { obstacles, isTargetNamed, isSurveyed } = isHandedOver
+    ? { obstacles: [], isTargetNamed: true, isSurveyed: false }
     : await beforeSwitch(standby, primary, target);
   if (!mayGoOn(context, obstacles)) return ExitCode.ok;
   const passed = [...obstacles];
@@ -87,9 +99,8 @@ export async function switchClusters(context: CommandContext): Promise<ExitCode>
   };
   await confirm(options, `Stop the writes at ${options.primary}, and take them at ${options.host}?`);
   print(promotedLine(await switchOver(standby, primary, { isTargetNamed, checkAgain }, { sleep, report: print })));
-  const outcome = passed.some(({ isBlocking }) => isBlocking)
-    ? 'switched in spite of the warnings'
-    : 'no write was lost';
+  const unforced = isSurveyed ? 'no write was lost' : 'the switch is finished';
+  const outcome = passed.some(({ isBlocking }) => isBlocking) ? 'switched in spite of the warnings' : unforced;
   print(`${outcome}; the cluster at ${options.primary} is now a standby of ${target}`);
   return ExitCode.ok;
 }

@@ -53,7 +53,7 @@ function promotionObstacles(standby: ClusterFacts, isRehearsal: boolean): Obstac
     const problem = `this cluster has handed over to ${successor}, and has none of the writes that that one may be taking`;
     obstacles.push(refusal(problem, 'Run the switch again to finish it, unless the other cluster is lost.'));
   }
-  if (record.phase !== 'following') return obstacles;
+  if (record.phase !== 'following') return [...obstacles, ...successors(standby)];
   if (record.isMixed) {
     const problem = 'a recovery has left this standby at no single moment, and it has not copied anew yet';
     obstacles.push(refusal(problem, 'Wait for the copy, unless the target is lost.'));
@@ -74,6 +74,17 @@ function rivals({ clusterId, record, note, survey }: ClusterFacts): Obstacle[] {
   if (problem === undefined) return [];
   const cure = 'Run "folkmoot standby follow TARGET" with the --backup-to of that cluster, unless it is lost too.';
   return [refusal(`${problem}, so two clusters would take writes`, cure)];
+}
+
+/** Of a demoted primary. The target is asked, since the cluster's report of a mark outlasts its deletion. */
+function successors({ record, survey }: ClusterFacts): Obstacle[] {
+  return byNodes(survey, ({ own }) => {
+    if (!own?.mark || own.mark.generation <= record.generation) return null;
+    return refusal(
+      `the cluster ${own.mark.clusterId} has been promoted in place of this one, so two clusters would take writes`,
+      `If that one is lost or was a drill, delete its mark, which "folkmoot standby status" names, from ${own.target}.`,
+    );
+  });
 }
 
 function switchObstacles(standby: ClusterFacts, primary: ClusterFacts): Obstacle[] {
@@ -142,10 +153,12 @@ function wayBackObstacles(standby: ClusterFacts, primary: ClusterFacts): Obstacl
 }
 
 function followObstacles(cluster: ClusterFacts): Obstacle[] {
-  const { survey } = cluster;
+  const { record, survey } = cluster;
   const ownTarget = ownTargetObstacles(cluster).map(asWarning);
   const followed = byNodes(survey, ({ named }) => named && followedTargetObstacle(cluster, named));
-  return [...followed, ...ownTarget, ...(survey?.sql.obstacles ?? []), ...unsurveyed(cluster, 'the cluster')];
+  // A cluster that has demoted itself is read-only, so nobody could disable a subscription, and following ends it.
+  const ofSql = (survey?.sql.obstacles ?? []).map((each) => (record.phase === 'primary' ? each : asWarning(each)));
+  return [...followed, ...ownTarget, ...ofSql, ...unsurveyed(cluster, 'the cluster')];
 }
 
 function followedTargetObstacle(

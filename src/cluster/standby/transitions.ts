@@ -174,15 +174,17 @@ function finished(record: StandbyRecord, { to, isCopy, number }: Step): StandbyR
   };
 }
 
+export function stillCopying(): FolkmootError {
+  return new FolkmootError(
+    'BAD_REQUEST',
+    'this standby has no restore point yet, since it is still copying',
+    'Wait until "folkmoot standby status" says that it follows.',
+  );
+}
+
 function requested(record: StandbyRecord, request: PromotionRequest): StandbyRecord | false {
   const { phase, steps } = record;
-  if (phase === 'copying') {
-    throw new FolkmootError(
-      'BAD_REQUEST',
-      'this standby has no restore point yet, since it is still copying',
-      'Wait until "folkmoot standby status" says that it follows.',
-    );
-  }
+  if (phase === 'copying') throw stillCopying();
   if (phase === 'primary') return !request.marks && record.owesMark === true && { ...record, owesMark: false };
   if (phase === 'promoting' || request.time_ms === record.withdrawn?.time_ms) return false;
   // No other cluster has taken over from one that is only demoted.
