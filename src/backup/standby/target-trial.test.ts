@@ -11,7 +11,7 @@ test("a target stays another cluster's although its newest restore point is dama
   onTestFinished(() => rmSync(target, { recursive: true }));
   const writer = await (await openRepository({ target }, { create: true })).openWriter('east');
   const seal = (time_ms: number) =>
-    writer.commit({ chain: writer.newChain(time_ms), parent: null, time_ms, parts: {} });
+    writer.commit({ chain: writer.newChain(time_ms), parent: null, time_ms, pause_ms: 0, parts: {} });
   await seal(1_000);
   writeFileSync(join(target, (await seal(2_000)).name), 'torn');
   await writer.close();
