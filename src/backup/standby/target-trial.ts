@@ -12,6 +12,9 @@ import { nullIfDamaged } from '../repository/writer-lease.ts';
 /** The one file that a standby writes to its own target. No release reads it as part of a backup. */
 const TOKEN = 'standby-trial';
 
+/** Of each chain, so many are tried in place of a damaged one. */
+const SPARE_SEALS = 10;
+
 export type Findings = Pick<TargetReport, 'owner' | 'mark' | 'token'>;
 
 /** Plain data, so that another process can run it. */
@@ -47,8 +50,11 @@ async function findingsAt(
     const repository = await repositoryOn(target, passphrase, how);
     const read = (ref: SealRef) => repository.readSeal(ref).catch(nullIfDamaged);
     let seal = await read(await repository.findSeal());
-    // A writer, too, goes by the newest one that can be read.
-    for (const ref of seal === null ? (await repository.seals()).reverse() : []) seal ??= await read(ref);
+    // A damaged one does not make the target empty. Any other says whose it is.
+    for (const chain of seal === null ? (await repository.chains()).reverse() : []) {
+      for (const ref of seal === null ? await repository.sealsFrom(chain, 1, SPARE_SEALS) : [])
+        seal ??= await read(ref);
+    }
     return seal;
   };
   const [seal, { promotion }, token] = await Promise.all([
