@@ -234,10 +234,10 @@ async function fullBackup(run: Run, goesOn: boolean, previousChain?: string): Pr
   }
 }
 
-async function prune({ writer, retention, report }: Run): Promise<void> {
-  if (retention === undefined) return;
-  for (const name of await writer.prune(retention, (line) => report(line, 'warning')))
-    report(`deleted the backup ${name}`);
+async function prune({ writer, retention, report, signal }: Run): Promise<void> {
+  const deleted = retention && (await writer.prune(retention, (line) => report(line, 'warning')));
+  for (const name of deleted ?? []) report(`deleted the backup ${name}`);
+  await writer.survey(signal);
 }
 
 async function savedProgress({ writer }: Run): Promise<{ name: string; saved: TabletsPart } | null> {

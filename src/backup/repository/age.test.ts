@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import { NO_DATA } from '../../cluster/backup/messages.ts';
 import { METADATA_TABLET } from '../../cluster/metadata/metadata.ts';
 import { backUp } from '../backup.ts';
-import { chainName } from './files.ts';
+import { Envelope } from './envelope.ts';
+import { chainName, Files } from './files.ts';
 import { NamedTarget, TABLET } from './named-target.test-support.ts';
 import { repositoryOn } from './repository.ts';
 import { parseRetention } from './retention.ts';
@@ -22,6 +23,18 @@ function targetOf(days: number, length: number): NamedTarget {
   return target;
 }
 
+/** With the index that a survey would leave, which would take minutes here. */
+async function surveyed(target: NamedTarget): Promise<NamedTarget> {
+  const files = new Files(target, new Envelope(undefined));
+  const chains = [...target.runs].map(([chain, [run]]) => [chain, run?.length ?? 0] as const);
+  const pages = await Promise.all(
+    chains.flatMap(([chain, last]) => [files.page(chain, 1, 2), files.page(chain, last, 1)]),
+  );
+  const seals = [...new Set(pages.flatMap((page) => page.seals.map(({ name }) => name)))];
+  await files.putJson('chains', { seals, seen: Object.fromEntries(chains), firstOpen: chains.at(-1)?.[0] });
+  return target;
+}
+
 async function costOf(target: NamedTarget, work: () => Promise<unknown>) {
   Object.assign(target, { requests: 0, listed: 0 });
   await work();
@@ -29,7 +42,7 @@ async function costOf(target: NamedTarget, work: () => Promise<unknown>) {
 }
 
 /** Until the first new restore point is reported. */
-async function backupCost(target: NamedTarget, follows: boolean) {
+async function backupCost(target: NamedTarget, follows: boolean, stops = follows) {
   const cutOf = (tablet: number) => ({ tablet, term: 1, index: 1 });
   const answers: Record<string, (args: never) => unknown> = {
     base: ({ tablet }) => ({ start: cutOf(tablet), next: null }),
@@ -53,7 +66,7 @@ async function backupCost(target: NamedTarget, follows: boolean) {
       report: (line) => {
         if (!line.startsWith('saved')) return;
         cost = { requests: target.requests, listed: target.listed };
-        if (follows) stop.abort();
+        if (stops) stop.abort();
       },
     }),
   );
@@ -72,7 +85,7 @@ function restoreCost(target: NamedTarget, time_ms?: number) {
 test.each([true, false])(
   'a backup (follow: %s) makes its first restore point as soon as in a new target',
   async (follows) => {
-    const [young, old] = [targetOf(1, 3), targetOf(DAYS, 86_400)];
+    const [young, old] = [targetOf(1, 3), await surveyed(targetOf(DAYS, 86_400))];
     for (const target of [young, old]) await backupCost(target, true);
     const [base, cost] = [await backupCost(young, follows), await backupCost(old, follows)];
     expect(cost.requests).toBeLessThanOrEqual(2 * base.requests);
@@ -85,7 +98,7 @@ test.each([
   ['a time long ago', NOW_MS - 0.55 * DAYS * DAY_MS + 500],
   ['a time after the last restore point', NOW_MS + DAY_MS],
 ])('a restore of %s begins as soon as in a new target', async (_what, time_ms) => {
-  const [young, old] = [targetOf(1, 3), targetOf(DAYS, 86_400)];
+  const [young, old] = [targetOf(1, 3), await surveyed(targetOf(DAYS, 86_400))];
   for (const target of [young, old]) await backupCost(target, true);
   const [base, cost] = [await restoreCost(young), await restoreCost(old, time_ms)];
   expect(cost.requests).toBeLessThanOrEqual(2 * base.requests);
@@ -94,15 +107,18 @@ test.each([
 
 test('a target that only release 0.5 has written costs one small request for each chain', async () => {
   const target = targetOf(DAYS, 86_400);
-  const costs = [
-    await restoreCost(target),
-    await restoreCost(target, NOW_MS - 0.55 * DAYS * DAY_MS),
-    await backupCost(target, true),
-  ];
-  for (const { requests, listed } of costs) {
+  for (const { requests, listed } of [await restoreCost(target), await backupCost(target, false, true)]) {
     expect(requests).toBeLessThan(DAYS + 100);
     expect(listed).toBeLessThan(30_000);
   }
+});
+
+test('a backup lists the seals of release 0.5 once, so that no restore to a time has to', async () => {
+  const [young, old] = [targetOf(1, 3), targetOf(20, 1_500)];
+  for (const target of [young, old]) await backupCost(target, false);
+  const [base, cost] = [await restoreCost(young), await restoreCost(old, NOW_MS - 20_000_500)];
+  expect(cost.requests).toBeLessThanOrEqual(2 * base.requests);
+  expect((await costOf(old, () => backupCost(old, false))).listed).toBeLessThan(10_000);
 });
 
 test('a year of single backups costs no more', async () => {

@@ -3,14 +3,15 @@
  * with what a listing of all seals gives. `BACKUP_SEEDS=N` tries more of them.
  */
 import { afterEach, expect, test, vi } from 'vitest';
+import { FolkmootError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { chainName, sealsAmong } from './files.ts';
 import { NamedTarget } from './named-target.test-support.ts';
-import { CLOCK_TOLERANCE_MS, credibleUntil, epochOf, sealAt } from './order.ts';
+import { credibleUntil, epochOf, sealAt, wrongTimes } from './order.ts';
 import { Outline } from './outline.ts';
 import { repositoryOn } from './repository.ts';
 import { keptChains, parseRetention } from './retention.ts';
-import type { SealRef } from './types.ts';
+import type { Seal, SealRef } from './types.ts';
 
 const SEEDS = Number(process.env['BACKUP_SEEDS'] ?? 12);
 const HOUR_MS = 3_600_000;
@@ -103,6 +104,7 @@ class History {
     const time_ms = this.now_ms + this.#error_ms;
     const chain = parent?.chain ?? writer.newChain(time_ms);
     const { name } = await writer.commit({ chain, parent, time_ms, pause_ms: 0, clusterVersion: 5, parts: {} });
+    if (this.#count % 2 === 0) await writer.survey();
     await writer.close();
     const seals = await this.all();
     expect(seals.at(-1)?.name).toBe(name);
@@ -132,13 +134,9 @@ test(
           (await repositoryOn(history.target, undefined, {})).findSeal(time_ms).catch(() => undefined);
         expect(await find()).toEqual(seals.at(-1));
         const time_ms = history.pick(history.times) ?? 0;
-        if (!history.hasWrongClocks) {
-          for (const asked_ms of [time_ms, time_ms + history.pick([-1, 500, HOUR_MS, -HOUR_MS, DAY_MS])])
+        for (const near_ms of [time_ms, history.pick(seals).time_ms])
+          for (const asked_ms of [near_ms, near_ms + history.pick([-1, 500, HOUR_MS, -HOUR_MS, DAY_MS])])
             expect(await find(asked_ms)).toEqual(sealAt(seals, asked_ms));
-        } else if (sealAt(seals, time_ms)?.time_ms === time_ms) {
-          // A clock that has fallen back shows a time twice.
-          expect(time_ms - ((await find(time_ms))?.time_ms ?? 0)).toBeLessThanOrEqual(CLOCK_TOLERANCE_MS);
-        }
       }
     }),
 );
@@ -175,4 +173,66 @@ test('an index that is damaged, or names chains that are gone, changes no answer
   expect(await newest()).toEqual((await history.all()).at(-1));
   history.target.files.set('chains', Buffer.from('half'));
   expect(await newest()).toEqual((await history.all()).at(-1));
+});
+
+const START_MS = Date.parse('2026-01-01T00:00Z');
+
+/** Three chains with a seal a second. In the middle of the first, ten seals are dated into a pause between the other two. */
+const TIMES = [0, 1, 3].map((day) =>
+  Array.from({ length: day === 0 ? 600 : 5 }, (_, at) => {
+    const isWrong = at >= 100 && at < 110;
+    return START_MS + (isWrong ? 2 : day) * DAY_MS + at * 1_000;
+  }),
+);
+
+async function writeTimes(target: NamedTarget): Promise<void> {
+  const writer = await (await repositoryOn(target, undefined, { create: true })).openWriter('one');
+  for (const times of TIMES) {
+    const seal = { chain: writer.newChain(times[0] ?? 0), pause_ms: 0, clusterVersion: 5, parts: {} };
+    let parent: Seal | null = null;
+    for (const time_ms of times) parent = await writer.commit({ ...seal, parent, time_ms });
+  }
+  await writer.close();
+}
+
+test.each(['this release', 'release 0.5'])(
+  'a clock that was wrong for a moment under %s is noticed',
+  async (who) => {
+    const target = new NamedTarget();
+    await writeTimes(target);
+    if (who === 'release 0.5') target.files.delete('chains');
+    const seals = sealsAmong([...(await target.list('seals')).keys()]);
+    const time_ms = START_MS + 2.5 * DAY_MS;
+    for (const asked_ms of who === 'release 0.5' ? [time_ms] : [time_ms, undefined]) {
+      const lines: string[] = [];
+      const found = await (await repositoryOn(target, undefined, {})).findSeal(asked_ms, (line) => lines.push(line));
+      expect(found).toEqual(sealAt(seals, asked_ms ?? Number.POSITIVE_INFINITY));
+      expect(lines).toEqual(wrongTimes(seals, Date.now()));
+    }
+  },
+  60_000,
+);
+
+test('a time in a chain whose deletion was broken off gives a seal that is left', async () => {
+  const target = new NamedTarget();
+  await writeTimes(target);
+  const all = async () => sealsAmong([...(await target.list('seals')).keys()]);
+  const chain = (await all()).at(-6)?.chain;
+  for (const seal of await all()) if (seal.chain === chain && seal.number > 1) await target.remove(seal.name);
+  const time_ms = START_MS + 1.5 * DAY_MS;
+  expect(await (await repositoryOn(target, undefined, {})).findSeal(time_ms)).toEqual(sealAt(await all(), time_ms));
+}, 60_000);
+
+test('an index that cannot be read or written stops neither a backup nor a restore', async () => {
+  class Refusing extends NamedTarget {
+    override read = (name: string) => (name === 'chains' ? refuse() : super.read(name));
+    override write = (name: string, bytes: Buffer) => (name === 'chains' ? refuse() : super.write(name, bytes));
+  }
+  const refuse = () => Promise.reject(new FolkmootError('BACKUP_TARGET_REFUSED', 'EACCES', 'None.'));
+  const target = new Refusing();
+  const writer = await (await repositoryOn(target, undefined, { create: true })).openWriter('one');
+  const seal = { chain: writer.newChain(START_MS), time_ms: START_MS, pause_ms: 0, clusterVersion: 5, parts: {} };
+  const { name } = await writer.commit({ ...seal, parent: null });
+  await writer.close();
+  expect(await (await repositoryOn(target, undefined, {})).findSeal()).toMatchObject({ name });
 });

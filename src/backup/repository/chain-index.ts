@@ -7,14 +7,16 @@
  *    its epoch between seeing and adding. So once a chain has a third seal, no later place can appear in an earlier chain.
  * 3. The file `chains` saves requests, and the listings decide. It has names that were listed once, and the earliest chain that was
  *    still open after a confirmed seal. Both stay true when the file is old, as after a release that does not write it.
+ * 4. A clock may have been wrong for any seal. So a time is searched for only in a chain whose names have all been seen, by its writer
+ *    or in a listing. Its marks then have its earliest and its latest time, and show whether a time has gone back.
  */
+import { FolkmootError } from '../../base/errors.ts';
 import { Envelope } from './envelope.ts';
 import { type Files, sealsAmong } from './files.ts';
 import { byPlace, CLOCK_TOLERANCE_MS, hasOwnPlace, joined, sealAt } from './order.ts';
-import { around, beyond, FORK_SEALS, tailOf } from './seal-search.ts';
+import { around, FORK_SEALS, PAGE_SEALS, tailOf } from './seal-search.ts';
 import { inBatches } from './target.ts';
 import type { SealRef } from './types.ts';
-import { nullIfDamaged } from './writer-lease.ts';
 
 const NAME = 'chains';
 /** Names are no secret, and the history is checked before the passphrase. */
@@ -24,8 +26,18 @@ const CLOSING = 3;
 
 interface Stored {
   readonly seals: readonly string[];
+  readonly seen: Readonly<Record<string, number>>;
   readonly firstOpen: string;
 }
+
+interface Known {
+  /** See `marksOf`. */
+  readonly marks: readonly SealRef[];
+  /** They were chosen among all seals up to this number, with which the chain once ended; or 0. */
+  readonly seen: number;
+}
+
+const UNKNOWN: Known = { marks: [], seen: 0 };
 
 interface Chain {
   readonly name: string;
@@ -37,9 +49,10 @@ interface Chain {
 
 export class ChainIndex {
   readonly #files: Files;
-  /** Of each chain, the seals before the closing one, and the last that is known. */
-  readonly #known = new Map<string, readonly SealRef[]>();
+  readonly #known = new Map<string, Known>();
   #firstOpen = '';
+  /** A listing has shown seals that the file does not count as seen. */
+  #hasNews = false;
   #loading: Promise<void> | undefined;
 
   constructor(files: Files) {
@@ -64,49 +77,84 @@ export class ChainIndex {
     return sealsOf(chains);
   }
 
-  /** The landmarks, and the seals next to that time unless a clock was wrong. */
+  /** The landmarks, and the last seal up to that time. */
   async landmarksAround(time_ms: number): Promise<SealRef[]> {
     const chains = await this.#withNewest();
     const closed = this.#closedAmong(chains);
-    const begun = chains.filter(({ seals }) => sealAt(seals, time_ms) !== undefined);
-    for (const chain of begun.toReversed()) {
-      if (chain !== begun.at(-1) && closed.has(chain) && isShort(chain)) continue;
-      const guessed = chain.isListed ? null : await beyond(this.#files, chain.seals, time_ms);
-      if (guessed === null) await this.#list(chain);
-      chain.seals = await around(this.#files, guessed ?? chain.seals, time_ms);
-      const isPastStart = time_ms - (chain.seals[0]?.time_ms ?? time_ms) > CLOCK_TOLERANCE_MS;
-      if (isPastStart && (sealAt(chain.seals, time_ms)?.number ?? 0) >= CLOSING) break;
+    const trusted = new Set<Chain>();
+    for (const chain of chains) {
+      if (closed.has(chain) && this.#isSeen(chain) && !spans(chain, time_ms)) trusted.add(chain);
+      else await this.#search(chain, time_ms);
     }
-    return sealsOf(chains);
+    for (;;) {
+      const seals = sealsOf(chains);
+      const found = sealAt(seals, time_ms);
+      // A deletion may have been broken off since its marks were chosen.
+      const chain = chains.find(({ name }) => name === found?.chain);
+      if (chain === undefined || !trusted.delete(chain)) return seals;
+      await this.#search(chain, time_ms);
+    }
   }
 
   async lastOf(chain: string): Promise<SealRef | undefined> {
-    return (await tailOf(this.#files, chain, this.#known.get(chain)?.at(-1)?.number ?? 1)).at(-1);
+    return (await tailOf(this.#files, chain, this.#known.get(chain)?.marks.at(-1)?.number ?? 1)).at(-1);
   }
 
   /** All its seals, oldest first. */
   async whole(chain: string): Promise<SealRef[]> {
     const seals = await this.#files.seals(chain);
-    this.#remember(chain, seals);
+    this.#hasNews ||= this.#known.get(chain)?.seen !== seals.at(-1)?.number;
+    this.#remember(chain, seals, seals.at(-1)?.number ?? 0);
     return seals;
   }
 
   /** By the writer, when a seal has been confirmed. */
   sealed(seal: SealRef): void {
     const known = this.#known.get(seal.chain);
-    if (known !== undefined) this.#remember(seal.chain, joined(known, [seal]));
+    if (known === undefined) return;
+    this.#remember(seal.chain, joined(known.marks, [seal]), seal.number === known.seen + 1 ? seal.number : known.seen);
   }
 
   /** After `sealed`. Neither this writer nor a later one will add to a chain before `firstOpen`. */
   async save(firstOpen: string): Promise<void> {
     const chains = await this.#chains();
     const closed = this.#closedAmong(chains);
-    // A closed chain that is known to be short is not listed again.
-    await this.#listEnds(before(chains, firstOpen).filter((chain) => !closed.has(chain) && isShort(chain)));
+    // A closed chain is taken to end where it was seen to end.
+    await this.#listEnds(chains.filter((chain) => !closed.has(chain) && this.#known.get(chain.name)?.seen));
     this.#firstOpen = firstOpen;
-    const seals = chains.flatMap((chain) => marksOf(chain.seals).map(({ name }) => name));
-    const content = Buffer.from(JSON.stringify({ seals, firstOpen } satisfies Stored));
+    await this.#store();
+  }
+
+  /** By the writer: lists the chains that have seals which nobody has seen, such as those of release 0.5, so that no restore has to. */
+  async survey(signal?: AbortSignal): Promise<void> {
+    for (const chain of await this.#chains())
+      if (!this.#isSeen(chain) && !signal?.aborted) await this.whole(chain.name);
+    if (this.#hasNews) await this.#store();
+  }
+
+  async #store(): Promise<void> {
+    const known = [...this.#known];
+    const seals = known.flatMap(([, { marks }]) => marks.map(({ name }) => name));
+    const seen = Object.fromEntries(known.map(([chain, each]) => [chain, each.seen]));
+    const content = Buffer.from(JSON.stringify({ seals, seen, firstOpen: this.#firstOpen } satisfies Stored));
+    this.#hasNews = false;
     await this.#files.target.write(NAME, await PLAIN.wrap(NAME, content));
+  }
+
+  #isSeen({ name }: Chain): boolean {
+    const { marks, seen } = this.#known.get(name) ?? UNKNOWN;
+    return seen === (marks.at(-1)?.number ?? 0);
+  }
+
+  /** Leaves it with its marks and its last seal up to that time. */
+  async #search(chain: Chain, time_ms: number): Promise<void> {
+    if (this.#isSeen(chain)) await this.#list(chain);
+    let { seals } = chain;
+    if (!this.#isSeen(chain) || (spans(chain, time_ms) && lastFall(seals, 0).length > 0))
+      seals = await this.whole(chain.name);
+    else if (spans(chain, time_ms)) seals = await around(this.#files, seals, time_ms);
+    const found = sealAt(seals, time_ms);
+    chain.seals = joined(marksOf(seals), found === undefined ? [] : [found]);
   }
 
   async #withNewest(): Promise<Chain[]> {
@@ -147,9 +195,9 @@ export class ChainIndex {
     for (const name of this.#known.keys()) if (!names.has(name)) this.#known.delete(name);
     const chains = await inBatches([...names], async (name): Promise<Chain> => {
       const known = this.#known.get(name);
-      if (known !== undefined) return { name, seals: known, isListed: false };
+      if (known !== undefined) return { name, seals: known.marks, isListed: false };
       const { seals, isLast } = await this.#files.page(name, 1, FORK_SEALS);
-      this.#remember(name, seals);
+      this.#remember(name, seals, isLast ? (seals.at(-1)?.number ?? 0) : 0);
       return { name, seals, isListed: isLast };
     });
     return chains
@@ -162,38 +210,50 @@ export class ChainIndex {
   }
 
   async #load(): Promise<void> {
-    const file = await this.#files.target.read(NAME);
-    const content = file && (await PLAIN.unwrap(NAME, file).catch(nullIfDamaged));
+    const content = await this.#files.target
+      .read(NAME)
+      .then((file) => file && PLAIN.unwrap(NAME, file))
+      .catch((error: unknown) => {
+        // The listings do without it. But a server that is away is not waited for twice.
+        if (error instanceof FolkmootError && error.code !== 'BACKUP_TARGET_UNREACHABLE') return null;
+        throw error;
+      });
     if (content === null) return;
-    const { seals, firstOpen } = JSON.parse(String(content)) as Stored;
-    for (const seal of sealsAmong(seals)) this.#known.set(seal.chain, [...(this.#known.get(seal.chain) ?? []), seal]);
+    const { seals, seen, firstOpen } = JSON.parse(String(content)) as Stored;
+    for (const seal of sealsAmong(seals)) {
+      const { marks } = this.#known.get(seal.chain) ?? UNKNOWN;
+      this.#known.set(seal.chain, { marks: [...marks, seal], seen: seen[seal.chain] ?? 0 });
+    }
     this.#firstOpen = firstOpen;
   }
 
   async #list(chain: Chain): Promise<void> {
     if (chain.isListed) return;
-    const tail = await tailOf(this.#files, chain.name, chain.seals.at(-1)?.number ?? 1);
-    const hasHead = tail.length === 0 || tail.some(({ number }) => number === 1);
-    chain.seals = hasHead ? tail : joined((await this.#files.page(chain.name, 1, FORK_SEALS)).seals, tail);
+    const { marks, seen } = this.#known.get(chain.name) ?? UNKNOWN;
+    const reached = marks.at(-1)?.number ?? 1;
+    const tail = await tailOf(this.#files, chain.name, reached - seen <= PAGE_SEALS / 2 ? seen : reached);
+    const numbers = new Set(tail.map(({ number }) => number));
+    const [from, last] = [Math.min(...numbers), tail.at(-1)?.number ?? 0];
+    const head = tail.length === 0 || from === 1 ? [] : (await this.#files.page(chain.name, 1, FORK_SEALS)).seals;
+    // Marks of a chain that has lost its end may have stood for seals that are left.
+    const isCut = last < reached;
+    const between = isCut ? [] : marks.filter(({ number }) => number > (head.at(-1)?.number ?? 0) && number < from);
+    const isSeen = from <= Math.max(1, isCut ? 0 : seen) && numbers.size > last - from;
+    chain.seals = joined([...head, ...between], tail);
     chain.isListed = true;
-    this.#remember(chain.name, chain.seals);
+    this.#remember(chain.name, chain.seals, isSeen ? last : isCut ? 0 : seen);
   }
 
   async #listEnds(chains: readonly Chain[]): Promise<void> {
-    await inBatches(
-      chains.filter(({ isListed }) => !isListed),
-      async (chain) => {
-        await this.#list(chain);
-        chain.seals = marksOf(chain.seals);
-        // A search for a time needs more than these.
-        chain.isListed = isShort(chain);
-      },
-    );
+    await inBatches(chains, async (chain) => {
+      await this.#list(chain);
+      chain.seals = marksOf(chain.seals);
+    });
   }
 
-  #remember(chain: string, seals: readonly SealRef[]): void {
+  #remember(chain: string, seals: readonly SealRef[], seen: number): void {
     if (seals.length === 0) this.#known.delete(chain);
-    else this.#known.set(chain, marksOf(seals));
+    else this.#known.set(chain, { marks: marksOf(seals), seen });
   }
 }
 
@@ -206,12 +266,29 @@ function fullOf({ seals }: Chain): SealRef | undefined {
   return seals.findLast(({ number }) => number === 1);
 }
 
-function isShort({ seals }: Chain): boolean {
-  return seals.every(({ number }) => number < CLOSING);
+/** Whether it has times on both sides of this one. */
+function spans({ seals }: Chain, time_ms: number): boolean {
+  return seals.some((seal) => seal.time_ms <= time_ms) && seals.some((seal) => seal.time_ms > time_ms);
 }
 
+/** Of one chain: the seals before the closing one, the last, those with the earliest and the latest time, and where time last went back. */
 function marksOf(seals: readonly SealRef[]): SealRef[] {
-  return seals.filter(({ number }, at) => number < CLOSING || at === 0 || at === seals.length - 1);
+  if (seals.length === 0) return [];
+  const marks = new Set([
+    seals[0],
+    seals.at(-1),
+    seals.reduce((a, b) => (b.time_ms < a.time_ms ? b : a)),
+    sealAt(seals, Number.POSITIVE_INFINITY),
+    ...lastFall(seals, 0),
+    ...lastFall(seals, CLOCK_TOLERANCE_MS),
+  ]);
+  return seals.filter((seal) => seal.number < CLOSING || marks.has(seal));
+}
+
+/** The last two neighbours between which time goes back by more than that; or none. */
+function lastFall(seals: readonly SealRef[], tolerance_ms: number): SealRef[] {
+  const at = seals.findLastIndex(({ time_ms }, next) => (seals[next - 1]?.time_ms ?? 0) - time_ms > tolerance_ms);
+  return at < 0 ? [] : seals.slice(at - 1, at + 1);
 }
 
 function sealsOf(chains: readonly Chain[]): SealRef[] {

@@ -77,11 +77,6 @@ export function credibleUntil(seals: readonly SealRef[], now_ms: number): number
   return latestTime(seals, now_ms) + CLOCK_TOLERANCE_MS;
 }
 
-/** Whether the times of these seals contradict their order. A time can then be in any chain. */
-export function hasContradiction(seals: readonly SealRef[]): boolean {
-  return wrongTimes(seals, Number.POSITIVE_INFINITY).length > 0;
-}
-
 /** One line for each chain that has a time which cannot be true, or contradicts that of the next seal. */
 export function wrongTimes(seals: readonly SealRef[], now_ms: number): string[] {
   const lines = new Map<string, string>();

@@ -7,7 +7,7 @@ import { checkFormat, damaged, Envelope, FIRST_FORMAT, PLAIN_FORMAT } from './en
 import { DESCRIPTION, Files, objectName, sealsAmong } from './files.ts';
 import { FolderTarget } from './folder-target.ts';
 import { checkDescribed, checkHistory } from './history.ts';
-import { byPlace, hasContradiction, sealAt, wrongTimes } from './order.ts';
+import { byPlace, sealAt, wrongTimes } from './order.ts';
 import { Outline } from './outline.ts';
 import { standbyClaim, whileClaimed } from './reader-claims.ts';
 import { PAGE_SEALS } from './seal-search.ts';
@@ -149,24 +149,13 @@ async function* eachChain(index: ChainIndex, warn?: (text: string) => void): Asy
   for (const line of wrongTimes(outline.seals(), Date.now())) warn?.(line);
 }
 
-/** Oldest first. The last one up to that time is among them. */
-async function sealsAround(index: ChainIndex, time_ms: number): Promise<SealRef[]> {
-  const landmarks = await index.landmarksAround(time_ms);
-  if (!hasContradiction(landmarks)) return landmarks;
-  for await (const seals of eachChain(index)) {
-    const oldest = seals.reduce((a, b) => (b.time_ms < a.time_ms ? b : a));
-    landmarks.push(sealAt(seals, time_ms) ?? oldest);
-  }
-  return landmarks.sort(byPlace);
-}
-
 async function findSeal(
   index: ChainIndex,
   location: string,
   time_ms?: number,
   warn?: (text: string) => void,
 ): Promise<SealRef> {
-  const seals = await (time_ms === undefined ? index.landmarks() : sealsAround(index, time_ms));
+  const seals = await (time_ms === undefined ? index.landmarks() : index.landmarksAround(time_ms));
   if (seals.length === 0) throw noBackup(location);
   if (warn !== undefined) for (const line of wrongTimes(seals, Date.now())) warn(line);
   const found = time_ms === undefined ? seals.at(-1) : sealAt(seals, time_ms);

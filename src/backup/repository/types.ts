@@ -212,5 +212,7 @@ export interface RepositoryWriter {
   removeUnsealed(kept: readonly ObjectRef[]): Promise<void>;
   /** Deletes the chains that the rule does not keep. Gives their names. Throws BACKUP_DAMAGED instead if the newest full backup is not whole. Only warns if the claims of readers cannot be listed. */
   prune(rule: RetentionRule, warn?: (text: string) => void): Promise<string[]>;
+  /** Notes the times of seals that the index lacks, which a restore to a time would else have to list. */
+  survey(signal?: AbortSignal): Promise<void>;
   close(): Promise<void>;
 }

@@ -127,10 +127,11 @@ export class Writer implements RepositoryWriter {
     if (number === 1) this.#current = chain;
     if (this.#isIndexed && number !== 1 && number % SEALS_PER_INDEX !== 0) return;
     this.#isIndexed = true;
-    // The seal is saved, and an index that is old or missing only costs requests.
-    await this.#index.save(firstOpen).catch((error: unknown) => {
-      if (!(error instanceof FolkmootError)) throw error;
-    });
+    await this.#index.save(firstOpen).catch(withoutIndex);
+  }
+
+  survey(signal?: AbortSignal): Promise<void> {
+    return this.#index.survey(signal).catch(withoutIndex);
   }
 
   /** The target may have been emptied or unmounted under a backup that runs for months. */
@@ -312,6 +313,11 @@ async function newestReadableSeal(files: Files, index: ChainIndex): Promise<Seal
     if (seal !== null) return seal;
   }
   return null;
+}
+
+/** An index that is old or missing only costs requests. */
+function withoutIndex(error: unknown): void {
+  if (!(error instanceof FolkmootError)) throw error;
 }
 
 /** Times in a chain ascend although the nodes' clocks differ a little. But one that was far ahead is not carried on. */
