@@ -1,5 +1,5 @@
 /** Where the keys for a bucket come from. No failure here quotes a key or a token, since every user may read it. */
-import { exec } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { decodeText } from '../../base/decode-text.ts';
 import { errnoOf, FolkmootError } from '../../base/errors.ts';
@@ -10,6 +10,7 @@ import type { S3Keys, S3Options, WebIdentity } from './types.ts';
 
 const STS_IDLE_MS = 10_000;
 const COMMAND_MS = 30_000;
+const OUTPUT_BYTES_MAX = 1024 * 1024;
 /** Every role allows sessions of an hour. No keys are used for longer without asking again. */
 const SESSION_MS = 3_600_000;
 const RENEW_AGAIN_MS = 10_000;
@@ -156,15 +157,36 @@ function runCommand(command: string): Promise<Grant> {
   const cure =
     'Run --s3-credentials-command as this user. It has to print JSON with "Version": 1, AccessKeyId and SecretAccessKey.';
   return new Promise((resolve, reject) => {
-    exec(command, { env, timeout: COMMAND_MS, killSignal: 'SIGKILL' }, (error, output) => {
-      const grant = error === null ? parseGrant(output) : null;
-      if (grant !== null) return resolve(grant);
-      const end = error?.killed
-        ? `has not ended within ${COMMAND_MS / 1_000} s`
-        : `has ended with ${error?.signal ?? error?.code}`;
+    // In a process group of its own, or each attempt would leave behind what a pipeline or a script has started.
+    const detached = process.platform !== 'win32';
+    const child = spawn(command, { env, shell: true, detached, stdio: ['ignore', 'pipe', 'ignore'] });
+    const fail = (why: string): void => {
+      clearTimeout(timer);
       // Like a refusal by STS it says nothing about the bucket, so a promotion waits.
-      reject(noKeys(`the command ${error === null ? 'has not printed keys' : end}`, cure, ErrorAnswer));
-    }).stdin?.end();
+      reject(noKeys(`the command ${why}`, cure, ErrorAnswer));
+    };
+    const end = (why: string): void => {
+      fail(why);
+      child.stdout.destroy();
+      try {
+        if (child.pid !== undefined) process.kill(detached ? -child.pid : child.pid, 'SIGKILL');
+      } catch {
+        // It has ended meanwhile.
+      }
+    };
+    const timer = setTimeout(() => end(`has not ended within ${COMMAND_MS / 1_000} s`), COMMAND_MS);
+    let output = Buffer.alloc(0);
+    child.on('error', (error) => fail(`cannot be started (${errnoOf(error)})`));
+    child.stdout?.on('data', (bytes: Buffer) => {
+      output = Buffer.concat([output, bytes]);
+      if (output.length > OUTPUT_BYTES_MAX) end('has printed too much');
+    });
+    child.on('close', (code, signal) => {
+      const grant = code === 0 ? parseGrant(String(output)) : null;
+      if (grant === null) return fail(code === 0 ? 'has not printed keys' : `has ended with ${signal ?? code}`);
+      clearTimeout(timer);
+      resolve(grant);
+    });
   });
 }
 

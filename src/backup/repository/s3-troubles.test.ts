@@ -1,11 +1,13 @@
 /** Answers that AWS's own clients outlast, from servers on loopback. */
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { keySourceOf } from './s3-keys.ts';
 import { S3Target } from './s3-target.ts';
 import type { S3Options } from './types.ts';
 
@@ -167,3 +169,31 @@ test.each([
   expect(failure).toMatchObject({ code: 'BACKUP_TARGET_UNREACHABLE', message: expect.stringContaining(text) });
   expect([`${failure.message}${failure.cause}`.includes('hush'), requests]).toEqual([false, []]);
 });
+
+test('a command that floods is ended with all that it has started', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-keys-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const credentialsCommand = `(sleep 2; touch "${folder}/left") & yes hush`;
+  const keys = keySourceOf({ credentialsCommand } as S3Options);
+  const failure = await keys.current().catch((cause) => cause);
+  await delay(3_000);
+  expect(readdirSync(folder)).toEqual([]);
+  expect(failure.message).toMatch(/the command has printed too much$/);
+}, 20_000);
+
+test('a command that hangs is ended with all that it has started', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'folkmoot-keys-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const credentialsCommand = `(touch "${folder}/begun"; sleep 2; touch "${folder}/left") | cat`;
+  const failure = keySourceOf({ credentialsCommand } as S3Options)
+    .current()
+    .catch((cause) => cause);
+  while (readdirSync(folder).length === 0) await delay(10);
+  vi.advanceTimersByTime(30_000);
+  vi.useRealTimers();
+  await delay(3_000);
+  expect(readdirSync(folder)).toEqual(['begun']);
+  expect((await failure).message).toContain('has not ended within 30 s');
+}, 20_000);
