@@ -24,7 +24,7 @@ function replacedCluster(record: StandbyRecord = FIRST_PRIMARY) {
     const node = { leadsMetadata: true, adminPort: 0, status: () => ({ clusterId: 'east' }), backupRequest };
     const demotion = new SelfDemotion(node, isWanted, { warn: vi.fn() } as unknown as Logger);
     onTestFinished(() => demotion.stop());
-    return demotion.look();
+    return demotion.poll();
   };
   return { state, answers, change, look };
 }

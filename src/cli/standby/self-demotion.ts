@@ -13,7 +13,7 @@ import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
 import { askerOf, type ParentNode, standbyRecordAt } from '../backup/parent-node.ts';
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 /** No restore point has to have the last commit, and from `demoted` on the gateways acknowledge none. So SQL may be down. */
 const SQL_PATIENCE_MS = 5_000;
 
@@ -22,8 +22,8 @@ export class SelfDemotion {
   readonly #cluster: Asker;
   readonly #isWanted: boolean;
   readonly #log: Logger;
-  readonly #timer = setInterval(() => void this.look(), LOOK_MS).unref();
-  #isLooking = false;
+  readonly #timer = setInterval(() => void this.poll(), POLL_MS).unref();
+  #isPolling = false;
   #problem = '';
 
   constructor(node: ParentNode, isWanted: boolean, logger: Logger) {
@@ -38,9 +38,9 @@ export class SelfDemotion {
   }
 
   /** Never rejects. */
-  async look(): Promise<void> {
-    if (this.#isLooking || !this.#node.leadsMetadata) return;
-    this.#isLooking = true;
+  async poll(): Promise<void> {
+    if (this.#isPolling || !this.#node.leadsMetadata) return;
+    this.#isPolling = true;
     const end = new AbortController();
     try {
       await this.#advance(end.signal);
@@ -50,7 +50,7 @@ export class SelfDemotion {
       this.#problem = text;
     } finally {
       end.abort();
-      this.#isLooking = false;
+      this.#isPolling = false;
     }
   }
 
