@@ -39,7 +39,6 @@ interface ListenerContext extends PoolContext {
 export class Listeners {
   readonly #host: ListenerContext;
   readonly #databases = new Map<string, DatabaseListener>();
-  #refusedWrites = false;
 
   constructor(host: ListenerContext) {
     this.#host = host;
@@ -79,13 +78,9 @@ export class Listeners {
 
   /** Ten times a second, and when roles have moved. */
   sweep(): void {
-    // After a demotion, notifications are sent in the other cluster.
-    const { refusesWrites } = this.#host.routes;
-    const isDemoted = refusesWrites && !this.#refusedWrites;
-    this.#refusedWrites = refusesWrites;
     for (const [database, listener] of this.#databases) {
       if (listener.isUnused) this.#end(database);
-      else listener.sweep(isDemoted);
+      else listener.sweep();
     }
   }
 
@@ -114,6 +109,8 @@ class DatabaseListener {
   #connection: ServerConnection | null = null;
   #isReady = false;
   #isEnded = false;
+  /** The cluster has taken writes at the last sweep, or at a LISTEN since. */
+  #wasPrimary = false;
   #retryAt_ms = 0;
   /** When it first found the server full; null while it has not. */
   #fullSince_ms: number | null = null;
@@ -133,6 +130,7 @@ class DatabaseListener {
   }
 
   add(wish: Wish): void {
+    this.#wasPrimary ||= !this.#host.routes.refusesWrites;
     this.#waiting.push(wish);
     this.#advance();
   }
@@ -162,7 +160,11 @@ class DatabaseListener {
     this.#left.add(channel);
   }
 
-  sweep(isDemoted: boolean): void {
+  sweep(): void {
+    // After a demotion, notifications are sent in the other cluster.
+    const { refusesWrites } = this.#host.routes;
+    const isDemoted = refusesWrites && this.#wasPrimary;
+    this.#wasPrimary = !refusesWrites;
     const connection = this.#connection;
     if (connection !== null && (isDemoted || !this.#host.routes.isRight('primary', connection))) connection.destroy();
     this.#advance();
