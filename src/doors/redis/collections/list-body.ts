@@ -325,6 +325,11 @@ export class ListBody {
 
   #insertPage(position: string, page: Buffer): void {
     const large = this.#large;
+    const { next } = this;
+    assert(
+      next === undefined || (digit(next.front) < position && position < digit(next.back)),
+      'pages lie between the next positions',
+    );
     large.space.put(Order.position + position, page);
     addBytes(large, position, this.format.bytesOf(position, page));
     large.index.inserted(position, this.format.countOf(page));

@@ -6,6 +6,7 @@
  * Invariant: each end of a large list fits a page, so both are empty where pages have the format SINGLE (list-pages.ts).
  */
 
+import { assert } from '../../../base/assert.ts';
 import { threshold } from '../../../base/thresholds.ts';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ValueType } from '../keys/value.ts';
@@ -297,6 +298,8 @@ export class RedisList extends Collection {
   protected override largeValue(headEnd: number): Buffer {
     const next = this.#body?.next;
     if (next === undefined) return super.largeValue(headEnd);
+    assert(this.#frontCount <= this.packed.count, 'the front is among the packed elements');
+    assert(next.front < next.back, 'the next positions of the two ends do not cross');
     const value = this.packed.toValue(headEnd + ENDS_HEAD_BYTES);
     writeEndsHead(value, headEnd, next, this.#frontCount);
     return value;
