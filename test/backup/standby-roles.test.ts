@@ -178,6 +178,7 @@ test.skipIf(!hasS3())(
     await primary.redis('SET', 'key', 'saved');
     await primary.untilSealed();
     await primary.cluster.close();
+    // All four follow one primary, and only the first could be promoted without --force.
     const promote = ({ admin }: { admin: string }) =>
       new RunningCommand(['standby', 'promote', '--restore-point=newest', '--yes', '--force', `--host=${admin}`]);
 
