@@ -5,6 +5,7 @@ import { DISK_MUTATIONS } from './disk-mutations.ts';
 import type { Mutation } from './mutation.ts';
 import { ORDER_MUTATIONS } from './order-mutations.ts';
 import { PLACEMENT_MUTATIONS } from './placement-mutations.ts';
+import { RECEIPT_MUTATIONS } from './receipt-mutations.ts';
 import { RESHAPE_MUTATIONS } from './reshape-mutations.ts';
 import { SEARCH_MUTATIONS } from './search-mutations.ts';
 import { SLICE_MUTATIONS } from './slice-mutations.ts';
@@ -22,6 +23,7 @@ const FENCES = 'src/cluster/catalog/tablet-fences.ts';
 
 export const MUTATIONS: readonly Mutation[] = [
   ...ORDER_MUTATIONS,
+  ...RECEIPT_MUTATIONS,
   ...DISK_MUTATIONS,
   ...RESHAPE_MUTATIONS,
   ...SEARCH_MUTATIONS,

@@ -19,7 +19,9 @@ export function drawScenario(seed: number): Scenario {
   const storeSizes = { ...drawStoreSizes(prng.fork()), manifestBytes };
   const coldShare = new Prng(seed + 1).pick([0, 0.05, 0.3]);
   const heldUntil_ms = seed < STANDBY_SEED_FIRST ? new Prng(seed + 3).pick([0, 0, 0, 0, 2_000, Infinity]) : 0;
-  const swarm = drawSwarm(prng.fork(), (random) => ({ storeSizes, coldShare, heldUntil_ms, ...focus.shape(random) }));
+  const receiptBytes = new Prng(seed + 5).pick([0, 4_096, 1_048_576, 1_048_576]);
+  const apart = { storeSizes, coldShare, heldUntil_ms, receiptBytes };
+  const swarm = drawSwarm(prng.fork(), (random) => ({ ...apart, ...focus.shape(random) }));
   const schedule = drawSchedule(prng.fork(), swarm, focus);
   if (seed >= READ_ERRORS_SEED_FIRST && seed < STANDBY_SEED_FIRST)
     schedule.push(...drawReadErrors(new Prng(seed + 2), swarm));

@@ -41,6 +41,8 @@ export const SHARES = {
   searches: 1 / 32,
   /** Log entries for replicas that lag. */
   keptLog: 1 / 128,
+  /** The replies of forwarded writes, for nodes that have lost them. */
+  receipts: 1 / 128,
 } as const;
 
 export type Share = keyof typeof SHARES;

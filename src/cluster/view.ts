@@ -191,7 +191,7 @@ export interface Router {
   replyBacklog?(node: NodeId): ReplyBacklog | undefined;
   /** Registers the one handler of a service. It calls `respond` once, at any time. */
   serve(service: number, handler: (from: NodeId, request: Buffer, respond: (reply: Uint8Array) => void) => void): void;
-  /** Open until the connection with the node breaks, or the node cancels its calls. Their callers may have gone on by then. */
+  /** Open until the connection with the node breaks, or the node falls silent or cancels its calls. Their callers may have gone on by then. */
   linkWith?(node: NodeId): { readonly isOpen: boolean } | undefined;
   /** Closes what `linkWith` has given on that node, before any later call arrives there. The calls are still answered. */
   cancelCalls?(node: NodeId): void;

@@ -132,7 +132,8 @@ describe('a write batch', () => {
   });
 
   it.each([
-    ['unknown version', '020000'],
+    ['unknown version', '030000'],
+    ['too short', '02ff000000010000'],
     ['too short', '0100'],
     ['a count is too large', '01ffffffff0f00'],
     ['a count is too large', '010090ce00'],

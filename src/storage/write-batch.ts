@@ -11,7 +11,9 @@
  * All ranges are deleted first, then the entries are written: a key that is written after a range delete in the same
  * batch survives, one written before it is left out by the encoder.
  *
- * Version log: 1 = first.
+ * From cluster version 6 on, a log entry may have receipts (tablet/receipts/) in front of that. They change no key:
+ *
+ *   u8 2 | u32 length, little-endian | receipts | write batch of version 1
  */
 
 import { copyBytes } from '../base/copy-bytes.ts';
@@ -22,6 +24,9 @@ import { type ByteKey, KEY_BYTES_MAX, type KeyRange } from './ordered-store.ts';
 import { type ByteCursor, getVarint, putVarint, sizeOfVarint } from './varint.ts';
 
 const WRITE_BATCH_VERSION = 1;
+const WITH_RECEIPTS = 2;
+/** Where the receipts of an entry begin. */
+export const RECEIPTS_AT = 5;
 
 export interface WriteBatchVisitor {
   range(lo: ByteKey, hi: ByteKey): void;
@@ -46,8 +51,10 @@ export function encodeWriteBatch(
   entries: readonly { readonly key: ByteKey }[],
   values: readonly (Uint8Array | null | undefined)[],
   slab?: Slab,
+  receipts?: Uint8Array,
 ): Buffer {
-  let size = 1;
+  const start = receipts === undefined ? 0 : RECEIPTS_AT + receipts.length;
+  let size = start + 1;
   let count = 0;
   for (const range of ranges) size += sizeOfKey(range.lo) + sizeOfKey(range.hi);
   for (let i = 0; i < entries.length; i += 1) {
@@ -63,8 +70,12 @@ export function encodeWriteBatch(
   const last = size < ROOM_DATA_BYTES_MIN ? -1 : values.findIndex(isLarge);
   const inPlace = last < 0 ? null : claimRoom(values[last] as Uint8Array, size - (values[last] as Uint8Array).length);
   const out = inPlace ?? slab?.allocate(size) ?? Buffer.allocUnsafe(size);
-  out[0] = WRITE_BATCH_VERSION;
-  let at = putVarint(out, 1, ranges.length);
+  if (receipts !== undefined) {
+    out[0] = WITH_RECEIPTS;
+    copyBytes(receipts, 0, receipts.length, out, out.writeUInt32LE(receipts.length, 1));
+  }
+  out[start] = WRITE_BATCH_VERSION;
+  let at = putVarint(out, start + 1, ranges.length);
   at = putVarint(out, at, count);
   for (const range of ranges) at = putKey(out, putKey(out, at, range.lo), range.hi);
   for (let i = 0; i < entries.length; i += 1) {
@@ -90,6 +101,14 @@ function isLarge(value: Uint8Array | null | undefined): boolean {
   return value !== null && value !== undefined && value.length >= ROOM_DATA_BYTES_MIN;
 }
 
+/** Where the receipts of an entry end and its changes begin; 0 if it has no receipts. */
+export function receiptsEnd(data: Uint8Array): number {
+  if (data[0] !== WITH_RECEIPTS) return 0;
+  let length = 0;
+  for (let at = RECEIPTS_AT - 1; at > 0; at -= 1) length = length * 256 + (data[at] ?? 0);
+  return RECEIPTS_AT + length;
+}
+
 /**
  * Calls the visitor for every range, then for every entry. Throws `DamagedError` when the bytes are no write batch; the
  * visitor may then have seen a part of it.
@@ -109,9 +128,10 @@ export function decodeWriteBatch(data: Uint8Array, visitor: WriteBatchVisitor): 
 export function walkWriteBatch(data: Uint8Array, visitor: WriteBatchPlaces): void {
   const bytes = Buffer.isBuffer(data) ? data : Buffer.from(data.buffer, data.byteOffset, data.byteLength);
   const end = bytes.length;
-  if (end < 3) damaged('too short');
-  if (bytes[0] !== WRITE_BATCH_VERSION) damaged('unknown version');
-  const cursor: ByteCursor = { at: 1 };
+  const start = receiptsEnd(bytes);
+  if (end < start + 3) damaged('too short');
+  if (bytes[start] !== WRITE_BATCH_VERSION) damaged('unknown version');
+  const cursor: ByteCursor = { at: start + 1 };
   const ranges = getCount(bytes, cursor, end);
   const entries = getCount(bytes, cursor, end);
   // Two bytes is the least that either takes: a count that cannot be true is refused before any of it is applied.

@@ -14,7 +14,7 @@ function propose(station: Station, name: string): Probe[] {
   return probes;
 }
 
-it('operations of two lost leaderships at the same index of the log are all answered', async () => {
+it('what a lost leadership has proposed is given back, though the log never gets that far', async () => {
   const rig = new Rig(3);
   await rig.found([1, 2, 3]);
   const one = await rig.elect(1);
@@ -29,7 +29,7 @@ it('operations of two lost leaderships at the same index of the log are all answ
   next.tablet.raft.transferLeader(one.tablet.replica);
   next.host.markDirty(next.tablet);
   await rig.until(() => one.tablet.serving);
-  expect(first.some((probe) => probe.outcome === null)).toBe(true);
+  expect(first.map((probe) => probe.outcome)).toEqual(first.map(() => Outcome.notLeader));
   rig.partition([1], [2, 3]);
   const second = propose(one, 'b');
   expect(one.tablet.raft.lastIndex - second.length).toBeLessThan(firstEnd);

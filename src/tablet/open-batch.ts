@@ -80,5 +80,6 @@ export class OpenBatch {
     this.#operations = [];
     this.#prompt = [];
     this.#transaction.batch = null;
+    this.#transaction.receipts = undefined;
   }
 }

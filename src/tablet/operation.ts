@@ -4,6 +4,8 @@
  */
 import type { ByteKey, Visitor } from '../storage/ordered-store.ts';
 import type { DerivedStates } from './derived-states.ts';
+import type { ReceiptRoom } from './receipts/receipt-format.ts';
+import type { ReceiptMemory } from './receipts/receipt-memory.ts';
 
 /**
  * One serializable transaction on one tablet. `execute` runs on the leader, in the turn in which it was submitted, over the
@@ -29,7 +31,7 @@ export const Outcome = {
   done: 0,
   /** Certainly had no effect, because this replica does not lead (any more). Submit it again elsewhere. */
   notLeader: 1,
-  /** May or may not have had its effect, now or later. Never retried by the cluster. */
+  /** May or may not have had its effect, now or later. It is retried only if receipts prove that it has had none. */
   unknown: 2,
   /** A write that certainly had no effect: the tablet's queue of writes in flight, or for the store, is full. */
   overloaded: 3,
@@ -120,6 +122,14 @@ export interface Transaction {
   /** The cluster is a standby: a write would be refused as `readOnly`, and keys change without passing through a door. */
   readonly isReadOnly?: boolean;
   readonly disk?: DiskAccess | undefined;
+  /** On a leader: this operation has written. */
+  readonly wrote?: boolean;
+  /** On a leader: how much the log entry may grow without being refused. */
+  readonly spareBytes?: number;
+  /** On a leader: room for `length` bytes in the receipt of another node's call. It counts as a write, and is refused like one. */
+  addReceipt?(node: number, call: number, length: number): ReceiptRoom;
+  /** On a leader: the operation completes behind all that was evaluated before it. The memory then has those receipts. */
+  awaitReceipts?(): ReceiptMemory | undefined;
   /** The value or undefined. Shared with others: read it, never change it, copy it to keep a part of it for long. */
   get(key: ByteKey): Buffer | undefined;
   /**

@@ -3,7 +3,7 @@
  *
  * Invariants:
  *   1. Those in flight belong to the current leadership, are numbered without gaps, and commit in that order.
- *   2. When the leadership ends they become orphans, whose fate only the entry that commits at their index tells.
+ *   2. When the leadership ends they become orphans, whose fate the entry that commits at their index tells, or one of a later term before it.
  *   3. Every operation is completed once. A proposal that has timed out stays in flight, without its operations.
  */
 import { assert } from '../base/assert.ts';
@@ -37,6 +37,8 @@ export class Proposals {
   #inFlightBytes = 0;
   /** By log index. There may be several at one index: a log that this replica has lost may be the one that wins. */
   readonly #orphans = new Map<number, Proposal[]>();
+  /** No orphan of an earlier term is left. */
+  #settledTerm = 0;
 
   constructor(completions: Completions) {
     this.#completions = completions;
@@ -116,13 +118,22 @@ export class Proposals {
     this.#inFlightBytes = 0;
   }
 
-  /** Answers the orphans at the index of an entry that is applied. */
+  /** Answers the orphans whose fate an entry decides that is applied. */
   settleOrphans(entry: Entry): void {
-    const orphans = this.#orphans.size > 0 ? this.#orphans.get(entry.index) : undefined;
-    if (orphans === undefined) return;
-    this.#orphans.delete(entry.index);
+    if (this.#orphans.size === 0) return;
     // Where another entry took its place in the log it can never commit (log matching, thesis 3.5).
-    for (const orphan of orphans) this.#finish(orphan, orphan.term === entry.term ? Outcome.done : Outcome.notLeader);
+    for (const orphan of this.#orphans.get(entry.index) ?? [])
+      this.#finish(orphan, orphan.term === entry.term ? Outcome.done : Outcome.notLeader);
+    this.#orphans.delete(entry.index);
+    if (entry.term === this.#settledTerm) return;
+    this.#settledTerm = entry.term;
+    // Terms ascend in the log. On an idle tablet no entry would ever come to the indexes of these.
+    for (const [index, orphans] of this.#orphans) {
+      for (const orphan of orphans) if (orphan.term < entry.term) this.#finish(orphan, Outcome.notLeader);
+      const open = orphans.filter(({ term }) => term >= entry.term);
+      if (open.length === 0) this.#orphans.delete(index);
+      else this.#orphans.set(index, open);
+    }
   }
 
   /** This replica will not apply the entries up to `lastIndex`, so it never learns what became of their orphans. */

@@ -62,6 +62,8 @@ export interface TabletHostOptions {
   readonly scrubBookmark: BookmarkFile;
   /** Memory for values read from the store, for the whole node. */
   readonly readCacheBytes: number;
+  /** Memory for receipts, for the whole node. Default: its share of the budget. */
+  readonly receiptBytes?: number | undefined;
   readonly limits: TabletLimits;
   readonly events: TabletHostEvents;
 }

@@ -539,6 +539,7 @@ export class TabletHost {
     this.#lost.tick();
     this.#senders.tick();
     this.#tails.tick();
+    this.#factory.receipts.expire();
     this.#options.wal.settle();
   }
 

@@ -9,6 +9,8 @@ import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { DerivedStates } from './derived-states.ts';
 import { LongWork } from './long-work.ts';
 import { Outcome, RefusedError, type Transaction } from './operation.ts';
+import { type ReceiptRoom, ReceiptWriter } from './receipts/receipt-format.ts';
+import type { ReceiptMemory } from './receipts/receipt-memory.ts';
 import { Suspension } from './suspension.ts';
 
 /** An entry has to fit into one frame between nodes (1 GiB), behind the smaller ones that are in it already. */
@@ -36,6 +38,10 @@ export class LeaderTransaction implements Transaction {
   wrote = false;
   /** The batch that collects writes, null until the first one. The tablet takes it away when it seals. */
   batch: PendingBatch | null = null;
+  /** Those of that batch. */
+  receipts: ReceiptWriter | undefined;
+  /** Set by the tablet. */
+  receiptMemory: ReceiptMemory | undefined;
   readonly disk: Suspension;
   readonly #overlay: Overlay;
   readonly #clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>;
@@ -149,6 +155,25 @@ export class LeaderTransaction implements Transaction {
     this.derived.rangeDeleted(lo, hi);
   }
 
+  get spareBytes(): number {
+    return Math.min(this.roomBytes, ENTRY_BYTES_MAX) - (this.batch?.bytes ?? 0);
+  }
+
+  addReceipt(node: number, call: number, length: number): ReceiptRoom {
+    const batch = this.#openBatch();
+    this.receipts ??= new ReceiptWriter();
+    const { receipts } = this;
+    const before = receipts.length;
+    receipts.reserve(node, call, length);
+    batch.bytes += receipts.length - before;
+    return receipts;
+  }
+
+  awaitReceipts(): ReceiptMemory | undefined {
+    if (this.#batchSequence > 0) this.dependOn(this.#batchSequence);
+    return this.receiptMemory;
+  }
+
   scan(lo: ByteKey, hi: ByteKey, reverse: boolean, visit: Visitor): void {
     this.#endIfInVain();
     this.#work.scan(this.#overlay, lo, hi, reverse, true, visit);
@@ -169,9 +194,13 @@ export class LeaderTransaction implements Transaction {
   }
 
   #writable(key: ByteKey): PendingBatch {
-    assert(this.#active, 'a transaction is used outside execute');
     const slot = (key.charCodeAt(4) << 8) | key.charCodeAt(5);
     assert(this.slotFirst <= slot && slot <= this.slotLast, 'a tablet writes keys of its own slots');
+    return this.#openBatch();
+  }
+
+  #openBatch(): PendingBatch {
+    assert(this.#active, 'a transaction is used outside execute');
     if (this.#refusal !== Outcome.done) throw new RefusedError('the tablet takes no writes now', this.#refusal);
     this.wrote = true;
     this.disk.blocks();

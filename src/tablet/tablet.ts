@@ -37,6 +37,7 @@ import {
 import { isStateFault, type StateFault } from '../storage/errors.ts';
 import type { KeyFinder, KeyRange } from '../storage/ordered-store.ts';
 import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
+import { RECEIPTS_AT, receiptsEnd } from '../storage/write-batch.ts';
 import { isLarge } from './flush/write-pace.ts';
 import { Handover } from './handover.ts';
 import { Leadership } from './leadership.ts';
@@ -52,6 +53,7 @@ import {
 } from './operation.ts';
 import { type Completions, Proposals } from './proposals.ts';
 import { QuorumReads } from './quorum-reads.ts';
+import type { ReceiptMemory } from './receipts/receipt-memory.ts';
 import { ReplicaState } from './replica-state.ts';
 import type { RequestBatch } from './request-batch.ts';
 import { BackupHold, RoomLimit, Schedule, Throttle } from './tablet-notes.ts';
@@ -102,6 +104,7 @@ export class Tablet extends ReplicaState {
   readonly #host: TabletHostLink;
   readonly #limits: TabletLimits;
   readonly #log: Logger;
+  readonly #receipts: ReceiptMemory;
   readonly #transaction: LeaderTransaction;
   readonly #appliedTransaction: AppliedTransaction;
   readonly #handover = new Handover();
@@ -125,6 +128,7 @@ export class Tablet extends ReplicaState {
     replica: ReplicaId;
     raft: Raft;
     overlay: Overlay;
+    receipts: ReceiptMemory;
     ranges: (content: KeyFinder) => readonly KeyRange[] | null;
     appliedTerm: number;
     confState: ConfState;
@@ -140,7 +144,9 @@ export class Tablet extends ReplicaState {
     this.#host = options.host;
     this.#limits = options.limits;
     this.#log = options.logger;
+    this.#receipts = options.receipts;
     this.#transaction = new LeaderTransaction(options.overlay, options.host.clock, options.host.work);
+    this.#transaction.receiptMemory = options.receipts;
     // Raft may have stepped down in this turn, which `serving` shows only at its end.
     this.#transaction.deferHandover = () => (this.raft.isLeader ? this.#handover.defer() : undefined);
     this.#appliedTransaction = new AppliedTransaction(options.overlay, options.host.work);
@@ -399,7 +405,7 @@ export class Tablet extends ReplicaState {
       this.#open.foundNoRoomInLog();
       return;
     }
-    const data = batch.seal();
+    const data = batch.seal(this.#transaction.receipts?.finish());
     const index = this.raft.propose(data);
     if (index > 0) {
       this.#proposals.add(this.#open.toProposal(index, this.raft.term, data.length, this.#host.clock.monotonic_ms()));
@@ -478,6 +484,7 @@ export class Tablet extends ReplicaState {
     assert(!this.#leadership.hasBegun, 'a state is replaced while nothing is served from it');
     super.finishInstall(snapshot, consistentIndex);
     this.#proposals.giveUpOrphans(snapshot.index);
+    this.#receipts.noteGap();
   }
 
   /** At least until `until_ms` this replica neither votes nor campaigns. */
@@ -537,6 +544,8 @@ export class Tablet extends ReplicaState {
       } else {
         this.overlay.applyEncoded(entry.data, index);
       }
+      const end = receiptsEnd(entry.data);
+      if (end > 0) this.#receipts.add(entry.data, RECEIPTS_AT, end);
     }
     this.#proposals.settleOrphans(entry);
   }

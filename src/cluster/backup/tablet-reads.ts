@@ -7,7 +7,7 @@ import { unlessCold, withoutStalls } from '../../storage/cold-reads.ts';
 import { type ByteKey, common, type KeyRange } from '../../storage/ordered-store.ts';
 import { readSlice } from '../../storage/slices/read-slice.ts';
 import { SNAPSHOT_CHUNK_BYTES, SNAPSHOT_CHUNK_ENTRIES, sliceLimits } from '../../storage/snapshot.ts';
-import { encodeWriteBatch } from '../../storage/write-batch.ts';
+import { encodeWriteBatch, receiptsEnd } from '../../storage/write-batch.ts';
 import type { Tablet } from '../../tablet/tablet.ts';
 import { METADATA_TABLET } from '../metadata/metadata.ts';
 import type { NodeId, TabletId } from '../view.ts';
@@ -132,7 +132,8 @@ function readLog(node: BackupNode, logs: LogKeeper, { after, through, bytes_max 
   for (let bytes = 0; index < end && bytes < bytes_max; ) {
     index += 1;
     const { type, data }: Entry = log.entryAt(index);
-    if (type !== EntryType.confChange && data.length > 0) batches.push(data);
+    // Receipts are of use only to the running cluster.
+    if (type !== EntryType.confChange && data.length > 0) batches.push(data.subarray(receiptsEnd(data)));
     bytes += data.length;
   }
   const last = { tablet: after.tablet, index, term: log.termAt(index) };

@@ -64,6 +64,7 @@ export interface ClusterOptions {
   readonly readCacheBytes: number;
   /** Memory for log entries that the store already holds and that some replica lacks. */
   readonly retainedLogBytes?: number;
+  readonly receiptBytes?: number;
   /** Disk space for more of them. Left out: as the tablets' sizes and the free space allow. */
   readonly backlogBytesMax?: number;
   /** What all snapshots from this node may take together. */

@@ -100,6 +100,7 @@ export function makeHost(from: {
     },
     scrubBookmark: { disk: options.disk, path: `${options.folder}/scrub-position` },
     readCacheBytes: options.readCacheBytes,
+    receiptBytes: options.receiptBytes,
     limits: {
       batchBytesMax: BATCH_BYTES_MAX,
       inFlightBytesMax: options.inFlightBytesMax,

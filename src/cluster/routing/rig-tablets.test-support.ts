@@ -81,6 +81,7 @@ export class RigTablet {
 }
 
 export interface RigHost {
+  readonly clock: TestClock;
   readonly tablets: readonly RigTablet[];
   readonly requests: TabletHost['requests'];
   /** Of all tablets. */
@@ -176,5 +177,5 @@ export async function startHost(
       await turns(1);
     }
   };
-  return { tablets, requests: host.requests, store, tick, flush };
+  return { clock, tablets, requests: host.requests, store, tick, flush };
 }

@@ -117,6 +117,13 @@ describe('calls between members', () => {
     expect(seen).toEqual([[true], [false, true]]);
   });
 
+  it('count as cancelled when their sender falls silent, since its word may not arrive', async () => {
+    const [, b] = await pair();
+    const link = b.calls.linkWith(1);
+    b.calls.peerSilent(1);
+    expect([link?.isOpen, b.calls.linkWith(1)?.isOpen]).toEqual([false, true]);
+  });
+
   it('that are longer than a frame fail alone', async () => {
     const [a, b] = await pair({ frame_bytes_max: 10_000 });
     b.calls.serve(ECHO, (_from, _request, respond) => respond(Buffer.alloc(20_000)));

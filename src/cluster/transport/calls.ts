@@ -53,6 +53,11 @@ class CallSession {
     this.backlog = backlog;
     this.pending = new IdTable(lastId);
   }
+
+  closeLink(): void {
+    this.link.isOpen = false;
+    this.link = { isOpen: true };
+  }
 }
 
 export interface PeerCallsStats {
@@ -160,11 +165,14 @@ export class PeerCalls {
 
   /**
    * The peer is connected and gives no sign of life: it is stopped, or without power or network. What it was asked is over, as if the
-   * connection had broken, which takes seconds to be noticed; answers that come after all are dropped.
+   * connection had broken, which takes seconds to be noticed; answers that come after all are dropped. It is likely to give up its own
+   * calls meanwhile, and its word of that may not arrive, so they count as cancelled.
    */
   peerSilent(node: NodeId): void {
     const session = this.#sessions.get(node);
-    if (session !== undefined) this.#endPending(session);
+    if (session === undefined) return;
+    session.closeLink();
+    this.#endPending(session);
   }
 
   /** As `Router.cancelCalls`. */
@@ -196,8 +204,7 @@ export class PeerCalls {
   #request(from: NodeId, session: CallSession, id: number, payload: Buffer): void {
     const service = payload.readUInt16LE(5);
     if (service === CANCEL_SERVICE) {
-      session.link.isOpen = false;
-      session.link = { isOpen: true };
+      session.closeLink();
       return;
     }
     const handler = this.#services.get(service);

@@ -95,9 +95,11 @@ describe('three nodes', () => {
     expect(await single.line(`SET ${keyOf(2)} 1`)).toBe('OK');
   });
 
-  test.each([1, 2])('an unknown outcome is told as one (leader %i)', async (node) => {
+  test("an unknown outcome of this node is told as one, and another leader's is asked about", async () => {
     doors.cluster.nextOutcome = Outcome.unknown;
-    expect(await single.line(`SET ${keyOf(node)} 1`)).toMatch(/^-TIMEOUT the outcome is unknown/);
+    expect(await single.line(`INCR ${keyOf(1)}`)).toMatch(/^-TIMEOUT the outcome is unknown/);
+    doors.cluster.nextOutcome = Outcome.unknown;
+    expect(await single.line(`INCR ${keyOf(2)}`)).toBe(1);
   });
 
   test.each([1, 2])('a client that waits for its reply waits for room, too (leader %i)', async (node) => {
@@ -160,11 +162,11 @@ describe('three nodes', () => {
     await impatient.stop();
   });
 
-  test('a write whose answer is lost is unknown, a read is made again', async () => {
+  test('a write whose answer is lost is not made again, a read is', async () => {
     const key = keyOf(2);
     await single.line(`SET ${key} 1`);
     doors.cluster.loseNextReply = true;
-    expect(await single.line(`INCR ${key}`)).toMatch(/^-TIMEOUT the outcome is unknown/);
+    expect(await single.line(`INCR ${key}`)).toBe(2);
     doors.cluster.loseNextReply = true;
     expect(await single.line(`GET ${key}`)).toBe('2');
   });

@@ -144,7 +144,9 @@ export class RedisDoor implements Door {
     });
     const life = randomBytes(8).toString('hex');
     const pubsub = new PubSub(router, clock, life);
+    const phase = new PhaseWatch(options.catalog);
     const executor = new Executor({
+      phase,
       router,
       clock,
       deadline_ms,
@@ -170,7 +172,6 @@ export class RedisDoor implements Door {
     options.catalog.lease.watch(() => {
       for (const connection of this.#connections) connection.leaseChanged();
     });
-    const phase = new PhaseWatch(options.catalog);
     phase.watch((isDemoted) => this.#phaseChanged(isDemoted));
     this.#services = {
       phase,

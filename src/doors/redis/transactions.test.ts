@@ -65,8 +65,9 @@ describe('MULTI and WATCH', () => {
   test('an unknown outcome closes the connection instead, if that is asked for', async () => {
     await client.line('CONFIG SET failover-errors close');
     expect(await client.line('LPUSH')).toMatch(/^-ERR/);
+    const key = await keyOf(1);
     doors.cluster.nextOutcome = Outcome.unknown;
-    client.write(Buffer.concat(['PING', 'SET k v', 'PING'].map((line) => encode(line.split(' ')))));
+    client.write(Buffer.concat(['PING', `SET ${key} v`, 'PING'].map((line) => encode(line.split(' ')))));
     expect(String(await client.next())).toContain('PONG');
     expect(await Promise.race([client.closed.then(() => 'closed'), client.next().then(String, () => 'closed')])).toBe(
       'closed',

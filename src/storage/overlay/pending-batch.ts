@@ -74,21 +74,21 @@ export class PendingBatch {
   }
 
   /** Ends the batch and gives the log entry's data. */
-  seal(): Buffer {
+  seal(receipts?: Uint8Array): Buffer {
     assert(this.#state === State.open, 'a batch is sealed once');
     this.#state = State.sealed;
-    this.data = this.#encode();
+    this.data = this.#encode(receipts);
     return this.data;
   }
 
-  #encode(): Buffer {
+  #encode(receipts: Uint8Array | undefined): Buffer {
     const ranges = this.ranges;
-    if (ranges === null) return encodeWriteBatch([], this.cells, this.#values, this.#slab);
+    if (ranges === null) return encodeWriteBatch([], this.cells, this.#values, this.#slab, receipts);
     // A key that was only removed by a range of this batch needs no entry of its own: the range says it all.
     const values = this.#values.map((value, i) =>
       value === null && ranges.has((this.cells[i] as PendingCell).key) ? undefined : value,
     );
-    return encodeWriteBatch(ranges.toArray(), this.cells, values, this.#slab);
+    return encodeWriteBatch(ranges.toArray(), this.cells, values, this.#slab, receipts);
   }
 
   /** The overlay says that it was committed or discarded. */

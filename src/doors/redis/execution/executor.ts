@@ -3,6 +3,7 @@
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { Transaction } from '../../../tablet/operation.ts';
 import type { LeaderAccess } from '../../common/leader-operation.ts';
+import type { PhaseWatch } from '../../common/phase-watch.ts';
 import { isDatabaseSlot } from '../keys/databases.ts';
 import { Claims } from '../order/claims.ts';
 import type { OrderContext } from '../order/command-order.ts';
@@ -20,11 +21,13 @@ interface ExecutorParts extends EvaluatorParts {
   readonly deadline_ms: number;
   readonly scripts: EvaluatorParts['scripts'] & { readonly store: { text(sha: string): string | undefined } };
   readonly forwardedReplyBytes_max: number;
+  readonly phase: Pick<PhaseWatch, 'isReadOnly'>;
 }
 
 export class Executor extends Evaluator implements LeaderAccess, OrderContext {
   readonly deadline_ms: number;
-  readonly forwarder = new Forwarder(this);
+  readonly forwarder: Forwarder;
+  readonly phase: ExecutorParts['phase'];
   readonly redirects = new Redirects(this);
   readonly forwardedReplyBytes_max: number;
   readonly table: CommandTable;
@@ -43,6 +46,8 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
     this.#lastLaneId = parts.prng.below(2 ** 31);
     this.claims = new Claims(parts.router, parts.clock, parts.topology, parts.prng.below(2 ** 31));
     this.marks = new WriteMarks(this.#lastLaneId);
+    this.phase = parts.phase;
+    this.forwarder = new Forwarder(this, this.#lastLaneId);
     this.#quietScripts = new QuietScripts((sha) => parts.scripts.store.text(sha));
   }
 

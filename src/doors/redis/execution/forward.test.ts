@@ -44,9 +44,9 @@ test('a piece that could not be asked for is asked for again', async () => {
   expect(await pipeline([...times(2, 'GET large'), 'INCR n'])).toEqual([LARGE, LARGE, ':1']);
 });
 
-test('when a piece can never be asked for, its writes are in doubt and not repeated', async () => {
+test('when a piece can never be asked for, its writes get their replies from the log', async () => {
   failCalls(RunAsk.more, false, Number.POSITIVE_INFINITY);
-  expect((await pipeline([...times(2, 'GET large'), 'INCR n']))[2]).toBe('-TIMEOUT');
+  expect((await pipeline([...times(2, 'GET large'), 'INCR n']))[2]).toBe(':1');
   expect(await pipeline(['INCR n'])).toEqual([':2']);
 });
 

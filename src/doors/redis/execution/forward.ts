@@ -1,6 +1,7 @@
 /**
  * Sends commands to a tablet's leader on another node, for clients of the single-endpoint port: a run in one call (run-codec.ts), or
- * at cluster version 3 each command in a call of its own (request-codec.ts). The leader's side is run-server.ts.
+ * at cluster version 3 each command in a call of its own (request-codec.ts). The leader's side is run-server.ts. If the replies of writes
+ * are lost, lost-replies.ts finds out what became of them.
  */
 
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
@@ -9,16 +10,18 @@ import { Outcome } from '../../../tablet/operation.ts';
 import {
   completeWithoutResult,
   Ending,
-  type LeaderAccess,
   type LeaderOperation,
   RETRY_DELAY_MS,
   sendToLeader,
   tryAgain,
 } from '../../common/leader-operation.ts';
+import type { PhaseWatch } from '../../common/phase-watch.ts';
 import type { RunPlace, RunSender, Step } from '../order/step.ts';
 import type { WriteMarks } from '../order/write-marks.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
+import type { InquiryContext } from './inquiry.ts';
+import { LostReplies, type NumberedRun } from './lost-replies.ts';
 import { encodeRequest } from './request-codec.ts';
 import { encodeAbandon, encodeMore, encodeRun, RepliesReader, type RunCommand } from './run-codec.ts';
 import type { Topology } from './topology.ts';
@@ -26,17 +29,35 @@ import type { Topology } from './topology.ts';
 /** Every step that goes to a tablet is one. */
 type Forwarded = Step & RunCommand & LeaderOperation & PendingReply;
 
-interface ForwardContext extends LeaderAccess {
+interface ForwardContext extends InquiryContext {
+  readonly phase: Pick<PhaseWatch, 'isReadOnly'>;
   readonly statistics: DoorStatistics;
   readonly marks: WriteMarks;
   readonly topology: Topology;
 }
 
+/** A run on its way, and how many of its steps have been answered. */
+interface SentRun {
+  readonly node: NodeId;
+  readonly steps: readonly Forwarded[];
+  readonly place: RunPlace;
+  readonly numbered: NumberedRun | undefined;
+  answered: number;
+}
+
+/** Run numbers have 48 bits. */
+const RUN_NUMBER_MAX = 2 ** 48 - 1;
+
 export class Forwarder implements RunSender {
   readonly #context: ForwardContext;
+  readonly #lost: LostReplies<Forwarded>;
+  #lastNumber: number;
 
-  constructor(context: ForwardContext) {
+  /** `life`: 31 random bits. Replicas may still have the receipts of this node's last life. */
+  constructor(context: ForwardContext, life: number) {
     this.#context = context;
+    this.#lost = new LostReplies(context, (step, ending) => this.#end(step, ending));
+    this.#lastNumber = life * 2 ** 17;
   }
 
   send(node: NodeId, steps: readonly Forwarded[], place: RunPlace): void {
@@ -46,31 +67,55 @@ export class Forwarder implements RunSender {
       this.#sendEach(node, steps, place);
       return;
     }
-    router.call(node, Service.redisCommand, encodeRun(steps, place, steps[0]?.owner.requester), (reply, sent) => {
-      if (sent || reply !== null) this.#takeReplies(node, steps, place, reply);
+    const run = { node, steps, place, numbered: this.#number(steps), answered: 0 };
+    const request = encodeRun(steps, place, steps[0]?.owner.requester, run.numbered?.number);
+    router.call(node, Service.redisCommand, request, (reply, sent) => {
+      if (sent || reply !== null) this.#takeReplies(run, reply);
       else for (const step of steps) tryAgain(step, this.#context);
     });
   }
 
-  #takeReplies(node: NodeId, steps: readonly Forwarded[], place: RunPlace, bytes: Buffer | null): void {
+  /** Undefined for a run that needs no receipts, or can have none: the log of a standby takes nothing from clients. */
+  #number(steps: readonly Forwarded[]): NumberedRun | undefined {
+    const { router, clock, phase } = this.#context;
+    if (steps.every(isRepeatable) || phase.isReadOnly || !hasVersion(router.view(), ClusterVersion.v0_6))
+      return undefined;
+    this.#lastNumber = (this.#lastNumber % RUN_NUMBER_MAX) + 1;
+    return { number: this.#lastNumber, sentAt_ms: clock.monotonic_ms() };
+  }
+
+  #takeReplies(run: SentRun, bytes: Buffer | null): void {
+    const { node, steps, place } = run;
     const replies = bytes === null ? undefined : new RepliesReader(bytes);
     if (replies?.hasNext !== true) {
+      const rest = steps.slice(run.answered);
+      const hasWrites = !rest.every(isRepeatable);
       // A write may still wait there for the disk, and must not run after what its client sends next.
-      if (!steps.every((step) => step.isRepeatable)) this.#context.router.cancelCalls?.(node);
+      if (hasWrites) this.#context.router.cancelCalls?.(node);
       // The leader may have stopped until the next piece is asked for, with the flight's later runs behind this one.
-      if (steps.length > 1) this.#callUntilSent(node, encodeAbandon(place), () => undefined);
-      for (const step of steps) this.#end(step, Ending.unknown);
+      if (rest.length > 1) this.#callUntilSent(node, encodeAbandon(place), () => undefined);
+      for (const step of rest) {
+        if (hasWrites) this.#lose(run, run.answered++);
+        else this.#end(step, Ending.unknown);
+      }
       return;
     }
     this.#context.marks.heard.set(node, replies.mark);
-    let count = 0;
-    for (; count < steps.length && replies.hasNext; count += 1) {
-      const step = steps[count] as Forwarded;
-      this.#end(step, replies.takeInto(step));
+    for (; run.answered < steps.length && replies.hasNext; run.answered += 1) {
+      const step = steps[run.answered] as Forwarded;
+      const ending = replies.takeInto(step);
+      // A leader that has lost its place may not know what its successor does.
+      if (ending === Ending.unknown) this.#lose(run, run.answered);
+      else this.#end(step, ending);
     }
-    if (count === steps.length) return;
-    const rest = steps.slice(count);
-    this.#callUntilSent(node, encodeMore(replies.rest), (more) => this.#takeReplies(node, rest, place, more));
+    if (run.answered < steps.length)
+      this.#callUntilSent(node, encodeMore(replies.rest), (more) => this.#takeReplies(run, more));
+  }
+
+  #lose({ steps, numbered }: SentRun, index: number): void {
+    const step = steps[index] as Forwarded;
+    if (numbered === undefined) this.#end(step, Ending.unknown);
+    else this.#lost.add(step, numbered, index);
   }
 
   /** Waits for room in the queue to a living node, until the deadline. */
@@ -104,4 +149,8 @@ export class Forwarder implements RunSender {
       sendToLeader(step, this.#context, node, Service.redisCommand, bytes);
     }
   }
+}
+
+function isRepeatable(step: Forwarded): boolean {
+  return step.isRepeatable;
 }

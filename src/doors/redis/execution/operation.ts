@@ -51,7 +51,8 @@ export type WhenElsewhere = (typeof WhenElsewhere)[keyof typeof WhenElsewhere];
 /** The run in which a command was forwarded to this node (served-run.ts). It is told when a parked one has gone on. */
 export interface OperationRun extends Waiter {
   admits(operation: CommandOperation, term: number): boolean;
-  evaluated(operation: CommandOperation): void;
+  /** At the end of `execute`. It may refuse the operation, as a write would. */
+  evaluated(operation: CommandOperation, transaction: Transaction, hasPublished: boolean): void;
   /** One was refused, or what was evaluated has been dropped. */
   dropped(): void;
   /** The next so many that have yet to start. */
@@ -351,8 +352,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (!isPlaced && !this.staleRead) throw OUT_OF_ORDER;
     if (isPlaced && this.#isRouting && transaction.disk !== undefined) this.#prepareReads(transaction.disk);
     const messages = this.#executor.run(this, transaction);
+    this.run?.evaluated(this, transaction, messages !== undefined);
     this.#releaseClaim();
-    this.run?.evaluated(this);
     if (messages === undefined) return;
     // A replica's read has no term, and no place among the tablet's writes.
     const slots = transaction.term === 0 ? undefined : topology.tabletOf(this.slot);

@@ -2,7 +2,8 @@
  * A run of commands on its way to a leader, and their replies, from cluster version 4 on. Numbers are little-endian. A command's bytes
  * go as they came, with the places of its arguments, and replies keep their form: neither node parses them or cuts them out.
  *
- * Run:      4 | flags u8 (1 following, 2 NO-TOUCH, 4 marked) | lane u32 | position u32 | ticket u32 | NOLOOP id u48 | mark | command*
+ * Run:      4 | flags u8 | lane u32 | position u32 | ticket u32 | NOLOOP id u48 | mark | number u48 if it is numbered | command*
+ * Flags:    1 following, 2 NO-TOUCH, 4 marked, 8 numbered: its leader records receipts, from cluster version 6 on
  * Command:  slot u16 (0x8000 RESP3) | term u48 | epoch of the database map u32 | offsets u32 | (offset u32)* | bytes up to the last offset
  * More:     5 | rest u32
  * Abandon:  6 | lane u32 | position u32
@@ -18,10 +19,11 @@ import { Constant, ReplyForm, type ReplyHolder, replyBytes } from '../protocol/r
 import { Request } from '../protocol/request.ts';
 
 /** The first byte. Lower ones are versions of request-codec.ts. */
-export const RunAsk = { run: 4, more: 5, abandon: 6 } as const;
-const Flag = { following: 1, noTouch: 2, marked: 4 } as const;
+export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7 } as const;
+const Flag = { following: 1, noTouch: 2, marked: 4, numbered: 8 } as const;
 const RESP3 = 0x8000;
 const RUN_HEADER_BYTES = 30;
+const NUMBER_BYTES = 6;
 const COMMAND_HEADER_BYTES = 16;
 const REPLIES_HEADER_BYTES = 14;
 const REPLY_HEADER_BYTES = 5;
@@ -43,25 +45,37 @@ export interface RunCommand {
 export interface DecodedRun extends RunPlace, Requester {
   readonly commands: readonly RunCommand[];
   readonly endsClaim: boolean;
+  /** 0 if it wants no receipts. */
+  readonly number: number;
 }
 
 export interface RunReply extends ReplyHolder {
   readonly ending: number;
 }
 
-export function encodeRun(commands: readonly RunCommand[], place: RunPlace, requester: Requester | undefined): Buffer {
-  let size = RUN_HEADER_BYTES;
+export function encodeRun(
+  commands: readonly RunCommand[],
+  place: RunPlace,
+  requester: Requester | undefined,
+  number = 0,
+): Buffer {
+  const headerBytes = RUN_HEADER_BYTES + (number === 0 ? 0 : NUMBER_BYTES);
+  let size = headerBytes;
   for (const { request } of commands) size += COMMAND_HEADER_BYTES + 8 * request.count + request.weight();
   const bytes = Buffer.allocUnsafe(size);
   bytes[0] = RunAsk.run;
   bytes[1] =
-    (place.isFollowing ? Flag.following : 0) | (requester?.noTouch ? Flag.noTouch : 0) | (place.mark ? Flag.marked : 0);
+    (place.isFollowing ? Flag.following : 0) |
+    (requester?.noTouch ? Flag.noTouch : 0) |
+    (place.mark ? Flag.marked : 0) |
+    (number === 0 ? 0 : Flag.numbered);
   put32(bytes, 2, place.lane);
   put32(bytes, 6, place.position);
   put32(bytes, 10, place.ticket);
   put48(bytes, 14, requester?.noLoopId ?? 0);
   putMark(bytes, 20, place.mark ?? NO_MARK);
-  let at = RUN_HEADER_BYTES;
+  if (number !== 0) put48(bytes, RUN_HEADER_BYTES, number);
+  let at = headerBytes;
   for (const { request, keySlot, resp3, term, mapEpoch } of commands) {
     const { offsets, buffer } = request;
     const start = request.start(0);
@@ -80,7 +94,9 @@ export function encodeRun(commands: readonly RunCommand[], place: RunPlace, requ
 /** undefined for bytes that are no run. */
 export function decodeRun(bytes: Buffer): DecodedRun | undefined {
   const commands: RunCommand[] = [];
-  let at = RUN_HEADER_BYTES;
+  const flags = bytes[1] ?? 0;
+  const isNumbered = (flags & Flag.numbered) !== 0;
+  let at = RUN_HEADER_BYTES + (isNumbered ? NUMBER_BYTES : 0);
   while (at + COMMAND_HEADER_BYTES <= bytes.length) {
     const count = get32(bytes, at + 12);
     const start = at + COMMAND_HEADER_BYTES + 4 * count;
@@ -104,7 +120,6 @@ export function decodeRun(bytes: Buffer): DecodedRun | undefined {
     at = end;
   }
   if (at !== bytes.length || commands.length === 0) return undefined;
-  const flags = bytes[1] as number;
   return {
     commands,
     lane: get32(bytes, 2),
@@ -112,6 +127,7 @@ export function decodeRun(bytes: Buffer): DecodedRun | undefined {
     isFollowing: (flags & Flag.following) !== 0,
     ticket: get32(bytes, 10),
     endsClaim: true,
+    number: isNumbered ? get48(bytes, RUN_HEADER_BYTES) : 0,
     mark: (flags & Flag.marked) === 0 ? undefined : getMark(bytes, 20),
     noTouch: (flags & Flag.noTouch) !== 0,
     noLoopId: get48(bytes, 14),
@@ -141,29 +157,34 @@ export function decodeAbandon(bytes: Buffer): RunName {
 
 export function encodeReplies(replies: readonly RunReply[], rest: number, mark: Mark): Buffer {
   let size = REPLIES_HEADER_BYTES;
-  for (const reply of replies) {
-    const shape = shapeOf(reply);
-    size += shape >= Shape.constant ? 1 : REPLY_HEADER_BYTES;
-    if (shape === Shape.bulk) size += reply.replyEnd - reply.replyStart;
-    else if (shape === Shape.bytes) size += replyBytes(reply).length;
-  }
+  for (const reply of replies) size += sizeOfReply(reply);
   const bytes = Buffer.allocUnsafe(size);
   put32(bytes, 0, rest);
   putMark(bytes, 4, mark);
   let at = REPLIES_HEADER_BYTES;
-  for (const reply of replies) {
-    const shape = shapeOf(reply);
-    bytes[at++] = (shape << 4) | reply.ending;
-    if (shape === Shape.bulk) at = putBytes(bytes, at, reply.replyBuffer, reply.replyStart, reply.replyEnd);
-    else if (shape === Shape.bytes) {
-      const whole = replyBytes(reply);
-      at = putBytes(bytes, at, whole, 0, whole.length);
-    } else if (shape === Shape.integer) {
-      put32(bytes, at, reply.replyStart);
-      at += 4;
-    }
-  }
+  for (const reply of replies) at = putReply(bytes, at, reply);
   return bytes;
+}
+
+export function sizeOfReply(reply: RunReply): number {
+  const shape = shapeOf(reply);
+  if (shape >= Shape.constant) return 1;
+  if (shape === Shape.integer) return REPLY_HEADER_BYTES;
+  return REPLY_HEADER_BYTES + (shape === Shape.bulk ? reply.replyEnd - reply.replyStart : replyBytes(reply).length);
+}
+
+/** Returns the position behind it. */
+export function putReply(bytes: Buffer, at: number, reply: RunReply): number {
+  const shape = shapeOf(reply);
+  bytes[at] = (shape << 4) | reply.ending;
+  if (shape >= Shape.constant) return at + 1;
+  if (shape === Shape.bulk) return putBytes(bytes, at + 1, reply.replyBuffer, reply.replyStart, reply.replyEnd);
+  if (shape === Shape.bytes) {
+    const whole = replyBytes(reply);
+    return putBytes(bytes, at + 1, whole, 0, whole.length);
+  }
+  put32(bytes, at + 1, reply.replyStart);
+  return at + REPLY_HEADER_BYTES;
 }
 
 function shapeOf({ ending, replyForm, replyBuffer, replyStart }: RunReply): number {
@@ -177,10 +198,18 @@ function shapeOf({ ending, replyForm, replyBuffer, replyStart }: RunReply): numb
 
 export class RepliesReader {
   readonly #bytes: Buffer;
-  #at = REPLIES_HEADER_BYTES;
+  #at: number;
 
-  constructor(bytes: Buffer) {
+  /** `at`: where the replies begin, if not behind the header of an answer. */
+  constructor(bytes: Buffer, at = REPLIES_HEADER_BYTES) {
     this.#bytes = bytes;
+    this.#at = at;
+  }
+
+  get endOfNext(): number {
+    const shape = (this.#bytes[this.#at] as number) >> 4;
+    if (shape >= Shape.constant) return this.#at + 1;
+    return this.#at + REPLY_HEADER_BYTES + (shape === Shape.integer ? 0 : get32(this.#bytes, this.#at + 1));
   }
 
   get hasNext(): boolean {

@@ -12,6 +12,7 @@ import { Arrivals } from '../order/arrivals.ts';
 import { Constant, replyBytes } from '../protocol/reply-writer.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import type { Executor } from './executor.ts';
+import { decodeQuestion, Inquiry } from './inquiry.ts';
 import { MarkedReads } from './marked-reads.ts';
 import { type CommandOperation, OTHER_SLOT, REFUSED } from './operation.ts';
 import { decodeRequest } from './request-codec.ts';
@@ -52,6 +53,7 @@ export class RunServer {
       if (request[0] === RunAsk.run) this.#executor.router.inBatch(() => this.#serveRun(from, request, respond));
       else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
       else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
+      else if (request[0] === RunAsk.inquire) this.#serveInquiry(from, request, respond);
       else this.#serveCommand(from, request, respond);
     });
   }
@@ -70,6 +72,12 @@ export class RunServer {
     const name = decodeAbandon(request);
     for (const [id, { run }] of this.#rests) if (run.isNamed(from, name)) this.#takeRest(id)?.abandon();
     respond(Constant.empty);
+  }
+
+  #serveInquiry(from: NodeId, request: Buffer, respond: Respond): void {
+    const question = decodeQuestion(from, request);
+    if (question === undefined) respond(encodeAnswer(Ending.unavailable));
+    else new Inquiry(this.#executor, question, (ending, answer) => respond(encodeAnswer(ending, answer))).submit();
   }
 
   #accept(from: NodeId, run: DecodedRun, answered: readonly RunReply[] = []): ServedRun {
@@ -115,7 +123,18 @@ export class RunServer {
     const { request, slot, resp3, mapEpoch, noTouch, noLoopId, place } = decoded;
     const { lane, position, isFollowing, ticket, endsClaim, term } = place;
     const commands = [{ request, keySlot: slot, resp3, term, mapEpoch }];
-    const run = { commands, lane, position, isFollowing, ticket, endsClaim, mark: undefined, noTouch, noLoopId };
+    const run = {
+      commands,
+      lane,
+      position,
+      isFollowing,
+      ticket,
+      endsClaim,
+      mark: undefined,
+      number: 0,
+      noTouch,
+      noLoopId,
+    };
     this.#accept(from, run).ask((replies) => {
       const reply = replies[0] as CommandOperation;
       const { ending } = reply;

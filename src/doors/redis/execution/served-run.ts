@@ -2,6 +2,7 @@
 
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId } from '../../../cluster/view.ts';
+import type { Transaction } from '../../../tablet/operation.ts';
 import type { ArrivedLane, ArrivedRun } from '../order/arrivals.ts';
 import { UNMARKED } from '../order/step.ts';
 import type { ReplyOwner, Requester } from '../protocol/pending-reply.ts';
@@ -9,6 +10,7 @@ import type { CommandTable } from '../table/command-table.ts';
 import type { Executor } from './executor.ts';
 import { CommandOperation, type OperationRun, WhenElsewhere } from './operation.ts';
 import type { DecodedRun, RunName, RunReply } from './run-codec.ts';
+import { RunReceipts } from './run-receipts.ts';
 
 /** Replies beyond this are handed over in pieces. */
 const PIECE_BYTES = threshold('redis.runReplyBytes', 2 * 1_048_576, 8);
@@ -31,6 +33,9 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
   readonly #link: { readonly isOpen: boolean } | undefined;
   /** The runs of its flight that are not wholly evaluated. */
   readonly #flight: ArrivedRun[];
+  readonly #receipts: RunReceipts | undefined;
+  /** The index of its last command that may write. */
+  #lastWrite = -1;
   /** Those whose replies have not been handed over. */
   #operations: CommandOperation[] = [];
   #started = 0;
@@ -58,6 +63,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
     this.#run = run;
     this.#lane = lane;
     this.#link = executor.router.linkWith?.(from);
+    this.#receipts = run.number === 0 ? undefined : new RunReceipts(from, run.number);
     // What is left of an earlier flight has been given up.
     if (!run.isFollowing && lane.runs.length > 0) lane.runs = [];
     this.#flight = lane.runs;
@@ -93,6 +99,7 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       operation.term = term;
       operation.ticket = ticket;
       operation.mark = count;
+      if (operation.command.isWrite) this.#lastWrite = operations.length;
       operations.push(operation);
       operation.endsClaim = endsClaim && operations.length === commands.length;
       if (command?.spec.run === undefined) operation.finishWith(UNKNOWN_COMMAND);
@@ -188,15 +195,23 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
 
   admits({ position, term: knownTerm }: CommandOperation, term: number): boolean {
     const run = this.#run;
-    // Its client has been told TIMEOUT, and may have gone on by another way than its lane.
+    // Its sender has given it up, and may have gone on by another way than its lane.
     if (this.#link?.isOpen === false) return false;
+    // A leader of a later term may have told its sender that it was not executed.
+    if (run.number !== 0 && term > knownTerm) return false;
     // The order within a window rests on its claim or its mark.
     if (run.ticket !== 0 || run.mark !== undefined)
       return !this.#lane.hasPassed(run.position + run.commands.length - 1);
     return term <= knownTerm && this.#lane.admits(position, run.isFollowing || position !== run.position);
   }
 
-  evaluated({ position }: CommandOperation): void {
+  evaluated(operation: CommandOperation, transaction: Transaction, hasPublished: boolean): void {
+    const { position, command, wantedSlot } = operation;
+    const index = position - this.#run.position;
+    if (this.#receipts !== undefined && wantedSlot < 0) {
+      if (command.isWrite && (transaction.wrote || hasPublished)) this.#receipts.record(index, operation, transaction);
+      else if (index < this.#lastWrite) this.#receipts.carry(index, operation, transaction);
+    }
     this.#lane.evaluated(position);
   }
 

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
 import type { Connection } from '../connection/connection.ts';
@@ -131,6 +132,8 @@ test('of clients that MOVE one key at once, one succeeds, and no increment is lo
 test('a MOVE whose copy has an unknown outcome keeps the key', async () => {
   doors.clock.standStill = true;
   await last('SET k v');
+  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n2'] };
+  doors.cluster.version += 1;
   doors.cluster.nextOutcome = Outcome.unknown;
   expect(await last('MOVE k 2')).toMatch(/^-TIMEOUT/);
   expect(await last('GET k')).toBe('v');

@@ -1,6 +1,6 @@
 /** Commands that wait for the disk. Node 1 leads the slot of `b`, and node 2 that of `a`. */
-import { setImmediate as turn } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { Service } from '../../../cluster/view.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -106,6 +106,8 @@ test('the steps of a window that have waited in the router together do not pass 
 test('a forwarded write is not evaluated once its link has broken, since its client may have gone on', async () => {
   const link = { isOpen: true };
   Object.assign(doors.cluster.router(2), { linkWith: () => link });
+  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n2'] };
+  doors.cluster.version += 1;
   doors.cluster.loseNextReply = true;
   const replies = send(await doors.single(), 'SET {a}cold 1');
   await expect.poll(() => disk.waits).toBe(1);
@@ -115,8 +117,8 @@ test('a forwarded write is not evaluated once its link has broken, since its cli
   expect(await (await doors.single(2)).line('GET {a}cold')).toBe(null);
 });
 
-test('a forwarded write that got TIMEOUT over an open link is cancelled', async () => {
-  const link = { isOpen: true };
+test('a forwarded write that waits behind a silent link is cancelled, and runs once when it is sent again', async () => {
+  let link = { isOpen: true };
   Object.assign(doors.cluster.router(2), { linkWith: () => link });
   const router = doors.cluster.router(1);
   const client = await doors.single();
@@ -124,17 +126,22 @@ test('a forwarded write that got TIMEOUT over an open link is cancelled', async 
   let giveUp = (): void => undefined;
   router.call = (node, service, request, onReply) => {
     if (service !== Service.redisCommand) return call(node, service, request, onReply);
+    router.call = call;
     giveUp = () => onReply(null, true);
     call(node, service, request, () => undefined);
   };
-  Object.assign(router, { cancelCalls: () => Object.assign(link, { isOpen: false }) });
-  const replies = send(client, 'SET {a}cold 1');
+  const cancelCalls = (): void => {
+    link.isOpen = false;
+    link = { isOpen: true };
+  };
+  Object.assign(router, { cancelCalls });
+  doors.cluster.host.clock.monotonicOffset_ms += 3_600_000;
+  const replies = send(client, 'INCR {a}cold');
   await expect.poll(() => disk.waits).toBe(1);
   giveUp();
-  expect(await replies).toEqual([expect.stringMatching(/^-TIMEOUT/)]);
+  await expect.poll(() => disk.waits).toBe(2);
   release();
-  await turn();
-  expect(await (await doors.single(2)).line('GET {a}cold')).toBe(null);
+  expect([await replies, await client.line('GET {a}cold')]).toEqual([[1], '1']);
 });
 
 test('a random member is not drawn again because it is cold', async () => {

@@ -1,6 +1,7 @@
 /** Refusals and lost answers at chosen moments. Leaders that really move are in test/redis/order.test.ts. */
 
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import type { RigRouter } from '../../../cluster/routing/router-rig.test-support.ts';
 import { type RoutedOperation, Service } from '../../../cluster/view.ts';
 import { Outcome } from '../../../tablet/operation.ts';
@@ -110,7 +111,9 @@ test('a read that finds its replica damaged is tried again', async () => {
   expect(await replies).toEqual([null]);
 });
 
-test('a write that was given up does not take effect behind a later window', async () => {
+test('below cluster version 6, a write that was given up does not take effect behind a later window', async () => {
+  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n2'] };
+  doors.cluster.version += 1;
   const client = await doors.single(1);
   const router = doors.cluster.routers[0] as RigRouter;
   const call = router.call.bind(router);

@@ -275,6 +275,15 @@ export class PubSub {
     this.publications.afterAll({ finish, finishInDoubt: finish });
   }
 
+  /** Calls `done` when the messages of the operations evaluated here so far are with the nodes that answer. */
+  afterOwnMessages(done: () => void): void {
+    const finish = (): void => {
+      for (const outbox of this.#outboxes.values()) this.#unconfirmed.add(outbox);
+      this.afterDelivery({ finish: done, finishInDoubt: done });
+    };
+    this.publications.afterAll({ finish, finishInDoubt: finish });
+  }
+
   /** Whether somebody in the cluster may listen to the keyspace events of commands. */
   get mayHearEvents(): boolean {
     return this.listeners.eventNames > 0 || this.#neighbours.hearCommandEvents;

@@ -172,6 +172,7 @@ function stats(connection: Asker): Fields {
     ['folkmoot_forwarded_in', statistics.forwardedIn],
     ['folkmoot_moved_replies', statistics.movedReplies],
     ['folkmoot_unknown_outcomes', statistics.unknownOutcomes],
+    ['folkmoot_recovered_replies', statistics.recoveredReplies],
   ];
 }
 

@@ -26,6 +26,11 @@ export function registerRedisMetrics(metrics: Metrics, door: Measured): void {
     'Redis commands that ended with an unknown outcome',
     () => of.unknownOutcomes,
   );
+  metrics.counter(
+    'folkmoot_redis_recovered_replies_total',
+    'Replies to forwarded commands that were lost between nodes, and found in the log',
+    () => of.recoveredReplies,
+  );
   metrics.counter('folkmoot_redis_evicted_keys_total', 'Keys evicted because of maxmemory', () => of.evictedKeys);
   metrics.counter('folkmoot_redis_input_bytes_total', 'Bytes read from Redis clients', () => of.bytesIn);
   metrics.counter('folkmoot_redis_output_bytes_total', 'Bytes written to Redis clients', () => of.bytesOut);

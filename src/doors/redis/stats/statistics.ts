@@ -25,6 +25,8 @@ export class DoorStatistics {
   movedReplies = 0;
   outputLimitDisconnections = 0;
   unknownOutcomes = 0;
+  /** Replies that were lost between nodes, and found in receipts. */
+  recoveredReplies = 0;
   /** `errorReplies` by their first word. */
   readonly errors = new Map<string, number>();
 

@@ -1,0 +1,152 @@
+/** Forwarded writes whose replies are lost. The client is on node 1; node 2 leads the slot of `a`, and node 3 that of `c`. */
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
+import { Service } from '../../../cluster/view.ts';
+import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { slotOfString } from '../protocol/slot.ts';
+import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
+import { RunAsk } from './run-codec.ts';
+import { RECEIPT_REPLY_BYTES_MAX } from './run-receipts.ts';
+
+let doors: TestDoors;
+let client: RawClient;
+const tabletOf = (key: string): number => doors.cluster.tabletOf(slotOfString(key)).id;
+
+beforeEach(async () => {
+  doors = await startDoors(3, 3, { deadline_ms: 2_000 });
+  doors.cluster.setLeader(tabletOf('a'), 2);
+  doors.cluster.setLeader(tabletOf('c'), 3);
+  await doors.cluster.elected();
+  // The replicas have run for a while.
+  for (const clock of [doors.clock, doors.cluster.host.clock]) clock.monotonicOffset_ms += 3_600_000;
+  client = await doors.single(1);
+});
+afterEach(() => doors.stop());
+
+async function pipeline(lines: string): Promise<unknown[]> {
+  const commands = lines.split('|');
+  client.write(Buffer.concat(commands.map((line) => encode(line.split(' ')))));
+  const replies: unknown[] = [];
+  for (const _ of commands) replies.push(decode(await client.next()));
+  return replies;
+}
+
+/** The next run for node 2 loses its replies, or never arrives. Then `meanwhile` happens, and node 1 learns that the call is over. */
+function loseRun(what: 'replies' | 'request', meanwhile: () => unknown = () => undefined): void {
+  const router = doors.cluster.router(1);
+  const call = router.call.bind(router);
+  router.call = (node, service, request, onReply) => {
+    if (node !== 2 || service !== Service.redisCommand || request[0] !== RunAsk.run)
+      return call(node, service, request, onReply);
+    router.call = call;
+    const giveUp = async (): Promise<void> => {
+      await meanwhile();
+      onReply(null, true);
+    };
+    if (what === 'replies') call(node, service, request, giveUp);
+    else setImmediate(giveUp);
+  };
+}
+
+describe.each([
+  ['the same leader', () => undefined],
+  ['a successor elsewhere', () => doors.cluster.setLeader(tabletOf('a'), 3)],
+  ['a successor here', () => doors.cluster.setLeader(tabletOf('a'), 1)],
+])('%s', (_, failOver) => {
+  describe.each(['replies', 'request'] as const)('knows what became of a run with lost %s', (what) => {
+    test('of a write, a script, a transaction and a blocking pop', async () => {
+      const once = async (lines: string): Promise<unknown> => {
+        loseRun(what, failOver);
+        const reply = await client.last(lines);
+        doors.cluster.setLeader(tabletOf('a'), 2);
+        await doors.cluster.elected();
+        return reply;
+      };
+      expect(await once('RPUSH a 1 2')).toBe(2);
+      expect(await once("EVAL return(redis.call('RPUSH',KEYS[1],3)) 1 a")).toBe(3);
+      expect(await once('MULTI|RPUSH a 4|LPOP a|EXEC')).toEqual([4, '1']);
+      expect(await once('BLPOP a 0')).toEqual(['a', '2']);
+      expect(await client.line('LRANGE a 0 -1')).toEqual(['3', '4']);
+    });
+
+    test('of reads and of writes that change nothing, before and behind a write', async () => {
+      await client.line('SET a old');
+      loseRun(what, failOver);
+      expect(await pipeline('GET a|SETNX a new|DEL a|GET a|LPOP a')).toEqual(['old', 0, 1, null, null]);
+      expect(await client.line('EXISTS a')).toBe(0);
+    });
+
+    test('of a script that only publishes', async () => {
+      const subscriber = await doors.single(1);
+      await subscriber.line('SUBSCRIBE news');
+      loseRun(what, failOver);
+      expect(await client.line("EVAL return(redis.call('PUBLISH','news','once')) 1 a")).toBe(1);
+      await client.line('PUBLISH news end');
+      const heard = [decode(await subscriber.next()), decode(await subscriber.next())];
+      expect(heard).toEqual(['once', 'end'].map((text) => ['message', 'news', text]));
+    });
+  });
+});
+
+test('a write that never arrived is not repeated behind a later one on another tablet', async () => {
+  loseRun('request');
+  expect(await pipeline('INCR a|INCR c')).toEqual([expect.stringMatching(/^-TRYAGAIN/), 1]);
+  expect(await client.line('GET a')).toBe(null);
+});
+
+test('the writes of a window get their replies', async () => {
+  loseRun('replies');
+  expect(await pipeline('INCR a|INCR c|INCR a')).toEqual([1, 1, 2]);
+  expect(doors.doors[0]?.statistics).toMatchObject({ recoveredReplies: 2, unknownOutcomes: 0 });
+});
+
+test("a window's run is evaluated in no later term than its sender knew", async () => {
+  const router = doors.cluster.router(1);
+  const known = router.view();
+  const view = vi.spyOn(router, 'view').mockReturnValue(known);
+  doors.cluster.setLeader(tabletOf('a'), 2);
+  await doors.cluster.elected();
+  const replies = await pipeline('INCR a|INCR c');
+  view.mockRestore();
+  expect([replies, await client.line('GET a')]).toEqual([[expect.stringMatching(/^-TRYAGAIN/), 1], null]);
+});
+
+test.each([
+  [RECEIPT_REPLY_BYTES_MAX - 16, /^x+$/],
+  [RECEIPT_REPLY_BYTES_MAX, /^-TIMEOUT/],
+])('a pop of %i bytes is not repeated', async (bytes, reply) => {
+  await client.call('RPUSH', 'a', 'x'.repeat(bytes), 'next');
+  loseRun('replies');
+  expect(String(await client.line('LPOP a')).slice(0, 20)).toMatch(reply);
+  expect(await client.line('LRANGE a 0 -1')).toEqual(['next']);
+});
+
+test('a large read before a committed write is neither logged nor repeated behind it', async () => {
+  await client.call('SET', 'a', 'x'.repeat(5_000));
+  loseRun('replies');
+  expect(await pipeline('GET a|DEL a')).toEqual([expect.stringMatching(/^-TRYAGAIN/), 1]);
+});
+
+test('a leader that has forgotten the receipt says so, and the write is not repeated', async () => {
+  loseRun('replies', () => {
+    for (const clock of [doors.clock, doors.cluster.host.clock]) clock.monotonicOffset_ms += 3_600_000;
+    doors.cluster.host.tick();
+  });
+  expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
+  expect(await client.line('GET a')).toBe('1');
+});
+
+test('without a leader the outcome stays unknown', async () => {
+  loseRun('replies', () => doors.cluster.unreachable.add(2));
+  expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
+  expect(doors.doors[0]?.statistics.unknownOutcomes).toBe(1);
+});
+
+test('below cluster version 6 no entry has receipts, and a lost reply is TIMEOUT', async () => {
+  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['n3'] };
+  doors.cluster.version += 1;
+  const propose = vi.spyOn(doors.cluster.storeOf(slotOfString('a')).replica.raft, 'propose');
+  loseRun('replies');
+  expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
+  expect(propose.mock.calls.map(([data]) => data[0])).toEqual([1]);
+});
