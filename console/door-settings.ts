@@ -12,6 +12,7 @@ export const REDIS_SETTINGS = [
   'lfu-log-factor',
   'lfu-decay-time',
   'notify-keyspace-events',
+  'keyspace-events-scope',
   'pipeline-order',
   'failover-errors',
 ];

@@ -1,5 +1,5 @@
 /** What programs that were written for one current Redis or Valkey expect of several nodes. */
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { startDoors, type TestDoors } from './door.test-support.ts';
 import type { RawClient } from './raw-client.test-support.ts';
 
@@ -81,6 +81,56 @@ test('a cluster client that subscribes on every master gets each keyspace event 
   }
   expect(events.sort()).toEqual(['hexpired', 'hset', 'set', 'set']);
   await writer.call('CONFIG', 'SET', 'notify-keyspace-events', '');
+});
+
+test('with keyspace-events-scope cluster, a subscriber on any master gets the events of all tablets, each once', async () => {
+  const masters = [await doors.clustered(1), await doors.clustered(2), await doors.clustered(3)];
+  const writer = await doors.single();
+  const keys = Array.from({ length: 20 }, (_, index) => `session${index}`).sort();
+  async function heardBy(master: RawClient): Promise<string[]> {
+    const heard: string[] = [];
+    for (let text = await next(master); !text.includes('now'); text = await next(master))
+      heard.push(/session\d+/.exec(text)?.[0] ?? text);
+    return heard.sort();
+  }
+  async function heardOf(lines: readonly string[]): Promise<string[][]> {
+    await send(writer, [...lines, 'PUBLISH end now'].join('|'));
+    return Promise.all(masters.map(heardBy));
+  }
+  for (const master of masters) await send(master, 'PSUBSCRIBE __keyevent@*|SUBSCRIBE end');
+  const sets = keys.map((key) => `SET ${key} 1`);
+
+  expect(await writer.line('CONFIG SET notify-keyspace-events E$ keyspace-events-scope cluster')).toBe('OK');
+  expect(await heardOf(sets)).toEqual([keys, keys, keys]);
+
+  // These have no client, and come from each leader's background.
+  await writer.line('CONFIG SET notify-keyspace-events Ex');
+  for (const key of keys) await writer.line(`PEXPIRE ${key} 1`);
+  for (const master of masters) {
+    const expired: string[] = [];
+    while (expired.length < keys.length) expired.push(/session\d+/.exec(await next(master))?.[0] ?? '');
+    expect(expired.sort()).toEqual(keys);
+  }
+
+  await writer.line('CONFIG SET notify-keyspace-events E$ keyspace-events-scope node');
+  expect((await heardOf(sets)).flat().sort()).toEqual(keys);
+  for (const master of masters) master.close();
+  await writer.call('CONFIG', 'SET', 'notify-keyspace-events', '');
+});
+
+test('keyspace-events-scope cluster is refused while a node of 0.5 would ignore it', async () => {
+  const client = await doors.single();
+  doors.cluster.upgrade = { from: 5, waitsFor: ['n3'] };
+  doors.cluster.version += 1;
+  onTestFinished(() => {
+    doors.cluster.upgrade = undefined;
+    doors.cluster.version += 1;
+  });
+  const refusal = await client.line('CONFIG SET maxmemory-samples 7 keyspace-events-scope CLUSTER');
+  expect(JSON.stringify(refusal)).toContain('until all nodes run Folkmoot 0.6');
+  expect(await client.line('CONFIG GET maxmemory-samples')).toEqual(['maxmemory-samples', '5']);
+  expect(await client.line('CONFIG GET keyspace-events-scope')).toEqual(['keyspace-events-scope', 'node']);
+  expect(await client.line('CONFIG SET keyspace-events-scope node')).toBe('OK');
 });
 
 test('the names of functions have no case', async () => {

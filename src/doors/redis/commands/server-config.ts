@@ -1,6 +1,8 @@
 /** CONFIG. */
 
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { commandsByName } from '../acl/command-access.ts';
+import { requireUpgraded } from '../execution/upgrade-gate.ts';
 import { DATABASE_COUNT } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
 import { ErrorText, replyError } from '../protocol/errors.ts';
@@ -35,6 +37,9 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   const pairs: [string, string][] = [];
   for (let index = 2; index < request.count; index += 2) pairs.push([request.string(index), request.string(index + 1)]);
   const values = door.configuration.check(pairs);
+  // An older node would ignore it, and its subscribers would miss events in silence.
+  if (values.some(([name, value]) => name === 'keyspace-events-scope' && value === 'cluster'))
+    requireUpgraded(door.router, 'keyspace-events-scope cluster', ClusterVersion.v0_6);
   const common = values.filter(([name]) => CLUSTER_SETTINGS.includes(name));
   const applyOwn = (): void => door.configuration.apply(values.filter((pair) => !common.includes(pair)));
   if (common.length > 0) return door.clusterSettings.set(common).then(applyOwn);

@@ -185,7 +185,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
   }
 
   get hearsOwnKeysOnly(): boolean {
-    return this.kind === 'cluster';
+    return this.kind === 'cluster' && !this.door.configuration.hasClusterWideEvents;
   }
 
   get noLoopId(): number {

@@ -36,7 +36,10 @@ export interface Place {
 export interface Listener {
   readonly heard: Heard;
   readonly resp3: boolean;
-  /** A cluster client subscribes to keyspace events on every master, and expects each event once. */
+  /**
+   * Most cluster clients subscribe to keyspace events on every master, and expect each event once. All events reach every node that
+   * has a subscriber, so `keyspace-events-scope` only has to lift this filter.
+   */
   readonly hearsOwnKeysOnly?: boolean;
   /** Sends bytes that are no answer, in their order. */
   push(bytes: Buffer): void;

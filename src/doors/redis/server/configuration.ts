@@ -47,6 +47,7 @@ function fixed(initial: string): Setting {
 
 export const CLUSTER_SETTINGS: readonly string[] = [
   'notify-keyspace-events',
+  'keyspace-events-scope',
   'maxmemory',
   'maxmemory-policy',
   'maxmemory-samples',
@@ -97,6 +98,7 @@ const SETTINGS: Readonly<Record<string, Setting>> = {
   'packed-max-entries': integer(128, 1, 65_536),
   'packed-max-bytes': memory(4_096, 16),
   'pipeline-order': choice('connection', 'connection', 'tablet'),
+  'keyspace-events-scope': choice('node', 'node', 'cluster'),
   'failover-errors': choice('reply', 'reply', 'close'),
   'active-expire-effort': integer(1, 1, 10),
   appendonly: yesno('yes'),
@@ -253,6 +255,8 @@ export class Configuration implements CommandLimits {
   hasSlotStatistics = false;
   /** One letter for each class of keyspace events that is on. */
   eventClasses = '';
+  /** Subscribers on the cluster port also get the keyspace events of the tablets that other nodes lead. */
+  hasClusterWideEvents = false;
   eviction = readPolicy((name) => this.value(name));
 
   constructor(overrides: Readonly<Record<string, string>> = {}) {
@@ -338,6 +342,7 @@ export class Configuration implements CommandLimits {
     this.latencySpike_ms = Number(this.value('latency-monitor-threshold')) || Number.POSITIVE_INFINITY;
     this.hasSlotStatistics = this.value('cluster-slot-stats-enabled') === 'yes';
     this.eventClasses = expandClasses(this.value('notify-keyspace-events'));
+    this.hasClusterWideEvents = this.value('keyspace-events-scope') === 'cluster';
     this.eviction = readPolicy((name) => this.value(name));
     this.listListpackSize = Number(this.value('list-max-listpack-size'));
     this.outputBytes_max = this.#outputLimit('normal');
