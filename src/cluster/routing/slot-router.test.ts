@@ -100,6 +100,18 @@ it('does not run a request that it refuses as the node stops', () => {
   expect(told).toEqual(['refused', 'run here']);
 });
 
+it('reads nothing from its replica for a stale read that comes back from the disk as the node stops', () => {
+  const follower = { ...replica, readApplied: () => told.push('read here') > 0 };
+  router.setPlaces([{ tablet: TABLET, replica: follower as unknown as Tablet }]);
+  const read = { ...operation, staleRead: true };
+  router.submit(read);
+  router.drain();
+  router.submit(read);
+  leaders.heard(TABLET, 2, 5);
+  router.submit(read);
+  expect(told).toEqual(['read here', `outcome ${Outcome.unavailable}`, 'node 2']);
+});
+
 it('runs what has waited for the node to serve before a later request, also of another tablet', () => {
   const leading = { serving: true, submit: ({ slot }: RoutedOperation) => told.push(`slot ${slot}`) };
   router.setPlaces([0, 1].map((slot) => ({ tablet: TABLET + slot, replica: leading as unknown as Tablet })));

@@ -109,9 +109,8 @@ export class SlotRouter {
       replica.submit(operation, true, this.standby !== null);
       return;
     }
-    const readsHere =
-      operation.staleRead && replica !== undefined && this.#mayServe() && !this.standby?.hasGap(replica);
-    if (readsHere && replica.readApplied(operation)) return;
+    if (operation.staleRead && replica !== undefined && this.#mayReadStale(replica) && replica.readApplied(operation))
+      return;
     const leader = this.#leaderElsewhere(place);
     if (leader !== 0) operation.elsewhere(leader);
     else this.#wait(place.tablet, operation);
@@ -154,7 +153,7 @@ export class SlotRouter {
     for (const each of waiting) this.#again(each);
   }
 
-  /** Refuses what waits and whatever would have to wait from now on. */
+  /** The node stops. Refuses what waits and whatever would have to wait from now on, and serves no more stale reads. */
   drain(): void {
     this.#draining = true;
     this.#timer?.cancel();
@@ -167,6 +166,14 @@ export class SlotRouter {
     if (this.#mayServe()) return this.standby === null || !this.standby.hasGap(replica);
     this.#wasBarred = true;
     return false;
+  }
+
+  /**
+   * The replicas of a node that stops are fed no more, and their store is closed without waiting for a read that has paused. A leader
+   * needs no such check, as it steps down. Nor does a node that an operator has drained: its replicas follow as before.
+   */
+  #mayReadStale(replica: Tablet): boolean {
+    return !this.#draining && this.#mayServe() && !this.standby?.hasGap(replica);
   }
 
   #againOrRefuse(waiting: Waiting, now_ms: number): void {
