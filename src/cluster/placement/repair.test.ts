@@ -227,7 +227,7 @@ describe('a move', () => {
 
   it.each([
     ['goes on when the leaving node there is dead', gone(1), [3, 2, 4]],
-    ['is called off while the leaving node there lives, and may have to stay', {}, [1, 2, 3]],
+    ['goes on when the leaving node there lives, whose place the source takes', {}, [3, 2, 4]],
     ['is called off when its target is down, although the node there is leaving', down(4), [1, 2, 3]],
   ])('into a shared zone %s', (_, conditions, nodes) => {
     begin('abca');
@@ -235,6 +235,24 @@ describe('a move', () => {
     given(conditions);
     model.remove(1);
     expect(model.tablet().replicas).toEqual(nodes.map((node) => replicaId(node, 1)));
+  });
+
+  it('into the zone of a living, leaving node is not made a second time', () => {
+    begin('abca');
+    for (const { id } of model.tablets) model.put(onNodes(model.tablet(id), [1, 2, 4]));
+    model.remove(1);
+    model.settle();
+    expect(model.tablet().replicas).toEqual([3, 2, 4].map((node) => replicaId(node, 1)));
+    expect(model.state.nodes.has(1)).toBe(false);
+  });
+
+  it('into the zone of a leaving node is called off when it shares a machine with a replica that stays', () => {
+    begin('abca');
+    model.join({ ...nodeIn('a', 4), host: nodeIn('b', 2).host });
+    model.join(nodeIn('a', 5));
+    model.put(onNodes(model.tablet(), [1, 2, 4]));
+    model.remove(1);
+    expect(nodesOf(model.tablet())).toEqual([5, 2, 3]);
   });
 
   it('to a node that is down is called off before one to a node that is well, which may vote already', () => {

@@ -27,7 +27,7 @@ import type { Draft } from './draft.ts';
 import type { Urgency } from './loads.ts';
 import { chooseMembers, type Site, without } from './members.ts';
 import { replicasWanted } from './replication-factor.ts';
-import { spread } from './spread.ts';
+import { closeness, spread } from './spread.ts';
 
 export function repair(draft: Draft, before: TabletRecord): void {
   const promised = places(before);
@@ -62,6 +62,12 @@ function callOff(draft: Draft, before: TabletRecord): TabletRecord {
     const apart = sources.filter((source) => !hasSiblingAmong(draft.siteOf(nodeOf(source)), others));
     const better = isPinned(draft.state, tablet) ? undefined : betterSource(draft, others, copy, apart);
     if (better === undefined && !isHopeless(draft, tablet, draft.siteOf(nodeOf(copy)))) continue;
+    const handedOver = better === undefined ? undefined : inLeaversPlace(draft, tablet, copy, better);
+    if (handedOver !== undefined) {
+      tablet = handedOver;
+      sources = sources.filter((other) => other !== better);
+      continue;
+    }
     const located = apart.map((replica) => ({ ...draft.siteOf(nodeOf(replica)), replica }));
     const present = located.filter(({ id }) => !draft.conditions.isGone(id));
     const source = better ?? spread(present.length > 0 ? present : located, 1, others)[0]?.replica;
@@ -90,6 +96,31 @@ function betterSource(
   // Only a member that is both leaving and lost is sure to go. Another keeps its place until some node can take it.
   const staying = neighbours(copy).filter(({ isLeaving, isLost }) => !(isLeaving && isLost && isWell(draft, copy)));
   return sources.find((source) => isWell(draft, source) && neighbours(source).length < staying.length);
+}
+
+/**
+ * Keeps a sound copy beside a leaving node, by giving `source` that node's place and not the copy's. The zones are then the same, and the
+ * leaving node's replica need not be copied. It is one step, since a leaving node that is left to `complete` may have to stay beside the copy.
+ */
+function inLeaversPlace(
+  draft: Draft,
+  tablet: TabletRecord,
+  copy: ReplicaId,
+  source: ReplicaId,
+): TabletRecord | undefined {
+  if (!isWell(draft, copy)) return undefined;
+  const [target, recalled] = [draft.siteOf(nodeOf(copy)), draft.siteOf(nodeOf(source))];
+  const others = draft.membersOf(tablet).filter(({ id }) => id !== target.id);
+  const copying = incoming(tablet).map(nodeOf);
+  const leaver = others.find(({ id, zone, isLeaving }) => isLeaving && zone === target.zone && !copying.includes(id));
+  if (leaver === undefined) return undefined;
+  const kept = [...without(others, [leaver]), recalled];
+  // Within one zone, the copy may still share a machine where the leaving node does not.
+  if (closeness(target, kept) > closeness(leaver, kept)) return undefined;
+  return onNodes(
+    tablet,
+    [...kept, target].map(({ id }) => id),
+  );
 }
 
 function isWell(draft: Draft, replica: ReplicaId): boolean {
