@@ -63,7 +63,7 @@ const RELEASE = inFolders({
   'test/package': 'applications.release examples node-versions',
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade upgrade-roles',
-  'test/redis': 'clients-python libraries search-libraries sentinel',
+  'test/redis': 'clients-python libraries search-libraries sentinel workers',
   'test/upgrades': 'converting-upgrade killed-conversion released-data return-to-release unfinished-upgrade',
 });
 

@@ -1,12 +1,10 @@
 /** Unmodified libraries at work on one cluster, while the leader of all their keys is killed. */
-import type { Cluster, ClusterNode } from 'folkmoot/testing';
+import type { Cluster } from 'folkmoot/testing';
 import { afterAll, beforeAll, test, vi } from 'vitest';
-import { homeSlot, slotOfDatabase } from '../../src/doors/redis/keys/databases.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { bullMq, celery, lettuce, rq, sidekiq } from '../support/libraries/job-queues.ts';
-import { PATIENCE, type Scenario, Site } from '../support/libraries/scenario.ts';
+import { PATIENCE, type Scenario, type Site, siteBesideLeader } from '../support/libraries/scenario.ts';
 import { rateLimiter, redlock, sessions, socketIo } from '../support/libraries/web-servers.ts';
-import { tagIn, untilBalanced } from '../support/load.ts';
 import { needs } from '../support/programs.ts';
 
 /** BullMQ is last, so that the kill meets it at full speed. */
@@ -18,18 +16,14 @@ const begun = new Map<Scenario, ReturnType<Scenario['begin']>>();
 
 beforeAll(async () => {
   cluster = await createCalmCluster({ nodes: 3, options: { 'request-timeout-ms': PATIENCE.timeout } });
-  await untilBalanced(cluster);
-  const home = homeSlot(slotOfDatabase(1));
-  const { tablets } = await cluster.status();
-  const tag = `{${tagIn(tablets.find(({ slots }) => slots[0] <= home && home <= slots[1]) as (typeof tablets)[number])}}`;
-  const victim = await cluster.leaderOf(tag);
-  site = new Site(tag, cluster.nodes.filter((node) => node !== victim) as [ClusterNode, ClusterNode]);
+  const beside = await siteBesideLeader(cluster);
+  site = beside.site;
   for (const scenario of SCENARIOS.filter(({ isMissing }) => !isMissing)) {
     begun.set(scenario, scenario.begin(site));
     // Its own test reports a failure.
     await begun.get(scenario)?.catch(() => undefined);
   }
-  await cluster.kill(victim);
+  await cluster.kill(beside.victim);
   for (const redis of [site.connect(0), site.connect(1)]) await vi.waitFor(() => redis.set('led', 'again'), PATIENCE);
 }, 400_000);
 

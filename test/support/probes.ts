@@ -137,6 +137,7 @@ export const KEYCLOAK = process.env['KEYCLOAK'] ?? '';
 export const CQL_LIBRARIES = installed('node_modules/.cql-libraries');
 export const CQLSH = installed('node_modules/.cqlsh');
 export const LANGCHAIN = installed('node_modules/.langchain');
+export const QUEUE_LIBRARIES = process.env['QUEUE_LIBRARIES'] ?? installed('node_modules/.queue-libraries');
 export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
 
 // Tools and privileges

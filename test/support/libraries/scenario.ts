@@ -1,9 +1,11 @@
 /** A library's work on both sides of a leader's death (redis-libraries.test.ts). */
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterNode } from 'folkmoot/testing';
+import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import { vi } from 'vitest';
+import { homeSlot, slotOfDatabase } from '../../../src/doors/redis/keys/databases.ts';
 import { DEADLINE_MS } from '../deadline.ts';
+import { tagIn, untilBalanced } from '../load.ts';
 import { Program } from '../programs.ts';
 
 export const PATIENCE = { timeout: DEADLINE_MS };
@@ -15,6 +17,16 @@ export interface Scenario {
   readonly isMissing?: boolean;
   /** Resolves in the middle of the work, with what finishes and checks it once there is a new leader. */
   begin(site: Site): Promise<() => Promise<void>>;
+}
+
+/** Of a cluster of three nodes: the leader of database 1, and a site on the other two. */
+export async function siteBesideLeader(cluster: Cluster): Promise<{ site: Site; victim: ClusterNode }> {
+  await untilBalanced(cluster);
+  const home = homeSlot(slotOfDatabase(1));
+  const { tablets } = await cluster.status();
+  const tag = `{${tagIn(tablets.find(({ slots }) => slots[0] <= home && home <= slots[1]) as (typeof tablets)[number])}}`;
+  const victim = await cluster.leaderOf(tag);
+  return { site: new Site(tag, cluster.nodes.filter((node) => node !== victim) as [ClusterNode, ClusterNode]), victim };
 }
 
 /** The node that will be killed leads database 1, and the keys with `tag` in database 0. */
