@@ -80,6 +80,7 @@ test.each([
   'system_schema.tables',
   'system_virtual_schema.tables',
   'system_traces.events',
+  'system_views.sai_column_indexes',
 ])('%s is for everybody', (table) => {
   expect(() => check(`SELECT * FROM ${table}`, 'ann')).not.toThrow();
 });

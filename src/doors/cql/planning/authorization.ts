@@ -27,6 +27,8 @@ const FOR_EVERYBODY: Readonly<Record<string, readonly string[] | 'all'>> = {
   system: ['local', 'peers', 'peers_v2', 'size_estimates', 'table_estimates'],
   system_schema: 'all',
   system_traces: 'all',
+  // It adds to `system_schema.indexes` only whether an index is ready, which its user has to know.
+  system_views: ['sai_column_indexes'],
   system_virtual_schema: 'all',
 };
 

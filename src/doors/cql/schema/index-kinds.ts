@@ -117,7 +117,7 @@ export function similarityOf({ similarity_function: name = 'cosine' }: Index['op
   throw invalidRequest(`Similarity function ${name} was not recognized. Valid values are: ${SIMILARITIES.join(', ')}`);
 }
 
-function isText(type: DataType): boolean {
+export function isText(type: DataType): boolean {
   return type.kind === 'native' && (type.name === 'text' || type.name === 'ascii');
 }
 

@@ -132,6 +132,10 @@ export const SYSTEM_TABLES: Readonly<Record<string, readonly string[]>> = {
     `CREATE TABLE clients (address inet, port int, connection_stage text, driver_name text, driver_version text, hostname text,
        protocol_version int, request_count bigint, ssl_cipher_suite text, ssl_enabled boolean, ssl_protocol text, username text,
        PRIMARY KEY (address, port)) WITH comment = 'currently connected clients'`,
+    // Of Cassandra 5.
+    `CREATE TABLE sai_column_indexes (keyspace_name text, index_name text, analyzer text, column_name text, is_building boolean,
+       is_queryable boolean, is_string boolean, table_name text, PRIMARY KEY (keyspace_name, index_name))
+       WITH comment = 'Storage-attached column index metadata'`,
     `CREATE TABLE settings (name text PRIMARY KEY, value text) WITH comment = 'current settings'`,
     `CREATE TABLE view_backlog (from_tablet int, to_tablet int, behind_ms bigint, PRIMARY KEY (from_tablet, to_tablet))
        WITH comment = 'undelivered changes of materialized views in the tablets that this node leads'`,

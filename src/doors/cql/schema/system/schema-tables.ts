@@ -1,7 +1,9 @@
 /** `system_schema` and `system_virtual_schema`: how drivers learn the schema. */
+
 import { Native, typeText } from '../../types/data-type.ts';
 import { literalText, plainText } from '../../types/text.ts';
 import { tableFlags } from '../compact-storage.ts';
+import { indexedType, isAttachedClass, isText } from '../index-kinds.ts';
 import type { Column, ColumnKind, Keyspace, Routine, Schema, Table } from '../model.ts';
 import { maskArguments } from '../model.ts';
 import { SIMPLE_STRATEGY } from '../replication.ts';
@@ -134,6 +136,22 @@ export function* builtIndexRows({ schema }: SystemContext): Iterable<SystemRow> 
     const built = [...tables.values()].flatMap(({ indexes }) => indexes.filter(({ isReady }) => isReady));
     for (const index of built.sort(byName)) yield { table_name: name, index_name: index.name };
   }
+}
+
+/** `system_views.sai_column_indexes`. Its `analyzer` describes a Java object in Cassandra, and stays null. */
+export function attachedIndexRows({ name, tables }: Keyspace): SystemRow[] {
+  const attached = [...tables.values()].flatMap(({ indexes, columns }) =>
+    indexes.filter(({ options }) => isAttachedClass(options['class_name'])).map((index) => ({ ...index, columns })),
+  );
+  return attached.sort(byName).map((index) => ({
+    keyspace_name: name,
+    index_name: index.name,
+    table_name: index.table,
+    column_name: index.column,
+    is_building: !index.isReady,
+    is_queryable: index.isReady,
+    is_string: index.columns.some((column) => column.name === index.column && isText(indexedType(column.type, index))),
+  }));
 }
 
 export function* typeRows(keyspace: Keyspace): Iterable<SystemRow> {

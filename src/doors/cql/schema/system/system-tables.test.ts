@@ -341,3 +341,32 @@ test('system."IndexInfo" has the indexes that are built', async () => {
   expect(built()).toEqual(["'by_v'"]);
   expect(read('system.IndexInfo', contextOf(rig.schema))[0]?.['table_name']).toBe("'ks'");
 });
+
+test('system_views.sai_column_indexes tells whether each SAI index is ready', async () => {
+  const rig = await SchemaRig.withKeyspace(SYSTEM_SCHEMA);
+  await rig.run('CREATE TABLE t (a int PRIMARY KEY, v set<text>, w int, x int)');
+  await rig.run("CREATE INDEX by_w ON t (w) USING 'sai'");
+  await rig.run("CREATE CUSTOM INDEX by_v ON t (v) USING 'StorageAttachedIndex'");
+  await rig.run('CREATE INDEX plain ON t (x)');
+  const { space } = rig.table('t').indexes.find(({ name }) => name === 'by_w') ?? { space: 0 };
+  await rig.change({ type: 'indexesBuilt', spaces: [space], slots: [[0, 16_383]] });
+  const ofTable = { keyspace_name: "'ks'", table_name: "'t'" };
+  expect(read('system_views.sai_column_indexes', contextOf(rig.schema))).toEqual([
+    {
+      ...ofTable,
+      index_name: "'by_v'",
+      column_name: "'v'",
+      is_building: 'true',
+      is_queryable: 'false',
+      is_string: 'true',
+    },
+    {
+      ...ofTable,
+      index_name: "'by_w'",
+      column_name: "'w'",
+      is_building: 'false',
+      is_queryable: 'true',
+      is_string: 'false',
+    },
+  ]);
+});

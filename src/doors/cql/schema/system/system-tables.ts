@@ -20,6 +20,7 @@ import { estimateRows } from './estimate-tables.ts';
 import { builtViewRows, viewBacklogRows, viewBuildRows, viewRows, viewStatusRows } from './materialized-view-tables.ts';
 import { VIRTUAL_KEYSPACES } from './names.ts';
 import {
+  attachedIndexRows,
   builtIndexRows,
   byName,
   columnMaskRows,
@@ -127,6 +128,8 @@ function sourceOf(table: Table): Source | undefined {
       return each(table, rolePermissionRows);
     case 'system_views.clients':
       return each(table, clientRows);
+    case 'system_views.sai_column_indexes':
+      return ofKeyspaces(false, (keyspace) => attachedIndexRows(keyspace).map((row) => encodeRow(table, row)));
     case 'system_views.settings':
       return each(table, settingRows);
     case 'system_schema.keyspaces':
