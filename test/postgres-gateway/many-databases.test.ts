@@ -71,6 +71,51 @@ describe.skipIf(!hasPostgres)(`many databases${needsPostgres}`, () => {
     await expect.poll(() => primary.sql(count), { interval: 500 }).toBe('20');
   });
 
+  describe('pinned clients', () => {
+    const database = DATABASES[1];
+    const backends = (): number =>
+      Number(primary.sql(`SELECT count(*) FROM pg_stat_activity WHERE datname = '${database}'`));
+
+    async function pinned(port: number): Promise<pg.Client> {
+      const client = await open({ database, port, user: 'postgres' });
+      await client.query('SELECT pg_advisory_lock(pg_backend_pid())');
+      return client;
+    }
+
+    test('leave their pool its size, to which it returns afterwards', async () => {
+      const port = doors[0]?.port ?? 0;
+      const holders: pg.Client[] = [];
+      while (holders.length < 25) holders.push(await pinned(port));
+      const busy = await Promise.all(Array.from({ length: 20 }, () => open({ database, port, user: 'postgres' })));
+      await Promise.all(busy.map((client) => client.query('BEGIN')));
+      expect(backends()).toBe(45);
+      await Promise.all(holders.map((client) => client.query('SELECT pg_advisory_unlock_all(); BEGIN')));
+      await Promise.all([...busy, ...holders].map((client) => client.query('COMMIT')));
+      await expect.poll(backends, { interval: 500 }).toBeLessThanOrEqual(20);
+    });
+
+    test('of all nodes leave room for other pools, and the error names the pin', async () => {
+      const refusals: unknown[] = [];
+      const fill = async ({ port }: PostgresDoor): Promise<void> => {
+        for (;;) await pinned(port);
+      };
+      await Promise.all(doors.slice(0, 2).map((door) => fill(door).catch((error) => refusals.push(error))));
+      const refusal = {
+        code: '53300',
+        detail: expect.stringMatching(/pinned.*\d+ by a session advisory lock/),
+        hint: expect.stringMatching(/pg_advisory_xact_lock.*max_connections/),
+      };
+      expect(refusals).toMatchObject([refusal, refusal]);
+      expect(backends()).toBeGreaterThan(60);
+      expect(backends()).toBeLessThanOrEqual(70);
+      for (const { port } of doors.slice(0, 2)) await visit({ database: DATABASES[2], port });
+      const place = { database: DATABASES[2], port: doors[2]?.port ?? 0 };
+      const share = await Promise.all(Array.from({ length: 20 }, () => open(place)));
+      await Promise.all(share.map((client) => client.query('BEGIN')));
+      expect(doors.map(({ statistics }) => statistics.serversFailed)).toEqual([0, 0, 0]);
+    });
+  });
+
   test('a refusal of the server closes an idle connection', async () => {
     const port = doors[0]?.port ?? 0;
     for (const database of DATABASES.slice(0, 3)) await visit({ database, port });

@@ -398,7 +398,9 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
   test('end a session that does nothing within its transaction', async () => {
     const client = await RawClient.open(door.port, { idle_in_transaction_session_timeout: '300' });
     await client.ask(ask('BEGIN'));
-    expect((await client.ended()).map(letters)).toEqual(['E25P03 ']);
+    const words = await client.ended();
+    expect(words.map(letters)).toEqual(['E25P03 ']);
+    expect(words[0]?.bytes.toString()).toContain('folkmoot pg set idle_in_transaction_session_timeout 0');
     const idle = await RawClient.open(door.port);
     await idle.ask(ask('SELECT 1'));
     expect(await idle.ask(ask('SELECT 1'))).toBe('TDCZ');

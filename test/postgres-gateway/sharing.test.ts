@@ -2,6 +2,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
 import type { GatewayLimits } from '../../src/doors/postgres/limits.ts';
+import { Client } from '../../src/doors/postgres/protocol/codes.ts';
+import { message } from '../../src/doors/postgres/protocol/messages.ts';
 import {
   ask,
   bind,
@@ -20,6 +22,16 @@ import {
 
 const PATIENCE = { timeout: 30_000 };
 const SESSION_POOLING = { options: '-c folkmoot.pool_mode=session' };
+const BINARY_TRUE = '\x01';
+const BINARY_FALSE = '\0';
+
+/** If the last value is a binary flag, all are sent as binary: a text is the same in both formats. */
+function bindFlag(name: string, values: string[]): Buffer {
+  const text = bind(name, ...values);
+  if (values.at(-1) !== BINARY_TRUE && values.at(-1) !== BINARY_FALSE) return text;
+  const formats = 5 + 1 + name.length + 1;
+  return message(Client.bind, text.subarray(5, formats), Buffer.from([0, 1, 0, 1]), text.subarray(formats + 2));
+}
 
 describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`, () => {
   let primary: RealServer;
@@ -160,6 +172,50 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     await one.ask(parse('', 'SELECT set_config($1, lower($2), true)'), bind('', 'app.a', 'b'), execute, sync);
     await one.ask(parse('offer', "SELECT 'Order now'"), sync);
     expect(door.statistics.pinned).toMatchObject({ setting: 0, prepare: 0 });
+  });
+
+  test.each([
+    ['$3', 't'],
+    ['$3::BOOLEAN', ' TRUE '],
+    ['CAST($3 AS bool)', '1'],
+    ['$3', BINARY_TRUE],
+    ["('TRUE'::boolean)", null],
+  ])('keeps no connection for a set_config whose flag %s is %j', async (flag, value) => {
+    const [one, other] = await begin();
+    const values = ['app.tenant', '7', ...(value === null ? [] : [value])];
+    for (const name of ['', 'named']) {
+      const sql = `SELECT set_config($1::VARCHAR, $2::VARCHAR, ${flag})`;
+      expect(await one.ask(parse(name, sql), bindFlag(name, values), execute, sync)).toBe('12DCZ');
+    }
+    expect(door.statistics.pinned.setting).toBe(0);
+    expect(await other.value("SELECT current_setting('app.tenant', true)")).toBe('');
+  });
+
+  test.each([
+    ['set_config($1, $2, $3)', ['f']],
+    ['set_config($1, $2, $3)', [BINARY_FALSE]],
+    ['set_config($1, $2, NOT $3)', ['t']],
+    ['set_config($1, $2, $3 AND false)', ['t']],
+    ['set_config($1, $2, $3::text::bool)', ['off']],
+    ["set_config($1, $2, $4), set_config('app.other', $2, $3)", ['t', 'f']],
+  ])('keeps what %s has set with the flags %j', async (calls, flags) => {
+    const [one, other] = await begin();
+    await one.ask(parse('s', `SELECT ${calls}`), bindFlag('s', ['app.tenant', '7', ...flags]), execute, sync);
+    expect(door.statistics.pinned.setting).toBe(1);
+    expect(await other.value("SELECT coalesce(current_setting('app.tenant', true), '')")).toBe('');
+    expect(await one.value("SELECT current_setting('app.tenant')")).toBe('7');
+  });
+
+  test('leaves the next one no statement that a function has prepared from a text', async () => {
+    primary.sql('CREATE FUNCTION run(text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE $1; END$$');
+    const [one, other] = await begin();
+    await one.ask(parse('', 'SELECT run($1)'), bind('', 'PREPARE secret AS SELECT 1'), execute, sync);
+    const backend = await one.value('SELECT pg_backend_pid()');
+    one.close();
+    await expect.poll(() => door.poolRows()[0]?.clients, PATIENCE).toBe(1);
+    expect(await other.value('SELECT pg_backend_pid()')).toBe(backend);
+    expect(await other.ask(ask('EXECUTE secret'))).toBe('E26000 Z');
+    primary.sql('DROP FUNCTION run');
   });
 
   test('does not go back to what its own function set earlier on another server', async () => {

@@ -138,6 +138,18 @@ export function noServer(reason: string): Failure {
 export function queueTimeout(waited_ms: number): Failure {
   const detail = `Every connection of this role and database to PostgreSQL was busy for ${waited_ms} ms; nothing was done.`;
   const hint = 'Raise the size of the pool: ALTER ROLE ... SET folkmoot.pool_size = 40.';
+  return noSlots(detail, hint);
+}
+
+/** As `queueTimeout`, where a larger pool would not help. */
+export function serverCrowded(waited_ms: number): Failure {
+  const detail = `The server had no room for another connection of this role and database for ${waited_ms} ms; nothing was done.`;
+  const hint =
+    'GET /api/postgres/pools on each node shows who has the connections. Make room: folkmoot pg set max_connections ..., and raise folkmoot.server_connections if that is set.';
+  return noSlots(detail, hint);
+}
+
+export function noSlots(detail: string, hint: string): Failure {
   return failure('ERROR', '53300', 'remaining connection slots are in use', detail, hint);
 }
 
@@ -189,6 +201,15 @@ export function outOfMemory(reason: string): Failure {
 
 export function idleSession(): Failure {
   return failure('FATAL', '57P05', 'terminating connection due to idle-session timeout');
+}
+
+/** `words`: PostgreSQL's own, which do not say where the limit comes from. */
+export function idleTransaction(words: string): Failure {
+  const detail =
+    'The transaction was idle for longer than idle_in_transaction_session_timeout, and has been rolled back.';
+  const hint =
+    'Lift the limit with "folkmoot pg set idle_in_transaction_session_timeout 0". A value that is set for the session, role or database comes first.';
+  return failure('FATAL', '25P03', words, detail, hint);
 }
 
 export function unloggedIsLocal(): Failure {

@@ -3,7 +3,8 @@
  * transaction and give it back.
  *
  * Invariants:
- * 1. To one server: at most `pool_max` connections, and no more than the node has room for (server-room.ts).
+ * 1. To one server: at most `pool_max` connections beside those of pinned clients, and no more than the node has room for
+ *    (server-room.ts). What pins that have ended leave beyond that is closed after `SURPLUS_MS`.
  * 2. Who waits is served in the order of coming; nobody is served while somebody waits longer, but for a connection that is kept for it.
  *    After an INSERT a connection is kept for its client, who may ask for `lastval()`: while the pool can grow instead, and for a
  *    moment in any case while clients do ask. Once somebody has waited for `KEPT_MS`, a client passes the queue only one more time.
@@ -13,11 +14,14 @@
 
 import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
+import { type Failure, queueTimeout, serverCrowded } from '../errors.ts';
+import { pinnedOut } from '../pin-errors.ts';
 import { fieldOf } from '../protocol/messages.ts';
 import type { Admission } from '../session/admission.ts';
 import { readCommitted, SessionSettings } from '../session/settings.ts';
 import { keepsCommitsSafe } from '../sql/commit-level.ts';
 import { createsTemporary, Leaves } from '../sql/session-state.ts';
+import type { PinReason } from '../sql/statement-effects.ts';
 import { hidesWarnings } from '../sql/weak-commits.ts';
 import { ensureTrigger } from '../subscription-keeper.ts';
 import { ENDS_WITH_CLIENT, Mark } from './backend-marks.ts';
@@ -70,6 +74,9 @@ const KEPT_WHEN_FULL_MS = 300;
 /** For so long after a call of `lastval()` or `currval()` more are expected. */
 const ASKING_MS = 10_000;
 
+/** Pins that come and go should not cost a new backend each. */
+const SURPLUS_MS = 2_000;
+
 /** Opened to a primary that does not serve yet. Each costs it a process, while its standbys' first answer is waited for. */
 const AHEAD_MAX = 2;
 
@@ -99,6 +106,12 @@ export class Pool implements ConnectionOwner {
   /** The one used last is last: a few warm ones do most of the work, and the others can be closed. */
   readonly #idle: ServerConnection[] = [];
   readonly #waiting: Waiter[] = [];
+  /** Those of `#all` whose clients are pinned. */
+  readonly #pinned = new Map<ServerConnection, PinReason>();
+  /** Opened in place of pinned ones. Only its first answer tells whether the server really has that room. */
+  readonly #onTrial = new WeakSet<ServerConnection>();
+  /** When it last had no more connections than it may. */
+  #fittedAt_ms = 0;
   /** Settings that PostgreSQL takes only when a connection begins. */
   readonly atStart: SessionSettings;
   /** As the role or the database is set (`folkmoot.pool_size`); 0 for the usual. */
@@ -151,7 +164,7 @@ export class Pool implements ConnectionOwner {
     return this.#all.size;
   }
 
-  /** How many connections it may have to one server. */
+  /** How many connections it may have to one server, beside those of pinned clients. */
   get size_max(): number {
     return this.#size || this.#host.limits.pool_max;
   }
@@ -190,6 +203,34 @@ export class Pool implements ConnectionOwner {
     this.#waiting.push(waiter);
     this.serve();
     return false;
+  }
+
+  /** Its client keeps it between transactions. The next sweep opens another one for those who wait. */
+  pinned(connection: ServerConnection, reason: PinReason): void {
+    assert(connection.claim === null, 'a pinned backend is with its session, and not claimed in the pool');
+    if (this.#all.has(connection)) this.#pinned.set(connection, reason);
+  }
+
+  unpinned(connection: ServerConnection): void {
+    this.#pinned.delete(connection);
+  }
+
+  pinnedOn(node: NodeId): number {
+    let count = 0;
+    for (const connection of this.#pinned.keys()) if (connection.node === node) count += 1;
+    return count;
+  }
+
+  get pins(): PinReason[] {
+    return [...this.#pinned.values()];
+  }
+
+  /** For a client that has waited in vain although there is a server. */
+  whyNoConnection(waited_ms: number): Failure {
+    const isFull = [...this.#all].some(({ node }) => this.#countOn(node) - this.pinnedOn(node) >= this.size_max);
+    if (isFull) return queueTimeout(waited_ms);
+    const { pins } = this.#host.room;
+    return pins.length > 0 ? pinnedOut(pins, waited_ms) : serverCrowded(waited_ms);
   }
 
   /** A client calls `lastval()` or `currval()` outside a transaction. */
@@ -309,6 +350,7 @@ export class Pool implements ConnectionOwner {
       else if (connection.claim !== null) this.handOver.ask(connection);
       else connection.close();
     }
+    this.#shedSurplus();
     this.handOver.sweep();
     this.#sweepWaiters();
     for (const connection of [...this.#all]) {
@@ -412,6 +454,11 @@ export class Pool implements ConnectionOwner {
         rows[0] ?? [];
       const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath, maySeeOrigin] = settings;
       this.#host.room.noteUse(connection.node, countOf(serverLimit), countOf(serverUse));
+      if (this.#onTrial.has(connection) && !this.#host.room.hasRoomForPins(connection.node, this, 0)) {
+        this.#remove(connection);
+        connection.close();
+        return;
+      }
       // A standby that is behind may still have an old role of the same name, or a superuser who has been demoted.
       const beganAsSuperuser =
         isSuperuser === 't' || (oid === roleOid && connection.reportedValues.get('is_superuser') === 'on');
@@ -523,6 +570,28 @@ export class Pool implements ConnectionOwner {
     else this.handOver.ask(connection);
   }
 
+  #shedSurplus(): void {
+    const { now_ms } = this.#host;
+    const surplus = this.#all.size - this.#pinned.size > this.size_max ? this.#surplus() : [];
+    if (surplus.length === 0) this.#fittedAt_ms = now_ms;
+    if (now_ms - this.#fittedAt_ms < SURPLUS_MS) return;
+    for (const connection of surplus) {
+      if (this.#idle.includes(connection)) this.#retire(connection);
+      else connection.marks |= Mark.spoiled;
+    }
+  }
+
+  /** The newest of the connections to each server that are beyond the pool's size. */
+  #surplus(): ServerConnection[] {
+    const counts = new Map<NodeId, number>();
+    return [...this.#all].filter((connection) => {
+      if (this.#pinned.has(connection) || connection.has(Mark.spoiled)) return false;
+      const count = (counts.get(connection.node) ?? 0) + 1;
+      counts.set(connection.node, count);
+      return count > this.size_max;
+    });
+  }
+
   /** Nobody waits long for a server that it leaves, or for a new connection beside idle ones. */
   #sweepWaiters(): void {
     const { now_ms, routes } = this.#host;
@@ -559,6 +628,7 @@ export class Pool implements ConnectionOwner {
   }
 
   #remove(connection: ServerConnection): void {
+    this.#pinned.delete(connection);
     if (this.#all.delete(connection)) this.#host.room.release(connection.node);
   }
 
@@ -582,7 +652,8 @@ export class Pool implements ConnectionOwner {
       found = i;
       break;
     }
-    if (found < 0 && (this.#all.size >= this.size_max || this.#isCramped || this.#isResting)) found = oldestKept;
+    if (found < 0 && (this.#all.size - this.#pinned.size >= this.size_max || this.#isCramped || this.#isResting))
+      found = oldestKept;
     if (found < 0) return null;
     const connection = idle[found] as ServerConnection;
     for (let i = found + 1; i < idle.length; i += 1) idle[i - 1] = idle[i] as ServerConnection;
@@ -613,10 +684,10 @@ export class Pool implements ConnectionOwner {
   }
 
   /** Reads go to each standby in turn: with one limit for all of them, every turn would replace the backends. */
-  #hasRoom(node: NodeId): boolean {
+  #countOn(node: NodeId): number {
     let count = 0;
     for (const connection of this.#all) if (connection.node === node) count += 1;
-    return count < this.size_max;
+    return count;
   }
 
   /** Who waits for a new connection gets one that is kept instead. */
@@ -659,24 +730,30 @@ export class Pool implements ConnectionOwner {
       if (wanted > this.size_max) break;
     }
     let lacksRoom = false;
-    while (wanted > 0 && !this.#isResting && this.#opening.size < opening_max && this.#hasRoom(node)) {
+    while (wanted > 0 && !this.#isResting && this.#opening.size < opening_max) {
+      const count = this.#countOn(node);
+      if (count - this.pinnedOn(node) >= this.size_max) break;
       if (this.handOver.claimedOn(node) >= wanted && !room.hasPlenty(node)) break;
-      lacksRoom = !room.take(node, this);
+      const isBeyondSize = count >= this.size_max;
+      const isForPins = isBeyondSize || room.hasOnlyRoomForPins(node, this);
+      lacksRoom = (isBeyondSize && !room.hasRoomForPins(node, this, 1)) || !room.take(node, this);
       if (lacksRoom) break;
-      this.#open(node);
+      const connection = this.#open(node);
+      if (isForPins) this.#onTrial.add(connection);
       wanted -= 1;
     }
     if (wanted > 0) this.handOver.free(node, this.longestWait_ms(now_ms));
     if (lacksRoom) this.#foundNoRoom();
   }
 
-  #open(node: NodeId): void {
+  #open(node: NodeId): ServerConnection {
     const { routes, servers, now_ms } = this.#host;
     const { user, database } = this;
     const place = { node, epoch: routes.epoch, user, database, atStart: this.atStart.values };
     const connection = new ServerConnection(this, place, servers.connect(node, 'pooled'), now_ms);
     this.#opening.add(connection);
     this.#all.add(connection);
+    return connection;
   }
 }
 

@@ -3,8 +3,13 @@
  *
  * Nodes do not agree on that with each other. Each has an equal share of `max_connections`, and learns from every connection that it
  * opens how full the server is. Beyond its share it opens more only while the server has room, and closes them when they go unused.
+ *
+ * Pinned clients take a node beyond its usual limits. They may never give their places back, so that ends early enough to leave
+ * the other nodes their shares, pools without pins a few places, and the rest to the nodes' own connections.
  */
+import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
+import type { PinReason } from '../sql/statement-effects.ts';
 
 /** Connections to a server for other pools, where one pool may have more than all should. */
 const BESIDE_POOL = 10;
@@ -14,6 +19,11 @@ const SHARED = 0.6;
 const CROWDED = 0.8;
 /** Of `max_connections`: from here on a node gets no listeners beyond its share, since they would never give their places back. */
 const FULL = 0.9;
+/** Of `max_connections`: from here on no connection is opened in place of a pinned one. */
+const PINNED = 0.7;
+/** Of `max_connections`: how much further pools without pinned clients may go. */
+const BESIDE_PINS = 0.05;
+assert(PINNED + BESIDE_PINS < CROWDED, 'pinned clients alone never make a server crowded');
 /** PostgreSQL's default, until a server has told its own. */
 const USUAL_LIMIT = 100;
 /** After so long an idle connection counts as unused, and a server's report as out of date. */
@@ -30,6 +40,9 @@ export interface Tenant {
   /** `folkmoot.server_connections` as its sessions see it; 0 when that is not set. */
   readonly serverConnections_max: number;
   readonly waitingCount: number;
+  /** One for each pinned client. */
+  readonly pins: readonly PinReason[];
+  pinnedOn(node: NodeId): number;
   /** Of the connection that `closeOneIdle` would close; infinite without one. */
   idleSince_ms(node: NodeId): number;
   isOpeningOn(node: NodeId): boolean;
@@ -42,6 +55,9 @@ interface Server {
   limit: number;
   /** Connections of this node's pools. */
   count: number;
+  /** All other connections, as the last new one has found them, and until when that is believed. */
+  others: number;
+  othersUntil_ms: number;
   /** Only a new connection tells whether there is room again, so that a server is crowded is believed for a while only. */
   crowdedUntil_ms: number;
   /** The smallest pool that has found no room there. */
@@ -64,7 +80,11 @@ export class ServerRoom {
   take(node: NodeId, pool: Tenant): boolean {
     const server = this.#serverOf(node);
     const before = server.turnedAway;
-    if (!this.#hasSpace(node) && !this.#makeRoom(node)) {
+    if (
+      !this.#hasSpace(node) &&
+      !this.hasOnlyRoomForPins(node, pool) &&
+      !(this.#mayDisplace(node, pool) && this.#makeRoom(node))
+    ) {
       if (before === null || before.waitingCount === 0 || pool.size < before.size) server.turnedAway = pool;
       return false;
     }
@@ -96,9 +116,39 @@ export class ServerRoom {
   noteUse(node: NodeId, limit: number, used: number): void {
     const server = this.#serverOf(node);
     server.limit = limit;
+    server.others = Math.max(0, used - server.count);
+    server.othersUntil_ms = this.#host.now_ms + STALE_MS;
     const isCrowded = used >= CROWDED * limit;
     server.crowdedUntil_ms = isCrowded ? this.#host.now_ms + STALE_MS : 0;
     if (isCrowded) this.#closeIdle(node, STALE_MS);
+  }
+
+  /** Of all pools. */
+  get pins(): PinReason[] {
+    return [...this.#pools.values()].flatMap(({ pins }) => pins);
+  }
+
+  /** Whether `more` connections of `pool` fit there, which only pinned ones make necessary. */
+  hasRoomForPins(node: NodeId, pool: Tenant, more: number): boolean {
+    const server = this.#serverOf(node);
+    const { limit } = server;
+    const count = server.count + more;
+    const beside = pool.pinnedOn(node) === 0 ? BESIDE_PINS : 0;
+    const set_max = this.#set_max;
+    if (set_max > 0 && count > (FULL + beside) * set_max) return false;
+    const others = this.#host.now_ms < server.othersUntil_ms ? server.others : 0;
+    const share = this.#shareOf(server);
+    // At worst all other connections are of one node, and the remaining nodes have yet to take their shares.
+    const promised = Math.max(0, SHARED * limit - share - Math.min(others, share));
+    return count + others <= Math.min(PINNED * limit, FULL * limit - promised) + beside * limit;
+  }
+
+  /** Whether one more connection fits, but only because pinned ones do not count towards the node's usual limit. */
+  hasOnlyRoomForPins(node: NodeId, pool: Tenant): boolean {
+    const { count } = this.#serverOf(node);
+    const usual_max = this.#usual_max;
+    if (count < usual_max || count - this.#pinnedOn(node) >= usual_max || this.#set_max > 0) return false;
+    return !this.#hasSpace(node) && !this.#isOpeningOn(node) && this.hasRoomForPins(node, pool, 1);
   }
 
   /** Whether a new listener may stay, beside `listeners` of this node. Busy pools alone can fill a server that far. */
@@ -129,14 +179,15 @@ export class ServerRoom {
     for (const [node, server] of this.#servers) {
       const kept = Math.ceil(this.#shareOf(server));
       if (server.count <= kept || this.#set_max > 0) continue;
-      while (server.count > kept && this.#closeIdle(node, STALE_MS));
+      const pinned = this.#pinnedOn(node);
+      while (server.count - pinned > kept && this.#closeIdle(node, STALE_MS));
     }
   }
 
   #serverOf(node: NodeId): Server {
     let server = this.#servers.get(node);
     if (server === undefined) {
-      server = { limit: USUAL_LIMIT, count: 0, crowdedUntil_ms: 0, turnedAway: null };
+      server = { limit: USUAL_LIMIT, count: 0, others: 0, othersUntil_ms: 0, crowdedUntil_ms: 0, turnedAway: null };
       this.#servers.set(node, server);
     }
     return server;
@@ -160,13 +211,34 @@ export class ServerRoom {
     if (set_max > 0) return server.count < set_max;
     if (server.count < this.#shareOf(server)) return true;
     if (this.#host.now_ms < server.crowdedUntil_ms) return false;
+    return !this.#isOpeningOn(node) && server.count < this.#usual_max;
+  }
+
+  /** How far a busy node may go beyond its share. */
+  get #usual_max(): number {
     let largest = 0;
-    for (const pool of this.#pools.values()) {
-      // One at a time: the server does not count backends that are still starting.
-      if (pool.isOpeningOn(node)) return false;
-      largest = Math.max(largest, pool.size_max);
-    }
-    return server.count < largest + BESIDE_POOL;
+    for (const pool of this.#pools.values()) largest = Math.max(largest, pool.size_max);
+    return largest + BESIDE_POOL;
+  }
+
+  /** Beyond its share a node opens one at a time: the server does not count backends that are still starting. */
+  #isOpeningOn(node: NodeId): boolean {
+    for (const pool of this.#pools.values()) if (pool.isOpeningOn(node)) return true;
+    return false;
+  }
+
+  #pinnedOn(node: NodeId): number {
+    let count = 0;
+    for (const pool of this.#pools.values()) count += pool.pinnedOn(node);
+    return count;
+  }
+
+  /** Where pins have taken the node beyond its limits, a pool that has some would pin the places of the others one by one. */
+  #mayDisplace(node: NodeId, pool: Tenant): boolean {
+    if (pool.pinnedOn(node) === 0) return true;
+    const server = this.#serverOf(node);
+    const isWithinLimits = server.count <= Math.max(this.#usual_max, Math.ceil(this.#shareOf(server)), this.#set_max);
+    return isWithinLimits || this.hasRoomForPins(node, pool, 0);
   }
 
   /** Where all idle connections are claimed, their pools ask for them, and `offer` follows. */

@@ -98,6 +98,8 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
   readonly #claim: BackendClaim;
   readonly #replay = new ReplayWait();
   #connection: ServerConnection | null = null;
+  /** Why it keeps `#connection`, as its pool was told. Session pooling is no pin in this sense. */
+  #pinReason: PinReason | null = null;
   /** When the request that runs was first taken; 0 while there is none. */
   #requestAt_ms = 0;
   /** The client has said goodbye and gone. As in PostgreSQL, what it has sent before is still run. */
@@ -271,7 +273,12 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   /** It keeps the connection that it has. */
   pin(reason: PinReason): void {
-    if (this.machine.pin(pinFor(reason))) this.#host.statistics.pinned[reason] += 1;
+    const isNew = this.machine.pin(pinFor(reason));
+    if (isNew) this.#host.statistics.pinned[reason] += 1;
+    const lastsLonger = this.#pinReason !== null && pinFor(reason) > pinFor(this.#pinReason);
+    if (this.#connection === null || !(isNew || lastsLonger)) return;
+    this.#pinReason = reason;
+    this.pool.pinned(this.#connection, reason);
   }
 
   /** A cancel request with its key has come. */
@@ -332,8 +339,8 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     // The wait was for another server, or has not ended.
     this.#replay.freshChunks = 0;
     this.machine.adopt(connection.pipeline, Due.settings);
-    this.pin(reason);
     this.#hold(connection, connection.asOf);
+    this.pin(reason);
     this.#settling.run(connection);
   }
 
@@ -347,6 +354,8 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
 
   #letGo(connection: ServerConnection): void {
     this.#connection = null;
+    if (this.#pinReason !== null) this.pool.unpinned(connection);
+    this.#pinReason = null;
     connection.leave();
     if (this.pool.kind === 'read') this.#host.routes.readEnds(connection.node);
   }
@@ -527,7 +536,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     const idle_ms = now_ms - Math.max(this.#claim.answeredAt_ms, input.lastActive_ms);
     const failure = idleFailure(this.settings, pool.idleTimeout, idle_ms);
     if (failure !== null) this.fail(failure);
-    const isWanted = pool.waitingCount > 0 && idle_ms > SEQUENCE_MS;
+    const isWanted = (pool.waitingCount > 0 || pool.size > pool.size_max) && idle_ms > SEQUENCE_MS;
     if (this.#connection === null || !machine.needsPinCheck(isWanted) || input.isCut || input.needsConnection) return;
     machine.beginPinCheck();
     this.#settling.run(this.#connection);

@@ -4,7 +4,7 @@
  */
 import { assert } from '../../../base/assert.ts';
 import type { NodeId } from '../../../cluster/view.ts';
-import { type Failure, noServer, queueTimeout } from '../errors.ts';
+import { type Failure, noServer } from '../errors.ts';
 import type { Pool, Waiter } from '../pool/pool.ts';
 import type { Routes } from '../pool/routes.ts';
 import type { ClientIdentity, ServerConnection } from '../pool/server-connection.ts';
@@ -152,7 +152,7 @@ export class ConnectionWait implements Waiter {
     this.#finish();
     if (error !== null) this.#session.refused(error);
     else if (isDraining || routes.isHeld(this.#session.pool.kind)) this.#session.refused(noServer(routes.view.reason));
-    else this.#session.refused(queueTimeout(limits.wait_ms));
+    else this.#session.refused(this.#session.pool.whyNoConnection(limits.wait_ms));
   }
 
   #countOn(node: NodeId): void {

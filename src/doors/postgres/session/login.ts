@@ -139,7 +139,9 @@ export class Login {
     if (this.#state !== 'starting') return startupTimeout();
     const { limits } = this.#host;
     const { routes } = this.#database;
-    const failure = routes.isHeld(this.#kind) ? noServer(routes.view.reason) : queueTimeout(limits.startup_ms);
+    const failure = routes.isHeld(this.#kind)
+      ? noServer(routes.view.reason)
+      : (this.#welcome?.pool.whyNoConnection(limits.startup_ms) ?? queueTimeout(limits.startup_ms));
     return { ...failure, severity: 'FATAL' };
   }
 

@@ -2,7 +2,7 @@
  * The way from PostgreSQL to a client. Whatever the backend says is passed on in order, except answers to what the client does not
  * know of (pool/pipeline.ts). Here each change of the session's statements, and each of its commands, begins to count.
  */
-import { diskFull, type Failure, shapeChanged } from '../errors.ts';
+import { diskFull, type Failure, idleTransaction, shapeChanged } from '../errors.ts';
 import { Mark } from '../pool/backend-marks.ts';
 import { isCommittedAlone } from '../pool/commit-reports.ts';
 import { Expect, type Expected, type ExpectedDescription } from '../pool/pipeline.ts';
@@ -27,6 +27,7 @@ import type { StatementNames } from './statement-names.ts';
 import { CHANGED_NAME, REFUSED_NAME } from './translator.ts';
 
 const READ_ONLY_TRANSACTION = '25006';
+const IDLE_TRANSACTION = '25P03';
 const NO_ROWS = Buffer.alloc(0);
 /** Unlike a query, a call leaves the unnamed statement and portal as they are. */
 const CURRENT_USER = functionCall(745);
@@ -250,14 +251,16 @@ export class ServerAnswers {
     }
     const words = fieldOf(chunk, start, end, 'M') ?? '';
     const sqlState = fieldOf(chunk, start, end, 'C') ?? '';
-    const failure = this.#failureFor(sqlState, words);
+    const isLast = fieldOf(chunk, start, end, 'V') !== 'ERROR';
+    const failure =
+      isLast && sqlState === IDLE_TRANSACTION ? idleTransaction(words) : this.#failureFor(sqlState, words);
     this.#host.statistics.monitor.failed(errorClassOf(failure?.code ?? sqlState));
     notices.noteError();
     listening.noteError();
     machine.outcomeKnown();
     // A function can deallocate the gateway's statements.
     if (/"S_folkmoot_\d+" does not exist/.test(words)) from.marks |= Mark.spoiled;
-    if (fieldOf(chunk, start, end, 'V') !== 'ERROR') this.hasLastWords = true;
+    if (isLast) this.hasLastWords = true;
     const told = failure === null ? error : errorResponse(failure);
     this.#output.pass(told, 0, told.length);
     if (isAwaited) input.described(false);

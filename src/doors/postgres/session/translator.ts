@@ -32,6 +32,7 @@ import { effectsOnceRaised } from '../sql/effects.ts';
 import { keepReadOnly } from '../sql/read-only.ts';
 import { Leaves } from '../sql/session-state.ts';
 import { type Effects, type PinReason, withUnseen } from '../sql/statement-effects.ts';
+import { effectsWhenBound } from './bind-values.ts';
 import type { CommandTracker } from './command-tracker.ts';
 import type { LastStatement } from './last-statement.ts';
 import { type Described, newServerStatement, type Prepared, type ServerStatement } from './prepared-statements.ts';
@@ -313,7 +314,7 @@ export class Translator {
 
   /**
    * Effects count from the Bind on, since FETCH can run a portal without an Execute; never from a Parse, which may be a request of its
-   * own, on another connection. `parsed` has the statement's text at `textAt`, and `start` is that of the Bind.
+   * own, on another connection. `parsed` has the statement's text at `textAt`, and `start` and `end` are those of the Bind.
    */
   #binds(
     to: ServerConnection,
@@ -322,10 +323,14 @@ export class Translator {
     textAt: number,
     chunk: Buffer,
     start: number,
+    end: number,
   ): void {
     if (effects !== null) {
       this.#checks.statementSent();
-      this.#session.note(effects, to);
+      this.#session.note(
+        effects.whenLocal === null ? effects : effectsWhenBound(effects, chunk.subarray(start, end)),
+        to,
+      );
     }
     if (!this.#hasCommands(effects)) return;
     const [first] = commandsIn(parsed.subarray(textAt, parsed.indexOf(0, textAt)), hasEscapes(to));
@@ -489,13 +494,13 @@ export class Translator {
       if (unnamed !== UNSEEN) this.#session.lastStatement.set(unnamed?.message ?? null, HEADER_BYTES + 1);
       if (unnamed !== null) {
         this.#noteCalls(to, unnamed.effects, unnamed.message, HEADER_BYTES);
-        this.#binds(to, unnamed.effects, unnamed.message, HEADER_BYTES + 1, chunk, start);
+        this.#binds(to, unnamed.effects, unnamed.message, HEADER_BYTES + 1, chunk, start, end);
       }
     } else if (prepared !== null) {
       if (this.#renames()) return this.#bindNamed(to, prepared, chunk, start, portalEnd, nameEnd, end, rest);
       const taken = this.#admit(prepared.text.effects, to, chunk, start);
       if (taken !== null) return taken;
-      this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start);
+      this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start, end);
     }
     to.pipeline.expect(Expect.done);
     this.#out.add(chunk, start, end);
@@ -537,7 +542,7 @@ export class Translator {
     const used = this.#admit(prepared.text.effects, to, chunk, start) ?? this.#use(to, prepared);
     if (typeof used === 'number') return used;
     this.#noteCalls(to, prepared.text.effects, prepared.text.body, 0);
-    this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start);
+    this.#binds(to, prepared.text.effects, prepared.text.body, 0, chunk, start, end);
     to.pipeline.expect(Expect.done);
     const { name } = used;
     const headLength = portalEnd + 1 - start + name.length;

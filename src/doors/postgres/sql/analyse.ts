@@ -5,6 +5,7 @@ import { auditTextOf, isDefinition } from './audit-text.ts';
 import { nameAt, sessionCommandsOf, settingAt } from './commands.ts';
 import { boundSettingAt, keepsCommitsSafe, levelSetAt, SYNCHRONOUS_COMMIT, usedOnce } from './commit-level.ts';
 import { databasesNamedIn } from './database-names.ts';
+import { localFlagOf } from './local-flag.ts';
 import { DEFINES_FUNCTIONS, lookAtGrant, lookAtRole, lookAtRoutine, lookForRoles } from './roles.ts';
 import { createsTemporary, possibleStateOf } from './session-state.ts';
 import { type Effects, type MutableEffects, noEffects, OWN_DATABASE, type PinReason } from './statement-effects.ts';
@@ -24,24 +25,37 @@ const NOT_SETTINGS = new Set(['transaction', 'constraints']);
 /** SET SESSION AUTHORIZATION is read up to its first word. */
 const ROLE_SETTINGS = new Set(['role', 'session', 'session_authorization']);
 
-/** Bounds the cost of nested calls. */
+/** A longer statement is not taken for one call. */
 const ARGUMENT_TOKENS_MAX = 64;
+
+/** The parameters that are the `is_local` of a `set_config`, and what is assumed of them. */
+interface BoundFlags {
+  readonly found: number[];
+  readonly areTrue: boolean;
+}
 
 /** Null when it is nothing after all. */
 export function analyse(sql: string): Effects | null {
-  const effects = noEffects();
   const statements = statementsOf(sql);
-  for (const tokens of statements) analyseStatement(tokens, effects);
-  effects.commands = sessionCommandsOf(statements);
-  if (effects.boundSettings.length > 0) effects.boundSettings = usedOnce(effects.boundSettings, statements.flat());
+  const flags: number[] = [];
+  const effects = effectsIn(statements, { found: flags, areTrue: false });
+  if (flags.length > 0) effects.whenLocal = { flags, effects: effectsIn(statements, { found: [], areTrue: true }) };
   const isSomething = Object.values(effects).some((value) =>
     Array.isArray(value) ? value.length > 0 : Boolean(value),
   );
   return isSomething ? effects : null;
 }
 
-function analyseStatement(tokens: readonly Token[], effects: MutableEffects): void {
-  lookAnywhere(tokens, effects);
+function effectsIn(statements: Token[][], flags: BoundFlags): MutableEffects {
+  const effects = noEffects();
+  for (const tokens of statements) analyseStatement(tokens, effects, flags);
+  effects.commands = sessionCommandsOf(statements);
+  if (effects.boundSettings.length > 0) effects.boundSettings = usedOnce(effects.boundSettings, statements.flat());
+  return effects;
+}
+
+function analyseStatement(tokens: readonly Token[], effects: MutableEffects, flags: BoundFlags): void {
+  lookAnywhere(tokens, effects, flags);
   if (isDefinition(tokens)) effects.definitions.push(auditTextOf(tokens));
   if (isOfSubscription(tokens)) effects.subscribes = true;
   if (DEFINES_FUNCTIONS.test([0, 1, 2, 3].map((at) => wordAt(tokens, at)).join(' '))) {
@@ -150,11 +164,11 @@ function noteSetting(name: string, effects: MutableEffects): void {
 }
 
 /** What is no statement of its own but can stand in one. */
-function lookAnywhere(tokens: readonly Token[], effects: MutableEffects): void {
+function lookAnywhere(tokens: readonly Token[], effects: MutableEffects, flags: BoundFlags): void {
   for (const [index, token] of tokens.entries()) {
     if (token.kind !== 'word' && token.kind !== 'name') continue;
     const { value } = token;
-    if (value === 'set_config') lookAtSetConfig(tokens, index, effects);
+    if (value === 'set_config') lookAtSetConfig(tokens, index, effects, flags);
     else if (value === 'set') effects.mayLowerCommits ||= !keepsCommitsSafe(levelSetAt(tokens, index)?.value ?? 'on');
     else if (value === 'pg_cancel_backend' || value === 'pg_terminate_backend') lookAtSignal(tokens, index, effects);
     else if (value === 'pg_backend_pid') effects.showsBackendId ||= /^(?:select|,)$/.test(valueBefore(tokens, index));
@@ -201,7 +215,7 @@ function isMadeUnlogged(tokens: readonly Token[], index: number): boolean {
   return /^(create create|alter set|select into)$/.test(`${wordAt(tokens, 0)} ${wordAt(tokens, index - 1)}`);
 }
 
-function lookAtSetConfig(tokens: readonly Token[], index: number, effects: MutableEffects): void {
+function lookAtSetConfig(tokens: readonly Token[], index: number, effects: MutableEffects, flags: BoundFlags): void {
   const name = tokens[index + 2];
   const setting = name?.kind === 'text' ? name.value.toLowerCase() : null;
   const isLiteral = tokens[index + 4]?.kind === 'text' && tokens[index + 5]?.value === ',';
@@ -215,22 +229,17 @@ function lookAtSetConfig(tokens: readonly Token[], index: number, effects: Mutab
   if (setting === MESSAGE_LEVEL && mayHide) effects.mayLowerCommits = true;
   if (setting === 'seed') spoil(effects, 'setting');
   if (namesTemporarySchema(tokens[index + 4])) pin(effects, 'temporary');
-  if (endsWithTrue(tokens, index + 1)) return;
+  const flag = localFlagOf(tokens, index + 1);
+  if (flag === true) return;
+  // The parameters in a PREPARE or in the body of a function are not those of this statement's Bind.
+  if (flag !== false && !/^(?:prepare|create)$/.test(wordAt(tokens, 0))) {
+    flags.found.push(flag);
+    if (flags.areTrue) return;
+  }
   // Also with a computed name, which may be that of `synchronous_commit`.
   effects.settings = true;
   if (setting === null || tokens[index + 3]?.value === '|') pin(effects, 'setting');
   else noteSetting(setting, effects);
-}
-
-/** Whether the last argument in the parentheses that open there is `true`: set_config is SET LOCAL then. */
-function endsWithTrue(tokens: readonly Token[], open: number): boolean {
-  let depth = 0;
-  for (let at = open; at < open + ARGUMENT_TOKENS_MAX; at += 1) {
-    const token = tokens[at];
-    if (token?.kind === 'symbol') depth += Number(token.value === '(') - Number(token.value === ')');
-    if (depth === 0) return isWord(tokens[at - 1], 'true') && tokens[at - 2]?.value === ',';
-  }
-  return false;
 }
 
 /** CREATE TEMP, also behind EXPLAIN, and SELECT INTO TEMP. What is gone at the end of its transaction needs no connection of its own. */

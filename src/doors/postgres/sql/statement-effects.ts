@@ -44,6 +44,8 @@ export interface Effects {
   readonly drawsNumber: boolean;
   /** Its calls of `set_config` whose parameters may lower `synchronous_commit`. */
   readonly boundSettings: readonly BoundSetting[];
+  /** What it does instead if all these parameters, the `is_local` of its calls of `set_config`, are true. */
+  readonly whenLocal: { readonly flags: readonly number[]; readonly effects: Effects } | null;
   /** It may lower `synchronous_commit` itself, or hide warnings. */
   readonly mayLowerCommits: boolean;
   /** A block that composes statements, and so may change roles. */
@@ -101,6 +103,7 @@ export function noEffects(): MutableEffects {
     unlogged: false,
     drawsNumber: false,
     boundSettings: [],
+    whenLocal: null,
     mayLowerCommits: false,
     runsDynamicSql: false,
     readsSlot: false,
@@ -130,5 +133,5 @@ export const COMMITS: Effects = { ...noEffects(), mayCommit: true };
 export function withUnseen(seen: Effects | null): Effects {
   const effects = seen ?? COMMITS;
   const pin = effects.pin === 'load' || effects.pin === 'setting' ? effects.pin : 'unseen';
-  return { ...effects, mayCommit: true, mayLowerCommits: true, settings: true, pin };
+  return { ...effects, mayCommit: true, mayLowerCommits: true, settings: true, pin, whenLocal: null };
 }
