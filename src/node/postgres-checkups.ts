@@ -16,6 +16,7 @@ import {
 import { askServer } from '../pg/group/ask-server.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { SUBSCRIPTION_GUARD } from '../postgres-rules/names.ts';
+import { askBlockingTransactions } from './blocking-transactions.ts';
 
 const PRELOADED = 'shared_preload_libraries';
 /** `ascii` leaves out a database that was made with the locale C on purpose. Before 17 there is no `datlocale`. */
@@ -29,6 +30,9 @@ const OF_DATABASE = `${FILES_OF_DATABASE} UNION SELECT 'disabled', '' FROM pg_ev
 export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): Promise<PostgresCheckup> {
   const { settings = {}, version = 0 } = group.record ?? {};
   const databases = checkDatabases(group, clock);
+  const { primary } = group.view();
+  // A primary that does not answer is named by the other questions.
+  const blocking = primary === 0 ? [] : askBlockingTransactions(askServer(group, primary, clock)).catch(() => []);
   const living = group.view().servers.filter(({ isAlive }) => isAlive);
   const silent: string[] = [];
   const servers = living.map(async ({ node, name, role }) => {
@@ -59,6 +63,7 @@ export async function checkGroup(group: PostgresGroup, rpc: Rpc, clock: Clock): 
     unguarded: thatAre('disabled'),
     asciiOnly: thatAre('ascii'),
     isCronStopped,
+    blocking: await blocking,
     unchecked: [...unchecked, ...silent],
   };
 }

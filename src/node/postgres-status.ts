@@ -10,6 +10,7 @@ import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { LOST_SLOT_MS } from '../pg/group/slots/slot-rules.ts';
 import { MOVE_WAITS } from '../pg/planned/old-transactions.ts';
+import { withoutMark } from '../postgres-rules/defaults.ts';
 import { formatLsn } from '../postgres-rules/lsn.ts';
 
 export function postgresStatus(
@@ -80,7 +81,7 @@ export function groupStatus(group: PostgresGroup): PostgresStatus | null {
     readersWanted: record.readersWanted ?? 0,
     slots: group.slots.map(({ isActive, isInvalid, ...slot }) => ({ ...slot, active: isActive, invalid: isInvalid })),
     lostSlots: (record.lostSlots ?? []).filter(({ at_ms }) => Date.now() - at_ms < LOST_SLOT_MS),
-    settings: record.settings,
+    settings: withoutMark(record.settings),
     overrides: record.overrides,
     version: record.version,
     upgrade: record.upgrade,

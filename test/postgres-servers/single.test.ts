@@ -1,9 +1,13 @@
-import { readFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
+import type { DoctorReport } from '../../src/admin/doctor/checkup.ts';
 import { hasPostgres, needsPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
-import { groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
+import { folkmoot } from '../support/command.ts';
+import { connectPostgres, groupOf, isWhole, runSql, untilGroup } from '../support/postgres-load.ts';
 
 test.skipIf(!hasPostgres)(
   `a group of one takes writes again after its server has crashed, and keeps unlogged tables over a restart${needsPostgres}`,
@@ -31,3 +35,68 @@ test.skipIf(!hasPostgres)(
     expect(await runSql(node, 'TABLE t')).toEqual([{ n: 1 }]);
   },
 );
+
+test.skipIf(!hasPostgres)(
+  `only a cluster that was formed before version 6 ends idle transactions, also when it is restored${needsPostgres}`,
+  async () => {
+    const backups = await mkdtemp(join(tmpdir(), 'folkmoot-idle-'));
+    onTestFinished(() => rm(backups, { recursive: true, force: true }));
+    const name = 'idle_in_transaction_session_timeout';
+    const start = async (options: object) => {
+      const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on', ...options } });
+      onTestFinished(() => cluster.close());
+      const node = await untilGroup(cluster, 'SQL', isWhole);
+      const run = async (...words: string[]) =>
+        expect(await folkmoot(...words, `--host=${node.host}:${node.ports.admin}`)).toMatchObject({ code: 0 });
+      return { cluster, run, limit: async () => (await runSql(node, `SHOW ${name}`))[0]?.[name] };
+    };
+
+    const young = await start({});
+    expect(await young.limit()).toBe('0');
+    await young.run('pg', 'set', name, '1h');
+    await expect.poll(young.limit).toBe('1h');
+    await young.run('pg', 'reset', name);
+    await expect.poll(young.limit).toBe('0');
+    expect((await groupOf(young.cluster)).settings).toEqual({});
+
+    const old = await start({ 'hold-cluster-version': 5 });
+    await old.run('upgrade', 'finish');
+    await old.run('backup', backups, '--max-pause-ms=1000');
+    expect(await old.limit()).toBe('5min');
+    await young.run('restore', backups);
+    await expect.poll(young.limit).toBe('5min');
+  },
+);
+
+test.skipIf(!hasPostgres)(`doctor names the transaction at the head of a queue for locks${needsPostgres}`, async () => {
+  const cluster = await createCalmCluster({ nodes: 1, tablets: 1, options: { postgres: 'on' } });
+  onTestFinished(() => cluster.close());
+  const node = await untilGroup(cluster, 'SQL', isWhole);
+  const named = async () => {
+    const { stdout } = await folkmoot('doctor', '--json', `--host=${node.host}:${node.ports.admin}`);
+    return (JSON.parse(stdout) as DoctorReport).findings.filter(({ code }) => code === 'postgres-transaction-blocks');
+  };
+  await runSql(node, 'CREATE TABLE wanted (n int)');
+  const holder = (await connectPostgres(node)).on('error', () => undefined);
+  await holder.query('BEGIN; TABLE wanted');
+  const { pid } = (await holder.query('SELECT pg_backend_pid() AS pid')).rows[0];
+  // Unlike `runSql`, it waits for as long as it takes.
+  const patient = new pg.Pool({ host: node.host, port: node.ports.postgres, user: 'postgres', password: 'postgres' });
+  const first = patient.query('TRUNCATE wanted');
+  await expect.poll(() => runSql(node, 'SELECT FROM pg_locks WHERE NOT granted')).toHaveLength(1);
+  // It waits for the TRUNCATE, and not for the holder itself.
+  const second = patient.query('TABLE wanted');
+  const end = `SELECT pg_terminate_backend(${pid})`;
+  await expect.poll(named, { interval: 1_000 }).toMatchObject([
+    {
+      severity: 'warning',
+      problem: expect.stringContaining(`backend ${pid}`),
+      effect: expect.stringContaining('2 other sessions'),
+      cure: expect.stringContaining(end),
+    },
+  ]);
+  await runSql(node, end);
+  await Promise.all([first, second]);
+  await patient.end();
+  expect(await named()).toEqual([]);
+});

@@ -47,8 +47,22 @@ export interface PostgresCheckup {
   readonly asciiOnly?: readonly string[];
   /** pg_cron is installed, and the primary has no process for it. */
   readonly isCronStopped: boolean;
+  /** On the primary. Left out before 0.6. */
+  readonly blocking?: readonly BlockingTransaction[];
   /** The databases and servers that did not answer in time. */
   readonly unchecked: readonly string[];
+}
+
+/** A transaction for whose locks others have waited for seconds, or that has been idle for minutes. */
+export interface BlockingTransaction {
+  /** Of its backend. */
+  readonly pid: number;
+  readonly user: string;
+  readonly database: string;
+  readonly age_s: number;
+  readonly isIdle: boolean;
+  /** The sessions that wait for it, directly or behind each other. */
+  readonly waiting: number;
 }
 
 /** What only a node itself knows. */
@@ -141,6 +155,7 @@ export type FindingCode =
   | 'postgres-trigger-disabled'
   | 'postgres-cron-stopped'
   | 'postgres-ascii-only'
+  | 'postgres-transaction-blocks'
   | 'postgres-unchecked'
   | 'postgres-readers'
   | 'postgres-primaries'

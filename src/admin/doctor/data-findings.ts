@@ -3,6 +3,7 @@ import { count } from '../../base/count.ts';
 import { type PostgresGroupStatus, type PostgresStatus, postgresGroupsOf } from '../cluster-status.ts';
 import type { Checkup, Finding } from './checkup.ts';
 import { extensionFindings, SWITCHOVER_LOSS } from './extension-findings.ts';
+import { transactionFindings } from './transaction-findings.ts';
 
 const STANDBY_LAG_BYTES_MAX = 256e6;
 const IDLE_SLOT_BYTES_MAX = 1e9;
@@ -11,8 +12,8 @@ export function* postgresFindings({ status, postgres }: Checkup): Iterable<Findi
   const groups = postgresGroupsOf(status);
   for (const group of groups) {
     const asked = postgres?.find((each) => each.group === group.id);
-    const installed = asked === undefined ? [] : extensionFindings(asked);
-    for (const finding of [...groupFindings(group), ...copyFindings(group), ...installed]) {
+    const answered = asked === undefined ? [] : [...extensionFindings(asked), ...transactionFindings(asked)];
+    for (const finding of [...groupFindings(group), ...copyFindings(group), ...answered]) {
       const { problem, cure } = finding;
       const ofGroup = {
         problem: `Group ${group.id}: ${problem}`,

@@ -6,6 +6,7 @@ import { unavailable } from '../../cluster/backup/messages.ts';
 import type { NodeId } from '../../cluster/view.ts';
 import type { GroupState, RecoveryPlan } from '../../pg/backup/calls.ts';
 import type { GroupId } from '../../pg/group/group-record.ts';
+import { DEFAULTS_MARK } from '../../postgres-rules/defaults.ts';
 import { megabytes, Progress } from '../progress.ts';
 import type { Seal, SealRef } from '../repository/types.ts';
 import type { SqlRestore } from '../sql-part.ts';
@@ -115,8 +116,10 @@ export class GroupRestore implements SqlRestore {
     return id;
   }
 
-  /** What was set on the new cluster stays: its machines may be smaller. */
+  /** What was set on the new cluster stays: its machines may be smaller. The defaults are those of the backup's cluster. */
   async #applySettings(settings: SqlDetail['settings'], group: GroupState): Promise<void> {
+    if (DEFAULTS_MARK in group.settings && !(DEFAULTS_MARK in settings))
+      await askSql(this.options.link, 'sql-set', { name: DEFAULTS_MARK, value: null });
     const own = new Set(Object.keys(group.settings).map((name) => name.toLowerCase()));
     for (const [name, value] of Object.entries(settings)) {
       if (own.has(name.toLowerCase())) continue;

@@ -88,7 +88,7 @@ export interface SqlCalls {
   'sql-base': [{ id: string; index: number }, BasePiece | null];
   /** Throws if the plan cannot be carried out on this node. */
   'sql-check': [RecoveryPlan, null];
-  'sql-set': [{ name: string; value: string }, null];
+  'sql-set': [{ name: string; value: string | null }, null];
   /** `next`: the first piece that the node lacks. */
   'sql-stage': [RecoveryPlan, { id: string; next: number }];
   'sql-put': [{ id: string; index: number; content: Content }, null];

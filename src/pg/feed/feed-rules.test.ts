@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { GOOD_STANDING } from '../../cluster/leadership/standing.ts';
+import { NEW_DEFAULTS } from '../../postgres-rules/defaults.ts';
 import type { MemberReport } from '../group/group-calls.ts';
 import type { GroupRecord } from '../group/group-record.ts';
 import { changeGroup } from '../group/group-rules.ts';
@@ -129,4 +130,11 @@ test('an override lets the last server be promoted', () => {
 test('a former primary takes no commit while its promotion has a step to apply', () => {
   expect(losesCommits({ ...standbyAt('promoting'), step: { isStaged: true } } as StandbyRecord)).toBe(true);
   expect(losesCommits(standbyAt('promoting'))).toBe(false);
+});
+
+test('a new standby has the defaults of the cluster that it follows', () => {
+  const { feed: _feed, ...formed } = { ...FED, settings: NEW_DEFAULTS, lastBase: 0 };
+  expect(after(formed, standbyAt('following', { settings: {} })).settings).toEqual({});
+  const older = { ...formed, settings: {} };
+  expect(after(older, standbyAt('following', { settings: NEW_DEFAULTS })).settings).toEqual(NEW_DEFAULTS);
 });

@@ -1,5 +1,7 @@
 /** On the leader of the metadata group: what no server of the group can do for itself. It forms the group, changes its members and replaces its primary. */
+import { ClusterVersion } from '../../cluster/cluster-version.ts';
 import { spread } from '../../cluster/placement/spread.ts';
+import { NEW_DEFAULTS } from '../../postgres-rules/defaults.ts';
 import type { GroupLink } from './group-link.ts';
 import { FIRST_GROUP, type GroupRecord, VOTERS_MAX } from './group-record.ts';
 import type { GroupRequest } from './group-rules.ts';
@@ -48,12 +50,14 @@ export class GroupDirector {
   #form(): void {
     const { cluster } = this.#link;
     if (!cluster.isComplete) return;
-    const { nodes } = cluster.view();
+    const { nodes, formedVersion = 0 } = cluster.view();
+    // No server of such a cluster has software that overlooks the mark.
+    const settings = formedVersion >= ClusterVersion.v0_6 ? NEW_DEFAULTS : {};
     const able = nodes.filter(({ ports, leaving }) => (ports.postgres ?? 0) !== 0 && !leaving);
     const voters = spread(able, VOTERS_MAX)
       .sort((a, b) => a.id - b.id)
       .map(({ id, name }) => ({ node: id, name }));
     if (voters.length > 0 && voters.every(({ node }) => this.#link.isAlive(node)))
-      this.#link.tell({ type: 'form', voters });
+      this.#link.tell({ type: 'form', voters, settings });
   }
 }

@@ -124,7 +124,7 @@ export interface GroupRecord {
   readonly systemIdentifier: string;
   /** The promises of this election. */
   readonly pledges: readonly Pledge[];
-  /** Settings of PostgreSQL that users have made, the same on all servers. */
+  /** Settings of PostgreSQL that users have made, the same on all servers; and the mark of postgres-rules/defaults.ts. */
   readonly settings: Readonly<Record<string, string>>;
   readonly overrides: readonly Override[];
   /** The major version of PostgreSQL; older software does not record it. */

@@ -40,7 +40,7 @@ export type GroupRequest =
   | SlotsRequest
   | { readonly type: 'want-readers'; readonly count: number }
   /** From the metadata group's leader, when it is clear which nodes have PostgreSQL. */
-  | { readonly type: 'form'; readonly voters: readonly Voter[] }
+  | { readonly type: 'form'; readonly voters: readonly Voter[]; readonly settings?: GroupRecord['settings'] }
   /** The leader considers the primary (or the node that was to be it) dead. `successor` founds the group if nobody has served yet. */
   | { readonly type: 'suspect'; readonly epoch: number; readonly node: NodeId; readonly successor: NodeId }
   /**
@@ -82,7 +82,7 @@ export function changeGroup(
   now_ms: number,
   facts = NO_FACTS,
 ): GroupRecord | string | null {
-  if (request.type === 'form') return record ?? form(request.voters);
+  if (request.type === 'form') return record ?? form(request.voters, request.settings);
   if (record === null) return 'there is no group of PostgreSQL servers yet';
   const after = applied(record, request, now_ms, facts);
   if (typeof after !== 'string' && after !== record) assertTransition(record, after);
@@ -156,7 +156,7 @@ function applied(
   }
 }
 
-function form(voters: readonly Voter[]): GroupRecord | string {
+function form(voters: readonly Voter[], settings: GroupRecord['settings'] = {}): GroupRecord | string {
   const [first] = voters;
   if (first === undefined || voters.length > VOTERS_MAX) return `a group has 1 to ${VOTERS_MAX} servers`;
   return {
@@ -173,7 +173,7 @@ function form(voters: readonly Voter[]): GroupRecord | string {
     hasServed: false,
     systemIdentifier: '',
     pledges: [],
-    settings: {},
+    settings,
     overrides: [],
   };
 }

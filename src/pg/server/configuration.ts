@@ -20,6 +20,7 @@ import { open, readFile, rename, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isThere, textIfThere } from '../../base/absence.ts';
 import { FolkmootError } from '../../base/errors.ts';
+import { withMarkSpelledOut } from '../../postgres-rules/defaults.ts';
 import { type Binaries, findLibraries, POSTGRES_VERSION_MIN } from './binaries.ts';
 import { readOrderedValues } from './control-file.ts';
 import { type ServerFolders, syncFolder } from './folders.ts';
@@ -148,7 +149,7 @@ export class Configuration {
   /** Throws BAD_REQUEST for those that users may not set, or leaves them out when they are stored already. */
   async setUsers(settings: Readonly<Record<string, string>>, isStored = false): Promise<void> {
     let text = '';
-    for (const [name, value] of Object.entries(settings)) {
+    for (const [name, value] of Object.entries(withMarkSpelledOut(settings))) {
       if (!isStored) await this.checkUsers(name, value);
       else if ((await refusalOf(name, value, this.#libraries)) !== null) continue;
       text += settingLine(name, value);

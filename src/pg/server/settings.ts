@@ -99,7 +99,11 @@ export const SETTINGS: readonly Setting[] = [
   byDefault('hot_standby_feedback', 'on', 'reads on standbys are not cancelled, and do not hold up the replay'),
   byDefault('max_standby_streaming_delay', '5s', 'what still conflicts with the replay holds it up at most so long'),
   byDefault('superuser_reserved_connections', '5', 'the node itself gets in when clients have taken the rest'),
-  byDefault('idle_in_transaction_session_timeout', '5min', 'a forgotten transaction gives its pooled connection back'),
+  byDefault(
+    'idle_in_transaction_session_timeout',
+    '5min',
+    'only in clusters that were formed before version 6 (postgres-rules/defaults.ts)',
+  ),
   byDefault('timezone', 'UTC', 'the same on all nodes'),
   byDefault('log_timezone', 'UTC', 'the same on all nodes'),
   byDefault('log_line_prefix', '%m [%p] %u@%d ', 'who did it'),
