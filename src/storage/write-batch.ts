@@ -109,6 +109,19 @@ export function receiptsEnd(data: Uint8Array): number {
   return RECEIPTS_AT + length;
 }
 
+/** False only if the batch neither writes nor removes the key. Its bytes are searched, which is far faster than decoding them. */
+export function mayChange(data: Uint8Array, key: ByteKey): boolean {
+  const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+  if (bytes.includes(key, 0, 'latin1')) return true;
+  if (bytes[receiptsEnd(bytes) + 1] === 0) return false;
+  let isCovered = false;
+  const range = (lo: ByteKey, hi: ByteKey): void => {
+    isCovered ||= lo <= key && key < hi;
+  };
+  walkWriteBatch(bytes, { range, entry: () => undefined });
+  return isCovered;
+}
+
 /**
  * Calls the visitor for every range, then for every entry. Throws `DamagedError` when the bytes are no write batch; the
  * visitor may then have seen a part of it.

@@ -82,6 +82,14 @@ export interface DiskAccess {
   fetch(keys: Iterable<ByteKey>): void;
 }
 
+/** What a leader's log says about the recent past, also of earlier leaders. */
+export interface History {
+  /** Of the entry applied last, which is of this leader's term. */
+  readonly index: number;
+  /** True only if nobody has written the key behind that entry, not even by a write in flight. */
+  isUnwrittenSince(key: ByteKey, index: number, term: number): boolean;
+}
+
 /** Valid only during `execute`. */
 export interface Transaction {
   /** The cluster's time on the leader, milliseconds since 1970. Goes back when it is corrected by more than a second. */
@@ -122,6 +130,7 @@ export interface Transaction {
   /** The cluster is a standby: a write would be refused as `readOnly`, and keys change without passing through a door. */
   readonly isReadOnly?: boolean;
   readonly disk?: DiskAccess | undefined;
+  readonly history?: History | undefined;
   /** On a leader: this operation has written. */
   readonly wrote?: boolean;
   /** On a leader: how much the log entry may grow without being refused. */

@@ -8,7 +8,7 @@ import { type ByteKey, KEY_BYTES_MAX, type Visitor } from '../storage/ordered-st
 import type { Overlay, PendingBatch } from '../storage/overlay/overlay.ts';
 import { DerivedStates } from './derived-states.ts';
 import { LongWork } from './long-work.ts';
-import { Outcome, RefusedError, type Transaction } from './operation.ts';
+import { type History, Outcome, RefusedError, type Transaction } from './operation.ts';
 import { type ReceiptRoom, ReceiptWriter } from './receipts/receipt-format.ts';
 import type { ReceiptMemory } from './receipts/receipt-memory.ts';
 import { Suspension } from './suspension.ts';
@@ -42,6 +42,7 @@ export class LeaderTransaction implements Transaction {
   receipts: ReceiptWriter | undefined;
   /** Set by the tablet. */
   receiptMemory: ReceiptMemory | undefined;
+  history: History | undefined;
   readonly disk: Suspension;
   readonly #overlay: Overlay;
   readonly #clock: Pick<Clock, 'wall_ms' | 'doubt_ms'>;

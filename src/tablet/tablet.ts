@@ -41,6 +41,7 @@ import { RECEIPTS_AT, receiptsEnd } from '../storage/write-batch.ts';
 import { isLarge } from './flush/write-pace.ts';
 import { Handover } from './handover.ts';
 import { Leadership } from './leadership.ts';
+import { historyOf } from './log/key-history.ts';
 import type { LongWork } from './long-work.ts';
 import { OpenBatch } from './open-batch.ts';
 import {
@@ -147,6 +148,7 @@ export class Tablet extends ReplicaState {
     this.#receipts = options.receipts;
     this.#transaction = new LeaderTransaction(options.overlay, options.host.clock, options.host.work);
     this.#transaction.receiptMemory = options.receipts;
+    this.#transaction.history = historyOf(options.raft, options.overlay);
     // Raft may have stepped down in this turn, which `serving` shows only at its end.
     this.#transaction.deferHandover = () => (this.raft.isLeader ? this.#handover.defer() : undefined);
     this.#appliedTransaction = new AppliedTransaction(options.overlay, options.host.work);

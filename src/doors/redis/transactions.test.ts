@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Outcome } from '../../tablet/operation.ts';
 import { startDoors, type TestDoors } from './door.test-support.ts';
+import { slotOfString } from './protocol/slot.ts';
 import { encode, type RawClient } from './raw-client.test-support.ts';
 
 describe('MULTI and WATCH', () => {
@@ -60,6 +61,22 @@ describe('MULTI and WATCH', () => {
     await client.line('WATCH k');
     await other.last('SET k v|DEL k|WATCH k');
     expect(await client.last('MULTI|GET k|EXEC')).toBeNull();
+  });
+
+  test.each([
+    ['nobody writes it', [], [], [1]],
+    ['others are written', ['SET {k}other 1'], ['SET {k}other 2'], [1]],
+    ['it comes and goes before', ['SET k v', 'DEL k'], [], null],
+    ['it comes and goes afterwards', [], ['SET k v', 'DEL k'], null],
+    ['it comes and is flushed', ['SET k v'], ['FLUSHALL'], null],
+  ])('the watch of an absent key outlasts its leader: %s', async (_, before, after, result) => {
+    const { id, leader } = doors.cluster.tabletOf(slotOfString('k'));
+    await client.line('WATCH k');
+    for (const line of before) await other.line(line);
+    doors.cluster.setLeader(id, (leader % 3) + 1);
+    await doors.cluster.elected();
+    for (const line of after) await other.line(line);
+    expect(await client.last('MULTI|INCR k|EXEC')).toEqual(result);
   });
 
   test('an unknown outcome closes the connection instead, if that is asked for', async () => {

@@ -163,6 +163,10 @@ export class Overlay {
     if (sequence >= oldest && sequence > this.dependsOn) this.dependsOn = sequence;
   }
 
+  isInFlight(key: ByteKey): boolean {
+    return this.#pending.get(key, sought.of(key).hash) !== undefined;
+  }
+
   /** The value after all writes in flight; `dependsOn` rises to the batch that the answer came from. */
   getNewest(key: ByteKey): Buffer | undefined {
     const cell = this.#pending.get(key, sought.of(key).hash);

@@ -107,6 +107,29 @@ describe('a leader', () => {
   });
 });
 
+it("a leader's log tells of a key only as far back as it reaches, and not past a write in flight", async () => {
+  const rig = await threeNodes({ flushInterval_ms: 20 });
+  const { appliedIndex, term } = rig.leader().tablet.raft;
+  const leader = await handTo(rig, 2);
+  const isUnwritten = (key: string, ofTerm = term): boolean => {
+    const probe = new Probe(({ history }) => String(history?.isUnwrittenSince(key, appliedIndex, ofTerm)));
+    leader.tablet.submit(probe);
+    return probe.seen === 'true';
+  };
+  await rig.run(leader, put('committed', '1'));
+  const comesAndGoes = new Probe((transaction) => {
+    transaction.put('range', Buffer.from('1'));
+    transaction.deleteRange('ra', 'rb');
+    return undefined;
+  });
+  await rig.run(leader, comesAndGoes);
+  leader.tablet.submit(put('in flight', '1'));
+  expect(['quiet', 'committed', 'range', 'in flight'].filter((key) => isUnwritten(key))).toEqual(['quiet']);
+  expect(isUnwritten('quiet', term - 1)).toBe(false);
+  await rig.until(() => leader.tablet.raft.firstIndex > appliedIndex + 1);
+  expect(isUnwritten('quiet')).toBe(false);
+});
+
 describe('the receipts of a node', () => {
   function pool(bytes_max: number) {
     const clock = { now_ms: 0, monotonic_ms: () => clock.now_ms };

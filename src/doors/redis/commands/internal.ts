@@ -10,7 +10,7 @@ import { EXPIRED_PASSED_MAX, parseCursor, scanDatabase, scanRange } from '../exe
 import { countExpiring, countKeys, slotsWithKeys, visitCounts } from '../execution/visit-counts.ts';
 import { databaseOf, databaseSlotsIn, isDatabaseSlot } from '../keys/databases.ts';
 import { globMatches } from '../keys/glob.ts';
-import { metaRangeStart, slotRanges } from '../keys/key-layout.ts';
+import { metaKey, metaRangeStart, slotRanges } from '../keys/key-layout.ts';
 import { countsDeleted } from '../keys/key-totals.ts';
 import { POSITION_BITS } from '../keys/scan-hash.ts';
 import { STAMP_ABSENT, stampOf } from '../keys/value.ts';
@@ -23,18 +23,30 @@ import type { CommandSpec } from '../table/command-spec.ts';
 const shared = { group: 'server', since: '7.2.0', internal: true } as const;
 const visit = { ...shared, lastSlotArgument: 2 } as const;
 
+/** The stamp of an absent key is its mark, and the term and index of its leader's log at that time. */
+const BEHIND_MARK = '@';
+
 function watch({ keyspace, slot, effects }: CommandContext, key: string): string {
   const value = keyspace.find(slot, key);
   if (value !== undefined) return stampOf(value);
-  const { term, now_ms } = keyspace.transaction;
-  return effects.audience.absentKeys?.watch(slot, key, term, now_ms) ?? STAMP_ABSENT;
+  const { term, now_ms, history } = keyspace.transaction;
+  const mark = effects.audience.absentKeys?.watch(slot, key, term, now_ms);
+  return mark === undefined ? STAMP_ABSENT : [mark, term, history?.index ?? 0].join(BEHIND_MARK);
 }
 
 function isUnchanged({ keyspace, slot, effects }: CommandContext, key: string, stamp: string): boolean {
   const value = keyspace.find(slot, key);
   if (value !== undefined) return stampOf(value) === stamp;
   // Leaders before 0.3 gave no marks.
-  return stamp === STAMP_ABSENT || stamp === effects.audience.absentKeys?.markOf(slot, key, keyspace.transaction.term);
+  if (stamp === STAMP_ABSENT) return true;
+  if (!stamp.startsWith(STAMP_ABSENT)) return false;
+  const { term, history } = keyspace.transaction;
+  const [mark, markTerm, index] = stamp.split(BEHIND_MARK);
+  if (mark === effects.audience.absentKeys?.markOf(slot, key, term)) return true;
+  // The mark of an earlier leader is not known here. A false conflict would make arq drop the job that it was queueing.
+  return (
+    Number(markTerm) < term && history?.isUnwrittenSince(metaKey(slot, key), Number(index), Number(markTerm)) === true
+  );
 }
 
 /** @WATCH key ...: the stamp of each. */

@@ -1,7 +1,7 @@
 /**
  * Keys that were watched while they did not exist. They have no stamp of their own, so their leader gives each a mark and withdraws it
- * when the key is written. A mark that is not known any more, as to another leader, counts as a change. It outlasts a
- * split or merge if this node has led before and after, and no other in between.
+ * when the key is written. A later leader asks its log instead; where that does not reach, a mark that is not known counts as a change.
+ * It outlasts a split or merge if this node has led before and after, and no other in between.
  */
 import type { TabletView } from '../../../cluster/view.ts';
 import { homeSlot } from './databases.ts';
