@@ -138,6 +138,8 @@ export interface RoutedOperation extends TabletOperation {
   readonly slot: Slot;
   /** True: a replica on this node may serve it from what it has applied, without asking the leader (READONLY). */
   readonly staleRead: boolean;
+  /** Sent by another node, which can take it to the next leader. */
+  readonly isForwarded?: boolean;
   /** The leader is on `node`: reply with MOVED, or forward. Called instead of `complete`. */
   elsewhere(node: NodeId): void;
 }

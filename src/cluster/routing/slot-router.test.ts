@@ -112,6 +112,15 @@ it('reads nothing from its replica for a stale read that comes back from the dis
   expect(told).toEqual(['read here', `outcome ${Outcome.unavailable}`, 'node 2']);
 });
 
+it('gives what another node has forwarded back to it as the node stops, since the next leader can serve it', () => {
+  const forwarded = { ...operation, isForwarded: true };
+  for (const each of [forwarded, operation]) router.submit(each);
+  router.drain();
+  for (const each of [forwarded, operation]) router.submit(each);
+  const outcomes = [Outcome.notLeader, Outcome.unavailable].map((outcome) => `outcome ${outcome}`);
+  expect(told).toEqual([...outcomes, ...outcomes]);
+});
+
 it('runs what has waited for the node to serve before a later request, also of another tablet', () => {
   const leading = { serving: true, submit: ({ slot }: RoutedOperation) => told.push(`slot ${slot}`) };
   router.setPlaces([0, 1].map((slot) => ({ tablet: TABLET + slot, replica: leading as unknown as Tablet })));

@@ -158,7 +158,7 @@ export class SlotRouter {
     this.#draining = true;
     this.#timer?.cancel();
     this.#timer = null;
-    for (const { operation } of this.#takeAll()) operation.complete(Outcome.unavailable);
+    for (const { operation } of this.#takeAll()) refuseForStop(operation);
   }
 
   #servesHere({ replica }: Place): boolean {
@@ -192,15 +192,12 @@ export class SlotRouter {
   }
 
   #wait(tablet: TabletId, operation: RoutedOperation): void {
-    if (this.#draining || this.#waitingCount >= WAITING_MAX) {
-      operation.complete(this.#draining ? Outcome.unavailable : Outcome.overloaded);
-      return;
+    if (this.#draining) refuseForStop(operation);
+    else if (this.#waitingCount >= WAITING_MAX) operation.complete(Outcome.overloaded);
+    else {
+      const until_ms = this.#clock.monotonic_ms() + this.#patience_ms;
+      this.#push(tablet, { operation, until_ms, arrival: this.#arrivals++ });
     }
-    this.#push(tablet, {
-      operation,
-      until_ms: this.#clock.monotonic_ms() + this.#patience_ms,
-      arrival: this.#arrivals++,
-    });
   }
 
   #push(tablet: TabletId, waiting: Waiting): void {
@@ -228,4 +225,9 @@ export class SlotRouter {
       for (const waiting of list) this.#againOrRefuse(waiting, now_ms);
     }
   }
+}
+
+/** Only the clients of this node lose anything by its stop. */
+function refuseForStop(operation: RoutedOperation): void {
+  operation.complete(operation.isForwarded === true ? Outcome.notLeader : Outcome.unavailable);
 }
