@@ -100,8 +100,9 @@ export class Inquiry implements LeaderOperation {
     return ending === Ending.done;
   }
 
+  /** A former leader may be cut off from its successor, which the sender can still reach. So only the sender gives up. */
   end(ending: Ending): void {
-    this.#done(ending);
+    this.#done(this.isForwarded ? Ending.notExecuted : ending);
   }
 }
 

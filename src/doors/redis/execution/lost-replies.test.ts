@@ -2,6 +2,7 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { Service } from '../../../cluster/view.ts';
+import { Outcome } from '../../../tablet/operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
@@ -150,3 +151,13 @@ test('below cluster version 6 no entry has receipts, and a lost reply is TIMEOUT
   expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
   expect(propose.mock.calls.map(([data]) => data[0])).toEqual([1]);
 });
+
+test.each([Outcome.unavailable, Outcome.overloaded])(
+  'a node that cannot answer the question is not the last one asked (%i)',
+  async (outcome) => {
+    loseRun('replies', () => {
+      doors.cluster.nextOutcome = outcome;
+    });
+    expect(await client.line('INCR a')).toBe(1);
+  },
+);
