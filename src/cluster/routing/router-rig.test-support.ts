@@ -190,6 +190,9 @@ export class RouterRig {
     if (this.#operations % FLUSH_OPERATIONS === 0) setImmediate(this.host.tick);
     let isUnknown = false;
     const watched: TabletOperation = {
+      get usesReserve() {
+        return operation.usesReserve === true;
+      },
       execute: (transaction) => {
         operation.execute(transaction);
         isUnknown = outcome === Outcome.unknown && (transaction as LeaderTransaction).wrote;

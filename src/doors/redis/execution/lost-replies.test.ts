@@ -161,3 +161,15 @@ test.each([Outcome.unavailable, Outcome.overloaded])(
     expect(await client.line('INCR a')).toBe(1);
   },
 );
+
+test.each([
+  ['PUBLISH news x', [null, 1]],
+  ["EVAL return(redis.call('PUBLISH','news','x')) 0", [null, 1]],
+  ['SET a x', expect.stringMatching(/^-MISCONF/)],
+  ["EVAL return(redis.call('SET','a','x')) 0", expect.stringMatching(/^-MISCONF/)],
+])('on a full disk, a transaction with %s is refused only for what it writes to keys', async (line, replies) => {
+  await (await doors.single(1)).line('SUBSCRIBE news');
+  doors.cluster.storeOf(slotOfString('a')).replica.room.takesWrites = false;
+  expect(await client.last(`MULTI|GET a|${line}|EXEC`)).toEqual(replies);
+  expect(await client.line('GET a')).toBe(null);
+});

@@ -168,7 +168,11 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
 
   get usesReserve(): boolean {
     // A script is refused when it calls anything but a removal.
-    return this.command.isScript || (this.command.isWrite && onlyRemoves(this.request));
+    if (this.command.isScript) return true;
+    if (!this.command.isWrite) return false;
+    // A transaction that only publishes needs room for its receipt.
+    const isHarmless = ({ isWrite, isScript }: Command): boolean => isScript || !isWrite;
+    return onlyRemoves(this.request) || carriedCommands(this.#executor.table, this.request).every(isHarmless);
   }
 
   get isPureRead(): boolean {
