@@ -1,13 +1,17 @@
 /** Forwarded writes whose replies are lost. The client is on node 1; node 2 leads the slot of `a`, and node 3 that of `c`. */
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { Service } from '../../../cluster/view.ts';
-import { Outcome } from '../../../tablet/operation.ts';
+import { Outcome, type Transaction } from '../../../tablet/operation.ts';
+import { Ending } from '../../common/leader-operation.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
+import { ReplyForm } from '../protocol/reply-writer.ts';
 import { slotOfString } from '../protocol/slot.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
 import { RunAsk } from './run-codec.ts';
-import { RECEIPT_REPLY_BYTES_MAX } from './run-receipts.ts';
+import { RECEIPT_REPLY_BYTES_MAX, RunReceipts } from './run-receipts.ts';
 
 let doors: TestDoors;
 let client: RawClient;
@@ -172,4 +176,22 @@ test.each([
   doors.cluster.storeOf(slotOfString('a')).replica.room.takesWrites = false;
   expect(await client.last(`MULTI|GET a|${line}|EXEC`)).toEqual(replies);
   expect(await client.line('GET a')).toBe(null);
+});
+
+test('replies that are too long for a receipt are not kept for the next write of their run', async () => {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc') as () => void;
+  const receipts = new RunReceipts(1, 1);
+  const transaction = { lineage: {} } as Transaction;
+  const replies = Array.from({ length: 10 }, (_, index) => {
+    const replyBuffer = Buffer.alloc(index === 0 ? 100_000 : 1_000);
+    const reply = { ending: Ending.done, replyForm: ReplyForm.bytes, replyBuffer, replyStart: 0, replyEnd: 0 };
+    receipts.carry(index, reply, transaction);
+    return new WeakRef(reply);
+  });
+  await new Promise(setImmediate);
+  collect();
+  expect(replies.flatMap((reply, index) => (reply.deref() === undefined ? [] : [index]))).toEqual([1, 2, 3, 4]);
+  // It is still in use.
+  expect(receipts).toBeInstanceOf(RunReceipts);
 });

@@ -32,6 +32,11 @@ interface Evaluated {
   readonly reply: RunReply;
 }
 
+interface Carried {
+  readonly commands: Evaluated[];
+  bytes: number;
+}
+
 /** The recorded replies of a run, by index: each is the next of its reader. */
 export type RecordedReplies = ReadonlyMap<number, RepliesReader>;
 
@@ -42,19 +47,21 @@ export class RunReceipts {
    * Commands that have had no effect, by the lineage of their tablet. They cannot be repeated behind a later write, so its entry carries
    * their replies. What they saw is true if that entry commits in the same lineage.
    */
-  #carried: Map<object | undefined, Evaluated[]> | undefined;
+  #carried: Map<object | undefined, Carried> | undefined;
 
   constructor(node: NodeId, call: number) {
     this.#node = node;
     this.#call = call;
   }
 
-  /** A command has changed nothing, and a write follows in its run. */
+  /** A command has changed nothing, and a write follows in its run. A long reply is not kept: it may be handed over well before that write. */
   carry(index: number, reply: RunReply, { lineage }: Transaction): void {
     this.#carried ??= new Map();
-    const carried = this.#carried.get(lineage);
-    if (carried === undefined) this.#carried.set(lineage, [{ index, reply }]);
-    else carried.push({ index, reply });
+    const carried = this.#carried.get(lineage) ?? { commands: [], bytes: 0 };
+    const size = sizeOfReply(reply);
+    if (carried.bytes + INDEX_BYTES + size > CARRIED_BYTES_MAX) return;
+    carried.bytes += INDEX_BYTES + size;
+    if (carried.commands.push({ index, reply }) === 1) this.#carried.set(lineage, carried);
   }
 
   /** A command has written or published. It now waits for the commit of an entry, also if it has only published. */
@@ -65,9 +72,9 @@ export class RunReceipts {
     else this.#put(index, WITHOUT_REPLY, sizeOfReply(WITHOUT_REPLY), transaction);
   }
 
-  #recordCarried(carried: Map<object | undefined, Evaluated[]>, transaction: Transaction): void {
-    let room = Math.min(CARRIED_BYTES_MAX, roomOf(transaction));
-    for (const { index, reply } of carried.get(transaction.lineage) ?? []) {
+  #recordCarried(carried: Map<object | undefined, Carried>, transaction: Transaction): void {
+    let room = roomOf(transaction);
+    for (const { index, reply } of carried.get(transaction.lineage)?.commands ?? []) {
       const size = sizeOfReply(reply);
       // One that has failed since is no witness of anything.
       if (reply.ending !== Ending.done || INDEX_BYTES + size > room) continue;
