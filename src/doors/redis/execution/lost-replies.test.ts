@@ -105,10 +105,31 @@ test('the writes of a window get their replies', async () => {
   expect(doors.doors[0]?.statistics).toMatchObject({ recoveredReplies: 2, unknownOutcomes: 0 });
 });
 
-test("a window's run is evaluated in no later term than its sender knew", async () => {
+test('a pipeline only waits while its node has yet to learn of a new term, as after a split', async () => {
   const router = doors.cluster.router(1);
   const known = router.view();
   const view = vi.spyOn(router, 'view').mockReturnValue(known);
+  doors.cluster.setLeader(tabletOf('a'), 2);
+  await doors.cluster.elected();
+  const call = router.call.bind(router);
+  router.call = (node, service, request, onReply) => {
+    if (service === Service.redisCommand) view.mockRestore();
+    call(node, service, request, onReply);
+  };
+  expect(await pipeline('INCR a|INCR c')).toEqual([1, 1]);
+});
+
+test("a window's run is evaluated in no later term than its sender knew, also if its claim is older than version 6", async () => {
+  const router = doors.cluster.router(1);
+  const known = router.view();
+  const view = vi.spyOn(router, 'view');
+  view.mockReturnValue({ ...known, upgrade: { from: ClusterVersion.v0_5, waitsFor: ['n3'] } });
+  const call = router.call.bind(router);
+  router.call = (node, service, request, onReply) =>
+    call(node, service, request, (reply, sent) => {
+      if (service === Service.redisClaims && node === 3) view.mockReturnValue(known);
+      onReply(reply, sent);
+    });
   doors.cluster.setLeader(tabletOf('a'), 2);
   await doors.cluster.elected();
   const replies = await pipeline('INCR a|INCR c');

@@ -10,13 +10,22 @@
  * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
  *          2 | ticket u32                               releases it
  *          3 | (key part u8 | slot u16)*                as 1, from cluster version 4 on
+ *          4 | the same                                 from version 6 on; the reply goes on with (slot u16 | term u48) for each tablet
  */
 
 import type { Clock } from '../../../base/clock.ts';
 import { IdTable } from '../../../base/id-table.ts';
 import { ClusterVersion, hasVersion } from '../../../cluster/cluster-version.ts';
-import { type NodeId, type Router, Service, SLOT_COUNT, type TabletId } from '../../../cluster/view.ts';
+import {
+  type ClusterView,
+  type NodeId,
+  type Router,
+  Service,
+  SLOT_COUNT,
+  type TabletId,
+} from '../../../cluster/view.ts';
 import type { Topology } from '../execution/topology.ts';
+import { homeSlot } from '../keys/databases.ts';
 import type { Waiter } from '../protocol/turn-budget.ts';
 import { type Hold, TabletHolds } from './tablet-holds.ts';
 
@@ -37,8 +46,9 @@ const SWEEP_MS = 500;
 const IDLE_SWEEPS_MAX = 4;
 /** So many more while its next step waits for the disk. */
 const SUSPENDED_SWEEPS = 16;
-const Ask = { claim: 1, release: 2, claimParts: 3 } as const;
+const Ask = { claim: 1, release: 2, claimParts: 3, claimWithTerms: 4 } as const;
 const GRANT_BYTES = 6;
+const TERM_BYTES = 8;
 
 export interface Grant {
   /** 0 when nothing was granted. */
@@ -56,6 +66,8 @@ interface Claim {
   /** For each of `writes`, a bit for each part. A slot can be there again, with others. */
   readonly parts: number[];
   readonly holds: Hold[];
+  /** For each of `holds`, a slot of its tablet. */
+  readonly heldSlots: number[];
   readonly waiters: Waiter[];
   idleSweeps: number;
   isReleased: boolean;
@@ -100,17 +112,25 @@ export class Claims {
       done(this.#grant(slots));
       return;
     }
-    const hasParts = hasVersion(this.#router.view(), ClusterVersion.v0_4);
+    const view = this.#topology.view();
+    const { layout } = this.#topology;
+    const hasParts = hasVersion(view, ClusterVersion.v0_4);
     const request = Buffer.allocUnsafe(1 + (hasParts ? 3 : 2) * slots.length);
     let at = 0;
-    request[at++] = hasParts ? Ask.claimParts : Ask.claim;
+    if (hasVersion(view, ClusterVersion.v0_6)) request[at++] = Ask.claimWithTerms;
+    else request[at++] = hasParts ? Ask.claimParts : Ask.claim;
     for (const slot of slots) {
       if (hasParts) request[at++] = slot >> 16;
       request[at++] = slot >> 8;
       request[at++] = slot;
     }
     this.#router.call(node, Service.redisClaims, request, (reply) => {
-      done(reply?.length === GRANT_BYTES ? { ticket: reply.readUInt32BE(0), count: reply.readUInt16BE(4) } : DENIED);
+      if (reply === null || reply.length % TERM_BYTES !== GRANT_BYTES) done(DENIED);
+      else if (knowsTerms(reply, view, layout)) done({ ticket: reply.readUInt32BE(0), count: reply.readUInt16BE(4) });
+      else {
+        this.release(node, reply.readUInt32BE(0));
+        done(DENIED);
+      }
     });
   }
 
@@ -184,13 +204,17 @@ export class Claims {
   #answer(request: Buffer): Buffer {
     const slots: number[] = [];
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
-    else if (request[0] === Ask.claim || request[0] === Ask.claimParts) {
+    else if (request[0] === Ask.claim || request[0] === Ask.claimParts || request[0] === Ask.claimWithTerms) {
       const width = request[0] === Ask.claim ? 2 : 3;
       for (let at = 1; at + width <= request.length; at += width) slots.push(request.readUIntBE(at, width));
     }
     const { ticket, count } = this.#grant(slots);
-    const reply = Buffer.allocUnsafe(GRANT_BYTES);
-    reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
+    const claim = request[0] === Ask.claimWithTerms && count > 0 ? this.#byTicket.get(ticket) : undefined;
+    const reply = Buffer.allocUnsafe(GRANT_BYTES + TERM_BYTES * (claim?.holds.length ?? 0));
+    let at = reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
+    claim?.holds.forEach(({ term }, index) => {
+      at = reply.writeUIntBE(term, reply.writeUInt16BE(claim.heldSlots[index] as number, at), 6);
+    });
     return reply;
   }
 
@@ -201,6 +225,7 @@ export class Claims {
       writes: [],
       parts: [],
       holds: [],
+      heldSlots: [],
       waiters: [],
       idleSweeps: 0,
       isReleased: false,
@@ -257,7 +282,9 @@ export class Claims {
     const held = holdOf(claim, tablet);
     if (held !== undefined) return held;
     const hold = this.#holds.take(tablet);
-    if (hold !== undefined) claim.holds.push(hold);
+    if (hold === undefined) return undefined;
+    claim.holds.push(hold);
+    claim.heldSlots.push(homeSlot(slot));
     return hold;
   }
 
@@ -314,6 +341,18 @@ export function keyPartOf(bytes: Uint8Array, start: number, end: number): number
   for (let at = Math.max(start, end - HASHED_BYTES_MAX); at < end; at += 1)
     hash = (hash * 37 + (bytes[at] as number)) & 0xff_ffff;
   return 1 + (hash % KEY_PARTS);
+}
+
+/**
+ * Whether the view by which a window was planned has the terms of a grant. If not, as just after a split, the leader would refuse its writes
+ * (served-run.ts), and those for other leaders would pass them.
+ */
+function knowsTerms(grant: Buffer, { tablets }: ClusterView, layout: Readonly<Int16Array>): boolean {
+  for (let at = GRANT_BYTES; at < grant.length; at += TERM_BYTES) {
+    const known = tablets[layout[grant.readUInt16BE(at)] ?? -1];
+    if (known === undefined || known.term < grant.readUIntBE(at + 2, 6)) return false;
+  }
+  return true;
 }
 
 function holdOf({ holds }: Claim, tablet: TabletId): Hold | undefined {
