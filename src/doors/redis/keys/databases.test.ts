@@ -41,6 +41,11 @@ test('keys of a database above 0 go together without hash tags', async () => {
   expect(await last('KEYS l')).toEqual(['l']);
 });
 
+test('CROSSSLOT advises another layout only where database 0 is the spread one', async () => {
+  expect(await last('MSET a 1 b 2')).toContain('--redis-keys=together');
+  expect(await last('SWAPDB 0 15|SELECT 15|MSET a 1 b 2')).toMatch(/^-CROSSSLOT .*select another database[^-]*$/);
+});
+
 test('what would leave a database is refused', async () => {
   expect(await last('SELECT 16')).toBe('-ERR DB index is out of range');
   expect(await last('MULTI|SELECT 1|SET a 1|EXEC')).toMatch(/^-EXECABORT/);

@@ -102,8 +102,18 @@ export const ErrorText = {
 } as const;
 
 /** Clients of the single-endpoint port may know nothing of slots, so they are told the ways out. */
-export function crossSlotText({ kind }: { readonly kind: 'cluster' | 'single' }): string {
-  const ways = 'give them one {hash tag}, select another database, or form the cluster with --redis-keys=together';
+export function crossSlotText({
+  kind,
+  database,
+}: {
+  readonly kind: 'cluster' | 'single';
+  readonly database: number;
+}): string {
+  // Where the spread database has another number than 0, the cluster has that layout already.
+  const ways =
+    database === 0
+      ? 'give them one {hash tag}, select another database, or form the cluster with --redis-keys=together'
+      : 'give them one {hash tag}, or select another database, since only one is spread over the tablets';
   return kind === 'cluster' ? ErrorText.crossSlot : `${ErrorText.crossSlot}: ${ways}`;
 }
 
