@@ -12,6 +12,7 @@ export interface Row {
 }
 
 const NUMBER_DIGITS = 12;
+const INTEGER_END = 2 ** 63;
 const NUMBER_TEXT_BYTES_MAX = 400;
 /** V8 hashes long texts by their length alone, so a map of them would take quadratic time. */
 const IDENTITY_BYTES_MAX = 256;
@@ -32,7 +33,9 @@ export function numberOf(value: Value): number | undefined {
 /** As in Redis, a fraction is printed with twelve digits. Null and lists have no text. */
 export function textOf(value: Value): string | undefined {
   if (typeof value !== 'number') return isList(value) ? undefined : value;
-  if (value === 0) return '0';
+  // Redis prints every integer of 64 bits in full.
+  if (Number.isInteger(value) && -INTEGER_END <= value && value < INTEGER_END)
+    return Number.isSafeInteger(value) ? String(value) : BigInt(value).toString();
   return formatDouble(Number.isInteger(value) ? value : Number(value.toPrecision(NUMBER_DIGITS)));
 }
 
