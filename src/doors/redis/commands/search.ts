@@ -25,7 +25,7 @@ export const shared = { group: 'search', since: '8.0.0', categories: ['search'] 
 const ID_DIGITS = 12;
 /** Programs compare these errors as a whole, so they go without ERR. */
 const INDEX_EXISTS = 'Index already exists';
-const NOTHING_TO_DROP = 'Unknown index name';
+const NOTHING_TO_DROP = 'Unknown Index name';
 
 export const wordsFrom = (request: Request, first: number): string[] =>
   request.rest(first).map((word) => word.latin1Slice());

@@ -152,6 +152,7 @@ describe.for([0, 1])('in database %i', (database) => {
   test.for(['FLUSHDB', 'FLUSHALL'])('%s drops the indexes', async (command) => {
     await client.last(`FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|${command}`);
     expect(await search('*')).toMatch(/^-ERR Unknown index name `i`: no such index/);
+    expect(await client.line('FT.INFO i')).toContain('index not found');
     await expect.poll(stored, WAIT).toEqual([]);
   });
 
@@ -193,7 +194,7 @@ describe.for([0, 1])('in database %i', (database) => {
 test('an index belongs to its database, and follows it through SWAPDB', async () => {
   await client.last('SELECT 1|FT.CREATE i SCHEMA n NUMERIC|HSET a n 1|HSET b n 2|MOVE b 2');
   expect(await client.line('FT.CREATE i SCHEMA x TAG')).toBe('-Index already exists');
-  expect(await client.line('FT.DROPINDEX other')).toBe('-Unknown index name');
+  expect(await client.line('FT.DROPINDEX other')).toBe('-Unknown Index name');
   expect(await client.last('SELECT 2|FT._LIST')).toEqual([]);
   await client.last('COPY b c DB 1|SWAPDB 1 2');
   expect(await keysOf('@n:[1 2]')).toEqual(['a', 'c']);

@@ -118,8 +118,9 @@ export class SearchIndexes {
   /** Throws for an index that is not there, or whose keys the user may not read. `user` null: anybody. */
   open(database: number, name: string, user: string | null): Schema {
     const definition = this.find(database, name);
-    // Clients look for one or the other of these phrases.
-    if (definition === undefined) throw replyError(`ERR Unknown index name ${quoted(name)}: no such index`);
+    // Clients look for one or another of these three phrases.
+    if (definition === undefined)
+      throw replyError(`ERR Unknown index name ${quoted(name)}: no such index (index not found)`);
     const schema = schemaOf(definition);
     this.requireRights(schema, user, 'read');
     return schema;
