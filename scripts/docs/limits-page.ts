@@ -41,7 +41,12 @@ import { UNBROKEN_WORK_MAX } from '../../src/doors/redis/search/aggregate/pipeli
 import { INDEXED_BYTES_MAX } from '../../src/doors/redis/search/extraction.ts';
 import { TERMS_MAX } from '../../src/doors/redis/search/index-part.ts';
 import { WORK_MAX } from '../../src/doors/redis/search/matching.ts';
-import { CONDITIONS_MAX, QUERY_BYTES_MAX, QUERY_DEPTH_MAX } from '../../src/doors/redis/search/query-parser.ts';
+import {
+  CONDITIONS_MAX,
+  DISTANCES_MAX,
+  QUERY_BYTES_MAX,
+  QUERY_DEPTH_MAX,
+} from '../../src/doors/redis/search/query-parser.ts';
 import { PARAMETER_BYTES_MAX } from '../../src/doors/redis/search/query-text.ts';
 import { RESULT_BYTES_MAX } from '../../src/doors/redis/search/ranking.ts';
 import { DEFINITION_BYTES_MAX, DIMENSIONS_MAX, FIELDS_MAX } from '../../src/doors/redis/search/schema.ts';
@@ -141,7 +146,10 @@ const LIMITS: Readonly<Record<string, readonly Limit[]>> = {
       count(TERMS_MAX),
       'It is still found, but every search of its index reads it.',
     ],
-    ['a query', `${bytes(QUERY_BYTES_MAX)}, ${count(CONDITIONS_MAX)} conditions, ${count(QUERY_DEPTH_MAX)} levels`],
+    [
+      'a query',
+      `${bytes(QUERY_BYTES_MAX)}, ${count(CONDITIONS_MAX)} conditions, ${count(QUERY_DEPTH_MAX)} levels, ${count(DISTANCES_MAX)} named distances`,
+    ],
     [
       'the arguments of a search',
       `${bytes(ARGUMENT_BYTES_MAX)}; ${bytes(PARAMETER_BYTES_MAX)} of parameters, counted at each use`,

@@ -88,7 +88,7 @@ export const tagValues = {
   ...shared,
   name: 'FT.TAGVALS',
   summary: 'Lists the different tags in a field of an index.',
-  complexity: 'O(N), N documents',
+  complexity: 'O(N), N different tags',
   arity: 3,
   flags: ['readonly'],
   checksRights: true,

@@ -20,7 +20,7 @@ import { cheapestPlan, type Plan } from './plan.ts';
 import type { SearchRequest } from './search-request.ts';
 
 /** So many documents are read from the disk at once. */
-const FETCHED_REFS = threshold('redis.fetchedDocuments', 128);
+export const FETCHED_REFS = threshold('redis.fetchedDocuments', 128);
 /** A plan with more entries for each document costs more than to read all records. */
 const ENTRIES_PER_DOCUMENT = 2;
 /** And each condition makes a record cost so many entries more. */
@@ -40,11 +40,16 @@ export interface Cursor {
   readonly gathering?: string;
   /** Among the keys: refs before this were met in a part that is gone. */
   readonly floor?: string;
+  /** For alternatives.ts: how many entries of each term the next piece takes. */
+  readonly width?: number;
+  /** For tag-samples.ts: the next term. */
+  readonly term?: string;
 }
 
-type Way = 'records' | 'terms' | 'vectors';
+/** One that a leader does not know, or cannot take just now, counts as `records`. */
+type Way = 'records' | 'terms' | 'vectors' | 'alternatives';
 
-const PART = -1;
+export const PART = -1;
 const KEYS = -2;
 const LISTED = -3;
 
@@ -176,7 +181,10 @@ export class Candidates {
     for (let skipped = 0; ; skipped += FETCHED_REFS.value) {
       const refs = refsOf(skipped, FETCHED_REFS.value);
       if (disk?.isLikely === true) disk.fetch(refs.flatMap((ref) => heads.map((head) => head + ref)));
-      for (const ref of refs) if (!this.#offer(this.reader.ofRef(ref))) return `${ref}\0`;
+      for (const ref of refs) {
+        if (this.#visitor.endsAt?.(ref) === true) return undefined;
+        if (!this.#offer(this.reader.ofRef(ref))) return `${ref}\0`;
+      }
       if (refs.length < FETCHED_REFS.value) return undefined;
     }
   }

@@ -5,9 +5,10 @@ import { Budget } from '../json/limits.ts';
 import { StoredText } from '../json/stored-text.ts';
 import type { Keyspace } from '../keys/keyspace.ts';
 import { formatDouble } from '../protocol/number-format.ts';
+import type { Document } from './document.ts';
 import { hashOf, rootOf, type StoredKey } from './extraction.ts';
 import { checkResultBytes, type Hit, memoryOf } from './ranking.ts';
-import type { SearchRequest } from './search-request.ts';
+import type { RecordedColumn, SearchRequest } from './search-request.ts';
 import { toUtf8 } from './words.ts';
 
 /** From this dialect on, a value of a JSON document is the list of all that its path finds. */
@@ -25,13 +26,13 @@ export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: St
   const hash = request.schema.isJson ? undefined : hashOf(keyspace, stored);
   const isList = request.dialect >= LIST_DIALECT;
   const budget = new Budget();
-  for (const { label, source, isDistance } of request.columns) {
+  for (const { label, source, distance } of request.columns) {
     if (typeof source === 'object') {
       const values = source.values(rootOf(keyspace, stored), budget);
       if (values.length > 0) add(label, isList ? toUtf8(printJson(values)) : textOf(values[0] as JsonValue));
       continue;
     }
-    const text = isDistance ? distanceText(hit.distance) : source && hash?.get(source);
+    const text = distance === undefined ? source && hash?.get(source) : distanceText(hit.distances?.[distance] ?? '');
     if (text !== undefined) add(label, text);
   }
   if (!request.isWhole) return content;
@@ -40,6 +41,19 @@ export function contentOf(keyspace: Keyspace, request: SearchRequest, stored: St
     const text = new StoredText(keyspace, stored.slot, stored.value).whole().latin1Slice();
     add('$', isList ? `[${text}]` : text);
   }
+  return content;
+}
+
+/** The same without reading the key, for `SearchRequest.recordedColumns`. */
+export function recordedContentOf(columns: readonly RecordedColumn[], document: Document): Hit['content'] {
+  const content: string[] = [];
+  let bytes = 0;
+  for (const { label, field } of columns)
+    for (const text of document.texts(field)) {
+      bytes += memoryOf(label) + memoryOf(text);
+      checkResultBytes(bytes);
+      content.push(label, text);
+    }
   return content;
 }
 

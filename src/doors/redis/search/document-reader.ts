@@ -15,6 +15,12 @@ export interface PiecePlace {
   readonly part: IndexPart | undefined;
 }
 
+/** Its entries are true of all documents but the `due` ones (due-refs.ts). */
+export interface TrustedPlace extends PiecePlace {
+  readonly part: IndexPart;
+  readonly due: ReadonlySet<string>;
+}
+
 export class DocumentReader {
   readonly allowance: Allowance;
   readonly #place: PiecePlace;

@@ -7,9 +7,9 @@ import { FIELD_BYTES, type TermRange } from './terms.ts';
 
 /** In small documents. */
 export const SEEK_COST = 1;
-const ENTRY_COST = 1 / 4;
+export const ENTRY_COST = 1 / 4;
 /** To pass more entries one by one costs more than a seek. */
-const PASSED_MAX = 8;
+export const PASSED_MAX = 8;
 
 /** `from` is empty at first, and then what the last call has returned. That is undefined at the end. */
 export function walkEntries(

@@ -23,6 +23,7 @@ const WORK_PER_BYTE = 8;
 export class Candidate {
   readonly document: Document;
   readonly #schema: Schema;
+  readonly #forms: readonly WordForm[] | undefined;
   /** The bytes that conditions have looked through, and some for each condition. */
   #work = 0;
   /** The tags or words of each field that has been looked at. */
@@ -31,7 +32,9 @@ export class Candidate {
   readonly #counts: (number | null)[] = [];
   #wordCount: number | undefined;
 
-  constructor(schema: Schema, document: Document) {
+  /** `forms`: it is known to have no other forms of the query's words. To look for one in vain costs most. */
+  constructor(schema: Schema, document: Document, forms?: readonly WordForm[]) {
+    this.#forms = forms;
     this.#schema = schema;
     this.document = document;
   }
@@ -121,8 +124,10 @@ export class Candidate {
   weightedCount({ ordinal, forms }: QueryWord): number | undefined {
     let total = this.#counts[ordinal];
     if (total !== undefined) return total ?? undefined;
-    for (const form of forms)
+    for (const form of forms) {
+      if (this.#forms?.includes(form) === false) continue;
       for (const count of this.#countsOf(form)) total = (total ?? 0) + count * Number(form.field.weight);
+    }
     // As in Redis, a pattern scores one of the tags that fit it.
     if (total !== undefined && forms[0]?.field.type === 'TAG') total = 1;
     this.#counts[ordinal] = total ?? null;
@@ -145,6 +150,7 @@ export class Candidate {
     }
     const isFuzzy = text instanceof FuzzyWord;
     if (!this.#spend(FORM_WORK + this.document.bytesOf(field) * (isFuzzy ? FUZZY_WORK_PER_BYTE : 1))) return [];
+    if (!isFuzzy && !text.isOpenBefore && text.text !== '') return vocabulary.countsFrom(text.text);
     return vocabulary.countsOf((word) => (isFuzzy ? text.fits(word) : fits(text, word)));
   }
 

@@ -23,9 +23,9 @@ export interface Nearness {
 }
 
 /** `farthest`: the distance of the worst result that still matters to KNN. */
-export function nearnessOf({ condition, distance, nearest }: Query, farthest: number): Nearness | undefined {
+export function nearnessOf({ condition, distances, nearest }: Query, farthest: number): Nearness | undefined {
   if (nearest === undefined) return requiredRange(condition);
-  return { measure: distance as Measure, count: Math.max(1, nearest), radius: farthest };
+  return { measure: distances.at(-1) as Measure, count: Math.max(1, nearest), radius: farthest };
 }
 
 function requiredRange(condition: Condition): Nearness | undefined {

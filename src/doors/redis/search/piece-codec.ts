@@ -1,6 +1,6 @@
 /**
  * A piece of a search between nodes: the order for it is JSON, and what it has found is RESP. Release 0.4 passes over the corpus and the
- * scores, and is sent neither.
+ * scores, and is sent neither. Release 0.5 passes over the sampled field, and gives all documents.
  */
 import { writeTree } from '../protocol/reply-tree.ts';
 import type { ReplyWriter } from '../protocol/reply-writer.ts';
@@ -41,11 +41,14 @@ function decode<Rest extends unknown[]>(text: string): [SearchRequest, ...Rest] 
 
 export function encodeOrder({ request, progress, bound, corpus }: Order): Buffer {
   const rank = bound && { key: bound.key, distance: bound.distance, sortKey: bound.sortKey };
-  return encode(request, progress, rank, corpus);
+  return encode(request, progress, rank, corpus, request.sampledField?.ordinal);
 }
 
 export function decodeOrder(text: string): Order {
-  const [request, progress, bound, corpus] = decode<[Progress, Rank | null, (Corpus | null)?]>(text);
+  const [plain, progress, bound, corpus, sampled] =
+    decode<[Progress, Rank | null, (Corpus | null)?, (number | null)?]>(text);
+  const { schema, args } = plain;
+  const request = typeof sampled === 'number' ? new SearchRequest(schema, args, schema.fields[sampled]) : plain;
   return { request, progress, bound: bound ?? undefined, corpus: corpus ?? undefined };
 }
 

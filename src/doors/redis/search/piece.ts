@@ -1,42 +1,31 @@
-/** One piece of a search, in one transaction on one range of slots. */
-import { scoreBytes, scoreOfBytes } from '../collections/element-keys.ts';
-import { metaKey } from '../keys/key-layout.ts';
-import { Allowance } from './allowance.ts';
+/** One piece of a search, in one transaction on one range of slots. It takes a short way through the entries where there is one. */
+import { scoreOfBytes } from '../collections/element-keys.ts';
+import { findAlternatives } from './alternatives.ts';
 import { Candidates, type Cursor, isResumable } from './candidates.ts';
-import { contentOf } from './content.ts';
-import type { Document } from './document.ts';
-import { DocumentReader, type PiecePlace } from './document-reader.ts';
-import { walkEntries } from './entry-walk.ts';
-import { isBehindKey } from './index-part.ts';
-import { Candidate } from './matching.ts';
+import { countMatches } from './counting.ts';
+import type { PiecePlace, TrustedPlace } from './document-reader.ts';
+import { dueRefs } from './due-refs.ts';
+import { Findings, type Wanted } from './findings.ts';
 import { nearnessOf } from './near-candidates.ts';
-import { type Hit, type Rank, Ranking } from './ranking.ts';
-import { type Corpus, scoreOf } from './scoring.ts';
-import type { SearchRequest } from './search-request.ts';
-import { dueTerms } from './terms.ts';
-import { fold } from './words.ts';
+import { findInOrder, sortedNumberOf } from './number-order.ts';
+import type { Hit } from './ranking.ts';
+import { RESULTS_MAX, type SearchRequest } from './search-request.ts';
+import { findTagSamples } from './tag-samples.ts';
 
-/** Texts that differ only behind this sort as equal. */
-const SORT_KEY_BYTES_MAX = 1_024;
-/** So many columns cost as much as to read their document. */
-const COLUMNS_PER_READ = 8;
+/** A longer page needs most records anyway. And an aggregation, which asks for all, must get no match twice. */
+const SHORT_PAGE_MAX = 1_000;
 
 /** How far the search of a range has come. */
 export interface Progress {
   readonly matches: number;
   /** Undefined at the start and at the end. */
   readonly cursor?: Cursor | undefined;
-  /** `matches` has those of the whole range already. */
+  /** `matches` has those of the whole range already, and the results are in the order of their keys. */
   readonly isCounted?: boolean | undefined;
 }
 
-export interface Order {
-  readonly request: SearchRequest;
+export interface Order extends Wanted {
   readonly progress: Progress;
-  /** That of the whole search's ranking. */
-  readonly bound?: Rank | undefined;
-  /** Without it, all scores are 0. */
-  readonly corpus?: Corpus | undefined;
 }
 
 export interface Piece extends Progress {
@@ -44,74 +33,71 @@ export interface Piece extends Progress {
   readonly hits: readonly Hit[];
 }
 
-export function searchPiece(place: PiecePlace, { request, progress, bound, corpus }: Order): Piece {
-  const { query, hasContent } = request;
-  const start = isResumable(progress.cursor) ? progress : firstProgress(place, request);
-  if (start.isCounted && request.count === 0) return { matches: start.matches, hits: [] };
-  const ranking = new Ranking(request, bound);
-  const reads = 1 + request.columns.length / COLUMNS_PER_READ;
-  let { matches } = start;
+export function searchPiece(place: PiecePlace, given: Order): Piece {
+  const order = isResumable(given.progress.cursor) ? given : { ...given, progress: { matches: 0 } };
+  const { part, keyspace } = place;
+  const due = part && mayBeShort(order) ? dueRefs(keyspace, part) : undefined;
+  return part && due ? byEntries({ ...place, part, due }, order) : byCandidates(place, order);
+}
+
+const isShortPage = ({ offset, count }: SearchRequest): boolean => count === 0 || offset + count <= SHORT_PAGE_MAX;
+
+function mayBeShort({ request, progress: { cursor } }: Order): boolean {
+  if (cursor !== undefined) return cursor.way === 'alternatives' || cursor.term !== undefined;
+  return request.keys === undefined && request.query.nearest === undefined;
+}
+
+function byEntries(place: TrustedPlace, order: Order): Piece {
+  const { request, progress } = order;
+  const { sampledField, sortBy, offset, count } = request;
+  if (sampledField !== undefined) {
+    const findings = new Findings(place, order);
+    const cursor = findTagSamples(place, sampledField, findings, progress.cursor?.term);
+    return { matches: 0, cursor, hits: findings.hits() };
+  }
+  const sorted = isShortPage(request) ? sortedNumberOf(request) : undefined;
+  const isCountOfUse =
+    progress.cursor === undefined &&
+    count < RESULTS_MAX &&
+    (count === 0 || sortBy === undefined || sorted !== undefined);
+  const matches = isCountOfUse ? countMatches(place, request) : undefined;
+  if (matches === undefined) return byAlternatives(place, order);
+  if (count === 0 || matches === 0) return { matches, hits: [] };
+  // Where all matches may be results, the count would spare nothing, and writes between the pieces could make it differ from them.
+  const progressed = matches > offset + count ? { matches, isCounted: true } : progress;
+  if (sorted === undefined) return byAlternatives(place, { ...order, progress: progressed });
+  const findings = new Findings(place, order);
+  return findInOrder(place, sorted, matches, findings)
+    ? { matches, hits: findings.hits() }
+    : byCandidates(place, order);
+}
+
+function byAlternatives(place: TrustedPlace, order: Order): Piece {
+  const { matches, cursor, isCounted = false } = order.progress;
+  const findings = new Findings(place, order);
+  const stretch = isShortPage(order.request) ? findAlternatives(place, findings, cursor, isCounted) : undefined;
+  if (stretch === undefined) return byCandidates(place, order);
+  return {
+    matches: isCounted ? matches : matches + stretch.matches,
+    cursor: stretch.cursor,
+    isCounted,
+    hits: findings.hits(),
+  };
+}
+
+/** The general way, which tests the query on each candidate. */
+function byCandidates(place: PiecePlace, order: Order): Piece {
+  const { request, progress, bound } = order;
+  const { isCounted = false } = progress;
+  const findings = new Findings(place, order);
+  let { matches } = progress;
   const candidates: Candidates = new Candidates(place, request, {
-    nearness: nearnessOf(query, bound?.distance ? scoreOfBytes(bound.distance) : Number.POSITIVE_INFINITY),
-    endsAt: (ref) => start.isCounted === true && ranking.bound !== undefined && isBehindKey(ref, ranking.bound.key),
+    nearness: nearnessOf(request.query, bound?.distance ? scoreOfBytes(bound.distance) : Number.POSITIVE_INFINITY),
+    endsAt: (ref) => isCounted && !findings.ranking.mayAdmit('', ref),
     visit(document) {
-      const candidate = new Candidate(request.schema, document);
-      const hit = candidate.passes(query.condition) ? hitOf(request, candidate, corpus) : undefined;
-      candidates.allowance.spend(0, candidate.costInBytes);
-      if (hit === undefined) return;
-      if (!start.isCounted) matches += 1;
-      if (!ranking.admits(hit)) return;
-      ranking.add(hit);
-      if (hasContent) candidates.allowance.spend(reads, reads * document.valueBytes);
+      if (findings.offer(document, candidates.allowance) && !isCounted) matches += 1;
     },
   });
-  const cursor = candidates.piece(start.cursor);
-  const hits = ranking.best();
-  if (hasContent) addContent(place, candidates.reader, request, hits);
-  return { matches, cursor, isCounted: start.isCounted, hits };
-}
-
-/** A part knows the count of `*`, but for the documents whose time has come. */
-function firstProgress(place: PiecePlace, { schema, query, keys, sortBy, count }: SearchRequest): Progress {
-  const { keyspace, part } = place;
-  const isAll = query.condition.kind === 'all' && query.nearest === undefined && keys === undefined;
-  if (!isAll || (sortBy !== undefined && count > 0) || part === undefined || part.format === 1) return { matches: 0 };
-  const { transaction } = keyspace;
-  const reader = new DocumentReader(place, schema, new Allowance());
-  let matches = part.counts(transaction).documents;
-  const rest = walkEntries(transaction, part, dueTerms(keyspace.now_ms), '', reader.allowance, (ref) => {
-    const record = part.record(transaction, ref);
-    matches += Number(reader.ofRecord(record) !== undefined) - Number(record?.isUnfit === false);
-  });
-  return rest === undefined ? { matches, isCounted: true } : { matches: 0 };
-}
-
-/** Of a document that fulfils the condition. Undefined when KNN finds no vector in it. */
-function hitOf(request: SearchRequest, candidate: Candidate, corpus: Corpus | undefined): Hit | undefined {
-  const { query, isByScore } = request;
-  const measured = query.distance && candidate.distance(query.distance);
-  if (measured === undefined && query.nearest !== undefined) return undefined;
-  const distance = measured === undefined ? '' : scoreBytes(measured);
-  const score = corpus === undefined ? 0 : scoreOf(request, candidate, corpus);
-  const sortKey = corpus && isByScore ? scoreBytes(0 - score) : sortKeyOf(request, candidate.document, distance);
-  return { key: candidate.document.key, distance, sortKey, score, content: [] };
-}
-
-function addContent({ keyspace }: PiecePlace, reader: DocumentReader, request: SearchRequest, hits: Hit[]): void {
-  const { disk } = keyspace.transaction;
-  if (disk?.isLikely === true) disk.fetch(hits.map(({ key }) => metaKey(reader.slotOf(key), key)));
-  for (const hit of hits) {
-    const stored = reader.find(hit.key);
-    if (stored !== undefined) hit.content = contentOf(keyspace, request, stored, hit);
-  }
-}
-
-function sortKeyOf({ sortBy }: SearchRequest, document: Document, distance: string): string {
-  if (typeof sortBy !== 'object') return sortBy === undefined ? '' : distance;
-  const [value] = document.texts(sortBy);
-  if (value === undefined) return '';
-  const { type, flags } = sortBy;
-  const isFolded = (type === 'TEXT' || type === 'TAG') && flags.has('SORTABLE') && !flags.has('UNF');
-  // An empty text is a value too.
-  return `v${(isFolded ? fold(value) : value).slice(0, SORT_KEY_BYTES_MAX)}`;
+  const cursor = candidates.piece(progress.cursor);
+  return { matches, cursor, isCounted, hits: findings.hits() };
 }

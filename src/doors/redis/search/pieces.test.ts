@@ -84,6 +84,30 @@ test('the count and the first page of * read a few keys, and leave out what has 
   expect(keys).toBeLessThan(50);
 });
 
+test('counts, tag values, the newest and the best for several words read few records', async () => {
+  await client.line('FT.CREATE i SCHEMA t TEXT g TAG n NUMERIC');
+  await fill(1_000, "'n', i, 'g', 'g' .. i % 5, 't', 'common ' .. (i % 100 == 0 and 'rare' or 'filler')");
+  const record = vi.spyOn(IndexPart.prototype, 'record');
+  for (const [line, reply] of [
+    ['FT.SEARCH i @g:{g1} LIMIT 0 0', [200]],
+    ['FT.SEARCH i @g:{g1} LIMIT 0 1 NOCONTENT', [200, '{p}1']],
+    ['FT.SEARCH i @g:{g1|g2} LIMIT 0 0', [400]],
+    ['FT.SEARCH i @n>100 LIMIT 0 0', [900]],
+    ['FT.TAGVALS i g', ['g0', 'g1', 'g2', 'g3', 'g4']],
+    ['FT.SEARCH i * SORTBY n DESC LIMIT 0 2 NOCONTENT', [1_000, '{p}1000', '{p}999']],
+    ['FT.SEARCH i @g:{g1} SORTBY n LIMIT 0 2 NOCONTENT', [200, '{p}1', '{p}6']],
+    ['FT.SEARCH i common|rare LIMIT 0 2 NOCONTENT', [1_000, '{p}100', '{p}1000']],
+  ] as const) {
+    record.mockClear();
+    expect(await client.call(...line.split(' ')), line).toEqual(reply);
+    expect.soft(record.mock.calls.length, line).toBeLessThan(20);
+  }
+  const grouped = await readsOf(() =>
+    client.line('FT.AGGREGATE i * GROUPBY 1 @g REDUCE COUNT 0 AS n SORTBY 1 @g MAX 1'),
+  );
+  expect([grouped.result, grouped.keys < 1_100]).toEqual([[5, ['g', 'g0', 'n', '200']], true]);
+});
+
 test('a vector search reads few texts, even the first, and a search for words no vectors', async () => {
   await client.line('FT.CREATE i SCHEMA t TEXT v VECTOR HNSW 6 TYPE FLOAT32 DIM 256 DISTANCE_METRIC L2');
   await fill(300, "'v', string.rep(struct.pack('<f', i), 256), 't', string.rep('.', 16000) .. 'word'");

@@ -21,6 +21,7 @@ import {
   ALL,
   type Condition,
   type Measure,
+  type NamedDistance,
   type NewFeature,
   NOTHING,
   newer,
@@ -37,6 +38,8 @@ import { fold, stemOfDocument, stemOfQuery, wordsOf } from './words.ts';
 export const QUERY_BYTES_MAX = 1_048_576;
 export const CONDITIONS_MAX = 10_000;
 export const QUERY_DEPTH_MAX = 256;
+/** Each is measured for every match. */
+export const DISTANCES_MAX = 64;
 /** The first so many words of a phrase find and score its documents. */
 const PHRASE_WORDS_MAX = 16;
 /** Redis takes it for a prefix or suffix with spaces and punctuation. */
@@ -47,6 +50,14 @@ export interface QueryOptions {
   readonly parameters: ReadonlyMap<string, string>;
   /** Without stems. */
   readonly isVerbatim: boolean;
+  readonly filters?: readonly Filter[];
+}
+
+/** FILTER or GEOFILTER of FT.SEARCH, the older spellings of `@field:[values]`. */
+export interface Filter {
+  readonly option: 'FILTER' | 'GEOFILTER';
+  readonly name: string;
+  readonly values: readonly string[];
 }
 
 type Parsed = Condition | undefined;
@@ -83,7 +94,7 @@ class QueryParser {
   #size = 0;
   #depth = 0;
   #weighsVector = false;
-  #distance: Query['distance'];
+  readonly #distances: NamedDistance[] = [];
   #newFeature: NewFeature | undefined;
   readonly #queryWords: QueryWord[] = [];
 
@@ -96,7 +107,9 @@ class QueryParser {
 
   query(): Query {
     const text = this.#text;
-    const condition = (text.skipSpaces().next === '' ? undefined : this.#expression()) ?? NOTHING;
+    const written = (text.skipSpaces().next === '' ? undefined : this.#expression()) ?? NOTHING;
+    const filters = (this.#options.filters ?? []).map((filter) => this.#filter(filter));
+    const condition = joined('and', [written === ALL ? undefined : written, ...filters]) ?? ALL;
     const nearest = text.accept('=>') ? this.#nearest() : undefined;
     if (text.skipSpaces().next !== '') text.fail();
     const boosts = boostsOf(condition);
@@ -105,7 +118,7 @@ class QueryParser {
       boosts: this.#weighsVector ? { ...boosts, isIdle: true } : boosts,
       nearest,
       size: this.#size,
-      distance: this.#distance,
+      distances: this.#distances,
       words: this.#queryWords,
       newFeature: this.#newFeature,
     };
@@ -222,6 +235,18 @@ class QueryParser {
     if (text.match(VECTOR_RANGE) !== undefined) return of('VECTOR', (field) => this.#vectorRange(text, field));
     const bracket = clauses.bracket(text);
     return of(bracket.unit_m === undefined ? 'NUMERIC' : 'GEO', (field) => clauses.bracketCondition(field, bracket));
+  }
+
+  #filter({ option, name, values }: Filter): Condition {
+    this.#uses(option, ClusterVersion.v0_6);
+    this.#count();
+    const text = new QueryText(`${values.join(' ')}]`, this.#options.parameters, false);
+    const bracket = clauses.bracket(text);
+    const isGeo = option === 'GEOFILTER';
+    if (text.next !== '' || bracket.bounds.length !== (isGeo ? 3 : 2))
+      throw replyError(`ERR Bad arguments for ${option}`);
+    const field = this.#field(name, isGeo ? 'GEO' : 'NUMERIC');
+    return field === undefined ? NOTHING : clauses.bracketCondition(field, bracket);
   }
 
   #inFields(names: readonly string[]): Parsed {
@@ -349,9 +374,13 @@ class QueryParser {
   }
 
   #yield(measure: Measure, name: string): void {
-    if (this.#distance !== undefined) throw unsupported('more than one named distance in a query');
+    if (this.#distances.some((other) => other.name === name))
+      throw replyError(`ERR Property ${quoted(name)} specified more than once`);
+    if (this.#distances.length >= DISTANCES_MAX)
+      throw replyError(`ERR a query names at most ${DISTANCES_MAX} distances`);
+    if (this.#distances.length > 0) this.#uses('more than one named distance', ClusterVersion.v0_6);
     if (this.#schema.field(name) !== undefined)
       throw replyError(`ERR Property ${quoted(name)} already exists in schema`);
-    this.#distance = { ...measure, name };
+    this.#distances.push({ ...measure, name });
   }
 }

@@ -31,6 +31,10 @@ export interface Measure {
   readonly target: Target;
 }
 
+export interface NamedDistance extends Measure {
+  readonly name: string;
+}
+
 export type Condition =
   | { readonly kind: 'all' }
   /** An `or` of nothing matches no document. */
@@ -78,8 +82,8 @@ export interface Query {
   readonly boosts: Boosts;
   /** The newest of its features. */
   readonly newFeature: NewFeature | undefined;
-  /** The distance that results carry, under this name. */
-  readonly distance: (Measure & { readonly name: string }) | undefined;
+  /** The distances that results carry, each under its name. That of KNN is the last. */
+  readonly distances: readonly NamedDistance[];
   /** KNN: only so many of the matches count, those with the least distance. */
   readonly nearest: number | undefined;
 }

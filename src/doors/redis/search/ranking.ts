@@ -1,6 +1,7 @@
 /** The best results of a search so far. Ties are decided by the key, so pages follow each other without gaps. */
 import { share_bytes } from '../../../base/memory-shares.ts';
 import { replyError } from '../protocol/errors.ts';
+import { isBehindKey } from './index-part.ts';
 import type { SearchRequest } from './search-request.ts';
 
 /** Of the keys and values that a search holds at a time. */
@@ -24,6 +25,8 @@ export interface Rank {
 
 export interface Hit extends Rank {
   readonly score: number;
+  /** Those of `Query.distances`. Only the leader has them. */
+  readonly distances?: readonly string[];
   /** Names and values in turn. Undefined is JSON's null. */
   content: readonly (string | undefined)[];
 }
@@ -44,10 +47,11 @@ const bytesOf = ({ key, sortKey, content }: Hit): number =>
 export class Ranking {
   /** What is not before this cannot be a result. */
   bound: Rank | undefined;
+  /** How many results matter. */
+  readonly size: number;
   readonly #request: SearchRequest;
   readonly #order: Order;
-  readonly #size: number;
-  /** By key: a leader of release 0.4 may give a document twice. */
+  /** By key: a document may come twice from alternatives.ts, and from a leader of release 0.4. */
   #hits = new Map<string, Hit>();
   #bytes = 0;
 
@@ -55,7 +59,7 @@ export class Ranking {
     const { query, offset, count, isDescending } = request;
     this.#request = request;
     this.bound = bound;
-    this.#size = count === 0 ? 0 : (query.nearest ?? offset + count);
+    this.size = count === 0 ? 0 : (query.nearest ?? offset + count);
     this.#order =
       query.nearest === undefined
         ? (a, b) => compare(a.sortKey, b.sortKey, isDescending) || compare(a.key, b.key)
@@ -68,24 +72,40 @@ export class Ranking {
   }
 
   admits(rank: Rank): boolean {
-    return this.#size > 0 && (this.bound === undefined || this.#order(rank, this.bound) < 0);
+    return this.size > 0 && (this.bound === undefined || this.#order(rank, this.bound) < 0);
+  }
+
+  /** Without KNN: whether it may admit the document of this ref, or any if none is given. If not, it admits no later ref or sort key. */
+  mayAdmit(sortKey: string, ref?: string): boolean {
+    const { bound } = this;
+    if (this.size === 0 || bound === undefined) return this.size > 0;
+    const order = compare(sortKey, bound.sortKey, this.#request.isDescending);
+    return order === 0 ? ref === undefined || !isBehindKey(ref, bound.key) : order < 0;
+  }
+
+  /** Brings `bound` up to date, which `add` does only now and then. */
+  tighten(): void {
+    if (this.#hits.size > this.size) this.best();
   }
 
   /** One that it admits. */
   add(hit: Hit): void {
+    const known = this.#hits.get(hit.key);
+    // Others may have been left out for the better one.
+    if (known !== undefined && this.#order(known, hit) <= 0) return;
     this.#hits.set(hit.key, hit);
     this.#bytes += bytesOf(hit);
-    if (this.#hits.size < (this.bound === undefined ? 1 : 2) * this.#size && this.#bytes < 2 * RESULT_BYTES_MAX) return;
+    if (this.#hits.size < (this.bound === undefined ? 1 : 2) * this.size && this.#bytes < 2 * RESULT_BYTES_MAX) return;
     this.best();
   }
 
   /** In order. */
   best(): Hit[] {
-    const hits = [...this.#hits.values()].sort(this.#order).slice(0, this.#size);
+    const hits = [...this.#hits.values()].sort(this.#order).slice(0, this.size);
     this.#hits = new Map(hits.map((hit) => [hit.key, hit]));
     this.#bytes = hits.reduce((sum, hit) => sum + bytesOf(hit), 0);
     checkResultBytes(this.#bytes);
-    if (hits.length === this.#size) this.bound = hits.at(-1);
+    if (hits.length === this.size) this.bound = hits.at(-1);
     return hits;
   }
 

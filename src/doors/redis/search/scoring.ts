@@ -14,17 +14,26 @@ export interface Corpus {
 export interface Scorer {
   /** Of a word that occurs `count` times, and that `frequency` documents have. */
   ofWord(count: number, frequency: number, corpus: Corpus, candidate: Candidate): number;
+  /** What `ofWord` stays below, whatever the count. */
+  ceiling?(frequency: number, corpus: Corpus): number;
   /** Of alternatives only the best counts. */
   readonly takesBest?: boolean;
+  /** It never falls as the sum rises. */
   finish?(sum: number): number;
 }
 
 const K1 = 1.2;
 const B = 0.75;
+/** Sums are rounded differently in another order. */
+const ROUNDING_MARGIN = 1 + 1e-9;
+
+const rarityOf = (frequency: number, documents: number): number =>
+  Math.log(1 + (documents - frequency + 0.5) / (frequency + 0.5));
 
 const BM25: Scorer = {
+  ceiling: (frequency, { documents }) => rarityOf(frequency, documents) * (K1 + 1),
   ofWord(count, frequency, { documents, averageWords }, { wordCount }) {
-    const rarity = Math.log(1 + (documents - frequency + 0.5) / (frequency + 0.5));
+    const rarity = rarityOf(frequency, documents);
     return (rarity * count * (K1 + 1)) / (count + K1 * (1 - B + (B * wordCount) / averageWords));
   },
 };
@@ -84,6 +93,18 @@ export function scoreOf({ schema, query, scorer }: Scored, candidate: Candidate,
   const sum = of(query.condition) ?? 0;
   const score = (scorer.finish?.(sum) ?? sum) * Number(schema.score);
   return Math.max(-Number.MAX_VALUE, Math.min(Number.MAX_VALUE, score)) || 0;
+}
+
+/** The most that a word with this `$weight` adds to the sum of a score. It may be infinite. */
+export function ceilingOfWord({ scorer }: Scored, { ordinal }: QueryWord, weight: number, corpus: Corpus): number {
+  const ceiling = weight * (scorer.ceiling?.(corpus.frequencies[ordinal] ?? 0, corpus) ?? Number.NaN);
+  return ceiling > 0 ? ceiling : Number.POSITIVE_INFINITY;
+}
+
+/** The most that a document scores whose words have these ceilings together. */
+export function ceilingOfSum({ schema, scorer }: Scored, ceilings: number): number {
+  const [sum, factor] = [ceilings * ROUNDING_MARGIN, Number(schema.score)];
+  return factor > 0 ? (scorer.finish?.(sum) ?? sum) * factor : 0;
 }
 
 function joined(

@@ -5,7 +5,7 @@ import { replyError } from '../protocol/errors.ts';
 import { Arguments, quoted, unsupported } from './arguments.ts';
 import { type Plan, plansOf } from './plan.ts';
 import { type NewFeature, newer, type Query } from './query.ts';
-import { parseQuery } from './query-parser.ts';
+import { type Filter, parseQuery } from './query-parser.ts';
 import type { Field, Schema } from './schema.ts';
 import { DEFAULT_SCORER, SCORERS, type Scorer } from './scoring.ts';
 import { fromUtf8 } from './words.ts';
@@ -15,7 +15,7 @@ export const RESULTS_MAX = 1_000_000;
 const RETURNED_MAX = 4_096;
 const DIALECT_MAX = 4;
 
-const UNSUPPORTED = `EXPLAINSCORE WITHPAYLOADS PAYLOAD WITHSORTKEYS FILTER GEOFILTER INFIELDS SUMMARIZE HIGHLIGHT
+const UNSUPPORTED = `EXPLAINSCORE WITHPAYLOADS PAYLOAD WITHSORTKEYS INFIELDS SUMMARIZE HIGHLIGHT
   SLOP INORDER EXPANDER NOSTOPWORDS FORMAT`.split(/\s+/);
 
 /** A value that results carry. */
@@ -24,7 +24,14 @@ export interface Column {
   readonly label: string;
   /** A field of the hash, or a path; undefined for the distance, and for a name that documents cannot have. */
   readonly source: string | JsonPath | undefined;
-  readonly isDistance: boolean;
+  /** Its place in `Query.distances`. */
+  readonly distance?: number;
+}
+
+/** One that the record of a document has just as the key does. */
+export interface RecordedColumn {
+  readonly label: string;
+  readonly field: Field;
 }
 
 export class SearchRequest {
@@ -34,10 +41,14 @@ export class SearchRequest {
   readonly query: Query;
   /** With `isWhole`, what precedes the document. */
   readonly columns: readonly Column[];
+  /** The same, if the content is nothing but such columns. */
+  readonly recordedColumns: readonly RecordedColumn[] | undefined;
+  /** One match for each tag of this field is enough, and the count does not matter. */
+  readonly sampledField: Field | undefined;
   /** There is no RETURN. */
   readonly isWhole: boolean;
-  /** Undefined: by the distance of KNN, or else by score. */
-  readonly sortBy: Field | 'distance' | undefined;
+  /** A number is a place in `Query.distances`. Undefined: by the distance of KNN, or else by score. */
+  readonly sortBy: Field | number | undefined;
   readonly isByScore: boolean;
   /** Scores are needed, for the order or the reply. */
   readonly isScored: boolean;
@@ -58,16 +69,23 @@ export class SearchRequest {
   #isVerbatim = false;
   #returned: string[] | undefined;
   #sortName: string | undefined;
+  readonly #filters: Filter[] = [];
   readonly #parameters = new Map<string, string>();
 
   /** Throws `ReplyError`. */
-  constructor(schema: Schema, args: readonly string[]) {
+  constructor(schema: Schema, args: readonly string[], sampledField?: Field) {
     this.schema = schema;
+    this.sampledField = sampledField;
     this.args = args;
     const reader = new Arguments(args);
     const text = reader.text('the query');
     while (!reader.isDone) this.#option(reader);
-    const options = { dialect: this.dialect, parameters: this.#parameters, isVerbatim: this.#isVerbatim };
+    const options = {
+      dialect: this.dialect,
+      parameters: this.#parameters,
+      isVerbatim: this.#isVerbatim,
+      filters: this.#filters,
+    };
     this.query = parseQuery(schema, text, options);
     if (Math.max(this.offset + this.count, this.query.nearest ?? 0) > RESULTS_MAX)
       throw replyError(`ERR LIMIT exceeds maximum of ${RESULTS_MAX}`);
@@ -75,6 +93,7 @@ export class SearchRequest {
     this.isWhole = this.#returned === undefined;
     this.hasContent &&= this.#returned?.length !== 0 && this.count > 0;
     this.columns = this.#returned === undefined ? this.#usualColumns() : this.#columnsOf(this.#returned);
+    this.recordedColumns = this.isWhole || schema.isJson ? undefined : recordedColumnsOf(schema, this.columns);
     const { nearest, words, boosts } = this.query;
     this.isByScore = this.sortBy === undefined && nearest === undefined && (words.length > 0 || boosts.isIdle);
     this.isScored = this.count > 0 && (this.isByScore || this.hasScores);
@@ -89,7 +108,7 @@ export class SearchRequest {
 
   /** Later options win. */
   with(options: readonly string[]): SearchRequest {
-    return new SearchRequest(this.schema, this.args.concat(options));
+    return new SearchRequest(this.schema, this.args.concat(options), this.sampledField);
   }
 
   /** Each of its pieces gives all its matches. */
@@ -100,6 +119,12 @@ export class SearchRequest {
   plans(): readonly Plan[] {
     this.#plans ??= plansOf(this.query.condition);
     return this.#plans;
+  }
+
+  /** Its place in `Query.distances`. */
+  distanceNamed(name: string): number | undefined {
+    const at = this.query.distances.findIndex((distance) => distance.name === name);
+    return at < 0 ? undefined : at;
   }
 
   #option(args: Arguments): void {
@@ -116,6 +141,7 @@ export class SearchRequest {
     else if (option === 'LANGUAGE') args.english();
     else if (option === 'DIALECT') this.dialect = dialectOf(args);
     else if (option === 'PARAMS') this.#takeParameters(new Arguments(args.list(option)));
+    else if (option === 'FILTER' || option === 'GEOFILTER') this.#filters.push(filterOf(option, args));
     else if (option === 'SORTBY') {
       this.#sortName = args.text(option).replace(/^@/, '');
       this.isDescending = !args.accept('ASC') && args.accept('DESC');
@@ -129,8 +155,9 @@ export class SearchRequest {
     while (!pairs.isDone) this.#parameters.set(pairs.text('PARAMS'), pairs.text('PARAMS'));
   }
 
-  #sortable(name: string): Field | 'distance' {
-    if (name === this.query.distance?.name) return 'distance';
+  #sortable(name: string): Field | number {
+    const distance = this.distanceNamed(name);
+    if (distance !== undefined) return distance;
     const field = this.schema.field(name);
     if (field === undefined) throw replyError(`ERR Property ${quoted(name)} not loaded nor in schema`);
     if (field.type === 'VECTOR') throw replyError(`ERR results cannot be sorted by the vector ${quoted(name)}`);
@@ -139,8 +166,8 @@ export class SearchRequest {
 
   #usualColumns(): Column[] {
     const { sortBy, query, schema } = this;
-    const names = [query.distance?.name, schema.isJson && typeof sortBy === 'object' ? sortBy.name : undefined];
-    return names.flatMap((name) => (name === undefined ? [] : this.#column(name, name)));
+    const named = [...query.distances, ...(schema.isJson && typeof sortBy === 'object' ? [sortBy] : [])];
+    return named.map(({ name }) => this.#column(name, name));
   }
 
   #columnsOf(words: readonly string[]): Column[] {
@@ -156,12 +183,29 @@ export class SearchRequest {
   }
 
   #column(name: string, label: string): Column {
-    if (name === this.query.distance?.name) return { label, source: undefined, isDistance: true };
+    const distance = this.distanceNamed(name);
+    if (distance !== undefined) return { label, source: undefined, distance };
     const field = this.schema.field(name);
-    if (!this.schema.isJson) return { label, source: field?.identifier ?? name, isDistance: false };
+    if (!this.schema.isJson) return { label, source: field?.identifier ?? name };
     const source = field?.path ?? (name.startsWith('$') ? compilePath(fromUtf8(name)) : undefined);
-    return { label, source, isDistance: false };
+    return { label, source };
   }
+}
+
+function recordedColumnsOf({ fields }: Schema, columns: readonly Column[]): RecordedColumn[] | undefined {
+  const texts = new Map(
+    fields.flatMap((field) => (field.type === 'TAG' || field.type === 'TEXT' ? [[field.identifier, field]] : [])),
+  );
+  const recorded = columns.flatMap(({ label, source }) => {
+    const field = typeof source === 'string' && source !== '' ? texts.get(source) : undefined;
+    return field === undefined ? [] : [{ label, field }];
+  });
+  return recorded.length === columns.length ? recorded : undefined;
+}
+
+function filterOf(option: Filter['option'], args: Arguments): Filter {
+  const name = args.text(option);
+  return { option, name, values: Array.from({ length: option === 'FILTER' ? 2 : 4 }, () => args.text(option)) };
 }
 
 function dialectOf(args: Arguments): number {

@@ -133,7 +133,7 @@ describe.for([0, 1])('in database %i', (database) => {
       await searcher.call('SELECT', database);
       let pings = 0;
       let reply: Decoded | undefined;
-      void searcher.line('FT.SEARCH i @n>0 LIMIT 0 0').then((value) => (reply = value));
+      void searcher.line('FT.SEARCH i -@n<0 LIMIT 0 0').then((value) => (reply = value));
       for (; reply === undefined; pings += 1) await other.line('PING');
       expect([reply, pings > 2]).toEqual([[8_000], true]);
     }
@@ -239,9 +239,50 @@ test.for([
     expect(await search(query, options, target)).toEqual([1, 'a', ['d', distance]]);
 });
 
+test('a query names several distances, from cluster version 6 on', async () => {
+  const shape = 'VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2';
+  await client.line(`FT.CREATE i SCHEMA v ${shape} w ${shape}`);
+  for (const [key, v, w] of [
+    ['a', 1, 3],
+    ['b', 2, 1],
+    ['c', 0, 9],
+  ] as const)
+    await client.call('HSET', key, 'v', blobOf([v]), 'w', blobOf([w]));
+  const range = (field: string, name: string) => `@${field}:[VECTOR_RANGE 10 $b]=>{$YIELD_DISTANCE_AS: ${name}}`;
+  const both = `${range('v', 'x')} ${range('w', 'y')}`;
+  const run = (query: string, options: string, command = 'FT.SEARCH') =>
+    client.call(command, 'i', query, ...`${options} DIALECT 2 PARAMS 2 b`.split(' '), blobOf([0]));
+  const [a, b] = [
+    ['x', '1', 'y', '9'],
+    ['x', '4', 'y', '1'],
+  ];
+  expect(await run(both, 'SORTBY y RETURN 2 x y')).toEqual([2, 'b', b, 'a', a]);
+  expect(await run(`(${range('v', 'x')})=>[KNN 2 @w $b AS y]`, 'SORTBY x RETURN 2 x y')).toEqual([2, 'a', a, 'b', b]);
+  expect(await run(both, 'APPLY @x+@y AS z SORTBY 1 @z MAX 1', 'FT.AGGREGATE')).toEqual([2, [...b, 'z', '5']]);
+  expect(await run(`${both} ${range('w', 'x')}`, 'NOCONTENT')).toMatch(/^-ERR Property `x` specified more than once/);
+  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
+  doors.cluster.version += 1;
+  expect(await run(both, 'NOCONTENT')).toMatch(/^-ERR more than one named distance.* 0\.6/);
+});
+
+test('GEOFILTER and FILTER narrow a search, from cluster version 6 on', async () => {
+  await client.last('FT.CREATE i SCHEMA p GEO n NUMERIC t TEXT|HSET a p 25,65 n 1 t x|HSET b p 25,65.01 n 2 t y');
+  await client.line('HSET c p 3,4 n 3 t x');
+  const near = 'NOCONTENT GEOFILTER p 25 65 5 km';
+  expect(await search('*', near)).toEqual([2, 'a', 'b']);
+  expect(await search('x', near)).toEqual([1, 'a']);
+  expect(await search('*', `${near} FILTER n (1 +inf`)).toEqual([1, 'b']);
+  for (const wrong of ['p 25 65 5', 'p 25 65 5 parsec', 'p 25 95 5 km', 'p 25 65] 5 km', 'n 25 65 5 km DIALECT 2'])
+    expect(await search('*', `GEOFILTER ${wrong}`), wrong).toMatch(/^-ERR /);
+  doors.cluster.upgrade = { from: ClusterVersion.v0_5, waitsFor: ['node-2'] };
+  doors.cluster.version += 1;
+  expect(await search('*', near)).toMatch(/^-ERR GEOFILTER.* 0\.6/);
+});
+
 test('a document with too many words for the index is found all the same', async () => {
   await client.last('FT.CREATE i SCHEMA t TEXT|HSET small t w7');
   await client.call('HSET', 'large', 't', Array.from({ length: TERMS_MAX + 1 }, (_, at) => `w${at}`).join(' '));
+  expect(await search('w7|w8', 'LIMIT 0 0')).toEqual([2]);
   expect([await keysOf('w7'), await keysOf('w4999*'), await keysOf('absent')]).toEqual([
     ['small', 'large'],
     ['large'],

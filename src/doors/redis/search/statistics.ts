@@ -11,7 +11,7 @@ import { rangeOfForm } from './plan.ts';
 import type { Query, WordForm } from './query.ts';
 import type { Corpus } from './scoring.ts';
 import { SearchRequest } from './search-request.ts';
-import type { TermRange } from './terms.ts';
+import { FIELD_BYTES, type TermRange } from './terms.ts';
 
 /** Entries are counted so many at a time, which costs as much as to read so many documents. */
 const COUNTED_MAX = threshold('redis.countedEntries', 16_384);
@@ -123,7 +123,10 @@ function countEntries(
   transaction.scan(lo, hi, false, () => ++few < SCANNED_MAX.value);
   allowance.spend(SEEK_COST);
   if (few < SCANNED_MAX.value) return { count: few, next: undefined };
-  const next = transaction.keyAt(lo, hi, COUNTED_MAX.value)?.slice(part.entries.length);
+  // A document has one entry at most for a whole term, which ends with 00.
+  const isShort =
+    range.lo.includes('\0', FIELD_BYTES) && part.counts(transaction).documents <= COUNTED_MAX.value;
+  const next = isShort ? undefined : transaction.keyAt(lo, hi, COUNTED_MAX.value)?.slice(part.entries.length);
   const count = next === undefined ? transaction.count(lo, hi) : COUNTED_MAX.value;
   allowance.spend(2 * SEEK_COST + (COUNT_COST * count) / COUNTED_MAX.value);
   if (count >= REMEMBERED_MIN) {

@@ -7,7 +7,7 @@
  *   ff00                             every search looks at it
  *   ff01 | moment                    in format 2: when the key or a field expires, as `scoreBytes`
  *
- * Terms only name candidates, and the whole query is tested on each. So a term may be shared by different texts: long ones are cut.
+ * A term may be shared by different texts, since long ones are cut. Such a term only names candidates, on which the query is tested.
  */
 
 import { scoreBytes } from '../collections/element-keys.ts';
@@ -19,6 +19,9 @@ import { textOfForm } from './vocabulary.ts';
 import { tagsOf } from './words.ts';
 
 const TEXT_BYTES_MAX = 200;
+/** A term has 01 in the place of 00, and a form has 03 before what it escapes. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: they are the separators
+const REPLACED = /[\x00\x01\x03]/;
 export const FIELD_BYTES = 2;
 /** Of a document that is `isOpaque`. */
 export const OPAQUE_TERM = '\xff\x00';
@@ -40,6 +43,9 @@ export function textStart(field: Field, text: string): string {
 
 export const textTerm = (field: Field, text: string): string => `${textStart(field, text)}\0`;
 
+/** Whether no other tag or form of a word has the term of this one. */
+export const isExactText = (text: string): boolean => text.length < TEXT_BYTES_MAX && !REPLACED.test(text);
+
 export const beginningWith = (lo: string): TermRange => ({ lo, hi: afterPrefix(lo) });
 
 export function tagsIn(document: Document, field: Field): string[] {
@@ -48,11 +54,10 @@ export function tagsIn(document: Document, field: Field): string[] {
   return flags.has('INDEXEMPTY') ? tags : tags.filter((tag) => tag !== '');
 }
 
-/** Of the documents whose record may be out of date at this moment. */
-export const dueTerms = (now_ms: number): TermRange => ({
-  lo: DUE_MARK,
-  hi: afterPrefix(DUE_MARK + scoreBytes(now_ms)),
-});
+/** Those of the moments at which records go out of date. */
+export const DUE_TERMS = beginningWith(DUE_MARK);
+
+export const firstTermNotDue = (now_ms: number): string => afterPrefix(DUE_MARK + scoreBytes(now_ms));
 
 /** Those that format 2 has beside `termsOf`. */
 export function addExpiryTerms(terms: Set<string>, { expire_ms, freshUntil_ms, isOpaque }: Document): void {

@@ -5,6 +5,7 @@
  *
  * A form is a word, or `STEM_MARK` and a stem that differs from its word. The bytes 00 to 03 of a word are written as 03 and a digit.
  */
+import { assert } from '../../../base/assert.ts';
 import { stemOfDocument } from './words.ts';
 
 export const STEM_MARK = '\x02';
@@ -69,6 +70,16 @@ export class Vocabulary {
   countsOf(fits: (word: string) => boolean): number[] {
     const found: number[] = [];
     for (const [form, count] of this.counts()) if (form[0] !== STEM_MARK && fits(textOfForm(form))) found.push(count);
+    return found;
+  }
+
+  /** The same for the words that begin with `start`, without looking at the others. */
+  countsFrom(start: string): number[] {
+    assert(start !== '', 'a prefix is not empty');
+    const { text } = this;
+    const [found, form] = [[] as number[], formOf(start)];
+    for (let at = text.indexOf(form); at >= 0; at = text.indexOf(form, at + 1))
+      if (text.charCodeAt(at - 1) === 0) found.push(this.#numberAt(text.indexOf('\x01', at) + 1));
     return found;
   }
 

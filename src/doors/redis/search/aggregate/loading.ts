@@ -21,7 +21,7 @@ const SCORE = '__score';
 const JSON_WORK = 16;
 
 interface Column {
-  /** A field of the index or of the hash, a path, the query's distance, or the key. */
+  /** A field of the index or of the hash, a path, a distance of the query, or the key. */
   readonly source: string;
   readonly isFolded: boolean;
 }
@@ -37,8 +37,7 @@ export class Loading {
   constructor(search: SearchRequest, hasScores: boolean) {
     this.#search = search;
     this.#hasScores = hasScores;
-    const distance = search.query.distance?.name;
-    if (distance !== undefined) this.load(distance, distance);
+    for (const { name } of search.query.distances) this.load(name, name);
   }
 
   load(source: string, name: string, isFolded = false): void {
@@ -70,7 +69,7 @@ export class Loading {
 
   /** The scope of the steps before GROUPBY. To name a field of the index loads it. */
   reader(name: string): Expression {
-    const { schema, query, dialect } = this.#search;
+    const { schema, dialect } = this.#search;
     const read = property(name);
     if (name === SCORE && this.#hasScores) return read;
     const field = schema.field(name);
@@ -80,7 +79,7 @@ export class Loading {
       throw replyError(`ERR Property ${quoted(name)} not loaded nor in schema`);
     if (source === undefined || source === KEY) return read;
     const readNumber: Expression = (row, budget) => numberOf(read(row, budget));
-    if (source === query.distance?.name) return readNumber;
+    if (this.#search.distanceNamed(source) !== undefined) return readNumber;
     if (schema.isJson && dialect >= LIST_DIALECT)
       return (row, budget) => valueOfJson(jsonList(read(row, budget), budget)[0]);
     const type = schema.field(source)?.type;

@@ -109,11 +109,12 @@ function scopeAfter(clause: Clause, before: Scope): Scope {
   };
 }
 
-/** FT.TAGVALS groups all documents by their tags. Throws `ReplyError`. */
+/** FT.TAGVALS groups documents by their tags, and needs only one for each. Throws `ReplyError`. */
 export function planTagValues(schema: Schema, name: string): Plan {
   const field = schema.field(name);
   if (field?.type !== 'TAG') throw replyError(field === undefined ? 'ERR No such field' : 'ERR Not a tag field');
-  const loading = new Loading(new SearchRequest(schema, ['*', 'DIALECT', String(LIST_DIALECT)]), false);
+  const sampled = field.flags.has('NOINDEX') ? undefined : field;
+  const loading = new Loading(new SearchRequest(schema, ['*', 'DIALECT', String(LIST_DIALECT)], sampled), false);
   loading.load(name, name);
   const read = property(name);
   const tags: Expression = (row, budget) => {
