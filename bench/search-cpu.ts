@@ -55,6 +55,9 @@ const QUERIES: Readonly<Record<string, (draw: () => number) => string>> = {
   'GROUPBY a tag': () => 'FT.AGGREGATE i * GROUPBY 1 @kind REDUCE COUNT 0 AS n SORTBY 1 @kind',
 };
 
+/** A round has so many times `--searches` of these, since the kernel counts CPU time in steps of 10 ms. */
+const REPEATS: Readonly<Record<string, number>> = { 'the count of a tag': 20, 'the newest ten': 4 };
+
 interface Side {
   readonly subject: Subject;
   readonly client: RespConnection;
@@ -113,7 +116,7 @@ export async function compareCpu(flags: Flags): Promise<void> {
     const [draw, rounds] = [fractions(2), sides.map((): number[] => [])];
     // The first round warms up.
     for (let round = 0; round <= flags.number('rounds'); round += 1) {
-      const commands = Array.from({ length: flags.number('searches') }, () => commandOf(draw));
+      const commands = Array.from({ length: flags.number('searches') * (REPEATS[name] ?? 1) }, () => commandOf(draw));
       const replies = new Set<string>();
       for (const at of round % 2 === 0 ? [0, 1] : [1, 0]) {
         const [cpu_ms, text] = await turn(sides[at] as Side, commands);

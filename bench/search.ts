@@ -22,7 +22,7 @@ const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and 
   },
   only: { default: '', help: 'compares only the searches whose name has this text' },
   rounds: { default: '5', help: 'of that comparison' },
-  searches: { default: '40', help: 'of each kind in a round' },
+  searches: { default: '20', help: 'of each kind in a round' },
 });
 if (flags.text('commit') !== '') {
   await compareCpu(flags);
