@@ -124,8 +124,7 @@ function countEntries(
   allowance.spend(SEEK_COST);
   if (few < SCANNED_MAX.value) return { count: few, next: undefined };
   // A document has one entry at most for a whole term, which ends with 00.
-  const isShort =
-    range.lo.includes('\0', FIELD_BYTES) && part.counts(transaction).documents <= COUNTED_MAX.value;
+  const isShort = range.lo.includes('\0', FIELD_BYTES) && part.counts(transaction).documents <= COUNTED_MAX.value;
   const next = isShort ? undefined : transaction.keyAt(lo, hi, COUNTED_MAX.value)?.slice(part.entries.length);
   const count = next === undefined ? transaction.count(lo, hi) : COUNTED_MAX.value;
   allowance.spend(2 * SEEK_COST + (COUNT_COST * count) / COUNTED_MAX.value);
