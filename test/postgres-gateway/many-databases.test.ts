@@ -1,5 +1,6 @@
 /** Three gateways with default limits share a server with default limits, and their clients use more databases than fit into it. */
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { newRole } from '../../src/cluster/access/role.ts';
@@ -113,6 +114,23 @@ describe.skipIf(!hasPostgres)(`many databases${needsPostgres}`, () => {
       const share = await Promise.all(Array.from({ length: 20 }, () => open(place)));
       await Promise.all(share.map((client) => client.query('BEGIN')));
       expect(doors.map(({ statistics }) => statistics.serversFailed)).toEqual([0, 0, 0]);
+    });
+
+    test('of one node leave places for the nodes themselves, although the other nodes then get busy', async () => {
+      const [first, ...others] = doors.map(({ port }) => port);
+      const count = "SELECT count(*) FROM pg_stat_activity WHERE datname LIKE 'tenant%'";
+      for (let i = 0; i < 48; i += 1) await pinned(first ?? 0);
+      for (const port of others) {
+        const busy: pg.Client[] = [];
+        while (busy.length < 30)
+          busy.push(await open({ database: DATABASES[2 + (busy.length % 2)], port, user: 'postgres' }));
+        for (const client of busy) client.query('BEGIN').catch(() => undefined);
+        // Long enough to forget twice that the server is crowded.
+        await sleep(5_000);
+      }
+      expect(doors.map(({ statistics }) => statistics.serversFailed)).toEqual([0, 0, 0]);
+      // Each node may just be trying one more.
+      expect(Number(primary.sql(count))).toBeLessThanOrEqual(92);
     });
   });
 

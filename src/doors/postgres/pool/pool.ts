@@ -108,8 +108,8 @@ export class Pool implements ConnectionOwner {
   readonly #waiting: Waiter[] = [];
   /** Those of `#all` whose clients are pinned. */
   readonly #pinned = new Map<ServerConnection, PinReason>();
-  /** Opened in place of pinned ones. Only its first answer tells whether the server really has that room. */
-  readonly #onTrial = new WeakSet<ServerConnection>();
+  /** Opened in place of pinned ones, or beyond the node's share. Only its first answer tells whether the server really has that room. */
+  readonly #onTrial = new WeakMap<ServerConnection, 'pins' | 'share'>();
   /** When it last had no more connections than it may. */
   #fittedAt_ms = 0;
   /** Settings that PostgreSQL takes only when a connection begins. */
@@ -454,7 +454,7 @@ export class Pool implements ConnectionOwner {
         rows[0] ?? [];
       const [commits, level, lacksTrigger, serverLimit, serverUse, searchPath, maySeeOrigin] = settings;
       this.#host.room.noteUse(connection.node, countOf(serverLimit), countOf(serverUse));
-      if (this.#onTrial.has(connection) && !this.#host.room.hasRoomForPins(connection.node, this, 0)) {
+      if (this.#failsTrial(connection)) {
         this.#remove(connection);
         connection.close();
         return;
@@ -490,6 +490,13 @@ export class Pool implements ConnectionOwner {
       else this.giveBack(connection);
       this.#grow();
     });
+  }
+
+  #failsTrial(connection: ServerConnection): boolean {
+    const { room } = this.#host;
+    const trial = this.#onTrial.get(connection);
+    if (trial === 'pins') return !room.hasRoomForPins(connection.node, this, 0);
+    return trial === 'share' && room.isOverdrawn(connection.node);
   }
 
   /** A script may reach a new database before the keeper of subscriptions does. */
@@ -736,10 +743,11 @@ export class Pool implements ConnectionOwner {
       if (this.handOver.claimedOn(node) >= wanted && !room.hasPlenty(node)) break;
       const isBeyondSize = count >= this.size_max;
       const isForPins = isBeyondSize || room.hasOnlyRoomForPins(node, this);
+      const isBeyondShare = room.growsBeyondShare(node);
       lacksRoom = (isBeyondSize && !room.hasRoomForPins(node, this, 1)) || !room.take(node, this);
       if (lacksRoom) break;
       const connection = this.#open(node);
-      if (isForPins) this.#onTrial.add(connection);
+      if (isForPins || isBeyondShare) this.#onTrial.set(connection, isForPins ? 'pins' : 'share');
       wanted -= 1;
     }
     if (wanted > 0) this.handOver.free(node, this.longestWait_ms(now_ms));

@@ -23,7 +23,7 @@ const FULL = 0.9;
 const PINNED = 0.7;
 /** Of `max_connections`: how much further pools without pinned clients may go. */
 const BESIDE_PINS = 0.05;
-assert(PINNED + BESIDE_PINS < CROWDED, 'pinned clients alone never make a server crowded');
+assert(PINNED + BESIDE_PINS < CROWDED, 'connections in place of pinned ones leave more room than busy nodes do');
 /** PostgreSQL's default, until a server has told its own. */
 const USUAL_LIMIT = 100;
 /** After so long an idle connection counts as unused, and a server's report as out of date. */
@@ -118,9 +118,21 @@ export class ServerRoom {
     server.limit = limit;
     server.others = Math.max(0, used - server.count);
     server.othersUntil_ms = this.#host.now_ms + STALE_MS;
-    const isCrowded = used >= CROWDED * limit;
+    const isCrowded = used >= this.#crowdedAt(server);
     server.crowdedUntil_ms = isCrowded ? this.#host.now_ms + STALE_MS : 0;
     if (isCrowded) this.#closeIdle(node, STALE_MS);
+  }
+
+  /** Whether one more connection would be beyond the node's share, and take the place of no other. */
+  growsBeyondShare(node: NodeId): boolean {
+    const server = this.#serverOf(node);
+    return server.count >= this.#shareOf(server) && this.#set_max === 0 && this.#hasSpace(node);
+  }
+
+  /** After `noteUse`: whether the new connection is one too many. If it stayed, a busy node would gain one each time that it asks. */
+  isOverdrawn(node: NodeId): boolean {
+    const server = this.#serverOf(node);
+    return server.count - 1 >= this.#shareOf(server) && server.count + server.others > this.#crowdedAt(server);
   }
 
   /** Of all pools. */
@@ -146,8 +158,8 @@ export class ServerRoom {
   /** Whether one more connection fits, but only because pinned ones do not count towards the node's usual limit. */
   hasOnlyRoomForPins(node: NodeId, pool: Tenant): boolean {
     const { count } = this.#serverOf(node);
-    const usual_max = this.#usual_max;
-    if (count < usual_max || count - this.#pinnedOn(node) >= usual_max || this.#set_max > 0) return false;
+    const pinned = this.#pinnedOn(node);
+    if (pinned === 0 || count - pinned >= this.#usual_max || this.#set_max > 0) return false;
     return !this.#hasSpace(node) && !this.#isOpeningOn(node) && this.hasRoomForPins(node, pool, 1);
   }
 
@@ -195,6 +207,13 @@ export class ServerRoom {
 
   #shareOf({ limit }: Server): number {
     return (SHARED * limit) / this.#countNodes();
+  }
+
+  /** More connections than one busy node has may be the pinned ones of one node, and then a third has yet to take its share. */
+  #crowdedAt(server: Server): number {
+    const { limit, others } = server;
+    const isPromised = others > this.#usual_max && this.#countNodes() > 2;
+    return Math.min(CROWDED * limit, FULL * limit - (isPromised ? this.#shareOf(server) : 0));
   }
 
   /** An operator's number takes the place of the share. 0 without one. */
