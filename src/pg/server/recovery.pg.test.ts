@@ -2,6 +2,7 @@ import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { NEW_DEFAULTS } from '../../postgres-rules/defaults.ts';
 import { formatLsn } from '../../postgres-rules/lsn.ts';
 import { LogMissing } from './local-server.ts';
 import { binaries, needsPostgres, oneValue, PATIENCE, until, useServers } from './postgres.test-support.ts';
@@ -278,13 +279,16 @@ describe.skipIf(binaries === null)(`the slots of a server${needsPostgres}`, PATI
     await server.startPrimary();
     await server.query("SELECT pg_create_logical_replication_slot('of_user', 'pgoutput')");
     // More than the machine has.
-    const settings = { wal_level: 'logical', shared_buffers: '7TB' };
+    const settings = { ...NEW_DEFAULTS, wal_level: 'logical', shared_buffers: '7TB' };
     await server.setSettings(settings);
     await server.fence();
     await expect(server.startStandby(null)).rejects.toThrow();
     await server.leaveOutBad(settings);
     await server.startStandby(null);
     expect(await oneValue(server, count)).toBe('1');
+    // So do the defaults of its cluster. The node's own session overrides this one.
+    const limit = `SELECT setting FROM pg_file_settings WHERE name = 'idle_in_transaction_session_timeout' ORDER BY seqno DESC LIMIT 1`;
+    expect(await oneValue(server, limit)).toBe('0');
   });
 
   test('stay when it starts again and is primary again, and go when it follows another one', async () => {

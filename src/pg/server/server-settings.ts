@@ -1,13 +1,14 @@
 /** Changes a server's settings, running or not. The contract of each operation is in local-server.ts. */
 import { join } from 'node:path';
 import { FolkmootError } from '../../base/errors.ts';
+import { withoutMark } from '../../postgres-rules/defaults.ts';
 import type { LocalServer } from './local-server.ts';
 import { Operations } from './operations.ts';
 import { oldRuleIsGone, settingIsRead } from './replay.ts';
 import type { ServerLife } from './server-life.ts';
 import type { Sessions } from './sessions.ts';
 import { tryToStart } from './settings-trial.ts';
-import { wantedBySlots } from './user-settings.ts';
+import { alwaysKept } from './user-settings.ts';
 
 /** Every process reads the configuration at a reload, which the first commits after a failover should not wait for. */
 const TIMERS_DELAY_MS = 200;
@@ -55,13 +56,13 @@ export class ServerSettings {
 
   async leaveOutBad(settings: Readonly<Record<string, string>>): Promise<void> {
     const { operations, configuration, logger } = this.#life;
-    if (this.#life.state !== 'failed' || Object.keys(settings).length === 0) return;
+    if (this.#life.state !== 'failed' || Object.keys(withoutMark(settings)).length === 0) return;
     try {
       await this.#tryToStart(settings);
     } catch (error) {
       if (!(error instanceof FolkmootError && error.code === 'BAD_REQUEST')) throw error;
       logger.error({ reason: error.message }, 'PostgreSQL starts without the settings of users');
-      await operations.run(() => configuration.setUsers(wantedBySlots(settings), true));
+      await operations.run(() => configuration.setUsers(alwaysKept(settings), true));
     }
   }
 

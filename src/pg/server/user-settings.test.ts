@@ -8,7 +8,7 @@ import { Configuration } from './configuration.ts';
 import { prepareFolders } from './folders.ts';
 import { binaries, needsPostgres } from './postgres.test-support.ts';
 import { SETTINGS } from './settings.ts';
-import { refusalOf, wantedBySlots, withoutRefused } from './user-settings.ts';
+import { alwaysKept, refusalOf, withoutRefused } from './user-settings.ts';
 
 let folder = '';
 beforeEach(async () => {
@@ -90,7 +90,7 @@ test.skipIf(binaries === null)(`the libraries of a real PostgreSQL are found${ne
 
 test('without the settings of users a server still has those that its replication slots want', () => {
   const settings = { shared_buffers: '7TB', WAL_LEVEL: 'logical', max_replication_slots: '40', work_mem: '5MB' };
-  expect(wantedBySlots(settings)).toEqual({ WAL_LEVEL: 'logical', max_replication_slots: '40' });
+  expect(alwaysKept(settings)).toEqual({ WAL_LEVEL: 'logical', max_replication_slots: '40' });
 });
 
 test('a library that is listed but answers ENOENT does not cost its setting', async () => {

@@ -3,6 +3,7 @@
 import { access } from 'node:fs/promises';
 import { join } from 'node:path';
 import { unlessAbsent } from '../../base/absence.ts';
+import { DEFAULTS_MARK } from '../../postgres-rules/defaults.ts';
 import { LIBRARY_LISTS } from '../../postgres-rules/settings.ts';
 import { isFileFault, isShortage } from '../../storage/failed-reads.ts';
 import { isManaged } from './settings.ts';
@@ -22,9 +23,11 @@ const UNUSABLE: Readonly<Record<string, readonly string[]>> = {
 /** With less of them PostgreSQL does not start where there are replication slots, or only without these. */
 const WANTED_BY_SLOTS: readonly string[] = ['wal_level', 'max_replication_slots'];
 
-/** Those that a server keeps that starts without the settings of users. They take next to nothing of its machine. */
-export function wantedBySlots(settings: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.entries(settings).filter(([name]) => WANTED_BY_SLOTS.includes(name.toLowerCase())));
+/** Those that a server keeps that starts without the settings of users. They take next to nothing of its machine, and no user has set the mark. */
+export function alwaysKept(settings: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(
+    Object.entries(settings).filter(([name]) => name === DEFAULTS_MARK || WANTED_BY_SLOTS.includes(name.toLowerCase())),
+  );
 }
 
 /** Why a setting is refused, in words; null when it is not. `libraries`: PostgreSQL's folder of them, null when it is not known. */

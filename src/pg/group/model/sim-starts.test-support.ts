@@ -1,5 +1,5 @@
 /** What settings and versions do to starts and promotions. `SettingsOrder` and `upgradeDue` decide, as for real servers. */
-import { wantedBySlots } from '../../server/user-settings.ts';
+import { alwaysKept } from '../../server/user-settings.ts';
 import type { GroupRecord } from '../group-record.ts';
 import { upgradeDue } from '../upgrade.ts';
 import type { BrokenRules } from './broken-rules.test-support.ts';
@@ -44,7 +44,7 @@ export class SimStarts {
     const hasFailed = starts.hasFailed && !rules.has('forgets-what-the-failed-start-had');
     server.values = new Map([...wanted, ...starts.order.startStandby(wanted, needed, hasFailed)]);
     starts.hasFailed = !fits || server.version > installation.newestVersion || !server.compareFromCheckpoint();
-    if (!fits && !rules.has('keeps-bad-settings')) installation.settings = wantedBySlots(installation.settings);
+    if (!fits && !rules.has('keeps-bad-settings')) installation.settings = alwaysKept(installation.settings);
     if (!starts.hasFailed && starts.failures > 0) starts.applied = null;
     starts.failures = starts.hasFailed ? starts.failures + 1 : 0;
     oracles.checkStarts(node);
