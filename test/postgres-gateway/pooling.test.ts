@@ -19,6 +19,7 @@ import {
   RealServer,
   TestServers,
 } from '../../src/doors/postgres/real-servers.test-support.ts';
+import { askBlockingTransactions } from '../../src/node/blocking-transactions.ts';
 
 describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`, () => {
   let servers: TestServers;
@@ -378,11 +379,13 @@ describe.skipIf(!hasPostgres)(`sessions over pooled connections${needsPostgres}`
 });
 
 describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
+  let primary: RealServer;
   let servers: TestServers;
   let door: PostgresDoor;
 
   beforeAll(async () => {
-    servers = new TestServers([await RealServer.primary(1)]);
+    primary = await RealServer.primary(1);
+    servers = new TestServers([primary]);
     door = await startGateway(servers, {
       authentication: false,
       clients_max: 3,
@@ -394,6 +397,24 @@ describe.skipIf(!hasPostgres)(`the limits of a gateway${needsPostgres}`, () => {
     await door?.stop();
     await servers?.stop();
   });
+
+  test.each(['BEGIN', 'BEGIN; SELECT 1 / 0', 'BEGIN; SAVEPOINT s; SELECT 1 / 0'])(
+    'leave it to doctor to name a transaction that is forgotten after %s',
+    async (sql) => {
+      const client = await RawClient.open(door.port);
+      const pid = Number(await client.value('SELECT pg_backend_pid() FROM pg_advisory_lock_shared(1)'));
+      await client.ask(ask(sql));
+      const namedAfter = (minutes: number) =>
+        askBlockingTransactions(async (question) => {
+          const answer = primary.sql(question.replaceAll('now()', `(now() + interval '${minutes} min')`));
+          return answer === '' ? [] : answer.split('\n').map((row) => row.split('|'));
+        });
+      const [early, late] = [await namedAfter(4), await namedAfter(6)];
+      client.close();
+      expect(early).toEqual([]);
+      expect(late).toContainEqual(expect.objectContaining({ pid, isIdle: true, waiting: 0 }));
+    },
+  );
 
   test('end a session that does nothing within its transaction', async () => {
     const client = await RawClient.open(door.port, { idle_in_transaction_session_timeout: '300' });
