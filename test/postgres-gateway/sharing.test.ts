@@ -206,6 +206,16 @@ describe.skipIf(!hasPostgres)(`a session on shared connections${needsPostgres}`,
     expect(await one.value("SELECT current_setting('app.tenant')")).toBe('7');
   });
 
+  test.each(['', 's'])('reads the flag of set_config at each Bind of the statement %j', async (name) => {
+    const [one, other] = await begin();
+    const run = (flag: string) => [bind(name, 'app.tenant', '7', flag), execute, sync];
+    await one.ask(parse(name, 'SELECT set_config($1, $2, $3)'), ...run('t'));
+    expect(door.statistics.pinned.setting).toBe(0);
+    await one.ask(...run('f'));
+    expect(await other.value("SELECT coalesce(current_setting('app.tenant', true), '')")).toBe('');
+    expect(await one.value("SELECT current_setting('app.tenant')")).toBe('7');
+  });
+
   test('leaves the next one no statement that a function has prepared from a text', async () => {
     primary.sql('CREATE FUNCTION run(text) RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE $1; END$$');
     const [one, other] = await begin();
