@@ -34,7 +34,10 @@ export interface DocumentFacts {
   readonly key: string;
   /** 0: never. */
   readonly expire_ms: number;
-  /** From then on the values have to be read from the key: a field of the hash expires. 0: they have too many terms. */
+  /**
+   * From then on the values have to be read from the key: a field of the hash expires. 0: they have too many terms. 1: a word has the
+   * term of a stem.
+   */
   readonly freshUntil_ms: number;
   readonly valueBytes: number;
 }

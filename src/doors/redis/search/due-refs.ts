@@ -1,6 +1,6 @@
 /**
- * The documents whose entries cannot be trusted: the key or one of its fields has expired, or it has too many terms. Whatever answers
- * from entries reads these as well. The background keeps them few.
+ * The documents whose entries cannot be trusted: the key or one of its fields has expired, it has too many terms, or one of its words has
+ * the term of a stem. Whatever answers from entries reads these as well. The background keeps them few.
  */
 import type { Keyspace } from '../keys/keyspace.ts';
 import { Allowance } from './allowance.ts';

@@ -1,6 +1,6 @@
 /**
  * Conditions that the entries answer by themselves: a document fulfils one exactly if it has an entry among its terms. That holds for
- * each document that is not due (due-refs.ts), with one exception: a word that begins with an escaped byte 02 has the term of a stem.
+ * each document that is not due (due-refs.ts).
  */
 import { rangeOfForm } from './plan.ts';
 import type { Condition, QueryWord } from './query.ts';

@@ -14,11 +14,16 @@ import { parseScore } from '../protocol/number-format.ts';
 import { Document, type FieldValues } from './document.ts';
 import type { Field, Schema } from './schema.ts';
 import { blobBytes, storedBlob, storedVector, type VectorShape } from './vectors.ts';
-import { toUtf8 } from './words.ts';
+import { STEM_MARK } from './vocabulary.ts';
+import { toUtf8, wordsOf } from './words.ts';
 
 /** A key with more in the fields of an index is unfit. */
 export const INDEXED_BYTES_MAX = 4 * 1_048_576;
 const LATITUDE_MAX = 85.05112878;
+/** Only behind a backslash is that byte a part of a word. */
+const ESCAPED_STEM_MARK = `\\${STEM_MARK}`;
+/** A moment long past. Unlike 0, it leaves a document its terms and its share in the statistics. */
+const ALWAYS_DUE_MS = 1;
 /** Only writes look at them. */
 const NO_LIMITS = {} as CollectionLimits;
 
@@ -64,12 +69,20 @@ export function extractDocument(keyspace: Keyspace, schema: Schema, stored: Stor
     valueBytes: hash?.bytes ?? (hasFlag(value, ValueFlag.elementsOutside) ? readLargeHead(value).bytes : value.length),
   };
   try {
-    return Document.of(facts, hash === undefined ? fromJson(schema, rootOf(keyspace, stored)) : fromHash(schema, hash));
+    const values = hash === undefined ? fromJson(schema, rootOf(keyspace, stored)) : fromHash(schema, hash);
+    return Document.of(hasFalseStem(schema, values) ? { ...facts, freshUntil_ms: ALWAYS_DUE_MS } : facts, values);
   } catch (error) {
     // A path also refuses a document in which it would have to visit too much.
     if (!(error instanceof ReplyError)) throw error;
     return Document.of(facts, undefined);
   }
+}
+
+/** Whether a word begins with the mark of stems, and so has the term of a stem that the document may lack. */
+function hasFalseStem({ textFields, stopWords }: Schema, values: FieldValues): boolean {
+  const hasOne = (text: string): boolean =>
+    text.includes(ESCAPED_STEM_MARK) && wordsOf(text, stopWords).some((word) => word.startsWith(STEM_MARK));
+  return textFields.some(({ ordinal }) => values[ordinal]?.some(hasOne));
 }
 
 function fromHash({ fields }: Schema, hash: RedisHash): FieldValues {

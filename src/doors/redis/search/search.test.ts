@@ -279,6 +279,17 @@ test('GEOFILTER and FILTER narrow a search, from cluster version 6 on', async ()
   expect(await search('*', near)).toMatch(/^-ERR GEOFILTER.* 0\.6/);
 });
 
+test('a word that has the term of a stem is not counted for that stem', async () => {
+  await client.last('FT.CREATE i SCHEMA t TEXT|HSET stemmed t running');
+  await client.call('HSET', 'odd', 't', 'dog \\\x02run');
+  expect(await search('run', 'LIMIT 0 0')).toEqual([1]);
+  expect(await search('run|cat', 'LIMIT 0 0')).toEqual([1]);
+  expect(await search('run|dog', 'LIMIT 0 0')).toEqual([2]);
+  expect([await keysOf('run'), await keysOf('\\\x02run')]).toEqual([['stemmed'], ['odd']]);
+  await client.line('DEL odd');
+  expect(await search('*', 'LIMIT 0 0')).toEqual([1]);
+});
+
 test('a document with too many words for the index is found all the same', async () => {
   await client.last('FT.CREATE i SCHEMA t TEXT|HSET small t w7');
   await client.call('HSET', 'large', 't', Array.from({ length: TERMS_MAX + 1 }, (_, at) => `w${at}`).join(' '));
