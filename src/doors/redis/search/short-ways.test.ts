@@ -36,13 +36,17 @@ function randomWrite(prng: Prng, isJson: boolean): (string | number)[] {
   if (prng.chance(0.05)) return ['DEL', key];
   if (prng.chance(0.1)) return ['PEXPIRE', key, HOUR_MS];
   if (!isJson && prng.chance(0.15)) return ['HPEXPIRE', key, HOUR_MS, 'FIELDS', 1, prng.pick(['a', 'b', 'g', 'n'])];
+  // Once that has expired, the document has numbers without entries.
+  if (!isJson && prng.chance(0.08)) return ['HSETEX', key, 'PX', HOUR_MS, 'FIELDS', 1, 'm', 'unfit'];
   const [tags, numbers] = [some(prng, TAGS, 2), some(prng, ['0', '1', '-1', '2', '2.5', '3', '9', '-7'], 2)];
   const fields = Object.entries({
     a: some(prng, WORDS, 6).join(' '),
     b: some(prng, WORDS, 2).join(' '),
     g: isJson ? tags : tags.join(','),
     n: prng.chance(0.04) ? 'unfit' : isJson ? numbers.map(Number) : (numbers[0] as string),
-  }).filter(([name]) => name === 'a' || prng.chance(0.85));
+    // So few have it that pages reach those without.
+    m: prng.below(3),
+  }).filter(([name]) => name === 'a' || prng.chance(name === 'm' ? 0.05 : 0.85));
   if (isJson)
     return ['JSON.SET', key, '$', JSON.stringify(Object.fromEntries(fields)).replaceAll('öß', '\\u00f6\\u00df')];
   return ['HSET', key, ...(fields.flat() as string[])];
@@ -63,15 +67,15 @@ function randomSearch(prng: Prng): string[] {
     () => words().join('|'),
     () => [...words(), weighted(tags(2))].join('|'),
   ])();
-  const order = prng.pick(['', '', 'SORTBY n ASC', 'SORTBY n DESC']);
+  const order = prng.pick(['', '', '', 'SORTBY n ASC', 'SORTBY n DESC', 'SORTBY m']);
   const limit = `LIMIT ${prng.pick([0, 0, 2])} ${prng.pick([0, 1, 2, 3, 10, 100])}`;
   const options = `${order} ${limit} SCORER ${prng.pick(SCORERS)} ${prng.pick(['', 'WITHSCORES'])} DIALECT 2`;
   return [query, ...options.split(' ').filter(Boolean)];
 }
 
 test.for(seeds)('the short ways answer as the general way does, seed %i', { timeout: 120_000 }, async (seed) => {
-  // With the usual sizes, all of a part is one piece.
-  shrinkThresholds(seed % 4 === 0 ? null : seed);
+  // With the usual sizes, all of a part is one piece, and no short way gives up for its due documents.
+  shrinkThresholds(seed % 4 === 0 || seed % 8 === 3 ? null : seed);
   const prng = new Prng(seed);
   const isJson = seed % 2 === 0;
   doors = await startDoors(1, 2);
@@ -86,6 +90,7 @@ test.for(seeds)('the short ways answer as the general way does, seed %i', { time
     'a AS a TEXT',
     'b AS b TEXT WEIGHT 3',
     'n AS n NUMERIC',
+    'm AS m NUMERIC',
     'g AS g TAG INDEXEMPTY',
     'g AS h TAG INDEXEMPTY NOINDEX',
   ];
@@ -113,6 +118,22 @@ test.for(seeds)('the short ways answer as the general way does, seed %i', { time
       ...KEYS,
     );
     expect(await call('FT.SEARCH', 'i', ...args, 'RETURN', 2, 'g', 'b'), args.join(' ')).toEqual(general);
+    const sorted = `FT.SEARCH i * SORTBY ${prng.pick(['n', 'n DESC', 'm'])} LIMIT 0 ${1 + prng.below(8)} NOCONTENT`;
+    expect(await call(...sorted.split(' ')), sorted).toEqual(
+      await call(...sorted.split(' '), 'INKEYS', KEYS.length, ...KEYS),
+    );
     if (step % 4 === 0) expect(await call('FT.TAGVALS', 'i', 'g')).toEqual(await call('FT.TAGVALS', 'i', 'h'));
   }
+});
+
+test('a document whose unfit value has expired takes its place among the numbers', async () => {
+  doors = await startDoors(1, 2);
+  const client = await doors.single();
+  await client.last('DEBUG SET-ACTIVE-EXPIRE 0|SELECT 1|FT.CREATE i SCHEMA n NUMERIC m NUMERIC');
+  await client.last(`HSET a n 1 m unfit|HPEXPIRE a ${HOUR_MS} FIELDS 1 m|HSET b n 2|HSET c n 3|HSET d n 4`);
+  const first = 'FT.SEARCH i * SORTBY n LIMIT 0 1 NOCONTENT';
+  await expect.poll(() => client.line('FT.INFO i').then(String)).toContain('percent_indexed,1');
+  expect(await client.line(first)).toEqual([3, 'b']);
+  doors.clock.offset_ms += HOUR_MS;
+  expect(await client.line(first)).toEqual([4, 'a']);
 });
