@@ -5,23 +5,30 @@
  * 1. the user of a session token (cluster/access/session-tokens.ts), who has that user's rights also on this machine;
  * 2. on this machine with the node's token (admin-token.ts);
  * 3. on this machine under a name of the node, and trusted as far as `--admin-trust` says;
- * 4. a user of the cluster (HTTP Basic), or anybody under a name of the node where the cluster has no users.
+ * 4. a user of the cluster (HTTP Basic, or its certificate), or anybody under a name of the node where the cluster has no users.
  */
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { type Origin, originOf } from '../base/client-origin.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { plainAddress } from '../base/networks.ts';
 import type { AdminToken } from './admin-token.ts';
 import { isBrowser, isOwnName, refuseOtherOrigins } from './browsers.ts';
 import type { Caller } from './route.ts';
 import { accessTo, type RouteAccess } from './routes.ts';
-import { isWithinMachine, ownerOfPeer, plainAddress } from './socket-owner.ts';
+import { isWithinMachine, ownerOfPeer } from './socket-owner.ts';
 
 /** Who on this machine needs neither password nor token; the option `admin-trust` says what each means. */
 export type AdminTrust = 'loopback' | 'owner' | 'none';
 
-export type AdminLogin = { readonly isSuperuser: boolean; readonly newToken: () => string } | 'wrong' | 'throttled';
+export interface Admitted {
+  readonly isSuperuser: boolean;
+  readonly newToken: () => string;
+}
+
+export type AdminLogin = Admitted | 'wrong' | 'throttled';
 
 /** The cluster's users, as far as this port has to do with them. */
 export interface AdminUsers {
@@ -29,10 +36,11 @@ export interface AdminUsers {
   isRequired(): boolean | null;
   /** The same by what it has stored, which may be outdated; null when it has nothing. */
   wasRequired(): boolean | null;
-  /** Null for a token that is none, or has ended. */
-  ofToken(token: string): { readonly user: string; readonly isSuperuser: boolean } | null;
-  /** `from`: the address that the request comes from. */
-  login(name: string, password: string, from: string): Promise<AdminLogin>;
+  /** Null for a token that is none, or has ended, or comes from where its user may not log in. */
+  ofToken(token: string, origin: Origin): { readonly user: string; readonly isSuperuser: boolean } | null;
+  /** The user whom the certificate alone logs in. */
+  ofCertificate(origin: Origin): (Admitted & { readonly user: string }) | null;
+  login(name: string, password: string, origin: Origin): Promise<AdminLogin>;
 }
 
 export interface AdminPolicy {
@@ -62,13 +70,14 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
   const { access, withoutQuorum = false } = accessTo(method, path);
   const isRequired = users.isRequired() ?? (withoutQuorum ? users.wasRequired() : null);
   const address = plainAddress(socket.remoteAddress);
+  const origin = { ...originOf(socket), address };
   const anybody: Caller = { user: '', isSuperuser: false, hasUsers: isRequired !== false, address };
   if (access === 'everybody') return anybody;
   const isNamed = isOwnName(headers, names);
   if (access === 'scraper' && (isNamed || !isBrowser(headers))) return anybody;
   const session = sessionOf(request) ?? '';
   if (isRequired === true && session !== '') {
-    const found = users.ofToken(session);
+    const found = users.ofToken(session, origin);
     if (found === null) throw unauthorized('the session has ended');
     return entitled({ ...anybody, ...found }, access);
   }
@@ -80,7 +89,7 @@ export async function admit(request: IncomingMessage, path: string, policy: Admi
       'It is starting, or reaches no majority. Ask another node, or run the command on its machine, as root or as its user.',
     );
   }
-  if (isRequired) return entitled(await logIn(request, users, anybody), access);
+  if (isRequired) return entitled(await logIn(request, users, anybody, origin), access);
   if (!isNamed) {
     throw new FolkmootError(
       'FORBIDDEN',
@@ -117,10 +126,14 @@ async function isTrusted(socket: Socket, access: RouteAccess, trust: AdminTrust)
   return account === 0 || account === process.getuid?.();
 }
 
-async function logIn(request: IncomingMessage, users: AdminUsers, anybody: Caller): Promise<Caller> {
+async function logIn(request: IncomingMessage, users: AdminUsers, anybody: Caller, origin: Origin): Promise<Caller> {
   const given = credentialsOf(request.headers.authorization);
-  if (given === null) throw unauthorized('this port asks who you are');
-  const login = await users.login(given.name, given.password, anybody.address);
+  if (given === null) {
+    const certified = users.ofCertificate(origin);
+    if (certified === null) throw unauthorized('this port asks who you are');
+    return { ...anybody, ...certified };
+  }
+  const login = await users.login(given.name, given.password, origin);
   if (login === 'wrong') throw unauthorized('wrong name or password');
   if (login === 'throttled') throw unauthorized('too many wrong passwords came from this address');
   return { ...anybody, user: given.name, ...login };

@@ -5,6 +5,7 @@ import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
+import { plainAddress } from '../base/networks.ts';
 import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
 import { NEWEST_VERSION } from '../cluster/cluster-version.ts';
 import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
@@ -14,7 +15,7 @@ import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 import { BINARY_TYPE } from './route.ts';
-import { isWithinMachine, plainAddress } from './socket-owner.ts';
+import { isWithinMachine } from './socket-owner.ts';
 
 export interface AdminLogin {
   readonly user: string;
@@ -26,6 +27,8 @@ export interface AdminAddress {
   readonly port: number;
   /** Certificate of the cluster's authority: the port is asked by HTTPS. */
   readonly ca?: Buffer | undefined;
+  /** The caller's own certificate and its key. */
+  readonly identity?: { readonly cert: Buffer; readonly key: Buffer } | undefined;
   /** Asked when the port wants to know who asks, and again after a refusal; null when nobody can say. */
   readonly login?: (() => AdminLogin | null | Promise<AdminLogin | null>) | undefined;
 }
@@ -245,7 +248,7 @@ export class AdminClient {
   }
 
   #exchange(method: string, path: string, body: unknown, authorization = this.#authorization): Promise<Reply> {
-    const { host, port, ca } = this.#address;
+    const { host, port, ca, identity } = this.#address;
     const isBinary = Buffer.isBuffer(body);
     const payload = body === undefined || isBinary ? body : JSON.stringify(body);
     // Pages of browsers cannot say so; what was typed in front of a terminal needs no name that the node knows.
@@ -259,7 +262,7 @@ export class AdminClient {
       const ask = ca === undefined ? request : secureRequest;
       const outgoing = ask({
         // The certificate is to be that of the host, whatever the header says.
-        ...(ca === undefined ? {} : { ca, servername: isIP(host) === 0 ? host : '' }),
+        ...(ca === undefined ? {} : { ca, ...identity, servername: isIP(host) === 0 ? host : '' }),
         host,
         port,
         method,

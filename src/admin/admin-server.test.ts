@@ -53,6 +53,8 @@ const source: AdminSource = {
     hasPasswordlessUser: false,
     withDefaultPassword: [],
     hasOrdinaryUser: true,
+    unlimitedSuperusers: [],
+    hasCertificateUser: false,
   }),
   postgresCheckups: () => Promise.resolve([]),
   standbyCheckup: () => Promise.resolve([]),
@@ -127,6 +129,7 @@ const users: AdminUsers = {
   isRequired: () => required,
   wasRequired: () => null,
   ofToken: () => null,
+  ofCertificate: () => null,
   login: async (name, password) => {
     if (password !== 'right') return 'wrong';
     return { isSuperuser: name === 'admin', newToken: () => '' };

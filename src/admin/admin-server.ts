@@ -11,6 +11,7 @@ import type { AddressInfo, ServerOpts, Socket, Server as SocketServer } from 'no
 import type { Audit } from '../base/audit.ts';
 import { describeError, FolkmootError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { plainAddress } from '../base/networks.ts';
 import { type AdminPolicy, admit, NotEntitled, sessionOf } from './admin-access.ts';
 import { AdminConnections } from './admin-connections.ts';
 import type { AdminSource } from './admin-source.ts';
@@ -18,7 +19,7 @@ import { TOKEN_FILE_HEADER } from './admin-token.ts';
 import { auditedArguments, isAudited } from './audited-request.ts';
 import { isBrowser, isOwnName } from './browsers.ts';
 import { findRoute, type Route, type RouteRequest } from './routes.ts';
-import { isWithinMachine, plainAddress } from './socket-owner.ts';
+import { isWithinMachine } from './socket-owner.ts';
 
 export interface AdminServerOptions extends AdminPolicy {
   readonly host: string;

@@ -5,8 +5,9 @@
 
 import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
-import { isIPv4 } from 'node:net';
+import { isProxied } from '../base/client-origin.ts';
 import { isLoopback } from '../base/loopback.ts';
+import { addressBytes, plainAddress } from '../base/networks.ts';
 
 const WORD_BYTES = 4;
 /** Columns of a line: number, local address, remote address, state, queues, timer, retransmissions, user, timeout, inode. */
@@ -19,15 +20,10 @@ const MAPPED = '0000000000000000FFFF0000';
 
 type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
 
-/** IPv4 as such, also where the socket takes both. */
-export function plainAddress(address: string | undefined): string {
-  return (address ?? '').replace(/^::ffff:(?=[\d.]+$)/i, '');
-}
-
 /** Over loopback, or from an address of this machine to itself. */
-export function isWithinMachine({ remoteAddress, localAddress }: Ends): boolean {
-  const other = plainAddress(remoteAddress);
-  return isLoopback(other) || (other !== '' && other === plainAddress(localAddress));
+export function isWithinMachine(socket: Ends): boolean {
+  const other = plainAddress(socket.remoteAddress);
+  return !isProxied(socket) && (isLoopback(other) || (other !== '' && other === plainAddress(socket.localAddress)));
 }
 
 /** The user's number; null when it is not to be found. */
@@ -55,13 +51,4 @@ function socketName(address: string, port: number): string {
     name += bytes.readUInt32LE(at).toString(16).padStart(8, '0');
   }
   return `${name}:${port.toString(16).padStart(4, '0')}`.toUpperCase();
-}
-
-function addressBytes(address: string): Buffer {
-  if (isIPv4(address)) return Buffer.from(address.split('.').map(Number));
-  const [head = '', tail] = address.split('%')[0]?.split('::') ?? [];
-  const groups = (text: string | undefined): string[] => (text === undefined || text === '' ? [] : text.split(':'));
-  const [before, after] = [groups(head), groups(tail)];
-  const zeros = new Array<string>(Math.max(0, 8 - before.length - after.length)).fill('0');
-  return Buffer.from([...before, ...zeros, ...after].map((group) => group.padStart(4, '0')).join(''), 'hex');
 }

@@ -2,7 +2,7 @@
 
 import { FolkmootError } from '../base/errors.ts';
 import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
-import type { UserChange } from '../cluster/access/users.ts';
+import { PROOFS, type UserChange } from '../cluster/access/users.ts';
 import type { Route, RouteRequest } from './route.ts';
 
 export const USER_ROUTES: readonly Route[] = [
@@ -18,7 +18,7 @@ export const USER_ROUTES: readonly Route[] = [
     access: 'owner',
     path: '/api/users',
     summary:
-      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; also `passwd`, `remove`, `grant` and `revoke` (`"role"`).',
+      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; or with `"certificate": true` for neither; also `passwd`, `remove`, `grant` and `revoke` (`"role"`), `networks` (`"networks"`, a list), and `needs` (`"proof"`, `"certificateName"`).',
     answer: async (source, request) => {
       await source.changeUser(await changeIn(request));
       return reply({});
@@ -32,16 +32,28 @@ async function changeIn({ body }: RouteRequest): Promise<UserChange> {
   switch (action) {
     case 'add':
       if (typeof superuser !== 'boolean') throw bad('"superuser" is neither true nor false');
-      return { do: action, name, verifier: await verifierIn(body), superuser };
+      return { do: action, name, verifier: body['certificate'] === true ? null : await verifierIn(body), superuser };
     case 'passwd':
       return { do: action, name, verifier: await verifierIn(body) };
+    case 'networks': {
+      const { networks } = body;
+      if (!Array.isArray(networks) || !networks.every((each) => typeof each === 'string'))
+        throw bad('"networks" is not a list of texts');
+      return { do: action, name, networks };
+    }
+    case 'needs': {
+      const proof = PROOFS.find((each) => each === body['proof']);
+      if (proof === undefined) throw bad('"proof" must be password, certificate or both');
+      const certificateName = body['certificateName'] === undefined ? undefined : textIn(body, 'certificateName');
+      return { do: action, name, proof, certificateName };
+    }
     case 'remove':
       return { do: action, name };
     case 'grant':
     case 'revoke':
       return { do: action, name, role: textIn(body, 'role') };
     default:
-      throw bad('"do" must be add, passwd, remove, grant or revoke');
+      throw bad('"do" must be add, passwd, remove, grant, revoke, networks or needs');
   }
 }
 

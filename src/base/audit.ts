@@ -14,7 +14,10 @@ interface Actor {
 }
 
 export type AuditEntry =
-  | (Actor & { readonly event: 'login' | 'login-failed' })
+  /** `reason`: left out for a wrong name or password. */
+  | (Actor & { readonly event: 'login' | 'login-failed'; readonly reason?: string | undefined })
+  /** Before its first word to the door. */
+  | { readonly event: 'connection-refused'; readonly door: AuditDoor; readonly from: string; readonly reason: string }
   /** A change of users, rights or schemas was asked for; it may have been refused. */
   | (Actor & { readonly event: 'statement'; readonly text: string })
   /** A change was asked for at the admin port, and answered with this HTTP status. */

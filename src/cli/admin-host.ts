@@ -1,7 +1,8 @@
 /** Which admin port `--host` and `--admin-port` mean. */
 
 import { readFileSync, statSync } from 'node:fs';
-import { AdminClient, type AdminLogin } from '../admin/admin-client.ts';
+import { createSecureContext } from 'node:tls';
+import { type AdminAddress, AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
 import { machinesOf } from '../admin/machine-status.ts';
 import { canonicalHost, parseAddress } from '../base/address.ts';
@@ -31,7 +32,7 @@ function clientAt(options: OptionValues, host: string, port: number): AdminClien
     logins.set(options, known);
     return known;
   };
-  const address = { host, port, ca: authority(options.ca), login };
+  const address = { host, port, ca: authority(options.ca), identity: identityOf(options), login };
   return new AdminClient(address, options['timeout-ms']);
 }
 
@@ -55,6 +56,25 @@ async function loginOf(options: OptionValues): Promise<AdminLogin | null> {
     question: process.stdin.isTTY ? `Password of ${user}: ` : null,
   });
   return { user, password };
+}
+
+function identityOf({ ca, 'client-cert': certFile, 'client-key': keyFile }: OptionValues): AdminAddress['identity'] {
+  if (certFile === undefined && keyFile === undefined) return undefined;
+  const cure = 'Give --client-cert, --client-key and --ca, as "folkmoot cert --clients" writes them.';
+  if (certFile === undefined || ca === undefined)
+    throw new FolkmootError('OPTION_INVALID', `--${ca === undefined ? 'ca' : 'client-cert'} is missing`, cure);
+  try {
+    const identity = { cert: readFileSync(certFile), key: readFileSync(keyFile ?? certFile) };
+    createSecureContext(identity);
+    return identity;
+  } catch (cause) {
+    throw new FolkmootError(
+      'OPTION_INVALID',
+      `cannot use the certificate ${certFile}: ${(cause as Error).message}`,
+      cure,
+      { cause },
+    );
+  }
 }
 
 function authority(file: string | undefined): Buffer | undefined {

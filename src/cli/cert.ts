@@ -15,9 +15,16 @@ When a machine is lost, revoke its certificates, and copy the new folders to all
 
   folkmoot cert --dir=certs --hosts=10.0.0.1,10.0.0.2 --revoke=10.0.0.3
 
-Keep ca.key somewhere safe: nodes do not need it.`,
+Certificates that users log in with come from a second CA, and go to clients/USER. After the first one, and after a revocation, copy the nodes' folders to the nodes again:
+
+  folkmoot cert --dir=certs --clients=app
+  folkmoot cert --dir=certs --revoke-clients=app --clients=app
+
+Keep ca.key and client-ca.key somewhere safe: nodes do not need them.`,
   async run({ options, print }) {
-    if (options.hosts.length === 0) {
+    const { dir: folder, hosts, days, clients: users, 'revoke-clients': revoke } = options;
+    const isForUsers = users.length + revoke.length > 0;
+    if (hosts.length === 0 && (!isForUsers || options.revoke.length > 0)) {
       throw new FolkmootError(
         'OPTION_INVALID',
         '--hosts is missing',
@@ -25,14 +32,18 @@ Keep ca.key somewhere safe: nodes do not need it.`,
       );
     }
     const { makeCertificates } = await import('../node/tls/make-certificates.ts');
-    const folders = await makeCertificates({
-      folder: options.dir,
-      hosts: options.hosts.map(withoutBrackets),
-      altNames: options['alt-names'].map(withoutBrackets),
-      days: options.days,
-      revoke: options.revoke.map(withoutBrackets),
-    });
-    for (const folder of folders) print(folder);
+    const { makeClientCertificates, shareClientAuthority } = await import('../node/tls/make-client-certificates.ts');
+    const written: string[] = [];
+    if (hosts.length > 0) {
+      const request = {
+        hosts: hosts.map(withoutBrackets),
+        altNames: options['alt-names'].map(withoutBrackets),
+        revoke: options.revoke.map(withoutBrackets),
+      };
+      written.push(...(await makeCertificates({ folder, days, ...request })));
+    }
+    if (isForUsers) written.push(...(await makeClientCertificates({ folder, users, revoke, days })));
+    for (const each of new Set([...written, ...shareClientAuthority(folder)])) print(each);
     return ExitCode.ok;
   },
 };

@@ -1,8 +1,10 @@
 /** `folkmoot user`: who may log in, at every door of the cluster. */
+
 import type { AdminClient } from '../admin/admin-client.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { networkText, parseNetwork } from '../base/networks.ts';
 import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
-import type { UserChange, UserRow } from '../cluster/access/users.ts';
+import { PROOFS, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { throughNode } from './admin-host.ts';
 import type { CommandContext, CommandGroup } from './command.ts';
 import { left, table } from './table.ts';
@@ -13,10 +15,16 @@ export const userCommand: CommandGroup = {
   summary: 'show and change who may log in',
   details: `Shows and changes the users of the cluster, through the node on --host. Redis, CQL and PostgreSQL share the same users.
 
-Without a terminal, the new password is read from the first line of the standard input. To give a user access to data, use GRANT in SQL and CQL, and ACL SETUSER in Redis.`,
+Without a terminal, the new password is read from the first line of the standard input. To give a user access to data, use GRANT in SQL and CQL, and ACL SETUSER in Redis.
+
+A rule of "networks" or "needs" also ends the sessions that it forbids. Root on a node's machine can always undo it.`,
   subcommands: [
     { syntax: 'list', summary: 'list users and roles', run: throughNode(list) },
-    { syntax: 'add <NAME> [superuser]', summary: 'add a user; asks for the password', run: throughNode(add) },
+    {
+      syntax: 'add <NAME> [superuser] [certificate]',
+      summary: 'add a user; asks for the password, unless it is to log in by certificate',
+      run: throughNode(add),
+    },
     { syntax: 'passwd <NAME>', summary: 'change a password', run: throughNode(passwd) },
     { syntax: 'remove <NAME>', summary: 'remove a user and end its sessions', run: throughNode(remove) },
     {
@@ -29,6 +37,16 @@ Without a terminal, the new password is read from the first line of the standard
       summary: 'take NAME out of ROLE',
       run: throughNode((...given) => changeMembership('revoke', ...given)),
     },
+    {
+      syntax: 'networks <NAME> <NETWORK...>',
+      summary: 'limit from where a user may log in; "any" lifts the limit',
+      run: throughNode(setNetworks),
+    },
+    {
+      syntax: 'needs <NAME> <password|certificate|both> [CERTIFICATE-NAME]',
+      summary: 'choose what a user logs in with; the certificate has the name of the user unless you give another',
+      run: throughNode(setProof),
+    },
   ],
 };
 
@@ -39,28 +57,64 @@ async function list(client: AdminClient, _words: readonly string[], { options, p
 }
 
 export function userLines(users: readonly UserRow[]): string[] {
-  const rows = users.map(({ name, superuser, login, hasPassword, memberOf }) => {
-    const logsIn = login ? (hasPassword ? 'yes' : 'without a password') : 'no';
-    return [name, logsIn, superuser ? 'yes' : '', memberOf.join(', ')];
+  const rows = users.map(({ name, superuser, login, hasPassword, memberOf, certificate, networks }) => {
+    let logsIn = hasPassword ? 'yes' : 'without a password';
+    if (certificate)
+      logsIn = `with the certificate "${certificate.name}"${certificate.withPassword ? ' and a password' : ''}`;
+    return [name, login ? logsIn : 'no', superuser ? 'yes' : '', memberOf.join(', '), networks?.join(', ') ?? ''];
   });
-  return table([left('name'), left('logs in'), left('superuser'), left('member of')], rows);
+  const columns = [left('name'), left('logs in'), left('superuser'), left('member of'), left('only from')];
+  const count = users.some(({ networks }) => networks !== undefined) ? columns.length : -1;
+  return table(
+    columns.slice(0, count),
+    rows.map((row) => row.slice(0, count)),
+  );
 }
 
 async function add(
   client: AdminClient,
-  [name = '', kind]: readonly string[],
+  [name = '', ...kinds]: readonly string[],
   { print }: CommandContext,
 ): Promise<void> {
-  if (kind !== undefined && kind !== 'superuser') {
+  const kind = kinds.find((each) => each !== 'superuser' && each !== 'certificate');
+  if (kind !== undefined) {
     throw new FolkmootError(
       'OPTION_INVALID',
       `"${kind}" is not a kind of user`,
-      'Write folkmoot user add NAME [superuser].',
+      'Write folkmoot user add NAME [superuser] [certificate].',
     );
   }
-  const verifier = await newVerifier(name);
-  await change(client, { do: 'add', name, verifier, superuser: kind === 'superuser' });
-  print(`${name} may log in at every door`);
+  const certificate = kinds.includes('certificate');
+  const verifier = certificate ? null : await newVerifier(name);
+  await change(client, { do: 'add', name, verifier, superuser: kinds.includes('superuser'), certificate });
+  print(`${name} may log in at every door${certificate ? ', with its certificate' : ''}`);
+}
+
+async function setNetworks(
+  client: AdminClient,
+  [name = '', ...words]: readonly string[],
+  { print }: CommandContext,
+): Promise<void> {
+  const given = words.flatMap((word) => word.split(',')).filter((text) => text.trim() !== '');
+  const isLifted = given.length === 1 && given[0] === 'any';
+  // An empty variable in a script must not lift the rule.
+  const networks = isLifted ? [] : (given.length === 0 ? [''] : given).map((text) => networkText(parseNetwork(text)));
+  await change(client, { do: 'networks', name, networks });
+  print(`${name} may log in ${isLifted ? 'from anywhere' : `only from ${networks.join(', ')}`}`);
+}
+
+async function setProof(
+  client: AdminClient,
+  [name = '', word, certificateName]: readonly string[],
+  { print }: CommandContext,
+): Promise<void> {
+  const proof = PROOFS.find((each) => each === word);
+  if (proof === undefined || (proof === 'password' && certificateName !== undefined)) {
+    const cure = 'Write folkmoot user needs NAME password, or certificate or both with an optional name.';
+    throw new FolkmootError('OPTION_INVALID', `a user cannot need "${[word, certificateName].join(' ').trim()}"`, cure);
+  }
+  await change(client, { do: 'needs', name, proof, certificateName });
+  print(`${name} logs in with ${proof === 'both' ? 'a certificate and a password' : `a ${proof}`}`);
 }
 
 async function passwd(client: AdminClient, [name = '']: readonly string[], { print }: CommandContext): Promise<void> {
@@ -88,6 +142,6 @@ async function newVerifier(name: string): Promise<string> {
   return verifierText(await makeVerifier(await readNewPassword(name)));
 }
 
-async function change(client: AdminClient, request: UserChange): Promise<void> {
+async function change(client: AdminClient, request: UserChange & { certificate?: boolean }): Promise<void> {
   await client.call('POST', '/api/users', request);
 }

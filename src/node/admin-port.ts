@@ -7,6 +7,7 @@ import { AdminToken } from '../admin/admin-token.ts';
 import { adminUsers } from './admin-users.ts';
 import { nameOf } from './node-address.ts';
 import type { NodeParts } from './node-parts.ts';
+import { proxyGate } from './proxy-gate.ts';
 import { doorServerFactory } from './tls/door-server.ts';
 
 /** What a login has to know of the node's start. */
@@ -16,13 +17,13 @@ export interface LoginFacts {
 }
 
 export function makeAdminPort(parts: NodeParts, source: AdminSource, facts: LoginFacts): AdminServer {
-  const { options, cluster, certificates, secret, audit } = parts;
+  const { options, cluster, certificates, secret, audit, proxies } = parts;
   const { logger } = options;
   return new AdminServer({
     host: options.host,
     port: options.ports.admin,
     faultInjection: options.faultInjection,
-    createServer: doorServerFactory(certificates, !options.plainClients),
+    createServer: doorServerFactory(certificates, !options.plainClients, null, proxyGate(proxies, 'admin')),
     source,
     audit,
     trust: options.adminTrust,

@@ -35,6 +35,7 @@ const VITALS: Procedure<boolean, NodeVitals> = {
         trustsAllAccounts: flag,
         sinceScrape_ms: orNull(finite),
         blocksOnReads: optional(flag),
+        asksForCertificates: optional(flag),
       }),
     ),
   }),

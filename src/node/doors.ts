@@ -17,6 +17,7 @@ import { PostgresDoor } from '../doors/postgres/door.ts';
 import { RedisDoor } from '../doors/redis/door.ts';
 import type { PostgresGroups } from '../pg/databases/postgres-groups.ts';
 import type { NodeOptions } from './node-api.ts';
+import { type ProxyOptions, proxyGate } from './proxy-gate.ts';
 import { addressOfName } from './shared-lookup.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 import { doorServerFactory, socketUpgrade } from './tls/door-server.ts';
@@ -31,6 +32,7 @@ export interface DoorParts {
   readonly memory: ClientMemory;
   readonly prng: Prng;
   readonly certificates: CertificateFiles | null;
+  readonly proxies: ProxyOptions;
   readonly handed: HandedPorts | undefined;
   readonly knowsUsers: () => boolean;
   /** Prepares this node's PostgreSQL server; false when it has none. */
@@ -51,7 +53,17 @@ export function makeDoors(parts: DoorParts): {
   return { doors: [redis, cqlDoor(parts), gateway], redis, gateway };
 }
 
-function redisDoor({ options, budget, memory, cluster, clock, certificates, prng, handed }: DoorParts): RedisDoor {
+function redisDoor({
+  options,
+  budget,
+  memory,
+  cluster,
+  clock,
+  certificates,
+  prng,
+  handed,
+  proxies,
+}: DoorParts): RedisDoor {
   const { logger } = options;
   const { sentinel } = options.ports;
   return new RedisDoor({
@@ -66,6 +78,7 @@ function redisDoor({ options, budget, memory, cluster, clock, certificates, prng
       certificates,
       !options.plainClients,
       Buffer.from('-ERR this port takes TLS only\r\n'),
+      proxyGate(proxies, 'redis'),
     ),
     budget,
     memory,
@@ -83,7 +96,7 @@ function redisDoor({ options, budget, memory, cluster, clock, certificates, prng
   });
 }
 
-function cqlDoor({ options, budget, memory, cluster, clock, certificates, handed }: DoorParts): Door {
+function cqlDoor({ options, budget, memory, cluster, clock, certificates, handed, proxies }: DoorParts): Door {
   const { logger } = options;
   return makeCqlDoor({
     router: cluster,
@@ -91,7 +104,7 @@ function cqlDoor({ options, budget, memory, cluster, clock, certificates, handed
     access: cluster.access,
     clock,
     logger,
-    createServer: doorServerFactory(certificates, !options.plainClients),
+    createServer: doorServerFactory(certificates, !options.plainClients, null, proxyGate(proxies, 'cql')),
     budget,
     memory,
     host: options.host,
@@ -114,6 +127,7 @@ function postgresDoor({
   groups,
   knowsUsers,
   findPostgres,
+  proxies,
 }: DoorParts): PostgresDoor {
   const { logger } = options;
   return new PostgresDoor({
@@ -130,6 +144,7 @@ function postgresDoor({
     readPort: options.ports.postgresRead,
     slowQuery_ms: options.slowSql_ms,
     clients_max: options.clients_max,
+    createServer: doorServerFactory(null, false, null, proxyGate(proxies, 'postgres')),
     secure: certificates === null ? null : socketUpgrade(certificates, 'postgresql'),
     tlsRequired: certificates !== null && !options.plainClients,
     knowsUsers,

@@ -8,7 +8,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { LinkDelays } from '../base/link-delays.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import { memoryBudget_bytes, usedMemory_bytes } from '../base/process-memory.ts';
-import { changeUser, listUsers, type UserChange, type UserRow } from '../cluster/access/users.ts';
+import { changeUser, listUsers, setsRule, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { ClusterVersion, versionObstacle } from '../cluster/cluster-version.ts';
 import type { NodeId, TabletId } from '../cluster/view.ts';
 import { ConsoleService } from '../console-api/console-service.ts';
@@ -17,6 +17,7 @@ import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import { isToJoin } from '../pg/group/members/wanted-voters.ts';
 import { PlannedOperations } from '../pg/planned/planned-operations.ts';
 import { pretendFull } from '../storage/free-space.ts';
+import { checkRuleCanHold } from './admin-users.ts';
 import { gatherCheckup } from './checkups.ts';
 import { clusterStatus, movesOf } from './cluster-status-of.ts';
 import { stepAfterForming } from './forming.ts';
@@ -201,8 +202,10 @@ export class NodeAdmin implements AdminSource {
     return listUsers(this.#parts.cluster.access);
   }
 
-  changeUser(change: UserChange): Promise<void> {
-    return changeUser(this.#parts.cluster.access, change);
+  async changeUser(change: UserChange): Promise<void> {
+    const { cluster, certificates } = this.#parts;
+    if (setsRule(change)) checkRuleCanHold(change, cluster, certificates);
+    await changeUser(cluster.access, change);
   }
 
   postgresPools(): readonly object[] {

@@ -60,6 +60,8 @@ export interface NodeOptions {
   readonly peerTls?: 'accept' | 'use' | 'require' | undefined;
   /** Clients may connect without TLS, too. */
   readonly plainClients: boolean;
+  /** Balancers whose connections begin with a PROXY header. */
+  readonly proxyNetworks?: readonly string[] | undefined;
   /** Names of the admin port beside the node's own, for HTTP clients that do not log in. */
   readonly adminNames?: readonly string[] | undefined;
   /** Who on this machine uses the admin port without logging in; `loopback` when left out. */

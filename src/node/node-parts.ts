@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { PrometheusMetrics } from '../admin/prometheus.ts';
 import { LinkDelays } from '../base/link-delays.ts';
 import type { Network } from '../base/network.ts';
+import { parseNetwork } from '../base/networks.ts';
 import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timing-options.ts';
 import { Prng } from '../base/prng.ts';
 import { shareLogins } from '../cluster/access/sibling-logins.ts';
@@ -52,6 +53,7 @@ import {
 } from './node-metrics.ts';
 import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-store.ts';
 import { LocalServers } from './postgres.ts';
+import type { ProxyOptions } from './proxy-gate.ts';
 import { RealClock } from './real-clock.ts';
 import { RealDisk } from './real-disk.ts';
 import { recoverSections } from './recover-sections.ts';
@@ -110,6 +112,7 @@ export interface NodeParts extends Ground {
   readonly memoryBudget: MemoryBudget;
   readonly clientMemory: ClientMemory;
   readonly audit: AuditFile | null;
+  readonly proxies: ProxyOptions;
   readonly servers: LocalServers;
   readonly groups: PostgresGroups;
   readonly doors: readonly Door[];
@@ -131,9 +134,16 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
   const diskUsage = new DiskUsage(options.dataFolder);
   const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
   liveness.onSendError = (address, code) => unsent.note(address, code);
-  serveVitals(cluster, diskUsage, certificates, unsent, () => setupOf(options, metrics.sinceScrape_ms, blockingReads));
+  serveVitals(cluster, diskUsage, certificates, unsent, () =>
+    setupOf(options, certificates, metrics.sinceScrape_ms, blockingReads),
+  );
   const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
   cluster.access.audit = audit;
+  certificates?.onChange(() => cluster.access.certificatesChanged());
+  const proxies: ProxyOptions = {
+    networks: (options.proxyNetworks ?? []).map(parseNetwork),
+    refused: (from, door, reason) => cluster.access.noteRefusedConnection(from, door, reason),
+  };
   shareLogins(cluster.access, cluster.rpc, () => cluster.view());
   const servers = new LocalServers(options, logger);
   serveInstalledFiles(cluster.rpc, (version) => servers.binariesOf(version));
@@ -152,6 +162,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
     memory: clientMemory,
     prng,
     certificates,
+    proxies,
     handed: machine?.link,
     knowsUsers: life.knowsUsers,
     findPostgres: () => servers.find(),
@@ -175,6 +186,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
     memoryBudget,
     clientMemory,
     audit,
+    proxies,
     servers,
     groups,
     doors,

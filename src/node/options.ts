@@ -54,6 +54,7 @@ export function nodeOptionsFrom(
     peerSecret: values['peer-secret'],
     peerTls: values['peer-tls'] as NodeOptions['peerTls'],
     plainClients: values['client-tls'] === 'optional',
+    proxyNetworks: values['proxy-networks'],
     adminTrust: values['admin-trust'] as NodeOptions['adminTrust'],
     adminNames: values['admin-names'],
     faultInjection: values.faults,

@@ -1,4 +1,5 @@
 /** Gathers what the production checklist goes by: a node's machine and options, and the cluster's users. */
+
 import { readFileSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
 import type { LoginCheckup, NodeSetup } from '../admin/doctor/checkup.ts';
@@ -8,8 +9,14 @@ import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
 import { isPasswordOf } from '../cluster/access/scram.ts';
 import type { BlockingReads } from './blocking-reads.ts';
 import type { NodeOptions } from './node-api.ts';
+import type { CertificateFiles } from './tls/certificate-files.ts';
 
-export function setupOf(options: NodeOptions, sinceScrape_ms: number | null, blockingReads: BlockingReads): NodeSetup {
+export function setupOf(
+  options: NodeOptions,
+  certificates: CertificateFiles | null,
+  sinceScrape_ms: number | null,
+  blockingReads: BlockingReads,
+): NodeSetup {
   const { tlsFolder, plainClients, peerTls = 'require', adminTrust = 'loopback' } = options;
   return {
     machine: machineId(),
@@ -18,6 +25,7 @@ export function setupOf(options: NodeOptions, sinceScrape_ms: number | null, blo
     requiresClientTls: tlsFolder !== undefined && !plainClients,
     requiresPeerTls: tlsFolder !== undefined && peerTls === 'require',
     trustsAllAccounts: adminTrust === 'loopback',
+    asksForCertificates: Boolean(certificates?.current.clientAuthority),
     sinceScrape_ms,
     blocksOnReads: blockingReads.areUnavoidable,
   };
@@ -38,6 +46,7 @@ export async function checkLogins(
   access: Pick<AccessControl, 'isRequired' | 'roles' | 'isSuperuser'>,
 ): Promise<LoginCheckup> {
   const users = [...access.roles.values()].filter(({ login }) => login);
+  const isPowerful = (name: string): boolean => name === 'postgres' || access.isSuperuser(name);
   const withDefaultPassword: string[] = [];
   for (const name of LOCAL_SUPERUSERS) {
     const verifiers = users.find((user) => user.name === name)?.passwords ?? [];
@@ -46,8 +55,15 @@ export async function checkLogins(
   }
   return {
     isRequired: access.isRequired,
-    hasPasswordlessUser: users.some(({ redis }) => redis?.noPassword),
+    hasPasswordlessUser: users.some(({ redis, certificate }) => redis?.noPassword && certificate === undefined),
     withDefaultPassword,
-    hasOrdinaryUser: users.some(({ name, passwords }) => passwords.length > 0 && !access.isSuperuser(name)),
+    hasOrdinaryUser: users.some(
+      ({ name, passwords, certificate }) =>
+        (passwords.length > 0 || certificate !== undefined) && !access.isSuperuser(name),
+    ),
+    unlimitedSuperusers: users
+      .filter(({ name, networks }) => networks === undefined && isPowerful(name))
+      .map(({ name }) => name),
+    hasCertificateUser: users.some(({ certificate }) => certificate !== undefined),
   };
 }

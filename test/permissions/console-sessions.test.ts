@@ -9,6 +9,7 @@ import { adminUsers } from '../../src/node/admin-users.ts';
 import { openAdmin } from '../pre-auth/doors.test-support.ts';
 import { type TestUsers, withUsers } from '../pre-auth/users.test-support.ts';
 
+const HERE = { address: '127.0.0.1' };
 let users: TestUsers;
 let server: AdminServer;
 
@@ -101,20 +102,20 @@ function nodeWith(peersKey: string, clusterId = 'c', ahead_ms = 0) {
 }
 
 async function tokenOf(node: ReturnType<typeof nodeWith>): Promise<string> {
-  const result = await node.login('anna', 'first', '127.0.0.1');
+  const result = await node.login('anna', 'first', HERE);
   return typeof result === 'object' ? result.newToken() : expect.unreachable(result);
 }
 
 test('a token holds at all nodes of its cluster, and cannot be made from what a backup has', async () => {
   const token = await tokenOf(nodeWith('key'));
-  expect(nodeWith('key').ofToken(token)?.user).toBe('anna');
+  expect(nodeWith('key').ofToken(token, HERE)?.user).toBe('anna');
   expect(nodeWith('key').ofToken(await tokenOf(nodeWith('guessed')))).toBeNull();
-  expect(nodeWith('key', 'clone').ofToken(token)).toBeNull();
+  expect(nodeWith('key', 'clone').ofToken(token, HERE)).toBeNull();
 });
 
 test('a node that shares no key yet takes only its own tokens', async () => {
   const node = nodeWith('');
-  expect(node.ofToken(await tokenOf(node))?.user).toBe('anna');
+  expect(node.ofToken(await tokenOf(node), HERE)?.user).toBe('anna');
   expect(node.ofToken(await tokenOf(nodeWith('')))).toBeNull();
 });
 

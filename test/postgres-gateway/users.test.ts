@@ -80,7 +80,7 @@ describe.skipIf(!hasPostgres)(`roles by SQL and roles of the cluster${needsPostg
   }
 
   async function isLet(name: string, password: string): Promise<boolean> {
-    return typeof (await door.access.authenticate(name, password, 'here')) === 'object';
+    return typeof (await door.access.authenticate(name, password, { address: 'here' })) === 'object';
   }
 
   async function expectPassword(name: string, right: string, wrong: string): Promise<void> {

@@ -10,7 +10,14 @@ const SETUP = {
   trustsAllAccounts: false,
   sinceScrape_ms: 15_000,
 };
-const LOGINS = { isRequired: true, hasPasswordlessUser: false, withDefaultPassword: [], hasOrdinaryUser: true };
+const LOGINS = {
+  isRequired: true,
+  hasPasswordlessUser: false,
+  withDefaultPassword: [],
+  hasOrdinaryUser: true,
+  unlimitedSuperusers: [],
+  hasCertificateUser: false,
+};
 
 /** Three nodes that meet every point, but for these changes to the first one. Null: it is of 0.4. */
 function points(change: Partial<NodeSetup> | null, logins: Partial<LoginCheckup> = {}, size_bytes = 1e11): string {
@@ -40,6 +47,11 @@ test.each<[string, ...Parameters<typeof points>]>([
   ['no-login: the cluster asks nobody to log in', {}, { isRequired: false, hasOrdinaryUser: false }],
   ['no-login: a Redis user needs no password', {}, { hasPasswordlessUser: true }],
   ['default-password: the default password still works for postgres', {}, { withDefaultPassword: ['postgres'] }],
+  [
+    'superuser-networks: admin can log in from anywhere, with the rights of a superuser',
+    {},
+    { unlimitedSuperusers: ['admin'] },
+  ],
   ['no-application-user: every user with a password is a superuser', {}, { hasOrdinaryUser: false }],
 ])('the checklist says "%s"', (expected, ...changes) => {
   expect(points(...changes)).toBe(expected);

@@ -67,7 +67,7 @@ export function checklistOf({ status, vitals }: Checkup, logins: LoginCheckup): 
     const memory_bytes = own.setup.memory_bytes * processes.length;
     return [{ ...own.setup, memory_bytes, disk: own.disk, name, processes: processes.length }];
   });
-  const points = [...machinePoints(nodes, members.length), ...loginPoints(logins), ...nodePoints(nodes)];
+  const points = [...machinePoints(nodes, members.length), ...loginPoints(logins, nodes), ...nodePoints(nodes)];
   return points.map((point) => ({ ...point, severity: 'advice' }));
 }
 
@@ -112,7 +112,7 @@ function shortageOf({ cores, memory_bytes, disk }: CheckedNode): string {
   ].join(' and ');
 }
 
-function* loginPoints(logins: LoginCheckup): Iterable<Point> {
+function* loginPoints(logins: LoginCheckup, nodes: readonly CheckedNode[]): Iterable<Point> {
   if (!logins.isRequired) {
     yield {
       code: 'no-login',
@@ -136,6 +136,23 @@ function* loginPoints(logins: LoginCheckup): Iterable<Point> {
       problem: `the default password still works for ${listed(logins.withDefaultPassword)}`,
       effect: 'Anybody can guess it.',
       cure: 'Run "folkmoot user passwd NAME" for each.',
+    };
+  }
+  if (logins.unlimitedSuperusers.length > 0) {
+    yield {
+      code: 'superuser-networks',
+      problem: `${listed(logins.unlimitedSuperusers)} can log in from anywhere, with the rights of a superuser`,
+      effect: "Whoever learns such a password can use it from the application's network, too.",
+      cure: 'Run "folkmoot user networks NAME NETWORK..." for each. Root on a node can always undo that.',
+    };
+  }
+  const withoutAuthority = nodes.filter(({ asksForCertificates }) => !asksForCertificates).map(({ name }) => name);
+  if (logins.hasCertificateUser && withoutAuthority.length > 0) {
+    yield {
+      code: 'no-client-authority',
+      problem: `users that need a certificate cannot log in at ${listed(withoutAuthority)}`,
+      effect: 'Their programs fail whenever they come to such a node.',
+      cure: 'Copy client-ca.crt, and client-ca.crl if there is one, to the --tls-dir of each node.',
     };
   }
   if (!logins.hasOrdinaryUser) {

@@ -96,6 +96,8 @@ export interface NodeSetup {
   readonly requiresPeerTls: boolean;
   /** Those of its machine, at the admin port. */
   readonly trustsAllAccounts: boolean;
+  /** It has an authority for the certificates of clients. Left out before 0.6. */
+  readonly asksForCertificates?: boolean | undefined;
   /** Null if nobody has read its metrics since its start. */
   readonly sinceScrape_ms: number | null;
   /** Its store cannot read from the disk in the background. Left out before 0.6. */
@@ -107,8 +109,11 @@ export interface LoginCheckup {
   readonly isRequired: boolean;
   readonly hasPasswordlessUser: boolean;
   readonly withDefaultPassword: readonly string[];
-  /** One who has a password and is no superuser. */
+  /** One who has a password or a certificate, and is no superuser. */
   readonly hasOrdinaryUser: boolean;
+  /** Those who may log in from anywhere. */
+  readonly unlimitedSuperusers: readonly string[];
+  readonly hasCertificateUser: boolean;
 }
 
 export interface UnsentHeartbeat {
@@ -196,6 +201,8 @@ export interface ChecklistPoint extends Pick<Finding, 'problem' | 'effect' | 'cu
     | 'no-login'
     | 'default-password'
     | 'no-application-user'
+    | 'superuser-networks'
+    | 'no-client-authority'
     | 'plain-clients'
     | 'plain-peers'
     | 'admin-trust'

@@ -44,6 +44,28 @@ export const COMMAND_OPTIONS = {
     reloadable: false,
     flagOnly: true,
   },
+  clients: {
+    group: 'Command',
+    type: 'list',
+    default: [],
+    placeholder: 'USER,...',
+    description:
+      'Issue a certificate for each of these users to log in with. Earlier ones stay valid until they expire or are revoked.',
+    commands: ['cert'],
+    reloadable: false,
+    flagOnly: true,
+  },
+  'revoke-clients': {
+    group: 'Command',
+    type: 'list',
+    default: [],
+    placeholder: 'USER,...',
+    description:
+      'Revoke all certificates that these users have been issued so far. A serial number in place of a user revokes that one.',
+    commands: ['cert'],
+    reloadable: false,
+    flagOnly: true,
+  },
   days: {
     group: 'Command',
     type: 'integer',

@@ -103,6 +103,24 @@ export const SECURITY_OPTIONS = {
     commands: CLIENT,
     reloadable: false,
   },
+  'client-cert': {
+    group: 'Security',
+    type: 'string',
+    default: undefined,
+    placeholder: 'FILE',
+    description: 'The certificate to log in with at the admin port. A user who needs nothing else does without --user.',
+    commands: CLIENT,
+    reloadable: false,
+  },
+  'client-key': {
+    group: 'Security',
+    type: 'string',
+    default: undefined,
+    placeholder: 'FILE',
+    description: 'The key of --client-cert, unless that file has it too.',
+    commands: CLIENT,
+    reloadable: false,
+  },
   user: {
     group: 'Security',
     type: 'string',
@@ -129,6 +147,16 @@ export const SECURITY_OPTIONS = {
     placeholder: 'FILE',
     description: 'A file whose first line is the password of --user.',
     commands: CLIENT,
+    reloadable: false,
+  },
+  'proxy-networks': {
+    group: 'Security',
+    type: 'list',
+    default: [],
+    placeholder: 'NETWORK,...',
+    description:
+      'The addresses or networks of load balancers that name each client by the PROXY protocol, version 1 or 2. Their connections to the doors and the admin port must begin with its header, and no others may.',
+    commands: LOCAL,
     reloadable: false,
   },
   'admin-names': {

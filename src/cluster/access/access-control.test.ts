@@ -45,19 +45,19 @@ describe('passwords', () => {
   test('a role logs in with any of its passwords; who may not log in, or is nobody, does not', async () => {
     const passwords = [await makeVerifier('old'), await makeVerifier('new')];
     await create(newRole('anna', { login: true, passwords }), newRole('staff', { passwords }));
-    expect(await access.authenticate('anna', 'old', '10.0.0.9')).toMatchObject({ name: 'anna' });
-    expect(await access.authenticate('anna', 'new', '10.0.0.9')).toMatchObject({ name: 'anna' });
-    expect(await access.authenticate('anna', 'other', '10.0.0.9')).toBe('wrong');
-    expect(await access.authenticate('staff', 'new', '10.0.0.9')).toBe('wrong');
-    expect(await access.authenticate('nobody', '', '10.0.0.9')).toBe('wrong');
+    expect(await access.authenticate('anna', 'old', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
+    expect(await access.authenticate('anna', 'new', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
+    expect(await access.authenticate('anna', 'other', { address: '10.0.0.9' })).toBe('wrong');
+    expect(await access.authenticate('staff', 'new', { address: '10.0.0.9' })).toBe('wrong');
+    expect(await access.authenticate('nobody', '', { address: '10.0.0.9' })).toBe('wrong');
   });
 
   test('no password is right when the time of a role is over', async () => {
     const passwords = [await makeVerifier('right')];
     await create(newRole('guest', { login: true, passwords, validUntil_ms: clock.wall_ms() + 1_000 }));
-    expect(await access.authenticate('guest', 'right', '10.0.0.9')).toMatchObject({ name: 'guest' });
+    expect(await access.authenticate('guest', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'guest' });
     clock.advance(1_000);
-    expect(await access.authenticate('guest', 'right', '10.0.0.9')).toBe('wrong');
+    expect(await access.authenticate('guest', 'right', { address: '10.0.0.9' })).toBe('wrong');
   });
 
   test('the key of a right password is derived once, until roles change', async ({ onTestFinished }) => {
@@ -66,11 +66,12 @@ describe('passwords', () => {
     const hook = createHook({ init: (_id, type) => started.push(type) }).enable();
     onTestFinished(() => void hook.disable());
     const before = access.roles.get('anna') as Role;
-    for (let i = 0; i < 5; i += 1) expect(await access.authenticate('anna', 'right', '10.0.0.9')).toBe(before);
+    for (let i = 0; i < 5; i += 1)
+      expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toBe(before);
     expect(started.filter((type) => type === 'PBKDF2REQUEST')).toHaveLength(1);
     const after = { ...before, passwords: [await makeVerifier('new')] };
     await access.change(() => [{ name: 'anna', before, after }]);
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toBe('wrong');
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toBe('wrong');
   });
 
   test('a long name is not logged whole', async () => {
@@ -80,35 +81,37 @@ describe('passwords', () => {
       warn: (...line: unknown[]) => lines.push(line),
     } as unknown as typeof silentLogger;
     access = new AccessControl({ catalog: new MemoryCatalog(), clock, logger });
-    for (let tries = 0; tries < 11; tries += 1) await access.authenticate('x'.repeat(100_000), '', '10.0.0.9');
+    for (let tries = 0; tries < 11; tries += 1)
+      await access.authenticate('x'.repeat(100_000), '', { address: '10.0.0.9' });
     expect(lines).toHaveLength(11);
     expect(JSON.stringify(lines).length).toBeLessThan(11 * 300);
   });
 
   test("a program with an old password is in nobody's way", async () => {
     await create(newRole('anna', { login: true, passwords: [await makeVerifier('right')] }));
-    for (let i = 0; i < 500; i += 1) expect(await access.authenticate('anna', 'old', '10.0.0.9')).toBe('wrong');
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toMatchObject({ name: 'anna' });
+    for (let i = 0; i < 500; i += 1)
+      expect(await access.authenticate('anna', 'old', { address: '10.0.0.9' })).toBe('wrong');
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
     // What was wrong need not stay so.
     const before = access.roles.get('anna') as Role;
     const after = { ...before, passwords: [await makeVerifier('old')] };
     await access.change(() => [{ name: 'anna', before, after }]);
-    expect(await access.authenticate('anna', 'old', '10.0.0.9')).toMatchObject({ name: 'anna' });
+    expect(await access.authenticate('anna', 'old', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
   });
 
   test('who guesses at one user does not hold up the others at the address', async () => {
     const passwords = [await makeVerifier('right')];
     await create(newRole('anna', { login: true, passwords }), newRole('bert', { login: true, passwords }));
     const guess = (user: string, from: string) => async (_: unknown, i: number) =>
-      await access.authenticate(user, `guess ${i}`, from);
-    expect(await access.authenticate('bert', 'right', '10.0.0.9')).toMatchObject({ name: 'bert' });
+      await access.authenticate(user, `guess ${i}`, { address: from });
+    expect(await access.authenticate('bert', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'bert' });
     // At once: no more are looked at than one after the other.
     const results = await Promise.all(Array.from({ length: 60 }, guess('anna', '10.0.0.9')));
     expect(results.filter((result) => result === 'wrong')).toHaveLength(10);
-    expect(await access.authenticate('bert', 'right', '10.0.0.9')).toMatchObject({ name: 'bert' });
+    expect(await access.authenticate('bert', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'bert' });
     // Also not when all names are tried; only who has never been there has to wait.
     for (let i = 0; i < 100; i += 1) access.noteFailure(`user ${i}`, '10.0.0.9');
-    expect(await access.authenticate('bert', 'right', '10.0.0.9')).toMatchObject({ name: 'bert' });
+    expect(await access.authenticate('bert', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'bert' });
     expect(access.mayTry('10.0.0.9', 'carl')).toBe(false);
     expect(access.mayTry('10.0.0.8', 'carl')).toBe(true);
   });
@@ -116,7 +119,7 @@ describe('passwords', () => {
   test('connections of one program that begin at once are all let in', async () => {
     await create(newRole('anna', { login: true, passwords: [await makeVerifier('right')] }));
     const results = await Promise.all(
-      Array.from({ length: 200 }, () => access.authenticate('anna', 'right', '10.0.0.9')),
+      Array.from({ length: 200 }, () => access.authenticate('anna', 'right', { address: '10.0.0.9' })),
     );
     expect(results.filter((result) => typeof result === 'object')).toHaveLength(200);
   });
@@ -125,20 +128,21 @@ describe('passwords', () => {
     await create(newRole('anna', { login: true, passwords: [await makeVerifier('right')] }));
     access.noteSuccess('anna', '10.0.0.9');
     for (let i = 0; i < 99; i += 1) access.noteFailure('anna', '10.0.0.9');
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toMatchObject({ name: 'anna' });
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
     access.noteFailure('anna', '10.0.0.9');
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toBe('throttled');
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toBe('throttled');
     clock.advance(101);
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toMatchObject({ name: 'anna' });
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
   });
 
   test('who guesses is slowed down, and nobody else', async () => {
     await create(newRole('anna', { login: true, passwords: [await makeVerifier('right')] }));
-    for (let i = 0; i < 10; i += 1) expect(await access.authenticate('anna', `guess ${i}`, '10.0.0.9')).toBe('wrong');
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toBe('throttled');
-    expect(await access.authenticate('anna', 'right', '10.0.0.8')).toMatchObject({ name: 'anna' });
+    for (let i = 0; i < 10; i += 1)
+      expect(await access.authenticate('anna', `guess ${i}`, { address: '10.0.0.9' })).toBe('wrong');
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toBe('throttled');
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.8' })).toMatchObject({ name: 'anna' });
     clock.advance(1_001);
-    expect(await access.authenticate('anna', 'right', '10.0.0.9')).toMatchObject({ name: 'anna' });
+    expect(await access.authenticate('anna', 'right', { address: '10.0.0.9' })).toMatchObject({ name: 'anna' });
   });
 });
 
@@ -190,6 +194,8 @@ describe('changes', () => {
     catalog.serve(ACCESS_SECTION, (_request, records) => putInitialAccess(records, first));
     await catalog.change(ACCESS_SECTION, null);
     expect(access.isRequired).toBe(true);
-    expect(await access.authenticate('cassandra', 'cassandra', '127.0.0.1')).toMatchObject({ superuser: true });
+    expect(await access.authenticate('cassandra', 'cassandra', { address: '127.0.0.1' })).toMatchObject({
+      superuser: true,
+    });
   });
 });

@@ -5,6 +5,7 @@
 
 import { hash, randomBytes } from 'node:crypto';
 import type { Audit, AuditDoor, AuditEntry } from '../../base/audit.ts';
+import type { Origin } from '../../base/client-origin.ts';
 import type { Clock } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
@@ -19,6 +20,14 @@ import {
   readSettings,
 } from './access-records.ts';
 import { DecoySecret } from './decoy-secret.ts';
+import {
+  byCertificateName,
+  hasEnded,
+  type Login,
+  needsOnlyCertificate,
+  type Objection,
+  objectionTo,
+} from './login-rules.ts';
 import { LoginThrottle } from './login-throttle.ts';
 import { isHashed } from './password-hashes.ts';
 import { type Permission, type Resource, type Role, resourceChain } from './role.ts';
@@ -48,6 +57,8 @@ export class AccessControl {
   audit: Audit | null = null;
   readonly #options: AccessOptions;
   #roles: ReadonlyMap<string, Role> = new Map();
+  #byCertificateName: ReadonlyMap<string, Role> | undefined;
+  readonly #listeners = new Set<() => void>();
   #isRequired = false;
   #version = -1;
   #decoy: ScramVerifier | null = null;
@@ -80,28 +91,60 @@ export class AccessControl {
     return this.#roles;
   }
 
-  /** Calls `listener` after every change of roles on this node. Returns what ends that. */
+  /** Calls `listener` after every change of roles on this node, or of the certificates that it trusts. Returns what ends that. */
   watch(listener: () => void): () => void {
-    return this.#options.catalog.watch(ACCESS_SECTION, listener);
+    const unwatch = this.#options.catalog.watch(ACCESS_SECTION, listener);
+    this.#listeners.add(listener);
+    return () => {
+      unwatch();
+      this.#listeners.delete(listener);
+    };
   }
 
-  /** `from`: the client's address without its port. The password is never kept nor logged. */
-  async authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
-    const known = this.recognize(name, password, from, door);
+  certificatesChanged(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** The password is never kept nor logged. */
+  async authenticate(name: string, password: string, origin: Origin, door?: AuditDoor): Promise<LoginResult> {
+    const known = this.recognize(name, password, origin, door);
     if (known !== undefined) return known;
-    const result = await this.#authenticate(name, password, from, door);
-    if (typeof result === 'object') this.#loggedIn(name, from, door);
+    const result = await this.#authenticate(name, password, origin, door);
+    if (typeof result !== 'object') return result;
+    // A rule or a revocation may have come while the password was looked at.
+    if (this.hasEnded({ role: result, origin })) return await this.authenticate(name, password, origin, door);
+    this.#loggedIn(name, origin.address, door);
     return result;
   }
 
-  /** Logs in at once who has come from there with this password since roles last changed. All others need `authenticate`. */
-  recognize(name: string, password: string, from: string, door?: AuditDoor): Role | undefined {
+  /**
+   * Logs in at once who has come from there with this password since roles last changed, and who needs only the certificate shown.
+   * All others need `authenticate`.
+   */
+  recognize(name: string, password: string, origin: Origin, door?: AuditDoor): Role | undefined {
     const { throttle } = this;
-    if (!throttle.isOpen(name, from) || !throttle.isKnownRight(this.#guessOf(name, password, from))) return undefined;
-    const role = this.#roles.get(name);
-    if (role === undefined || !this.mayLogIn(role)) return undefined;
+    const { address: from } = origin;
+    const role = this.roles.get(name);
+    if (role === undefined || !this.mayLogIn(role) || objectionTo(role, origin) !== null) return undefined;
+    const isRight =
+      needsOnlyCertificate(role) ||
+      (throttle.isOpen(name, from) && throttle.isKnownRight(this.#guessOf(name, password, from, null)));
+    if (!isRight) return undefined;
     this.#loggedIn(name, from, door);
     return role;
+  }
+
+  /** For a client that names no user: logs in the one whose certificate it has shown, if that one needs nothing else. */
+  logInByCertificate(origin: Origin, door: AuditDoor): Role | undefined {
+    if (origin.certificate === undefined) return undefined;
+    const { roles } = this;
+    this.#byCertificateName ??= byCertificateName(roles);
+    const users = this.#byCertificateName;
+    const role = origin.certificate.names.map((name) => users.get(name)).find((each) => each !== undefined);
+    if (role === undefined) return undefined;
+    const known = this.recognize(role.name, '', origin, door);
+    if (known === undefined) this.noteRefusal(role.name, origin, door);
+    return known;
   }
 
   #loggedIn(name: string, from: string, door: AuditDoor | undefined): void {
@@ -110,10 +153,12 @@ export class AccessControl {
     if (door !== 'admin') this.audit?.record({ event: 'login', door, user: name, from });
   }
 
-  async #authenticate(name: string, password: string, from: string, door?: AuditDoor): Promise<LoginResult> {
-    const guess = this.#guessOf(name, password, from);
+  async #authenticate(name: string, password: string, origin: Origin, door?: AuditDoor): Promise<LoginResult> {
+    const { address: from } = origin;
+    const objection = objectionTo(this.roles.get(name), origin);
+    const guess = this.#guessOf(name, password, from, objection);
     if (this.throttle.isKnownWrong(guess)) {
-      this.#warn(name, from, door, 'a log-in was refused, with the same password as before');
+      this.#warn(name, from, door, 'a log-in was refused, with the same password as before', objection);
       return 'wrong';
     }
     const running = this.#checks.get(guess);
@@ -123,13 +168,13 @@ export class AccessControl {
       return 'throttled';
     }
     this.throttle.count(name, from);
-    const check = this.#check(name, password).finally(() => this.#checks.delete(guess));
+    const check = this.#check(name, password, objection).finally(() => this.#checks.delete(guess));
     this.#checks.set(guess, check);
     const result = await check;
     if (result === 'wrong') {
       this.throttle.rememberWrong(guess);
       this.throttle.failed(name, from);
-      this.#warn(name, from, door, 'a log-in was refused');
+      this.#warn(name, from, door, 'a log-in was refused', objection);
     } else {
       this.throttle.rememberRight(guess);
       this.throttle.takeBack(name, from);
@@ -137,11 +182,12 @@ export class AccessControl {
     return result;
   }
 
-  async #check(name: string, password: string): Promise<Role | 'wrong'> {
-    const role = this.roles.get(name);
+  /** After an objection the password is not compared with the user's, so the answer tells nothing about it. */
+  async #check(name: string, password: string, objection: Objection | null): Promise<Role | 'wrong'> {
+    const role = objection === null ? this.roles.get(name) : undefined;
     if (role?.login && (isHashed(role, password) || (await this.#isRight(role.passwords, password)))) {
       // It was changed or removed while the password was looked at.
-      if (this.roles.get(name) !== role) return await this.#check(name, password);
+      if (this.roles.get(name) !== role) return await this.#check(name, password, objection);
       if (this.mayLogIn(role)) return role;
     }
     // A name that nobody has must not be told from a wrong password, by the time that the answer takes either.
@@ -154,22 +200,37 @@ export class AccessControl {
     return login && this.#options.clock.wall_ms() < validUntil_ms;
   }
 
-  /** Whether the role that somebody has logged in as is gone, also when there is another one of its name by now. */
-  isRemoved({ name, id }: Role): boolean {
-    const role = this.roles.get(name);
-    return role === undefined || role.id !== id;
+  /** Whether a session is to be closed: its role is gone, also when there is another of its name by now, or the rules forbid it. */
+  hasEnded(login: Login): boolean {
+    return hasEnded(login, this.roles.get(login.role.name));
   }
 
-  #warn(name: string, from: string, door: AuditDoor | undefined, text: string): void {
+  #warn(name: string, from: string, door: AuditDoor | undefined, text: string, objection?: Objection | null): void {
     if (!this.throttle.takeLogLine(from)) return;
-    this.#options.logger.warn({ user: shownName(name), from }, text);
-    this.audit?.record({ event: 'login-failed', door, user: shownName(name), from });
+    const fields = { user: shownName(name), from, ...(objection && { reason: objection }) };
+    this.#options.logger.warn(fields, text);
+    this.audit?.record({ event: 'login-failed', door, ...fields });
   }
 
-  /** Stands for a password of a user from an address, as long as no role has changed; tells nobody else anything about it. */
-  #guessOf(name: string, password: string, from: string): string {
+  /** Logs a refusal that has cost no guess. */
+  noteRefusal(name: string, origin: Origin, door: AuditDoor): void {
+    this.#warn(name, origin.address, door, 'a log-in was refused', objectionTo(this.roles.get(name), origin));
+  }
+
+  /** Logs a connection that was closed before it reached its door. */
+  noteRefusedConnection(from: string, door: AuditDoor, reason: string): void {
+    if (!this.throttle.takeLogLine(from)) return;
+    this.#options.logger.warn({ door, from, reason }, 'a connection was refused');
+    this.audit?.record({ event: 'connection-refused', door, from, reason });
+  }
+
+  /**
+   * Stands for a password of a user from an address, as long as no role has changed; tells nobody else anything about it. Sent without
+   * the certificate that it needs, it is another guess than with it.
+   */
+  #guessOf(name: string, password: string, from: string, objection: Objection | null): string {
     // The hash never leaves the process, so the key in front does what an HMAC would, without its native objects.
-    return hash('sha256', JSON.stringify([this.#guessKey, this.version, name, from, password]), 'base64');
+    return hash('sha256', JSON.stringify([this.#guessKey, this.version, name, from, password, objection]), 'base64');
   }
 
   /** For a door that checks passwords itself (SCRAM): whether it may go on now. Asked again before it looks at what the client has sent. */
@@ -182,11 +243,11 @@ export class AccessControl {
     this.throttle.succeeded(name, from);
   }
 
-  /** For a door that checks passwords itself: somebody was refused. */
-  noteFailure(name: string, from: string, door?: AuditDoor): void {
+  /** For a door that checks passwords itself: somebody was refused. `isLogged`: by `noteRefusal`. */
+  noteFailure(name: string, from: string, door?: AuditDoor, isLogged = false): void {
     this.throttle.count(name, from);
     this.throttle.failed(name, from);
-    this.#warn(name, from, door, 'a log-in was refused');
+    if (!isLogged) this.#warn(name, from, door, 'a log-in was refused');
   }
 
   /** The role itself and all that it is a member of, directly or not. Empty when there is no such role. */
@@ -265,6 +326,7 @@ export class AccessControl {
     if (version <= this.#version) return;
     this.#version = version;
     this.#roles = readRoles(records);
+    this.#byCertificateName = undefined;
     this.#isRequired = readSettings(records).authentication;
   }
 

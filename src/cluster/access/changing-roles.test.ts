@@ -29,7 +29,7 @@ beforeEach(async () => {
 });
 
 test('a user who is removed while the password is looked at does not come in', async () => {
-  const login = access.authenticate('anna', 'right', 'here');
+  const login = access.authenticate('anna', 'right', { address: 'here' });
   await changeUser(access, { do: 'remove', name: 'anna' });
   expect(await login).toBe('wrong');
 });
@@ -48,7 +48,7 @@ test('users stay known while the replica of the metadata is rebuilt from nothing
 
 test('refused log-ins do not fill the log', async () => {
   warnings = 0;
-  for (let tries = 0; tries < 1_000; tries += 1) await access.authenticate('anna', 'old', 'here');
+  for (let tries = 0; tries < 1_000; tries += 1) await access.authenticate('anna', 'old', { address: 'here' });
   expect(warnings).toBe(100);
 });
 

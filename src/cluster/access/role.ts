@@ -49,6 +49,10 @@ export interface Role {
   readonly passwordHashes?: PasswordHashes;
   /** From then on no password of it is right. Left out: never. */
   readonly validUntil_ms?: number;
+  /** From where it may log in, as `networkText` writes them. Left out: from anywhere. From cluster version 6 on. */
+  readonly networks?: readonly string[];
+  /** It logs in only with a certificate of that name. Left out: with a password. From cluster version 6 on. */
+  readonly certificate?: { readonly name: string; readonly withPassword: boolean };
   /** Sessions that the PostgreSQL door takes of it at once, on all nodes together. Left out: any number. */
   readonly sessions_max?: number;
   /** The role of PostgreSQL that it is, once it is there: in which system, and its number in it. */

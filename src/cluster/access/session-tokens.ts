@@ -39,7 +39,9 @@ export function roleOfToken(signer: Signer, access: AccessControl, token: string
 
 function signature({ clusterId, secret }: Signer, role: Role, end_ms: number): string {
   const key = createHmac('sha256', secret).update('folkmoot: session tokens').digest();
-  const { name, id = '', passwords, passwordHashes } = role;
+  const { name, id = '', passwords, passwordHashes, certificate } = role;
   const signed = [clusterId, name, id, end_ms, passwords.map(verifierText), passwordHashes?.sha256 ?? []];
+  // One that a certificate alone has earned ends when the user needs a password again.
+  if (certificate?.withPassword === false) signed.push(certificate.name);
   return createHmac('sha256', key).update(JSON.stringify(signed)).digest('base64url');
 }

@@ -15,9 +15,9 @@ beforeEach(() => {
 test('users are added, get another password, become members, and are removed with what they were', async () => {
   const verifier = verifierText(await makeVerifier('one'));
   for (const name of ['anna', 'staff']) await changeUser(access, { do: 'add', name, verifier, superuser: false });
-  expect(await access.authenticate('anna', 'one', 'here')).toMatchObject({ name: 'anna' });
+  expect(await access.authenticate('anna', 'one', { address: 'here' })).toMatchObject({ name: 'anna' });
   await changeUser(access, { do: 'passwd', name: 'anna', verifier: verifierText(await makeVerifier('two')) });
-  expect(await access.authenticate('anna', 'one', 'here')).toBe('wrong');
+  expect(await access.authenticate('anna', 'one', { address: 'here' })).toBe('wrong');
   await changeUser(access, { do: 'grant', name: 'anna', role: 'staff' });
   expect(listUsers(access)).toEqual([
     { name: 'anna', superuser: false, login: true, hasPassword: true, memberOf: ['staff'] },

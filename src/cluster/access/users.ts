@@ -1,12 +1,31 @@
 /** The cluster's users as an operator changes them: `folkmoot user` and the admin port. One role serves all doors. */
+
 import { FolkmootError } from '../../base/errors.ts';
+import { networkText, parseNetwork } from '../../base/networks.ts';
 import type { AccessControl, RoleEdit } from './access-control.ts';
+import { byCertificateName } from './login-rules.ts';
 import { withPasswords } from './password-hashes.ts';
 import { newRole, type Role } from './role.ts';
 import { parseVerifier } from './scram.ts';
 
+export const PROOFS = ['password', 'certificate', 'both'] as const;
+export type Proof = (typeof PROOFS)[number];
+
+/** Far more than a firewall's rule has. Each login and each change of users goes through them. */
+const NETWORKS_MAX = 1_024;
+
 export type UserChange =
-  | { readonly do: 'add'; readonly name: string; readonly verifier: string; readonly superuser: boolean }
+  /** Without a verifier, the user logs in with a certificate of its name. */
+  | { readonly do: 'add'; readonly name: string; readonly verifier: string | null; readonly superuser: boolean }
+  /** No networks: from anywhere. */
+  | { readonly do: 'networks'; readonly name: string; readonly networks: readonly string[] }
+  /** `certificateName`: left out, it stays as it is, or is the user's name. */
+  | {
+      readonly do: 'needs';
+      readonly name: string;
+      readonly proof: Proof;
+      readonly certificateName?: string | undefined;
+    }
   | { readonly do: 'passwd'; readonly name: string; readonly verifier: string }
   | { readonly do: 'remove'; readonly name: string }
   | { readonly do: 'grant' | 'revoke'; readonly name: string; readonly role: string };
@@ -17,12 +36,16 @@ export interface UserRow {
   readonly login: boolean;
   readonly hasPassword: boolean;
   readonly memberOf: readonly string[];
+  /** Each is left out where there is no such rule. */
+  readonly networks?: Role['networks'];
+  readonly certificate?: Role['certificate'];
 }
 
 export function listUsers(access: AccessControl): UserRow[] {
   return [...access.roles.values()]
-    .map(({ name, superuser, login, passwords, memberOf }) => {
-      return { name, superuser, login, hasPassword: passwords.length > 0, memberOf };
+    .map(({ name, superuser, login, passwords, memberOf, networks, certificate }) => {
+      const rules = { ...(networks && { networks }), ...(certificate && { certificate }) };
+      return { name, superuser, login, hasPassword: passwords.length > 0, memberOf, ...rules };
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
 }
@@ -30,6 +53,16 @@ export function listUsers(access: AccessControl): UserRow[] {
 /** Resolves when every live node knows of it. Rejects with what cannot be. */
 export function changeUser(access: AccessControl, change: UserChange): Promise<void> {
   return access.change((roles) => editOf(change, access)(roles));
+}
+
+/** Whether it makes a user need a certificate. */
+export function asksForCertificate(change: UserChange): boolean {
+  return (change.do === 'add' && change.verifier === null) || (change.do === 'needs' && change.proof !== 'password');
+}
+
+/** Whether it sets a rule that a node below cluster version 6 would not enforce. */
+export function setsRule(change: UserChange): boolean {
+  return asksForCertificate(change) || (change.do === 'networks' && change.networks.length > 0);
 }
 
 function editOf(change: UserChange, access: AccessControl): RoleEdit {
@@ -41,8 +74,24 @@ function editOf(change: UserChange, access: AccessControl): RoleEdit {
         if (roles.has(name)) {
           throw new FolkmootError('BAD_REQUEST', `there is a role "${name}" already`, 'See folkmoot user list.');
         }
-        const after = newRole(name, { login: true, superuser, passwords: [verifierOf(change.verifier)] });
+        const role = newRole(name, { login: true, superuser });
+        const after =
+          change.verifier === null
+            ? withProof(role, 'certificate', name, roles)
+            : { ...role, passwords: [verifierOf(change.verifier)] };
         return [{ name, before: null, after }];
+      };
+    case 'networks':
+      return (roles) => {
+        const before = find(roles, change.name);
+        return [{ name: change.name, before, after: withNetworks(before, change.networks) }];
+      };
+    case 'needs':
+      return (roles) => {
+        const { name, proof, certificateName } = change;
+        const before = find(roles, name);
+        const after = withProof(before, proof, certificateName ?? before.certificate?.name ?? name, roles);
+        return [{ name, before, after }];
       };
     case 'passwd':
       return (roles) => {
@@ -75,6 +124,33 @@ function find(roles: ReadonlyMap<string, Role>, name: string): Role {
   const role = roles.get(name);
   if (role !== undefined) return role;
   throw new FolkmootError('NOT_FOUND', `there is no role "${name}"`, 'See folkmoot user list.');
+}
+
+function withNetworks({ networks: _before, ...role }: Role, texts: readonly string[]): Role {
+  if (texts.length > NETWORKS_MAX)
+    throw new FolkmootError(
+      'BAD_REQUEST',
+      `a user has at most ${NETWORKS_MAX} networks`,
+      'Join them into larger ones.',
+    );
+  const networks = [...new Set(texts.map((text) => networkText(parseNetwork(text))))];
+  return networks.length === 0 ? role : { ...role, networks };
+}
+
+function withProof(
+  { certificate: _before, ...role }: Role,
+  proof: Proof,
+  name: string,
+  roles: ReadonlyMap<string, Role>,
+): Role {
+  if (proof === 'password') return role;
+  if (name === '') throw new FolkmootError('BAD_REQUEST', 'the name of the certificate is empty', 'Give a name.');
+  const other = proof === 'certificate' ? byCertificateName(roles).get(name) : undefined;
+  if (other !== undefined && other.name !== role.name) {
+    const cure = 'Give each user a certificate of its own name, or let this one need "both".';
+    throw new FolkmootError('BAD_REQUEST', `a certificate for "${name}" logs in "${other.name}" already`, cure);
+  }
+  return { ...role, certificate: { name, withPassword: proof === 'both' } };
 }
 
 function without(role: Role, group: string): Role {

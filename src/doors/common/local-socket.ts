@@ -2,8 +2,12 @@
  * A connection to a door from within its own process, for somebody whom the admin port has authenticated. The door skips its
  * log-in and TLS, and nothing else: rights, limits and the audit log are those of any client. No socket of the network is one.
  */
+
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
+import { originOf } from '../../base/client-origin.ts';
+import type { Login } from '../../cluster/access/login-rules.ts';
+import type { Role } from '../../cluster/access/role.ts';
 
 /** What the client's end is destroyed with when the door writes more than it takes. */
 export class ReplyTooLarge extends Error {}
@@ -67,4 +71,9 @@ export function localSockets(
 /** Undefined for a client that has to log in by itself. */
 export function localUserOf(socket: Socket): string | undefined {
   return users.get(socket);
+}
+
+/** The login of a session on any socket. */
+export function loginAt(socket: Socket, role: Role): Login {
+  return { role, origin: users.has(socket) ? null : originOf(socket) };
 }

@@ -19,7 +19,7 @@ import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { SlowStatements } from '../common/slow-statements.ts';
 import { ClientPause } from './client-pause.ts';
-import { restoring, roleRemoved, tooManyClients } from './errors.ts';
+import { loginEnded, restoring, roleRemoved, tooManyClients } from './errors.ts';
 import { Ask, askOthers, type PeerReply } from './gateway-peers.ts';
 import type { DatabaseGateway } from './groups/database-gateway.ts';
 import type { SharedGateway } from './groups/gateway-context.ts';
@@ -567,6 +567,11 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
       for (const session of isRemoved ? [...this.#sessions.values()] : [])
         if (session.pool.user === user) session.terminate(roleRemoved(user));
       for (const pool of this.#groups.pools) if (pool.user === user) pool.renew();
+    }
+    for (const login of [...this.#logins]) login.accessChanged();
+    for (const session of [...this.#sessions.values(), ...this.#consumers]) {
+      const { login } = session;
+      if (login !== null && this.access.hasEnded(login)) session.terminate(loginEnded(login.role.name));
     }
     for (const { roles } of this.#all) roles.sweep();
   }

@@ -163,6 +163,10 @@ export function roleRemoved(user: string): Failure {
   return connectionEnded(`The role "${user}" has been removed.`);
 }
 
+export function loginEnded(user: string): Failure {
+  return connectionEnded(`The role "${user}" may no longer log in from this address, or with this certificate.`);
+}
+
 /** It may have committed or not. */
 export function outcomeUnknown(why: string): Failure {
   const detail = `${why} Whether the last transaction has been committed is not known.`;

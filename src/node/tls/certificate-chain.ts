@@ -2,10 +2,20 @@
 import type { X509Certificate } from 'node:crypto';
 
 const LENGTH_MAX = 8;
+/**
+ * The unit in the subject of certificates of nodes: a client's certificate is of the same authority and must not pass
+ * for a node's.
+ */
+export const NODE_UNIT = 'folkmoot-node';
+
+/** A subject may have several units. */
+export function isOfNode({ subject }: { readonly subject?: { readonly OU?: unknown } }): boolean {
+  return [subject?.OU].flat().includes(NODE_UNIT);
+}
 
 /** The certificates of a file, each with its markers; the whole file if it has none, which may be DER. */
-export function pemBlocks(bytes: Buffer): Buffer[] {
-  const blocks = bytes.toString('latin1').match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g);
+export function pemBlocks(bytes: Buffer, label = 'CERTIFICATE'): Buffer[] {
+  const blocks = bytes.toString('latin1').match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, 'g'));
   return blocks?.map((block) => Buffer.from(block, 'latin1')) ?? [bytes];
 }
 

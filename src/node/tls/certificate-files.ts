@@ -3,7 +3,7 @@
  * the start, and again whenever one of the files has changed; what cannot be used then is reported, and what was in use stays.
  */
 
-import { createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
+import { constants, createPrivateKey, createPublicKey, X509Certificate } from 'node:crypto';
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -11,7 +11,9 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Seal } from '../../cluster/liveness/liveness.ts';
-import { chainOf, endOf, pemBlocks } from './certificate-chain.ts';
+import { chainOf, endOf, isOfNode, NODE_UNIT, pemBlocks } from './certificate-chain.ts';
+import { CLIENT_CA_FILE, CLIENT_CRL_FILE, type ClientAuthority } from './client-authority.ts';
+import { RevocationList } from './revocation-list.ts';
 import { isRevoked, REVOKED_FILE, type Revocations, readRevocations } from './revocations.ts';
 
 const FILES = ['ca.crt', 'node.crt', 'node.key', 'peers.key'] as const;
@@ -21,18 +23,7 @@ const DAY_MS = 86_400_000;
 const WARNING_DAYS = 30;
 /** How long a replaced `peers.key` still counts: the time that an operator has to bring the new one to every node. */
 const KEY_OVERLAP_MS = 3_600_000;
-/**
- * The unit in the subject of certificates of nodes: a client's certificate is of the same authority and must not pass
- * for a node's.
- */
-export const NODE_UNIT = 'folkmoot-node';
-
 const SERVER_AND_CLIENT = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
-
-/** A subject may have several units. */
-export function isOfNode({ subject }: { readonly subject?: { readonly OU?: unknown } }): boolean {
-  return [subject?.OU].flat().includes(NODE_UNIT);
-}
 
 export interface NodeCertificates {
   readonly ca: Buffer;
@@ -41,6 +32,8 @@ export interface NodeCertificates {
   /** Seals the datagrams of liveness; the same on all nodes of the cluster. */
   readonly peersKey: Buffer;
   readonly revocations: Revocations;
+  /** Null where clients are not asked for certificates. */
+  readonly clientAuthority: ClientAuthority | null;
   /** The end of the node's certificate or the authority's, whichever comes first. */
   readonly expires: Date;
 }
@@ -72,7 +65,7 @@ export class CertificateFiles {
     return this.#current;
   }
 
-  /** For connections of clients: they see this node's certificate and need none of their own. */
+  /** For connections of clients: they see this node's certificate. */
   get doorContext(): SecureContext {
     return this.#server;
   }
@@ -148,12 +141,16 @@ export class CertificateFiles {
   }
 }
 
-function doorContext({ certificate, key }: NodeCertificates): SecureContext {
-  return createSecureContext({ cert: certificate, key, minVersion: 'TLSv1.2' });
+function doorContext({ certificate, key, clientAuthority }: NodeCertificates): SecureContext {
+  const own = { cert: certificate, key, minVersion: 'TLSv1.2' } as const;
+  if (clientAuthority === null) return createSecureContext(own);
+  const ca = clientAuthority.trusted.map(String);
+  // A resumed session has lost the intermediates of its client, which may be revoked later.
+  return createSecureContext({ ...own, ca, secureOptions: constants.SSL_OP_NO_TICKET, sessionIdContext: 'folkmoot' });
 }
 
 function stampOf(folder: string): string {
-  return [...FILES, REVOKED_FILE]
+  return [...FILES, REVOKED_FILE, CLIENT_CA_FILE, CLIENT_CRL_FILE]
     .map((name) => {
       try {
         // Also moved by chown and chmod, which mend a file that could not be read.
@@ -236,7 +233,24 @@ export function readCertificates(folder: string, defaultPeersKey = (): string =>
     throw unusable(`${join(folder, 'node.crt')} is revoked`, 'Make a new one with `folkmoot cert --hosts=...`.');
   }
   const expires = new Date(endOf(chain));
-  return { ca, certificate, key, peersKey: secret, revocations, expires };
+  return { ca, certificate, key, peersKey: secret, revocations, expires, clientAuthority: readClientAuthority(folder) };
+}
+
+function readClientAuthority(folder: string): ClientAuthority | null {
+  if (!existsSync(join(folder, CLIENT_CA_FILE))) return null;
+  const trusted = parseCertificates(folder, CLIENT_CA_FILE, readIn(folder, CLIENT_CA_FILE));
+  if (!trusted.some((each) => chainOf(each, [], trusted) !== null))
+    throw unusable(
+      `${join(folder, CLIENT_CA_FILE)} has no root certificate`,
+      "Add the root of the clients' authority.",
+    );
+  const list = existsSync(join(folder, CLIENT_CRL_FILE)) ? readIn(folder, CLIENT_CRL_FILE) : undefined;
+  try {
+    return { trusted, revoked: new RevocationList(list) };
+  } catch (error) {
+    const text = `${join(folder, CLIENT_CRL_FILE)} is not a revocation list: ${messageOf(error)}`;
+    throw unusable(text, "Put the CRL of the clients' authority there, as PEM or DER.", error);
+  }
 }
 
 function readIn(folder: string, name: string): Buffer {

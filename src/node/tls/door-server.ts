@@ -5,8 +5,11 @@
 
 import { createServer, type Server, type ServerOpts, type Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { isProxied, noteCertificate, noteProxied } from '../../base/client-origin.ts';
 import { Lobby } from '../../base/lobby.ts';
+import type { ProxyGate } from '../proxy-gate.ts';
 import type { CertificateFiles } from './certificate-files.ts';
+import { certificateOf } from './client-authority.ts';
 
 export const TLS_HANDSHAKE = 0x16;
 /** From the first packet to the end of the handshake. */
@@ -24,11 +27,14 @@ export function doorServerFactory(
   certificates: CertificateFiles | null,
   isRequired: boolean,
   refusal: Buffer | null = null,
+  gate?: ProxyGate,
 ): SocketServerFactory {
-  if (certificates === null) return (options, onSocket) => createServer(options, onSocket);
+  const listen: SocketServerFactory = (options, onSocket) =>
+    createServer(options, gate === undefined ? onSocket : (socket) => gate(socket, onSocket));
+  if (certificates === null) return listen;
   const lobby = new Lobby<Socket>();
   return (options, onOpen) =>
-    createServer(options, (socket) => {
+    listen(options, (socket) => {
       const address = socket.remoteAddress ?? '';
       if (lobby.size >= HANDSHAKES_MAX) lobby.makeRoomFor(address);
       lobby.enter(socket, address);
@@ -82,15 +88,22 @@ export function secure(
   onSocket: (socket: Socket) => void,
   protocols?: string[],
 ): void {
+  const { clientAuthority } = certificates.current;
   const tls = new TLSSocket(socket, {
     isServer: true,
+    // A certificate that fails is no reason to end the handshake: its client may have a password.
+    requestCert: clientAuthority !== null,
+    rejectUnauthorized: false,
     secureContext: certificates.doorContext,
     ...(protocols === undefined ? {} : { ALPNProtocols: protocols }),
   });
+  if (isProxied(socket)) noteProxied(tls, { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 });
   tls.on('error', ignore);
   tls.once('secure', () => {
     clearTimeout(deadline);
     tls.off('error', ignore);
+    const shown = clientAuthority && certificateOf(tls, clientAuthority, () => certificates.current.clientAuthority);
+    if (shown) noteCertificate(tls, shown);
     onSocket(tls);
   });
 }

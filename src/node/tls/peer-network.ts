@@ -15,7 +15,8 @@ import {
 import { type Connection, formatAddress, type Listener, type Network } from '../../base/network.ts';
 import { listenOn, remoteOf, SocketConnection } from '../real-network.ts';
 import { sharedLookup } from '../shared-lookup.ts';
-import { type CertificateFiles, isOfNode } from './certificate-files.ts';
+import { isOfNode } from './certificate-chain.ts';
+import type { CertificateFiles } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS } from './door-server.ts';
 import { type Issued, isRevoked } from './revocations.ts';
 

@@ -14,10 +14,12 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
+import { originOf } from '../../../base/client-origin.ts';
 import { readDirectly, writeTo } from '../../../base/direct-socket.ts';
 import { share_bytes } from '../../../base/memory-shares.ts';
+import type { Login } from '../../../cluster/access/login-rules.ts';
 import type { Role } from '../../../cluster/access/role.ts';
-import { localUserOf } from '../../common/local-socket.ts';
+import { localUserOf, loginAt } from '../../common/local-socket.ts';
 import { WindowShare } from '../../common/request-window.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
 import { CqlSyntaxError } from '../language/syntax-error.ts';
@@ -69,8 +71,7 @@ export class Connection implements Requester, AnswerOwner {
   readonly #out = new ByteWriter();
   readonly #events = new Set<EventType>();
   #state: 'new' | 'authenticating' | 'ready' = 'new';
-  /** As it was at the log-in. */
-  #role: Role | undefined;
+  #login: Login | undefined;
   #requests = 0;
   /** Of those that are unanswered. */
   #requestBytes = 0;
@@ -133,7 +134,7 @@ export class Connection implements Requester, AnswerOwner {
 
   /** Roles have changed. Rights go by name, so a session of a removed user would have those of the next one. */
   accessChanged(): void {
-    if (this.#role !== undefined && this.#host.access.isRemoved(this.#role)) this.closeAfterReplies();
+    if (this.#login !== undefined && this.#host.access.hasEnded(this.#login)) this.closeAfterReplies();
   }
 
   isRegistered(event: EventType): boolean {
@@ -319,9 +320,12 @@ export class Connection implements Requester, AnswerOwner {
     this.driver = options.get('DRIVER_NAME') ?? '';
     this.driverVersion = options.get('DRIVER_VERSION') ?? '';
     const localUser = localUserOf(this.#socket);
-    const localRole = localUser === undefined ? undefined : this.#host.access.roles.get(localUser);
-    if (localRole !== undefined) this.#become(localRole);
-    const isRequired = this.#host.access.isRequired && localRole === undefined;
+    const { access } = this.#host;
+    // A driver without credentials gives up when it is asked for them, so a certificate has to count before that.
+    const role =
+      localUser === undefined ? access.logInByCertificate(originOf(this.#socket), 'cql') : access.roles.get(localUser);
+    if (role !== undefined) this.#become(role);
+    const isRequired = access.isRequired && role === undefined;
     if (isRequired) this.#respond(stream, Opcode.authenticate, (writer) => writer.string(PASSWORD_AUTHENTICATOR));
     else this.#respond(stream, Opcode.ready, () => undefined);
     this.#state = isRequired ? 'authenticating' : 'ready';
@@ -334,7 +338,7 @@ export class Connection implements Requester, AnswerOwner {
 
   #become(role: Role): void {
     this.user = role.name;
-    this.#role = role;
+    this.#login = loginAt(this.#socket, role);
     this.#host.lobby.leave(this);
   }
 
@@ -347,7 +351,7 @@ export class Connection implements Requester, AnswerOwner {
       throw new CqlError(ErrorCode.badCredentials, 'Provided username and/or password are incorrect');
     }
     this.#requests += 1;
-    this.#host.access.authenticate(user, password, this.remote, 'cql').then(
+    this.#host.access.authenticate(user, password, originOf(this.#socket), 'cql').then(
       (result) => {
         this.#requests -= 1;
         if (typeof result === 'object') {

@@ -8,8 +8,10 @@
  *    one at a time, so a new name is seen before streaming can begin under it.
  * 3. A slot is marked for copying to the standbys before it is streamed.
  */
+
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import type { Login } from '../../../cluster/access/login-rules.ts';
 import type { NodeId } from '../../../cluster/view.ts';
 import {
   connectionEnded,
@@ -67,6 +69,7 @@ const STREAMS_SLOT = /^\s*START_REPLICATION\s+SLOT\s+("\w+"|\w+)\s+LOGICAL\b/i;
 const TABLE_SYNC_SLOT = /^pg_\d+_sync_/;
 
 export interface ConsumerStart {
+  readonly login: Login | null;
   readonly socket: Socket;
   readonly options: StartupOptions;
   readonly processId: number;
@@ -75,6 +78,7 @@ export interface ConsumerStart {
 }
 
 export class ConsumerSession {
+  readonly login: Login | null;
   readonly processId: number;
   readonly user: string;
   readonly database: string;
@@ -105,6 +109,7 @@ export class ConsumerSession {
     this.#start = start;
     this.#socket = start.socket;
     this.processId = start.processId;
+    this.login = start.login;
     this.user = start.options.user;
     this.database = start.options.database;
     this.node = host.routes.primary;

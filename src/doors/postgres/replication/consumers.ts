@@ -1,5 +1,7 @@
 /** The logical replication connections of this gateway. Each ends with its primary's epoch, and with any change of its role. */
+
 import type { Socket } from 'node:net';
+import type { Login } from '../../../cluster/access/login-rules.ts';
 import { connectionEnded, noReplicationOnStandby, roleRemoved } from '../errors.ts';
 import { QuorumWait } from '../pool/quorum-wait.ts';
 import { RoleWatch } from '../roles/role-watch.ts';
@@ -20,9 +22,10 @@ export class Consumers {
   }
 
   /** The client has logged in. `first`: what it has sent since. */
-  begin(socket: Socket, options: StartupOptions, processId: number, first: Buffer): void {
+  begin(socket: Socket, options: StartupOptions, processId: number, first: Buffer, login: Login | null): void {
     const session = new ConsumerSession(this.#host, {
       socket,
+      login,
       options,
       processId,
       waits: this.#waits,

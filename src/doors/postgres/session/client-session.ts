@@ -14,6 +14,7 @@
 
 import type { Socket } from 'node:net';
 import { readDirectly } from '../../../base/direct-socket.ts';
+import type { Login } from '../../../cluster/access/login-rules.ts';
 import {
   cancelled,
   connectionEnded,
@@ -65,6 +66,7 @@ const AFTER_LOGIN_TRIGGER = Due.survey | Due.settings | Leaves.settings | Leaves
 
 export interface SessionStart extends Welcomed {
   readonly socket: Socket;
+  readonly login: Login | null;
   readonly pool: Pool;
   readonly processId: number;
   readonly key: Buffer;
@@ -76,6 +78,7 @@ export interface SessionStart extends Welcomed {
 export class ClientSession implements Served, SendingSession, AnsweredSession, WaitingSession, SettlingSession {
   readonly pool: Pool;
   readonly processId: number;
+  readonly login: Login | null;
   readonly identity: ClientIdentity;
   readonly key: Buffer;
   readonly mode: PoolMode;
@@ -113,6 +116,7 @@ export class ClientSession implements Served, SendingSession, AnsweredSession, W
     this.processId = start.processId;
     this.identity = { processId: start.processId, knowsBackendId: false };
     this.key = start.key;
+    this.login = start.login;
     this.mode = start.mode;
     this.statements = new StatementNames(host.prepared);
     this.commands = new CommandTracker(this);

@@ -2,7 +2,7 @@
  * A client from its first byte to the end of its log-in.
  *
  *   start-up packet: (TLS | GSS refused)* -> cancel request -> end
- *                                        \-> start-up -> (SCRAM | MD5) -> session
+ *                                        \-> start-up -> (SCRAM | MD5 | nothing, after a certificate) -> session
  *
  * A client without TLS may be told anything by anybody in between, so what came in clear together with the wish for TLS ends the
  * connection (CVE-2021-23222).
@@ -10,15 +10,18 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { originOf } from '../../../base/client-origin.ts';
 import type { Timer } from '../../../base/clock.ts';
+import { needsOnlyCertificate, objectionTo, type Login as UserLogin } from '../../../cluster/access/login-rules.ts';
 import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
-import { localUserOf } from '../../common/local-socket.ts';
+import { localUserOf, loginAt } from '../../common/local-socket.ts';
 import {
   connectDenied,
   databaseIsFull,
   type Failure,
+  loginEnded,
   noReplicationOnStandby,
   noServer,
   noUserName,
@@ -101,6 +104,10 @@ export class Login {
   #md5Salt: Buffer = NOTHING;
   /** What the exchange goes by; undefined where that is a decoy. */
   #verifier: ScramVerifier | undefined;
+  /** A rule forbids this login, which goes on like that of an unknown user. */
+  #isObjected = false;
+  /** Null where nobody has to say who they are. */
+  #login: UserLogin | null = null;
   #applicant: Applicant | null = null;
   /** Where it has applied. */
   #asked: GroupGateway | null = null;
@@ -121,6 +128,13 @@ export class Login {
   /** The session that is about to begin; null while nobody has logged in. */
   get starting(): Pick<StartupOptions, 'user' | 'database'> | null {
     return this.#state === 'starting' ? this.#options : null;
+  }
+
+  /** Roles or certificates have changed, maybe while it waits for a server. */
+  accessChanged(): void {
+    const login = this.#login;
+    if (this.#state === 'starting' && login !== null && this.#host.access.hasEnded(login))
+      this.#refuse(loginEnded(login.role.name));
   }
 
   destroy(): void {
@@ -265,6 +279,16 @@ export class Login {
       this.#begin([AUTHENTICATION_OK]);
       return;
     }
+    const role = access.roles.get(options.user);
+    const origin = originOf(this.#socket);
+    this.#isObjected = objectionTo(role, origin) !== null;
+    // A client without a password hangs up when it is asked for one, so the refusal is logged now.
+    if (this.#isObjected) access.noteRefusal(options.user, origin, 'postgres');
+    else if (role !== undefined && needsOnlyCertificate(role) && access.mayLogIn(role)) {
+      access.noteSuccess(options.user, this.#from);
+      this.#begin([AUTHENTICATION_OK]);
+      return;
+    }
     this.#verifier = this.#verifierOf(options.user);
     if (this.#verifier?.md5 !== undefined) {
       this.#md5Salt = randomBytes(MD5_SALT_BYTES);
@@ -279,11 +303,12 @@ export class Login {
     this.#socket.write(AUTHENTICATION_SCRAM);
   }
 
-  /** Undefined for who may not log in now. */
+  /** Undefined for who may not log in now, or from here. */
   #verifierOf(user: string): ScramVerifier | undefined {
     const { access } = this.#host;
     const role = access.roles.get(user);
-    return role !== undefined && access.mayLogIn(role) ? role.passwords.at(-1) : undefined;
+    const mayLogIn = role !== undefined && access.mayLogIn(role) && objectionTo(role, originOf(this.#socket)) === null;
+    return mayLogIn ? role.passwords.at(-1) : undefined;
   }
 
   #objection(options: StartupOptions | null): Failure | null {
@@ -342,7 +367,7 @@ export class Login {
     }
     statistics.loginsFailed += 1;
     statistics.monitor.failed('denied');
-    access.noteFailure(user, this.#from, 'postgres');
+    access.noteFailure(user, this.#from, 'postgres', this.#isObjected);
     this.#refuse(passwordFailed(user));
   }
 
@@ -365,6 +390,7 @@ export class Login {
       database: options.database,
     });
     const role = this.#host.access.roles.get(user);
+    if (role !== undefined && this.#host.access.isRequired) this.#login = loginAt(this.#socket, role);
     const goOn = (): void => this.#checkLimit(role, words, options);
     const { roles } = this.#database.group;
     if (role === undefined || role.postgres !== undefined) roles.whenCurrent(goOn);
@@ -430,6 +456,7 @@ export class Login {
         { ...options, database: database.database },
         this.#host.nextProcessId(),
         this.#received,
+        this.#login,
       );
       return;
     }
@@ -454,6 +481,7 @@ export class Login {
       this.#run(words, database, {
         ...welcomed,
         socket: this.#socket,
+        login: this.#login,
         pool,
         processId: this.#host.nextProcessId(),
         key: randomBytes(this.#minor >= 2 ? LONG_KEY_BYTES : KEY_BYTES),

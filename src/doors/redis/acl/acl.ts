@@ -2,8 +2,10 @@
  * Users of the Redis door: the cluster's roles with the rules that Redis knows. `default` is whom connections are that have not
  * said who they are; where the cluster has no such role it may do everything if nobody is asked, and nothing otherwise.
  */
+import type { Origin } from '../../../base/client-origin.ts';
 import type { AccessControl } from '../../../cluster/access/access-control.ts';
 import { DEFAULT_REDIS_USER } from '../../../cluster/access/first-users.ts';
+import { objectionTo } from '../../../cluster/access/login-rules.ts';
 import { hashesOf, hashOfPassword } from '../../../cluster/access/password-hashes.ts';
 import { newRole } from '../../../cluster/access/role.ts';
 import { isPasswordOf, makeVerifier } from '../../../cluster/access/scram.ts';
@@ -38,7 +40,7 @@ export class Acl<Connection> {
     for (const command of table.all()) visit(command);
   }
 
-  /** Whether a connection is the default user without a word. */
+  /** Whether a connection is the default user without a word, where that user's rules allow it. */
   get isOpen(): boolean {
     this.#refresh();
     return this.#isOpen;
@@ -79,17 +81,29 @@ export class Acl<Connection> {
     return permissions;
   }
 
-  /** Resolves with whether the user may come in. `from`: the client's address. */
-  async authenticate(name: string, password: string, from: string): Promise<boolean> {
-    if (this.needsNoPassword(name)) {
-      this.access.audit?.record({ event: 'login', door: 'redis', user: name, from });
+  /** Resolves with whether the user may come in. */
+  async authenticate(name: string, password: string, origin: Origin): Promise<boolean> {
+    if (this.takesAnyPassword(name, origin)) {
+      this.access.audit?.record({ event: 'login', door: 'redis', user: name, from: origin.address });
       return true;
     }
-    const result = await this.access.authenticate(name, password, from, 'redis');
+    const result = await this.access.authenticate(name, password, origin, 'redis');
     return typeof result === 'object';
   }
 
-  needsNoPassword(name: string): boolean {
+  /** The error for a command without a login. Where only a rule keeps the client from being the default user, that is a refused login. */
+  refuseStranger(origin: Origin): string {
+    if (this.isOpen && !this.takesAnyPassword(DEFAULT_REDIS_USER, origin))
+      this.access.noteRefusal(DEFAULT_REDIS_USER, origin, 'redis');
+    return 'NOAUTH Authentication required.';
+  }
+
+  /** `nopass` stands in for the password, and for no other rule. */
+  takesAnyPassword(name: string, origin: Origin): boolean {
+    return this.#needsNoPassword(name) && objectionTo(this.access.roles.get(name), origin) === null;
+  }
+
+  #needsNoPassword(name: string): boolean {
     const role = this.access.roles.get(name);
     if (role !== undefined && !this.access.mayLogIn(role)) return false;
     const user = this.user(name);
@@ -165,7 +179,7 @@ export class Acl<Connection> {
     if (version === this.#version) return;
     this.#version = version;
     this.#permissions.clear();
-    this.#isOpen = this.needsNoPassword(DEFAULT_REDIS_USER);
+    this.#isOpen = this.#needsNoPassword(DEFAULT_REDIS_USER);
   }
 }
 

@@ -83,12 +83,15 @@ function authenticate(
     connection.becomeUser(user);
     then();
   };
-  if (acl.access.recognize(user, password, connection.remoteHost, 'redis') || acl.needsNoPassword(user)) {
+  if (
+    acl.access.recognize(user, password, connection.origin, 'redis') ||
+    acl.takesAnyPassword(user, connection.origin)
+  ) {
     comeIn();
     return;
   }
   acl
-    .authenticate(user, password, connection.remoteHost)
+    .authenticate(user, password, connection.origin)
     .then((isRight) => {
       if (isRight) comeIn();
       else {

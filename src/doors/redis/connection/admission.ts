@@ -84,7 +84,7 @@ export class Admission {
 
   #refusalOf(command: ConnectionCommand, request: Request): string | undefined {
     const connection = this.#connection;
-    if (!connection.authenticated && command.needsAuth) return 'NOAUTH Authentication required.';
+    if (!connection.authenticated && command.needsAuth) return connection.door.acl.refuseStranger(connection.origin);
     const refusal = connection.refusalOf(command, request);
     if (refusal !== undefined) return refusal;
     if (!connection.isListening || connection.resp3 || WHILE_LISTENING.has(command.fullName)) return undefined;

@@ -1,5 +1,9 @@
 /** Who a connection is, and what that user may do. */
+import type { Socket } from 'node:net';
+import { type Origin, originOf } from '../../../base/client-origin.ts';
+import { objectionTo } from '../../../cluster/access/login-rules.ts';
 import type { Role } from '../../../cluster/access/role.ts';
+import { localUserOf } from '../../common/local-socket.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
 import type { Denial, Permissions } from '../acl/permissions.ts';
 import { Request } from '../protocol/request.ts';
@@ -13,19 +17,28 @@ export class Authentication {
   expectedSince_ms = Number.POSITIVE_INFINITY;
   /** Null: everything is allowed. */
   permissions: Permissions | null = null;
+  readonly origin: Origin;
   readonly #door: DoorServices;
+  readonly #isLocal: boolean;
   /** As it was at the log-in; the default user may have none. */
   #role: Role | undefined;
 
-  constructor(door: DoorServices) {
+  constructor(door: DoorServices, socket: Socket) {
     this.#door = door;
+    this.origin = originOf(socket);
+    this.#isLocal = localUserOf(socket) !== undefined;
   }
 
-  /** Back to the default user. `isLoading`: nobody can log in yet. */
+  /** Back to the user of its certificate, or else the default user. `isLoading`: nobody can log in yet. */
   reset(isLoading: boolean): void {
     const { acl, clock } = this.#door;
+    const certified = isLoading ? undefined : acl.access.logInByCertificate(this.origin, 'redis');
+    if (certified !== undefined) {
+      this.logIn(certified.name);
+      return;
+    }
     this.user = DEFAULT_REDIS_USER;
-    this.isAuthenticated = acl.isOpen;
+    this.isAuthenticated = acl.isOpen && this.#mayBeDefault();
     this.#role = undefined;
     if (this.isAuthenticated || isLoading) this.expectedSince_ms = Number.POSITIVE_INFINITY;
     else this.expectedSince_ms = Math.min(this.expectedSince_ms, clock.monotonic_ms());
@@ -41,11 +54,19 @@ export class Authentication {
     return this.refresh();
   }
 
-  /** Takes the user's present rights. False when the user is gone. */
+  #mayBeDefault(): boolean {
+    return this.#isLocal || objectionTo(this.#door.acl.access.roles.get(DEFAULT_REDIS_USER), this.origin) === null;
+  }
+
+  /** Takes the user's present rights. False when the user is gone, or the rules end this session. */
   refresh(): boolean {
     const { acl } = this.#door;
-    const isRemoved = this.#role !== undefined && acl.access.isRemoved(this.#role);
-    const permissions = isRemoved ? undefined : acl.permissionsOf(this.user);
+    const role = this.#role;
+    const hasEnded =
+      role === undefined
+        ? this.isAuthenticated && !this.#mayBeDefault()
+        : acl.access.hasEnded({ role, origin: this.#isLocal ? null : this.origin });
+    const permissions = hasEnded ? undefined : acl.permissionsOf(this.user);
     if (permissions !== undefined) this.permissions = permissions;
     return permissions !== undefined;
   }

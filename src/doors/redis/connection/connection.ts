@@ -15,6 +15,7 @@
  */
 
 import type { Socket } from 'node:net';
+import type { Origin } from '../../../base/client-origin.ts';
 import { readDirectly } from '../../../base/direct-socket.ts';
 import type { Lobby } from '../../../base/lobby.ts';
 import { unpooled } from '../../../base/slab.ts';
@@ -151,7 +152,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     const configuration = host.door.configuration;
     this.#parser = new RespParser(configuration);
     this.order = new CommandOrder(host.door.executor, kind === 'cluster');
-    this.#authentication = new Authentication(host.door);
+    this.#authentication = new Authentication(host.door, socket);
     this.#beNobody();
     this.#transaction = new TransactionState(this);
     this.#admission = new Admission(this, this.#transaction);
@@ -170,6 +171,10 @@ export class Connection implements DispatchContext, Waiter, Listener {
 
   get user(): string {
     return this.#authentication.user;
+  }
+
+  get origin(): Origin {
+    return this.#authentication.origin;
   }
 
   get authenticated(): boolean {
@@ -717,7 +722,7 @@ export class Connection implements DispatchContext, Waiter, Listener {
     if (!exists) this.closeAfterReplies();
   }
 
-  /** Roles have changed. A user who is gone has nothing left to do here. */
+  /** Roles have changed. A user who is gone, or forbidden from here, has nothing left to do here. */
   accessChanged(): void {
     if (!this.authenticated || this.isLoading) {
       this.#beNobody();

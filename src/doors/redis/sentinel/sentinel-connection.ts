@@ -42,7 +42,7 @@ export class SentinelConnection implements BufferingClient {
     this.#socket = socket;
     this.#id = id;
     this.#onLogin = onLogin;
-    this.login = new Authentication(sentinel.door);
+    this.login = new Authentication(sentinel.door, socket);
     this.login.reset(false);
     socket.on('error', () => undefined);
     socket.on('end', () => void this.#serve());
@@ -116,7 +116,7 @@ export class SentinelConnection implements BufferingClient {
 
   #run(command: string, request: Request): Promise<void> | void {
     if (!this.login.isAuthenticated && !BEFORE_LOGIN.includes(command))
-      throw replyError('NOAUTH Authentication required.');
+      throw replyError(this.#sentinel.door.acl.refuseStranger(this.login.origin));
     if (request.count > 1 + SUBSCRIPTIONS_MAX) throw replyError(`ERR at most ${SUBSCRIPTIONS_MAX} arguments`);
     const words = request.rest(1).map((bytes) => bytes.latin1Slice());
     const upper = words.map((word) => word.toUpperCase());
@@ -203,7 +203,7 @@ export class SentinelConnection implements BufferingClient {
       this.destroy();
       throw replyError(`CLUSTERDOWN ${NO_LEASE_TEXT}`);
     }
-    const isRight = await acl.authenticate(user, password, this.#socket.remoteAddress ?? '');
+    const isRight = await acl.authenticate(user, password, this.login.origin);
     if (!isRight) {
       acl.log.add({ reason: 'auth', context: 'toplevel', object: 'AUTH', username: user, client: this.#clientLine() });
       throw replyError(ErrorText.wrongPassword);

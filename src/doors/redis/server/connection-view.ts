@@ -1,5 +1,6 @@
 /** What commands see of the connection they came by, and of the door. Types only, so that commands depend on no class. */
 
+import type { Origin } from '../../../base/client-origin.ts';
 import type { Clock } from '../../../base/clock.ts';
 import type { Logger } from '../../../base/log.ts';
 import type { Prng } from '../../../base/prng.ts';
@@ -69,6 +70,7 @@ export interface ClientConnection extends Requester {
   readonly remote: string;
   /** The same without the port. */
   readonly remoteHost: string;
+  readonly origin: Origin;
   readonly local: string;
   /** Wall clock at the start, milliseconds. */
   readonly created_ms: number;

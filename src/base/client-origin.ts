@@ -1,0 +1,46 @@
+/** What is known of a client before its first word: where it comes from, and which certificate it has shown. */
+import type { Socket } from 'node:net';
+
+/** Why a certificate proves nothing. */
+export type CertificateFlaw = 'foreign' | 'expired' | 'revoked';
+
+export interface ClientCertificate {
+  /** Its common names, and its alternative names for DNS and URIs. Anybody can claim them in a certificate with a flaw. */
+  readonly names: readonly string[];
+  /** By the node's present files. That it expires while its connection is open is no flaw. */
+  flaw(): CertificateFlaw | null;
+}
+
+export interface Origin {
+  /** Without the port. Behind a balancer, that of the real client. */
+  readonly address: string;
+  readonly certificate?: ClientCertificate | undefined;
+}
+
+/** The far end of a connection. */
+export interface Endpoint {
+  readonly address: string;
+  readonly port: number;
+}
+
+const certificates = new WeakMap<object, ClientCertificate>();
+const proxied = new WeakSet<object>();
+
+export function originOf(socket: Socket): Origin {
+  return { address: socket.remoteAddress ?? '', certificate: certificates.get(socket) };
+}
+
+export function noteCertificate(socket: Socket, certificate: ClientCertificate): void {
+  certificates.set(socket, certificate);
+}
+
+/** From now on the socket names that client as its far end, to the rules, the logs and the lists of clients alike. */
+export function noteProxied(socket: Socket, { address, port }: Endpoint): void {
+  proxied.add(socket);
+  Object.defineProperties(socket, { remoteAddress: { value: address }, remotePort: { value: port } });
+}
+
+/** Its address is a balancer's word, so it is never a caller on this machine. */
+export function isProxied(socket: object): boolean {
+  return proxied.has(socket);
+}
