@@ -214,10 +214,13 @@ function Users() {
   );
 }
 
-function UserName({ user: { name, superuser, login, hasPassword, memberOf } }: { readonly user: UserRow }) {
+function UserName({ user }: { readonly user: UserRow }) {
+  const { name, superuser, login, hasPassword, memberOf, certificate, networks } = user;
   const facts = [
     superuser ? 'Superuser' : login ? 'User' : 'Role',
-    login && !hasPassword && 'no password',
+    login && !hasPassword && certificate?.withPassword !== false && 'no password',
+    certificate && `needs the certificate "${certificate.name}"${certificate.withPassword ? ' and a password' : ''}`,
+    networks && `only from ${networks.join(' or ')}`,
     memberOf.length > 0 && `member of ${memberOf.join(', ')}`,
   ];
   return (

@@ -22,14 +22,24 @@ const SHOWN = [
   'giveUpPostgres',
   'write',
   'force',
+  'superuser',
+  'certificate',
+  'proof',
+  'certificateName',
+  'networks',
 ];
 
 const AUDITED_BACKUP_PATHS = ['/api/backup/restore-begin', '/api/backup/standby-command'];
 
 export function auditedArguments(body: RouteRequest['body']): object {
   return Object.fromEntries(
-    SHOWN.filter((name) => name in body && typeof body[name] !== 'object').map((name) => [name, body[name]]),
+    SHOWN.filter((name) => name in body && isPlain(body[name])).map((name) => [name, body[name]]),
   );
+}
+
+/** An object could hide anything under a name that is shown. */
+function isPlain(value: unknown): boolean {
+  return Array.isArray(value) ? value.every((each) => typeof each === 'string') : typeof value !== 'object';
 }
 
 /** A backup sends many messages a second, and changes nothing; a restore or a change of role begins with one of its own. A refusal always counts. */

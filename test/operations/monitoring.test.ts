@@ -80,6 +80,7 @@ describe.skipIf(!hasPostgres)(`a cluster${needsPostgres}`, () => {
       'shared-machines',
       'no-login',
       'default-password',
+      'superuser-networks',
       'no-application-user',
       'plain-clients',
       'plain-peers',

@@ -167,6 +167,21 @@ describe.skipIf(!canRun)(`the manual${needs(canRun, 'PostgreSQL, cqlsh, redis-cl
     expect(await shell.run(security.next('The admin port'))).toContain('"app"');
   });
 
+  test('limits a user to networks, and adds one who logs in by certificate', async () => {
+    expect(await shell.run(security.next('Rules by address'))).toContain('10.0.1.0/24, 2001:db8:1::/48');
+    await shell.run(security.next('Login by certificate'));
+    for (const machine of [1, 2, 3]) {
+      const tls = join(shell.localized('/etc/folkmoot', machine), 'tls');
+      await cp(join(folder, 'certs', hostOf(machine)), tls, { recursive: true });
+      await nodes.get(machine)?.printed(/new certificates are in use/, WAIT.timeout);
+    }
+    await shell.run(security.next('Login by certificate'));
+    const own = 'sslcert=certs/clients/orders/client.crt sslkey=certs/clients/orders/client.key';
+    const asked = `PGPASSWORD= psql -w -At "host=10.0.0.2 user=orders dbname=shop ${own}" -c "SELECT current_user"`;
+    expect(await shell.run(asked)).toBe('orders\n');
+    await shell.run('folkmoot user needs app password');
+  });
+
   test('finds no error in the cluster', async () => {
     // Exit code 3 is for warnings, which a test machine earns.
     const listing = `${monitoring.next('What is wrong now').trim()} || [ $? = 3 ]`;

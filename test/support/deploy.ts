@@ -11,7 +11,7 @@ export const PASSWORD = 'only-for-this-test';
 /** Values that reach the branches of the chart which its defaults do not. */
 export const ALL_VALUES = [
   '--set=image.repository=example.test/folkmoot,image.pullSecrets={registry},replicas=5,processes=3,postgres=false,ipv6=true',
-  '--set=existingSecret=mine,tlsSecret=tls,environmentSecret=keys,storage.className=fast,onePodPerMachine=false,external.domain=db.example.test',
+  '--set=existingSecret=mine,tlsSecret=tls,clientCaSecret=clients,environmentSecret=keys,storage.className=fast,onePodPerMachine=false,external.domain=db.example.test',
   '--set=s3.webIdentityAudience=sts,s3.standbyCredentialsSecret=other,serviceAccountName=db',
   '--set-json=options={"standby-of":"s3://backups/east","backup-to":"s3://backups/shop","seal-every-ms":3600000},networkPolicy.adminFrom=[{"namespaceSelector":{}}]',
 ];

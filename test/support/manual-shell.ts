@@ -81,6 +81,7 @@ export class ManualShell {
       .replaceAll(':7070', `:${this.#ports.admin}`)
       .replaceAll('/etc/folkmoot', join(this.#folder, `etc-${machine}`))
       .replaceAll('/var/lib/folkmoot', join(this.#folder, `data-${machine}`))
+      .replaceAll('/var/log/folkmoot', join(this.#folder, `etc-${machine}`))
       .replaceAll('/mnt/shared', join(this.#folder, 'shared'))
       .replaceAll('/mnt/backups', join(this.#folder, 'backups'))
       .replace(/\d{4}-\d\d-\d\dT[\d:]+Z/, new Date().toISOString());

@@ -20,6 +20,8 @@ superuser: admin
 existingSecret: ""
 # A Secret with ca.crt, tls.crt and tls.key, as cert-manager writes it. The certificate is for *.NAME-nodes.NAMESPACE.svc and the Service.
 tlsSecret: ""
+# Beside tlsSecret: a Secret with ca.crt, the authority of the certificates that users log in with, and perhaps its revocation list ca.crl.
+clientCaSecret: ""
 
 # Further options of "folkmoot start", such as {backup-to: "s3://backups/shop"}. With standby-of the cluster is a standby.
 # A bucket that demands encryption needs s3-encryption, and perhaps s3-kms-key.

@@ -169,6 +169,14 @@ spec:
                   items:
                     - {key: peers.key, path: peers.key}
                     - {key: revoked, path: revoked}
+              {{- with $.Values.clientCaSecret }}
+              - secret:
+                  name: {{ . | quote }}
+                  optional: true
+                  items:
+                    - {key: ca.crt, path: client-ca.crt}
+                    - {key: ca.crl, path: client-ca.crl}
+              {{- end }}
         {{- end }}
         {{- if $hasS3Files }}
         - name: s3
