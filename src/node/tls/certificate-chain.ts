@@ -1,5 +1,6 @@
 /** The way from a node's certificate to an authority, through the intermediates and bundles that a company's CA gives out. */
 import type { X509Certificate } from 'node:crypto';
+import { decodeText } from '../../base/decode-text.ts';
 
 const LENGTH_MAX = 8;
 /**
@@ -15,8 +16,17 @@ export function isOfNode({ subject }: { readonly subject?: { readonly OU?: unkno
 
 /** The certificates of a file, each with its markers; the whole file if it has none, which may be DER. */
 export function pemBlocks(bytes: Buffer, label = 'CERTIFICATE'): Buffer[] {
-  const blocks = bytes.toString('latin1').match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, 'g'));
+  const blocks = decodeText(bytes).match(new RegExp(`-----BEGIN ${label}-----[^-]+-----END ${label}-----`, 'g'));
   return blocks?.map((block) => Buffer.from(block, 'latin1')) ?? [bytes];
+}
+
+/** The same, but throws for a file that ends within a block, as one does while it is being copied. */
+export function wholePemBlocks(bytes: Buffer, label = 'CERTIFICATE'): Buffer[] {
+  const blocks = pemBlocks(bytes, label);
+  const text = decodeText(bytes);
+  const isCut = text.split(`-----BEGIN ${label}`).length - 1 > blocks.length;
+  if (isCut && blocks[0] !== bytes) throw new Error('it is cut short');
+  return blocks;
 }
 
 /** From `own` up to a self-signed one of `trusted`: the chain that lasts longest. Null when there is none. */
@@ -32,6 +42,22 @@ export function chainOf(
     return issuers.flatMap((issuer) => extend([...chain, issuer], issuer));
   };
   return extend([own], own).sort((a, b) => endOf(b) - endOf(a))[0] ?? null;
+}
+
+/**
+ * `own` and all that have signed it, directly or not; null unless a root of `trusted` is among them. `shown` come from the other side,
+ * which may have made them up.
+ */
+export function withSigners(
+  own: X509Certificate,
+  shown: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate[] | null {
+  const candidates = [...trusted, ...shown.slice(0, LENGTH_MAX).filter(({ ca }) => ca)];
+  const found = new Set([own]);
+  for (const last of found)
+    for (const each of candidates) if (!found.has(each) && isIssued(last, each)) found.add(each);
+  return trusted.some((each) => found.has(each) && isIssued(each, each)) ? [...found] : null;
 }
 
 /** When its first certificate expires. */

@@ -11,7 +11,7 @@ import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Seal } from '../../cluster/liveness/liveness.ts';
-import { chainOf, endOf, isOfNode, NODE_UNIT, pemBlocks } from './certificate-chain.ts';
+import { chainOf, endOf, isOfNode, NODE_UNIT, pemBlocks, wholePemBlocks } from './certificate-chain.ts';
 import { CLIENT_CA_FILE, CLIENT_CRL_FILE, type ClientAuthority } from './client-authority.ts';
 import { RevocationList } from './revocation-list.ts';
 import { isRevoked, REVOKED_FILE, type Revocations, readRevocations } from './revocations.ts';
@@ -238,7 +238,7 @@ export function readCertificates(folder: string, defaultPeersKey = (): string =>
 
 function readClientAuthority(folder: string): ClientAuthority | null {
   if (!existsSync(join(folder, CLIENT_CA_FILE))) return null;
-  const trusted = parseCertificates(folder, CLIENT_CA_FILE, readIn(folder, CLIENT_CA_FILE));
+  const trusted = parseCertificates(folder, CLIENT_CA_FILE, readIn(folder, CLIENT_CA_FILE), wholePemBlocks);
   if (!trusted.some((each) => chainOf(each, [], trusted) !== null))
     throw unusable(
       `${join(folder, CLIENT_CA_FILE)} has no root certificate`,
@@ -265,9 +265,9 @@ function readIn(folder: string, name: string): Buffer {
   }
 }
 
-function parseCertificates(folder: string, name: string, bytes: Buffer): X509Certificate[] {
+function parseCertificates(folder: string, name: string, bytes: Buffer, blocksOf = pemBlocks): X509Certificate[] {
   try {
-    return pemBlocks(bytes).map((block) => new X509Certificate(block));
+    return blocksOf(bytes).map((block) => new X509Certificate(block));
   } catch (error) {
     throw unusable(
       `${join(folder, name)} is not a certificate: ${messageOf(error)}`,

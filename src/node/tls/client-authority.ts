@@ -2,10 +2,10 @@
  * Whose certificates clients may log in with: `client-ca.crt` in a node's TLS folder, less what `client-ca.crl` revokes. OpenSSL checks
  * the chain in the handshake. Revocations are checked here, since they also end open connections.
  */
-import { X509Certificate } from 'node:crypto';
+import { hash, X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
 import type { CertificateFlaw, ClientCertificate } from '../../base/client-origin.ts';
-import { chainOf, isOfNode } from './certificate-chain.ts';
+import { isOfNode, withSigners } from './certificate-chain.ts';
 import type { RevocationList } from './revocation-list.ts';
 
 export const CLIENT_CA_FILE = 'client-ca.crt';
@@ -16,15 +16,13 @@ export interface ClientAuthority {
   readonly revoked: RevocationList;
 }
 
-/** What is kept of each certificate of a chain, from the client's own upwards. */
-type Link = Pick<DetailedPeerCertificate, 'raw' | 'serialNumber'>;
+/** Many connections show one chain, and all are judged again at once when the files change. */
+const verdicts = new WeakMap<ClientAuthority, Map<string, CertificateFlaw | null>>();
+const VERDICTS_MAX = 10_000;
 
-/**
- * Undefined if the client has shown none. The handshake went by `verifiedBy`, and `authority` gives the one in use at the moment.
- */
+/** Undefined if the client has shown none. `authority` gives the one in use at the moment. */
 export function certificateOf(
   socket: TLSSocket,
-  verifiedBy: ClientAuthority,
   authority: () => ClientAuthority | null,
 ): ClientCertificate | undefined {
   const own = socket.getPeerCertificate(true);
@@ -40,7 +38,7 @@ export function certificateOf(
     names,
     flaw: () => {
       const current = authority();
-      if (current !== judgedBy) flaw = laterFlaw(chain, current, current === verifiedBy);
+      if (current !== judgedBy) flaw = laterFlaw(chain, current);
       judgedBy = current;
       return flaw;
     },
@@ -55,21 +53,30 @@ function handshakeFlaw(socket: TLSSocket): CertificateFlaw | null {
   return error.code === 'CERT_HAS_EXPIRED' || error.code === 'CERT_NOT_YET_VALID' ? 'expired' : 'foreign';
 }
 
-/** Of a chain that has passed its handshake. `isVerified`: under this very authority. */
-function laterFlaw(
-  chain: readonly Link[],
-  authority: ClientAuthority | null,
-  isVerified: boolean,
-): CertificateFlaw | null {
+/** Of a chain that has passed its handshake. */
+function laterFlaw(chain: readonly Buffer[], authority: ClientAuthority | null): CertificateFlaw | null {
   if (authority === null) return 'foreign';
-  if (chain.some(({ raw, serialNumber }) => authority.revoked.has(serialNumber, raw))) return 'revoked';
-  if (isVerified) return null;
-  const [own, ...issuers] = chain.map(({ raw }) => new X509Certificate(raw)) as [X509Certificate];
-  return chainOf(own, issuers, authority.trusted) === null ? 'foreign' : null;
+  const known = verdicts.get(authority) ?? new Map<string, CertificateFlaw | null>();
+  verdicts.set(authority, known);
+  const key = hash('sha256', Buffer.concat(chain), 'base64');
+  if (!known.has(key)) {
+    if (known.size >= VERDICTS_MAX) known.clear();
+    known.set(key, flawOf(chain, authority));
+  }
+  return known.get(key) ?? null;
 }
 
-function linksOf(own: DetailedPeerCertificate): Link[] {
-  const links: Link[] = [];
+/** Node.js links what the client has sent by names alone, so that need not be the chain that OpenSSL has verified. */
+function flawOf(chain: readonly Buffer[], { trusted, revoked }: ClientAuthority): CertificateFlaw | null {
+  const [own, ...shown] = chain.map((raw) => new X509Certificate(raw)) as [X509Certificate];
+  const signed = withSigners(own, shown, trusted);
+  if (signed === null) return 'foreign';
+  return signed.some(({ raw }) => revoked.has(raw)) ? 'revoked' : null;
+}
+
+/** As DER, from the client's own upwards. */
+function linksOf(own: DetailedPeerCertificate): Buffer[] {
+  const links: Buffer[] = [];
   const seen = new Set<DetailedPeerCertificate>();
   // A root is its own issuer.
   for (
@@ -78,7 +85,7 @@ function linksOf(own: DetailedPeerCertificate): Link[] {
     each = each.issuerCertificate
   ) {
     seen.add(each);
-    links.push({ raw: each.raw, serialNumber: each.serialNumber });
+    links.push(each.raw);
   }
   return links;
 }

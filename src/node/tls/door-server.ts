@@ -102,7 +102,7 @@ export function secure(
   tls.once('secure', () => {
     clearTimeout(deadline);
     tls.off('error', ignore);
-    const shown = clientAuthority && certificateOf(tls, clientAuthority, () => certificates.current.clientAuthority);
+    const shown = clientAuthority && certificateOf(tls, () => certificates.current.clientAuthority);
     if (shown) noteCertificate(tls, shown);
     onSocket(tls);
   });

@@ -11,7 +11,7 @@ import { decodeText } from '../../base/decode-text.ts';
 import { FolkmootError } from '../../base/errors.ts';
 import { CLIENT_CA_FILE, CLIENT_CRL_FILE } from './client-authority.ts';
 import { ALGORITHM, type Authority, authorityFor, BACKDATED_MS, issue } from './issuing.ts';
-import { plainSerial } from './revocation-list.ts';
+import { plainSerial, revocationDates } from './revocation-list.ts';
 
 const CLIENTS_AUTHORITY = { stem: 'client-ca', name: 'CN=Folkmoot clients' };
 const ISSUED_FILE = 'client-ca.issued';
@@ -70,9 +70,8 @@ function serialsOf(folder: string, wanted: string): string[] {
 }
 
 async function addToList(path: string, { certificate, key }: Authority, serials: readonly string[]): Promise<void> {
-  const before = existsSync(path) ? new x509.X509Crl(readFileSync(path, 'utf8')).entries : [];
-  const dates = new Map(serials.map((serial) => [serial, new Date()]));
-  for (const { serialNumber, revocationDate } of before) dates.set(plainSerial(serialNumber), revocationDate);
+  const before = existsSync(path) ? revocationDates(readFileSync(path)) : [];
+  const dates = new Map([...serials.map((serial) => [serial, new Date()] as const), ...before]);
   const list = await x509.X509CrlGenerator.create({
     issuer: certificate.subject,
     nextUpdate: certificate.notAfter,
