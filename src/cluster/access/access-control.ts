@@ -226,11 +226,15 @@ export class AccessControl {
 
   /**
    * Stands for a password of a user from an address, as long as no role has changed; tells nobody else anything about it. Sent without
-   * the certificate that it needs, it is another guess than with it.
+   * the certificate that it needs, it is another guess than with it. Which objection there is must not count: an unknown user has none.
    */
   #guessOf(name: string, password: string, from: string, objection: Objection | null): string {
     // The hash never leaves the process, so the key in front does what an HMAC would, without its native objects.
-    return hash('sha256', JSON.stringify([this.#guessKey, this.version, name, from, password, objection]), 'base64');
+    return hash(
+      'sha256',
+      JSON.stringify([this.#guessKey, this.version, name, from, password, objection !== null]),
+      'base64',
+    );
   }
 
   /** For a door that checks passwords itself (SCRAM): whether it may go on now. Asked again before it looks at what the client has sent. */

@@ -90,3 +90,15 @@ test('a certificate alone logs in one user, under the name that was chosen for i
   const second = { do: 'add', name: 'spiffe://shop/app', verifier: null, superuser: true } as const;
   await expect(changeUser(access, second)).rejects.toThrow('logs in "app" already');
 });
+
+test('a password that was refused is one guess under every worthless certificate, as for an unknown user', async () => {
+  await needs('both');
+  const answersTo = async (name: string) => {
+    const answers: unknown[] = [];
+    for (let guess = 0; guess < 6; guess += 1)
+      for (const origin of [PLAIN, showing(name, 'foreign')])
+        answers.push(await access.authenticate(name, `guess ${guess}`, origin));
+    return answers;
+  };
+  expect(await answersTo('app')).toEqual(await answersTo('nobody'));
+});
