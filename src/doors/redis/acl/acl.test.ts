@@ -7,8 +7,10 @@ import { AccessControl } from '../../../cluster/access/access-control.ts';
 import { ACCESS_SECTION, putInitialAccess } from '../../../cluster/access/access-records.ts';
 import { newRole } from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
+import { changeUser } from '../../../cluster/access/users.ts';
 import type { CatalogRecords } from '../../../cluster/catalog/catalog-store.ts';
 import { MemoryCatalog } from '../../../cluster/catalog/memory-catalog.test-support.ts';
+import { localSockets } from '../../common/local-socket.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import type { RawClient } from '../raw-client.test-support.ts';
 
@@ -124,4 +126,28 @@ test('rights that were taken away since a command was queued are missing at EXEC
   expect(await app.line('EXEC')).toEqual([expect.stringMatching(/^-NOPERM .* 'set' command/), null]);
   const [entry] = (await root.line('ACL LOG')) as string[][];
   expect(entry?.slice(2, 8)).toEqual(['reason', 'command', 'context', 'multi', 'object', 'set']);
+});
+
+async function openDefaultUserTo(network: string): Promise<void> {
+  expect(await root.call('ACL', 'SETUSER', 'default', 'on', 'nopass', '~*', '+@all')).toBe('OK');
+  await changeUser(access, { do: 'networks', name: 'default', networks: [network] });
+}
+
+test('a forbidden network does not learn that the default user needs no password', async () => {
+  const closed = await (await doors.single()).line('AUTH guess');
+  await openDefaultUserTo('192.0.2.0/24');
+  expect(await (await doors.single()).line('AUTH guess')).toBe(closed);
+});
+
+test("RESET in the console does not lead past the default user's rules", async () => {
+  await openDefaultUserTo('192.0.2.0/24');
+  const { client, server } = localSockets('admin', '10.0.0.9', 1_000);
+  doors.doors[0]?.connect(server);
+  let replies = '';
+  client.on('data', (chunk: Buffer) => {
+    replies += chunk.toString();
+  });
+  client.write('RESET\r\nACL WHOAMI\r\n');
+  await expect.poll(() => replies).toMatch(/^\+RESET\r\n.+\r\n/);
+  expect(replies).toContain('NOAUTH');
 });

@@ -114,7 +114,7 @@ export const auth = {
   start(connection: ClientConnection, request: Request, pending: PendingReply): void {
     if (request.count > 3) throw replyError(ErrorText.syntax);
     const { acl } = connection.door;
-    if (request.count === 2 && acl.isOpen) {
+    if (request.count === 2 && acl.takesAnyPassword(DEFAULT_REDIS_USER, connection.origin)) {
       throw replyError(ErrorText.noDefaultPassword);
     }
     const [user, password] = request

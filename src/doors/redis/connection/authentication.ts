@@ -55,7 +55,7 @@ export class Authentication {
   }
 
   #mayBeDefault(): boolean {
-    return this.#isLocal || objectionTo(this.#door.acl.access.roles.get(DEFAULT_REDIS_USER), this.origin) === null;
+    return objectionTo(this.#door.acl.access.roles.get(DEFAULT_REDIS_USER), this.origin) === null;
   }
 
   /** Takes the user's present rights. False when the user is gone, or the rules end this session. */

@@ -162,7 +162,8 @@ export class SentinelConnection implements BufferingClient {
     const [first, second] = words;
     if (first === undefined) throw replyError(arityText('auth'));
     if (words.length > 2) throw replyError(ErrorText.syntax);
-    if (second === undefined && this.#sentinel.door.acl.isOpen) throw replyError(ErrorText.noDefaultPassword);
+    if (second === undefined && this.#sentinel.door.acl.takesAnyPassword(DEFAULT_REDIS_USER, this.login.origin))
+      throw replyError(ErrorText.noDefaultPassword);
     await this.#logIn(second === undefined ? DEFAULT_REDIS_USER : first, second ?? first);
     this.#send((reply) => reply.ok());
   }
