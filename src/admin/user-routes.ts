@@ -32,7 +32,12 @@ async function changeIn({ body }: RouteRequest): Promise<UserChange> {
   switch (action) {
     case 'add':
       if (typeof superuser !== 'boolean') throw bad('"superuser" is neither true nor false');
-      return { do: action, name, verifier: body['certificate'] === true ? null : await verifierIn(body), superuser };
+      if (body['certificate'] !== true) return { do: action, name, verifier: await verifierIn(body), superuser };
+      if (body['password'] !== undefined || typeof body['verifier'] === 'string')
+        throw bad(
+          '"certificate" stands in for a password: add the user with its password, and then let it need "both"',
+        );
+      return { do: action, name, verifier: null, superuser };
     case 'passwd':
       return { do: action, name, verifier: await verifierIn(body) };
     case 'networks': {
