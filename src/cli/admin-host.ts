@@ -1,7 +1,6 @@
 /** Which admin port `--host` and `--admin-port` mean. */
 
 import { readFileSync, statSync } from 'node:fs';
-import { createSecureContext } from 'node:tls';
 import { type AdminAddress, AdminClient, type AdminLogin } from '../admin/admin-client.ts';
 import type { ClusterStatus, NodeStatus } from '../admin/cluster-status.ts';
 import { machinesOf } from '../admin/machine-status.ts';
@@ -9,6 +8,7 @@ import { canonicalHost, parseAddress } from '../base/address.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
 import type { OptionValues } from '../base/options.ts';
+import { readIdentity } from '../clients/identity.ts';
 import { type CommandContext, ExitCode, type Subcommand } from './command.ts';
 import { findPassword } from './password.ts';
 
@@ -63,18 +63,7 @@ function identityOf({ ca, 'client-cert': certFile, 'client-key': keyFile }: Opti
   const cure = 'Give --client-cert, --client-key and --ca, as "folkmoot cert --clients" writes them.';
   if (certFile === undefined || ca === undefined)
     throw new FolkmootError('OPTION_INVALID', `--${ca === undefined ? 'ca' : 'client-cert'} is missing`, cure);
-  try {
-    const identity = { cert: readFileSync(certFile), key: readFileSync(keyFile ?? certFile) };
-    createSecureContext(identity);
-    return identity;
-  } catch (cause) {
-    throw new FolkmootError(
-      'OPTION_INVALID',
-      `cannot use the certificate ${certFile}: ${(cause as Error).message}`,
-      cure,
-      { cause },
-    );
-  }
+  return readIdentity(certFile, keyFile, cure);
 }
 
 function authority(file: string | undefined): Buffer | undefined {

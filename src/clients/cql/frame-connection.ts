@@ -6,6 +6,7 @@ import { ByteWriter } from '../../doors/cql/protocol/byte-writer.ts';
 import { type Frame, FrameFlag, FrameParser, HEADER_BYTES } from '../../doors/cql/protocol/frames.ts';
 import { Opcode } from '../../doors/cql/protocol/messages.ts';
 import { ConnectionLost } from '../connection-lost.ts';
+import type { Identity } from '../identity.ts';
 
 export class CqlServerError {
   readonly code: number;
@@ -22,6 +23,7 @@ export interface CqlConnectionOptions {
   readonly user: string;
   readonly password: string;
   readonly isTls?: boolean;
+  readonly identity?: Identity | undefined;
   /** One that is connecting already, in place of a new one. */
   readonly socket?: Socket;
 }
@@ -59,7 +61,8 @@ export class FrameConnection {
 
   constructor(host: string, port: number, options: CqlConnectionOptions) {
     this.#socket =
-      options.socket ?? (options.isTls ? connectTls({ host, port }) : connect({ host, port })).setNoDelay();
+      options.socket ??
+      (options.isTls ? connectTls({ host, port, ...options.identity }) : connect({ host, port })).setNoDelay();
     this.#socket.on('data', (chunk: Buffer) => {
       try {
         this.#receive(chunk);

@@ -6,6 +6,7 @@
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { ConnectionLost } from '../connection-lost.ts';
+import type { Identity } from '../identity.ts';
 
 export type RespValue = string | number | boolean | null | RespError | readonly RespValue[];
 
@@ -32,6 +33,7 @@ export interface RespConnectionOptions {
   /** With latin1, texts are bytes. Default: utf8. */
   readonly encoding?: BufferEncoding;
   readonly isTls?: boolean;
+  readonly identity?: Identity | undefined;
   /** One that is connecting already, in place of a new one. */
   readonly socket?: Socket;
   readonly onPush?: ((value: RespValue) => void) | undefined;
@@ -64,7 +66,7 @@ export class RespConnection {
     this.#socket =
       options.socket ??
       (options.isTls
-        ? connectTls({ host, port, ...(isIP(host) === 0 ? { servername: host } : {}) })
+        ? connectTls({ host, port, ...options.identity, ...(isIP(host) === 0 ? { servername: host } : {}) })
         : connect({ host, port, noDelay: true }));
     this.#socket.on('connect', () => {
       this.#connected = true;

@@ -3,6 +3,7 @@
 import { FolkmootError } from '../../base/errors.ts';
 import { retry } from '../../base/retry.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
+import { takeIdentity } from '../../clients/identity.ts';
 import { ErrorCode } from '../../doors/cql/errors.ts';
 import { Consistency } from '../../doors/cql/protocol/messages.ts';
 import type { Cell } from '../../doors/cql/types/composite.ts';
@@ -30,17 +31,20 @@ export class CqlServer {
       const url = new URL(text);
       if (!/^cassandras?:$/.test(url.protocol) || url.hostname === '') throw new URIError();
       const port = Number(url.port || 9042);
+      const isTls = url.protocol === 'cassandras:';
       const options = {
         user: decodeURIComponent(url.username) || 'cassandra',
         password: decodeURIComponent(url.password) || (password ?? 'cassandra'),
-        isTls: url.protocol === 'cassandras:',
+        isTls,
+        identity: takeIdentity(url.searchParams, isTls),
         timeout_ms: TIMEOUT_MS,
       };
       this.name = `${url.hostname}:${port}`;
       this.path = url.pathname.split('/').filter((part) => part !== '');
       this.parameters = url.searchParams;
       this.#open = () => new RawConnection(url.hostname.replace(/^\[|\]$/g, ''), port, options);
-    } catch {
+    } catch (error) {
+      if (error instanceof FolkmootError) throw error;
       throw new FolkmootError('OPTION_INVALID', 'An address is not the URL of a Cassandra port.', `Write ${FORM}.`);
     }
   }

@@ -3,6 +3,7 @@
 import { FolkmootError } from '../../base/errors.ts';
 import { retry } from '../../base/retry.ts';
 import { ConnectionLost } from '../../clients/connection-lost.ts';
+import { type Identity, takeIdentity } from '../../clients/identity.ts';
 import { RespConnection, RespError, type RespValue } from '../../clients/redis/resp-connection.ts';
 
 const TIMEOUT_MS = 60_000;
@@ -16,6 +17,7 @@ export interface RedisAddress {
   readonly host: string;
   readonly port: number;
   readonly isTls: boolean;
+  readonly identity?: Identity | undefined;
   /** The arguments of AUTH, if any. */
   readonly login: readonly string[];
   readonly database: number | undefined;
@@ -27,14 +29,17 @@ export function parseRedisUrl(text: string, port: number, password = ''): RedisA
     const url = new URL(text);
     if (!/^rediss?:$/.test(url.protocol) || url.hostname === '' || !/^\/?\d*$/.test(url.pathname)) throw new URIError();
     const [user, secret] = [decodeURIComponent(url.username), decodeURIComponent(url.password) || password];
+    const isTls = url.protocol === 'rediss:';
     return {
       host: url.hostname.replace(/^\[|\]$/g, ''),
       port: Number(url.port || port),
-      isTls: url.protocol === 'rediss:',
+      isTls,
+      identity: takeIdentity(url.searchParams, isTls),
       login: (user === '' ? [secret].filter(Boolean) : [user, secret]).map((word) => Buffer.from(word).latin1Slice()),
       database: url.pathname.length > 1 ? Number(url.pathname.slice(1)) : undefined,
     };
-  } catch {
+  } catch (error) {
+    if (error instanceof FolkmootError) throw error;
     throw new FolkmootError('OPTION_INVALID', 'An address is not a Redis URL.', `Write ${FORM}.`);
   }
 }
@@ -104,11 +109,12 @@ export class RedisServer {
   }
 
   async #ready(database: number): Promise<RespConnection> {
-    const { host, port, isTls, login } = this.address;
+    const { host, port, isTls, identity, login } = this.address;
     this.#connection ??= new RespConnection(host, port, {
       timeout_ms: TIMEOUT_MS,
       encoding: 'latin1',
       isTls,
+      identity,
       onPush: this.#onPush,
     });
     const connection = this.#connection;
