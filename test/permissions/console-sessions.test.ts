@@ -69,7 +69,7 @@ test('a token cannot be changed, and is not renewed without the password', async
 });
 
 test('a token ends with its time, its password and its user', async () => {
-  expect(nodeWith('key', 'c', SESSION_MS).ofToken(await tokenOf(nodeWith('key')))).toBeNull();
+  expect(nodeWith('key', 'c', SESSION_MS).ofToken(await tokenOf(nodeWith('key')), HERE)).toBeNull();
   const first = await logIn('anna', 'first');
   await setPassword('passwd', 'second');
   const second = await logIn('anna', 'second');
@@ -109,17 +109,17 @@ async function tokenOf(node: ReturnType<typeof nodeWith>): Promise<string> {
 test('a token holds at all nodes of its cluster, and cannot be made from what a backup has', async () => {
   const token = await tokenOf(nodeWith('key'));
   expect(nodeWith('key').ofToken(token, HERE)?.user).toBe('anna');
-  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('guessed')))).toBeNull();
+  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('guessed')), HERE)).toBeNull();
   expect(nodeWith('key', 'clone').ofToken(token, HERE)).toBeNull();
 });
 
 test('a node that shares no key yet takes only its own tokens', async () => {
   const node = nodeWith('');
   expect(node.ofToken(await tokenOf(node), HERE)?.user).toBe('anna');
-  expect(node.ofToken(await tokenOf(nodeWith('')))).toBeNull();
+  expect(node.ofToken(await tokenOf(nodeWith('')), HERE)).toBeNull();
 });
 
 test('no token lasts longer than a session, though clocks may differ a little', async () => {
-  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('key', 'c', 10_000)))?.user).toBe('anna');
-  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('key', 'c', SESSION_MS)))).toBeNull();
+  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('key', 'c', 10_000)), HERE)?.user).toBe('anna');
+  expect(nodeWith('key').ofToken(await tokenOf(nodeWith('key', 'c', SESSION_MS)), HERE)).toBeNull();
 });
