@@ -21,6 +21,9 @@ const INTRODUCTION = `An option comes from the first of these that names it:
 2. the environment: \`FOLKMOOT_REDIS_PORT=6400\`,
 3. the JSON file that \`--config=FILE\` (or \`FOLKMOOT_CONFIG\`) names: \`{ "redis-port": 6400 }\`.
 
+The file may have comments (\`//\` and \`/* */\`), and a comma after the last entry of an object or a list. Releases before 0.6
+refuse both.
+
 An invalid value is an error, and so is an unknown name on the command line or in the file. An unknown \`FOLKMOOT_\` variable
 is not an error. \`start\` and \`up\` log a warning about it; the other commands warn only if it looks like a misspelling of
 one of their options.

@@ -2,11 +2,12 @@
 import { readFile } from 'node:fs/promises';
 import { decodeText } from '../base/decode-text.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { plainJson } from '../base/plain-json.ts';
 
 export async function readConfigFile(path: string): Promise<unknown> {
   let text: string;
   try {
-    text = decodeText(await readFile(path));
+    text = plainJson(decodeText(await readFile(path)));
   } catch (cause) {
     const cure = 'Check the path and its permissions.';
     throw new FolkmootError('CONFIG_FILE', `cannot read the config file ${path}`, cure, { cause });
@@ -17,7 +18,7 @@ export async function readConfigFile(path: string): Promise<unknown> {
     throw new FolkmootError(
       'CONFIG_FILE',
       `${path} is not JSON: it cannot be understood at line ${lineOfMistake(text)}`,
-      'Write it as {"name": "db-1", "redis-port": 6379}: text in double quotes, no comments, and no comma after the last entry.',
+      'Write it as {"name": "db-1", "redis-port": 6379}: text in double quotes, commas between the entries, and comments after // or between /* and */.',
     );
   }
 }

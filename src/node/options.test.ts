@@ -13,7 +13,7 @@ beforeAll(async () => {
 
 afterAll(() => rm(folder, { recursive: true }));
 
-async function fileWith(text: string): Promise<string> {
+async function fileWith(text: string | Buffer): Promise<string> {
   const path = join(folder, `${Math.random()}.json`);
   await writeFile(path, text);
   return path;
@@ -53,8 +53,40 @@ test('a config file that is missing or no JSON is an error with the path', async
 });
 
 test('a mistake in the config file is named with its line', async () => {
-  const config = await fileWith('{\n  "redis-port": 1,\n}\n');
+  const config = await fileWith('{\n  "redis-port": 1\n  "zone": "a"\n}\n');
   await expect(loadOptions('start', { config }, {})).rejects.toThrow(/at line 3$/);
+});
+
+const COMMENTED = String.raw`// Zürich's "first" node
+{
+  /* Two lines,
+     // and a " in them */
+  "name": "a//b /* c */ \",]", // why
+  "zone": "d\\", /**/ "join": ["e", /* "f" */],
+  // "redis-port": 1
+}
+// no line end`;
+
+test.each<[string, string | Buffer]>([
+  ['UTF-8', COMMENTED],
+  ['a byte order mark and CRLF', `\ufeff${COMMENTED.replaceAll('\n', '\r\n')}`],
+  ['CR', COMMENTED.replaceAll('\n', '\r')],
+  ['UTF-16', Buffer.from(`\ufeff${COMMENTED}`, 'utf16le')],
+  ['a Western code page', Buffer.from(COMMENTED, 'latin1')],
+])('a config file with %s takes comments and trailing commas, and its strings stay as they are', async (_how, text) => {
+  const { values } = await loadOptions('start', { config: await fileWith(text) }, {});
+  expect(values).toMatchObject({ name: 'a//b /* c */ ",]', zone: 'd\\', join: ['e'], 'redis-port': 6_379 });
+});
+
+test.each([
+  ['/* a\r\n b */ {\r\n// c\r\n"zone": b\r\n}', 4],
+  ['{ // a\n"zone": "a",\n/* never closed\n"name": "b"\n}', 3],
+  ['{ // a\n,\n}', 2],
+  ['{ // a\n"redis-port": 1/**/2\n}', 2],
+  ['{ // a\n"zone": "a // b,\n"name": "c"\n}', 2],
+])('comments do not hide or shift the mistake in %j', async (text, line) => {
+  const config = await fileWith(text);
+  await expect(loadOptions('start', { config }, {})).rejects.toThrow(new RegExp(`at line ${line}$`));
 });
 
 test('every option of a node gets its value', async () => {
@@ -85,7 +117,7 @@ test('a program that embeds a node says what differs from the defaults', () => {
 
 test.each([
   ['{\n"name": "a",\n"superuser-password":hunter2,\n"zone": "b"\n}', /at line 3$/],
-  ['{\n"superuser-password": "hunter2",\n\n"join": ["a",],\n"zone": "b"\n}', /at line 4$/],
+  ['{\n"superuser-password": "hunter2",\n\n"join": ["a",,],\n"zone": "b"\n}', /at line 4$/],
   ['{\r\n"superuser-password": "hunter2,\r\n"zone": "b"\r\n}', /at line 2$/],
   ['{\n"superuser-password": "hunter2"\n', /at line 2$/],
   ['{"superuser-password": ["hunter2"]}', /in double quotes$/],
