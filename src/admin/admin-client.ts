@@ -159,8 +159,9 @@ export class AdminClient {
     await this.call('POST', `/api/nodes/${node}/remove`, { giveUpPostgres });
   }
 
-  async setPreferredZone(zone: string | null): Promise<void> {
-    await this.call('POST', '/api/preferred-zone', { zone });
+  /** An older node refuses a body without `zone`, so it never takes a list for its first zone. */
+  async setPreferredZones(zones: readonly string[]): Promise<void> {
+    await this.call('POST', '/api/preferred-zone', zones.length > 1 ? { zones } : { zone: zones[0] ?? null });
   }
 
   async finishUpgrade(): Promise<FinishedUpgrade> {

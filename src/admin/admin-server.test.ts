@@ -78,7 +78,7 @@ const source: AdminSource = {
   },
   finishUpgrade: async () => ({ clusterVersion: 5, wasRaised: false, unconfirmed: [] }),
   setReplicationFactor: async () => undefined,
-  setPreferredZone: async () => undefined,
+  setPreferredZones: async () => undefined,
   groupsToJoin: () => [],
   whyNodeIsNotReady: () => [],
   removeNode: async () => undefined,

@@ -100,7 +100,8 @@ export interface AdminSource {
   removeNode(node: NodeId, isForced?: boolean): Promise<void>;
   /** Resolves when the factor is stored; the replicas follow. */
   setReplicationFactor(factor: number): Promise<void>;
-  setPreferredZone(zone: string | null): Promise<void>;
+  /** The best comes first. An empty list prefers none. */
+  setPreferredZones(zones: readonly string[]): Promise<void>;
   /**
    * From now on exchanges nothing with `nodes`, which notice it at once, and hears nothing of `deafTo`, which do not: what they
    * send gets lost on the way. Empty lists heal.

@@ -25,6 +25,8 @@ export interface ClusterStatus {
   readonly replicationFactor?: number | undefined;
   /** The zone that is to have the leaders and the primaries of PostgreSQL, where one is preferred. */
   readonly preferredZone?: string | undefined;
+  /** That zone and those that take its place, the best first. Left out unless they are several. */
+  readonly preferredZones?: readonly string[] | undefined;
   /** Whether Redis database 0 is spread over all tablets, or together on one. Left out before 0.4. */
   readonly redisKeys?: 'spread' | 'together' | undefined;
   /** What is being restored from a backup, from the start of `folkmoot restore` until it has succeeded. */

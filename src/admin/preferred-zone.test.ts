@@ -3,6 +3,7 @@ import { NO_PORTS } from '../base/ports.ts';
 import type { NodeStatus } from './cluster-status.ts';
 import type { Checkup } from './doctor/checkup.ts';
 import { preferredZoneFindings } from './preferred-zone.ts';
+import { checkedZones } from './zone-request.ts';
 
 test.each<[Partial<NodeStatus>, 'tablet' | 'SQL', string]>([
   [{ zone: 'c' }, 'tablet', 'No node is in that zone'],
@@ -22,3 +23,26 @@ test.each<[Partial<NodeStatus>, 'tablet' | 'SQL', string]>([
   const checkup = { status: { nodes, preferredZone: 'a', ...what } } as unknown as Checkup;
   expect([...preferredZoneFindings(checkup)][0]?.cure).toContain(cure);
 });
+
+test('doctor names the order of the zones, and its cure keeps that', () => {
+  const nodes = [...'ab'].map((zone, at) => ({ id: at + 1, zone, alive: true }));
+  const status = { nodes, tablets: [{ leader: 2 }], preferredZone: 'a', preferredZones: ['a', 'b'] };
+  expect([...preferredZoneFindings({ status } as unknown as Checkup)]).toMatchObject([
+    {
+      problem: expect.stringContaining('the order is a, then b'),
+      cure: expect.stringContaining('"folkmoot prefer-zone a b"'),
+    },
+  ]);
+});
+
+test.each([
+  {},
+  { zone: ['a'] },
+  { zones: 'a' },
+  { zones: ['a', 1] },
+  { zones: ['a', 'a'] },
+  { zones: [...'abcdefgh'] },
+  { zone: 'a', zones: ['b'] },
+])('the request %j is refused', (body) =>
+  expect(() => checkedZones(body)).toThrow(expect.objectContaining({ code: 'BAD_REQUEST' })),
+);

@@ -1,6 +1,8 @@
-/** What is led from outside the zone that an operator prefers, for `status` and `doctor`. */
+/** What is led from outside the zone that an operator prefers most, for `status` and `doctor`. */
+
 import { count } from '../base/count.ts';
 import { listed } from '../base/listed.ts';
+import { zonesOf, zonesText } from '../cluster/metadata/zone-order.ts';
 import { type ClusterStatus, type NodeStatus, postgresGroupsOf } from './cluster-status.ts';
 import type { Checkup, Finding } from './doctor/checkup.ts';
 import { SWITCHOVER_LOSS } from './doctor/extension-findings.ts';
@@ -21,10 +23,11 @@ export function* preferredZoneFindings({ status }: Checkup): Iterable<Finding> {
   const { preferredZone } = status;
   const elsewhere = preferredZone === undefined ? '' : ledElsewhere(status);
   if (elsewhere === '') return;
+  const order = status.preferredZones === undefined ? '' : ` (the order is ${zonesText(status)})`;
   yield {
     code: 'outside-preferred-zone',
     severity: 'warning',
-    problem: `nodes outside the preferred zone "${preferredZone}" lead ${elsewhere}`,
+    problem: `nodes outside the preferred zone "${preferredZone}" lead ${elsewhere}${order}`,
     effect: 'Clients in that zone wait for one more round trip.',
     cure: cureOf(status),
   };
@@ -37,7 +40,7 @@ function cureOf(status: ClusterStatus): string {
   const unable = inZone.flatMap((node) => (hindranceOf(node) === '' ? [] : `${node.name} is ${hindranceOf(node)}`));
   if (unable.length > 0) return `Bring the zone's nodes back into service: ${listed(unable)}.`;
   if (tablets.some(({ leader }) => isOutside(status, leader)))
-    return `Tablets return once they have a replica there, which takes room and balancing. "folkmoot prefer-zone ${preferredZone}" also brings those that were placed by hand.`;
+    return `Tablets return once they have a replica there, which takes room and balancing. "folkmoot prefer-zone ${zonesOf(status).join(' ')}" also brings those that were placed by hand.`;
   return inZone.some(({ ports }) => ports.postgres !== 0)
     ? `SQL returns once a standby there has caught up. If it does not, run "folkmoot pg switchover NODE", which says what is in the way. ${SWITCHOVER_LOSS}`
     : 'No node there runs PostgreSQL: start one with it, or run "folkmoot prefer-zone none".';

@@ -1,6 +1,7 @@
 /** The paths of the admin port as a table. What comes in is checked here; what it does is the source's. */
 
 import { FolkmootError } from '../base/errors.ts';
+import { zoneOrderOf } from '../cluster/metadata/zone-order.ts';
 import type { AdminSource, FirstAccess, SqlGroupAdmin } from './admin-source.ts';
 import { BACKUP_ROUTES } from './backup-routes.ts';
 import type { ClusterStatus } from './cluster-status.ts';
@@ -17,6 +18,7 @@ import { RESHAPE_ROUTES } from './reshape-routes.ts';
 import { isId, json, type Route, type RouteRequest } from './route.ts';
 import { STORE_ROUTES } from './store-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
+import { checkedZones } from './zone-request.ts';
 
 export type { Route, RouteAccess, RouteReply, RouteRequest } from './route.ts';
 
@@ -217,13 +219,11 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/preferred-zone',
     summary:
-      '`{"zone": "a"}`: leaders and the primaries of PostgreSQL move to this zone afterwards; `null` prefers none.',
-    answer: async (source, { body: { zone } }) => {
-      if (zone !== null && typeof zone !== 'string') {
-        throw new FolkmootError('BAD_REQUEST', '"zone" is neither a name nor null', 'Send {"zone": "a"}.');
-      }
-      await source.setPreferredZone(zone);
-      return json(202, { preferredZone: zone });
+      '`{"zone": "a"}`: leaders and the primaries of PostgreSQL move to this zone afterwards; `null` prefers none. `{"zones": ["a", "b"]}` names several, the best first.',
+    answer: async (source, { body }) => {
+      const zones = checkedZones(body);
+      await source.setPreferredZones(zones);
+      return json(202, { ...zoneOrderOf(zones), preferredZone: zones[0] ?? null });
     },
   },
   {

@@ -12,6 +12,7 @@ import { LAST_RESORT } from '../base/last-resort.ts';
 import { portList } from '../base/ports.ts';
 import { lackOfRoom, MAKE_ROOM_TO_MIGRATE } from '../cluster/cluster-version.ts';
 import { processesOf } from '../cluster/machines.ts';
+import { zonesText } from '../cluster/metadata/zone-order.ts';
 import { adminClient } from './admin-host.ts';
 import { type Command, ExitCode } from './command.ts';
 import { standbyLines } from './standby/standby-lines.ts';
@@ -158,7 +159,11 @@ function migrationLines({ upgradeLacksRoom, nodes }: ClusterStatus): string[] {
 
 function zoneLine(status: ClusterStatus): string {
   const elsewhere = ledElsewhere(status);
-  return `preferred zone ${status.preferredZone}${elsewhere === '' ? '' : `; other zones lead ${elsewhere}`}`;
+  const [zones, others] =
+    status.preferredZones === undefined
+      ? ['zone', 'other zones']
+      : ['zones', `zones other than ${status.preferredZone}`];
+  return `preferred ${zones} ${zonesText(status)}${elsewhere === '' ? '' : `; ${others} lead ${elsewhere}`}`;
 }
 
 function metadataLine({ nodes }: ClusterStatus, { voters, leader }: NonNullable<ClusterStatus['metadata']>): string {

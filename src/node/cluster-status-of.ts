@@ -67,6 +67,7 @@ export function clusterStatus(cluster: Cluster, uptime_s: number): ClusterStatus
     metadata: { voters: voters.sort((a, b) => a - b), leader: alive.has(metadataLeader) ? metadataLeader : 0 },
     replicationFactor: metadata.cluster?.replicationFactor,
     preferredZone: metadata.cluster?.preferredZone,
+    preferredZones: metadata.cluster?.preferredZones,
     redisKeys: tablets.length === 0 ? undefined : redisKeysOf(cluster),
     version: VERSION,
     clusterVersion: cluster.version.current,

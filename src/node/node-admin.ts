@@ -183,10 +183,18 @@ export class NodeAdmin implements AdminSource {
     await this.#parts.cluster.administration.request({ type: 'setReplicationFactor', factor });
   }
 
-  async setPreferredZone(zone: string | null): Promise<void> {
-    const obstacle = versionObstacle(this.#parts.cluster.view(), ClusterVersion.v0_4, 'a preferred zone');
+  async setPreferredZones([zone, ...fallbacks]: readonly string[]): Promise<void> {
+    const view = this.#parts.cluster.view();
+    const isList = fallbacks.length > 0;
+    const obstacle = isList
+      ? versionObstacle(view, ClusterVersion.v0_6, 'a list of preferred zones')
+      : versionObstacle(view, ClusterVersion.v0_4, 'a preferred zone');
     if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
-    await this.#parts.cluster.administration.request({ type: 'setPreferredZone', zone });
+    await this.#parts.cluster.administration.request({
+      type: 'setPreferredZone',
+      zone: zone ?? null,
+      ...(isList && { fallbacks }),
+    });
   }
 
   finishUpgrade(): ReturnType<AdminSource['finishUpgrade']> {

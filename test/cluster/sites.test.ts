@@ -84,6 +84,49 @@ describe.skipIf(!hasPostgres)(`distant zones${needs(hasPostgres, 'PostgreSQL')}`
   });
 });
 
+test.skipIf(!hasPostgres)(
+  `a third site leads only while the two that are named cannot${needs(hasPostgres, 'PostgreSQL')}`,
+  async () => {
+    const options = { postgres: 'on', 'balance-after-ms': 500, 'split-bytes': 0 };
+    await using cluster = await createCalmCluster({ tablets: 4, zones: ['far', 'south', 'north'], options });
+    const [far, south, north] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
+    const untilLedBy = async ({ id }: ClusterNode): Promise<void> => {
+      const leaders = async () => {
+        const { tablets, metadata, postgres } = await cluster.status(far);
+        return [
+          ...tablets.map(({ leader }) => leader),
+          metadata?.leader,
+          postgres?.availability === 'serving' && postgres.primary,
+        ];
+      };
+      await expect.poll(leaders, POLL).toEqual(Array(6).fill(id));
+    };
+    await untilGroup(cluster, 'a whole group', isWhole);
+    const stderr = expect.stringContaining('no node is in the zone "west"');
+    expect(await command(far, 'prefer-zone', 'north', 'west')).toMatchObject({ code: 1, stderr });
+    expect(await command(far, 'prefer-zone', 'north', 'south')).toMatchObject({ code: 0 });
+    await untilLedBy(north);
+    await untilGroup(cluster, 'a whole group', isWhole);
+    expect(await cluster.status(far)).toMatchObject({ preferredZone: 'north', preferredZones: ['north', 'south'] });
+
+    await cluster.kill(north);
+    await untilLedBy(south);
+    expect((await command(far, 'status')).stdout).toContain(
+      'preferred zones north, then south; zones other than north lead 4 of 4 tablets, SQL',
+    );
+
+    // Three nodes cannot lose a second one, so it is drained.
+    expect(await command(far, 'drain', south.name)).toMatchObject({ code: 0 });
+    await untilLedBy(far);
+    await cluster.stop(south);
+    await cluster.start(south);
+    await untilLedBy(south);
+    await cluster.start(north);
+    await untilLedBy(north);
+  },
+  4 * DEADLINE_MS,
+);
+
 test('while one node of the preferred zone is away, tablets return to the other', async () => {
   await using cluster = await createCalmCluster({
     tablets: 4,

@@ -33,6 +33,8 @@ import {
 
 const HOLD = '--hold-cluster-version=5';
 
+const preferZones = () => command(THIS_BUILD, member(1), 'prefer-zone', 'default', 'south');
+
 let release: string;
 /** A restore point that this build has made while the version was held. */
 let heldSeal: { time_ms: number; steps: number };
@@ -66,6 +68,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
     const held = { clusterVersion: 5, clusterVersionHeld: true, clusterVersionHeldBy: ['node-1', 'node-3'] };
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject(held);
     await withNotes(member(1), 'checkScores');
+    expect(await preferZones()).toMatchObject(refusal(/a list of preferred zones cannot be used while .* held at 5/));
     heldSeal = { time_ms: await untilBackedUp(), steps };
   });
 
@@ -79,6 +82,8 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
     await cp(folder('backups'), folder('held-backups'), { recursive: true });
     await Promise.all(members.map((_, node) => start(node, THIS_BUILD).ready()));
     for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject({ clusterVersion: 6 });
+    // All nodes are in one zone, so the request gets no further than this.
+    expect(await preferZones()).toMatchObject(refusal(/no node is in the zone "south"/));
     await write(member(0));
     for (const at of members) await check(at);
     await untilBackedUp();

@@ -15,8 +15,8 @@ export interface Standing {
   readonly isSick: boolean;
   /** It is being removed from the cluster. */
   readonly isLeaving: boolean;
-  /** It is in the preferred zone. */
-  readonly isPreferred: boolean;
+  /** Of its zone, by `preferenceOf`: higher is better. */
+  readonly preference: number;
 }
 
 /** The standing of a node against which nothing is known. */
@@ -27,7 +27,7 @@ export const GOOD_STANDING: Standing = {
   isDrained: false,
   isSick: false,
   isLeaving: false,
-  isPreferred: false,
+  preference: 0,
 };
 
 /** A node as the next leader of one group. */
@@ -50,7 +50,7 @@ const MERITS: readonly ((candidate: Candidate) => boolean | number)[] = [
   ({ isLeaving }) => !isLeaving,
   ({ keeps }) => keeps?.activeSlots ?? 0,
   ({ keeps }) => keeps?.slots ?? 0,
-  ({ isPreferred }) => isPreferred,
+  ({ preference }) => preference,
 ];
 
 /** The best comes first, and equals keep their order. */

@@ -1,4 +1,5 @@
 /** Moves the leadership of tablets off nodes that are not to have it. It gathers the facts for tablet-rule.ts and support-rule.ts, and acts. */
+
 import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { ReplicaId } from '../../raft/types.ts';
@@ -8,6 +9,7 @@ import type { TabletHost } from '../../tablet/tablet-host.ts';
 import type { NodeHealth } from '../health/node-health.ts';
 import type { Metadata } from '../metadata/metadata.ts';
 import { isCaughtUp } from '../metadata/replica-progress.ts';
+import { preferenceOf } from '../metadata/zone-order.ts';
 import type { Routing } from '../routing/routing.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import { mayLead, rankSuccessors, type Standing } from './standing.ts';
@@ -49,7 +51,7 @@ export class TabletLeaders {
       isDrained: routing.isDrained(node),
       isSick: health.sicknessOf(node) !== '',
       isLeaving: record?.leaving === true,
-      isPreferred: cluster?.preferredZone !== undefined && record?.zone === cluster.preferredZone,
+      preference: preferenceOf(cluster, record?.zone),
     };
   }
 

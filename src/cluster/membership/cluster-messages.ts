@@ -6,6 +6,7 @@
 import { ERRORS, type ErrorCode, FolkmootError } from '../../base/errors.ts';
 import { count, flag, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
 import { isSeveralProcesses, isSibling, type Sibling } from '../machines.ts';
+import { isZoneList } from '../metadata/zone-order.ts';
 import { isReplicationFactor } from '../placement/replication-factor.ts';
 import type { Announced, NodeId, NodePorts, TabletId } from '../view.ts';
 import { lineage, type PeerLineages, peerLineages } from './lineage.ts';
@@ -132,6 +133,8 @@ export interface FactorRequest {
 export interface ZoneRequest {
   readonly type: 'setPreferredZone';
   readonly zone: string | null;
+  /** The zones that take its place, the best first. Left out when there are none. From cluster version 6. */
+  readonly fallbacks?: readonly string[];
 }
 
 /** A process that is to form the cluster asks for a vote, or gives it back (forming-votes.ts). */
@@ -296,7 +299,7 @@ export function decodeRequest(bytes: Buffer): ClusterRequest | null {
     case 'setReplicationFactor':
       return isReplicationFactor(value['factor']) ? (value as unknown as FactorRequest) : null;
     case 'setPreferredZone':
-      return value['zone'] === null || isText(value, ['zone']) ? (value as unknown as ZoneRequest) : null;
+      return isZoneRequest(value) ? (value as unknown as ZoneRequest) : null;
     case 'vote':
     case 'returnVote':
       return typeof value['founder'] === 'string' &&
@@ -344,6 +347,11 @@ function parse(bytes: Buffer): Record<string, unknown> | null {
     // Not JSON: the caller refuses it.
     return null;
   }
+}
+
+function isZoneRequest(value: Record<string, unknown>): boolean {
+  const { zone, fallbacks = [] } = value;
+  return zone === null || (isText(value, ['zone']) && Array.isArray(fallbacks) && isZoneList([zone, ...fallbacks]));
 }
 
 function isText(value: Record<string, unknown>, names: readonly string[]): boolean {

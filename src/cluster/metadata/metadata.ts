@@ -15,6 +15,7 @@ import { replicaId } from '../../tablet/replica-id.ts';
 import type { Source } from '../../tablet/replicas/succession.ts';
 import type { Sibling } from '../machines.ts';
 import { type Announced, type NodeId, type NodePorts, SLOT_COUNT, type SlotSpan, type TabletId } from '../view.ts';
+import type { ZoneOrder } from './zone-order.ts';
 
 export const METADATA_TABLET = 1;
 export const FIRST_DATA_TABLET = 2;
@@ -29,7 +30,7 @@ export const CLUSTER_KEY = `${METADATA_SPACE}c`;
 /** From here on stands the catalog (catalog/catalog-store.ts). */
 const CATALOG_START = `${METADATA_SPACE}z`;
 
-export interface ClusterRecord {
+export interface ClusterRecord extends ZoneOrder {
   readonly clusterId: string;
   /** Tablets are made when this many machines have joined. */
   readonly initialNodes: number;
@@ -39,8 +40,11 @@ export interface ClusterRecord {
   readonly initialMembers: readonly { readonly host: string; readonly port: number }[];
   /** As it was asked for; it may be above the number of machines. */
   readonly replicationFactor: number;
-  /** Where tablets are led and the primaries of PostgreSQL run. From cluster version 4. */
-  readonly preferredZone?: string | undefined;
+  /**
+   * True: the preferred zones have come from a backup or a primary. False: an operator has replaced such zones since, perhaps by none.
+   * From cluster version 6.
+   */
+  readonly inheritsZones?: boolean;
   /** As it was formed, or as the cluster was whose keys it has taken as they are. */
   readonly tabletCount: number;
   /** As it was formed itself, if a restore has replaced `tabletCount`. From cluster version 6. */

@@ -5,6 +5,7 @@ import type { TabletRecord } from '../metadata/metadata.ts';
 import { nodesOf, outgoing } from '../metadata/tablet-record.ts';
 import { misplacedTablets } from './balance.ts';
 import { lost, Model, nodeIn } from './model.test-support.ts';
+import { betterLeaders, betterMetadataLeaders } from './preferred-zone.ts';
 
 const GB = 1024 ** 3;
 
@@ -175,4 +176,34 @@ test('a lower replication factor keeps the replicas in the preferred zone', () =
   model.settle();
   model.wish({ type: 'setReplicationFactor', factor: 1 });
   expect(model.settle()).toMatchObject({ replicas: [0, 0, 12], copies: 0 });
+});
+
+test.each(['abc', 'aabbc', 'abcde', 'aabccde'])(
+  'among the zones %s, each tablet is led in the first that is named, and next in the second',
+  (zones) => {
+    const model = new Model(zones, zones.length);
+    model.wish({ type: 'setPreferredZone', zone: 'c', fallbacks: ['b'] });
+    model.settle();
+    const orders = model.tablets.map((tablet) =>
+      nodesOf(tablet)
+        .map((id) => model.node(id).zone)
+        .join(''),
+    );
+    expect(orders.filter((order) => !/^cb[ade]$/.test(order))).toEqual([]);
+  },
+);
+
+test('a leader hands over only to better zones, the best first, and that of the metadata only if several are named', () => {
+  const model = new Model('abc', 3, 1);
+  model.wish({ type: 'setPreferredZone', zone: 'c', fallbacks: ['b'] });
+  model.settle();
+  const voters = model.tablet().replicas.toReversed();
+  const ofMetadata = () => [1, 2, 3].map((leader) => betterMetadataLeaders(model.state, voters, leader).map(nodeOf));
+  expect([1, 2].map((leader) => betterLeaders(model.state, model.tablet(), leader).map(nodeOf))).toEqual([[3, 2], [3]]);
+  expect(ofMetadata()).toEqual([[3, 2], [3], []]);
+  model.join({ ...model.node(3), leaving: true });
+  expect(ofMetadata()).toEqual([[2], [], []]);
+  model.wish({ type: 'setPreferredZone', zone: 'b' });
+  expect(ofMetadata()).toEqual([[], [], []]);
+  expect(JSON.stringify(model.state.cluster)).toBe('{"replicationFactor":3,"preferredZone":"b"}');
 });

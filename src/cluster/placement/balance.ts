@@ -1,7 +1,7 @@
 /**
  * The moves that nobody has asked for, towards a safe and even cluster. In order:
  *
- *  1. replicas that share a zone or a machine without need move apart, and each tablet gets one in the preferred zone;
+ *  1. replicas that share a zone or a machine without need move apart, and each tablet gets one in each preferred zone;
  *  2. a full node gives replicas away;
  *  3. the replicas of a tablet lie in one lane (lanes.ts);
  *  4. nodes hold equally much;
@@ -20,7 +20,7 @@ import type { NodeId } from '../view.ts';
 import type { Draft } from './draft.ts';
 import { bestHandovers, LeaderLoads } from './leader-balance.ts';
 import { REPLICA_BYTES } from './loads.ts';
-import { chooseMembers, hasPreferred, type Site, without } from './members.ts';
+import { chooseMembers, coverage, preferredFirst, type Site, without } from './members.ts';
 import { isPinned } from './repair.ts';
 import { closeness, crowding, spread, zoneCloseness } from './spread.ts';
 
@@ -90,9 +90,9 @@ export class Balance {
   #separate(): void {
     const draft = this.#draft;
     const misplaced = new Set(misplacedTablets(draft.state));
-    const hasZone = hasPreferred(draft.staying);
+    const possible = coverage(draft.staying);
     for (const tablet of [...this.#movable]) {
-      if (!misplaced.has(tablet) && (!hasZone || hasPreferred(draft.membersOf(tablet)))) continue;
+      if (!misplaced.has(tablet) && (possible === 0 || coverage(draft.membersOf(tablet)) >= possible)) continue;
       const members = draft.membersOf(tablet).sort((a, b) => draft.loads.weight(a.id) - draft.loads.weight(b.id));
       const count = members.length;
       const candidates = this.#takers(tablet);
@@ -208,7 +208,7 @@ export class Balance {
     let possible = [...this.#movable].flatMap((tablet) => {
       const from = leaderOf(tablet);
       const mayLead = (node: NodeId): boolean =>
-        isFit(node) && (this.#draft.siteOf(node).isPreferred || !this.#draft.siteOf(from).isPreferred);
+        isFit(node) && preferredFirst(this.#draft.siteOf(node), this.#draft.siteOf(from)) <= 0;
       const heirs = tablet.replicas.filter((heir) => nodeOf(heir) !== from && mayLead(nodeOf(heir)));
       return heirs.map((heir) => ({ tablet, from, heir, weight: now.weightOf(tablet) }));
     });
@@ -248,13 +248,16 @@ export class Balance {
   }
 
   /** What `from` could give to a machine of its own in that zone, the largest first. */
-  #offered(from: NodeId, { zone, isPreferred }: Site): Held[] {
+  #offered(from: NodeId, to: Site): Held[] {
+    const { zone } = to;
     const offers = this.#offers.get(zone) ?? new Map<NodeId, Held[]>();
     const known = offers.get(from);
     if (known !== undefined) return known;
-    const leavesPreferred = this.#draft.siteOf(from).isPreferred && !isPreferred;
+    const giver = this.#draft.siteOf(from);
+    const keepsZones = ({ others }: Held): boolean =>
+      preferredFirst(to, giver) === 0 || coverage([to, ...others]) >= coverage([giver, ...others]);
     const offered = this.#heldBy(from).filter(
-      (held) => zoneCloseness(zone, held.others) <= held.closeness && (!leavesPreferred || hasPreferred(held.others)),
+      (held) => zoneCloseness(zone, held.others) <= held.closeness && keepsZones(held),
     );
     this.#offers.set(zone, offers.set(from, offered));
     return offered;

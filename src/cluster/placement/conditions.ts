@@ -3,6 +3,7 @@
 import { nodeOf } from '../../tablet/replica-id.ts';
 import { byMachine } from '../machines.ts';
 import type { Metadata, NodeRecord } from '../metadata/metadata.ts';
+import { preferenceOf } from '../metadata/zone-order.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import type { Sizes } from './loads.ts';
 import type { Site } from './members.ts';
@@ -51,7 +52,7 @@ export function sitesOf(state: Metadata, { isAlive, isGone, isLost }: Conditions
     isAlive: isAlive(id),
     isLeaving: leaving === true,
     isLost: leaving === true ? isGone(id) : heals && isLost(id),
-    isPreferred: zone === state.cluster?.preferredZone,
+    preference: preferenceOf(state.cluster, zone),
   });
   return new Map([...state.nodes.values()].map((node) => [node.id, siteOf(node)]));
 }

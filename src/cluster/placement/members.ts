@@ -11,8 +11,8 @@ export interface Site extends Location, Voter {
   readonly isLeaving: boolean;
   /** Dead for so long that its member is to be replaced. */
   readonly isLost: boolean;
-  /** It is in the zone that is to lead. */
-  readonly isPreferred?: boolean;
+  /** Of its zone, by `preferenceOf`: higher is better. 0 when left out. */
+  readonly preference?: number;
 }
 
 export interface Group<T extends Site> {
@@ -44,28 +44,44 @@ export function chooseMembers<T extends Site>(group: Group<T>): readonly T[] {
   ];
   const filled = (chosen: readonly T[]): T[] =>
     [...chosen, ...holding.filter((site) => !hasSiblingAmong(site, chosen))].slice(0, count);
-  // A group is led from the preferred zone, so it needs one member there.
-  const anchor = hasPreferred(staying) ? [] : candidates.filter(({ isPreferred }) => isPreferred).slice(0, 1);
-  const others = without(candidates, anchor);
-  const fewestCopies = filled([...staying, ...spread([...anchor, ...others], count - staying.length, staying)]);
+  const anchors = anchorsAmong(candidates, staying);
+  const others = without(candidates, anchors);
+  const fewestCopies = filled([...staying, ...spread([...anchors, ...others], count - staying.length, staying)]);
   const before = survivalOf(members);
   const isAllowed = (choice: readonly T[]): boolean =>
     choice.length > 0 && survivesNoLess(before, survivalOf(choice), best);
   if (!maySeparate && isAllowed(fewestCopies)) return fewestCopies;
   const [first, rest] = count > 1 ? [living.slice(0, 1), living.slice(1)] : [[], living];
-  const ordered = [...first, ...[...anchor, ...rest].sort(preferredFirst), ...others];
+  const ordered = [...first, ...[...anchors, ...rest].sort(preferredFirst), ...others];
   const furthestApart = filled([...away, ...spread(ordered, count - away.length, away)]);
   const gain = crowding(fewestCopies) - crowding(furthestApart);
-  const isWorthIt = gain > 0 || (gain === 0 && hasPreferred(furthestApart) && !hasPreferred(fewestCopies));
+  const isWorthIt = gain > 0 || (gain === 0 && coverage(furthestApart) > coverage(fewestCopies));
   return (isWorthIt ? [furthestApart, fewestCopies] : [fewestCopies, furthestApart]).find(isAllowed) ?? members;
 }
 
-export function hasPreferred(sites: readonly Site[]): boolean {
-  return sites.some(({ isPreferred }) => isPreferred);
+/** A group is led from the preferred zones, so it needs a member in each: the first candidate of each that it lacks, the best zone first. */
+function anchorsAmong<T extends Site>(candidates: readonly T[], staying: readonly T[]): T[] {
+  const anchors: T[] = [];
+  let covered = coverage(staying);
+  for (const site of candidates) {
+    if ((bitOf(site) & ~covered) === 0) continue;
+    covered |= bitOf(site);
+    anchors.push(site);
+  }
+  return anchors.sort(preferredFirst);
+}
+
+/** Which preferred zones have one of the sites. Higher is better, and a zone outweighs all later ones together. */
+export function coverage(sites: readonly Site[]): number {
+  return sites.reduce((bits, site) => bits | bitOf(site), 0);
+}
+
+function bitOf({ preference = 0 }: Site): number {
+  return preference === 0 ? 0 : 1 << preference;
 }
 
 export function preferredFirst(a: Site, b: Site): number {
-  return Number(b.isPreferred === true) - Number(a.isPreferred === true);
+  return (b.preference ?? 0) - (a.preference ?? 0);
 }
 
 export function without<T>(all: readonly T[], some: readonly T[]): T[] {

@@ -103,8 +103,12 @@ class World {
       if (this.#isAlive(dead)) this.#diedAt.set(dead, this.#now);
     if (event === 'return') for (const dead of this.#diedAt.keys()) if (prng.chance(0.7)) this.#diedAt.delete(dead);
     if (event === 'remove') this.#wish({ type: 'removeNode', node });
-    if (event === 'prefer' && nodes.get(node)?.leaving !== true)
-      this.#wish({ type: 'setPreferredZone', zone: prng.chance(0.8) ? (nodes.get(node)?.zone ?? '') : null });
+    if (event === 'prefer' && nodes.get(node)?.leaving !== true) {
+      const first = prng.chance(0.8) ? (nodes.get(node)?.zone ?? '') : null;
+      const others = [...nodes.values()].filter((each) => each.leaving !== true && each.zone !== first);
+      const fallbacks = [...new Set(others.map((each) => each.zone))].slice(0, node % 4);
+      this.#wish({ type: 'setPreferredZone', zone: first, fallbacks });
+    }
     if (event === 'factor') this.#wish({ type: 'setReplicationFactor', factor: prng.pick([1, 2, 3, 3, 5]) });
   }
 

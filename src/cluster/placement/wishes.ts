@@ -19,6 +19,7 @@ import {
   withoutRebuilding,
   withReplica,
 } from '../metadata/tablet-record.ts';
+import { zoneOrderOf } from '../metadata/zone-order.ts';
 import type { NodeId, TabletId } from '../view.ts';
 import type { Conditions } from './conditions.ts';
 import { Draft, type Wait } from './draft.ts';
@@ -30,7 +31,7 @@ import { explainWaits } from './waits.ts';
 export type Wish =
   | { readonly type: 'removeNode'; readonly node: NodeId; readonly isForced?: boolean }
   | { readonly type: 'setReplicationFactor'; readonly factor: number }
-  | { readonly type: 'setPreferredZone'; readonly zone: string | null }
+  | { readonly type: 'setPreferredZone'; readonly zone: string | null; readonly fallbacks?: readonly string[] }
   | HandPlacement
   /** For a merge: `tablet` is to be on the nodes of `like`. */
   | { readonly type: 'align'; readonly tablet: TabletId; readonly like: TabletId; readonly isByHand: boolean };
@@ -51,7 +52,10 @@ export function decide(state: Metadata, wish: Wish, conditions: Conditions, vote
   if (wish.type === 'removeNode') return removal(state, wish.node, wish.isForced === true, conditions, voters);
   const draft = new Draft(state, conditions);
   if (wish.type === 'setReplicationFactor') return repaired(withFactor(draft, wish.factor), conditions);
-  if (wish.type === 'setPreferredZone') return repaired(withPreferredZone(draft, wish.zone), conditions);
+  if (wish.type === 'setPreferredZone') {
+    const zones = wish.zone === null ? [] : [wish.zone, ...(wish.fallbacks ?? [])];
+    return repaired(withPreferredZones(draft, zones), conditions);
+  }
   const tablet = tabletOf(state, wish.tablet);
   const after =
     wish.type === 'align' ? aligned(draft, tablet, tabletOf(state, wish.like), wish.isByHand) : placed(draft, wish);
@@ -140,20 +144,27 @@ function withFactor(draft: Draft, factor: number): Metadata {
   return { ...withTablets(state, draft.changes.values()), cluster: { ...state.cluster, replicationFactor: factor } };
 }
 
-/** It takes the place of the leaders that were chosen by hand before, and of such placements as leave the zone out. */
-function withPreferredZone({ state, staying }: Draft, zone: string | null): Metadata {
+/** It takes the place of the leaders that were chosen by hand before, and of such placements as leave the first zone out. */
+function withPreferredZones({ state, staying }: Draft, wished: readonly string[]): Metadata {
   const zones = [...new Set(staying.map((site) => site.zone))].filter((each) => each !== '');
-  if (state.cluster === null || (zone !== null && !zones.includes(zone))) {
+  const unknown = wished.find((each) => !zones.includes(each));
+  if (state.cluster === null || unknown !== undefined) {
     const cure = zones.length === 0 ? 'Start the nodes with --zone.' : `Name one of ${zones.join(', ')}.`;
-    throw new FolkmootError('NOT_FOUND', `no node is in the zone "${zone}"`, cure);
+    throw new FolkmootError('NOT_FOUND', `no node is in the zone "${unknown}"`, cure);
   }
-  const placed = [...state.tablets.values()].filter((tablet) => zone !== null && tablet.pinnedAt !== undefined);
+  const [zone] = wished;
+  const placed = [...state.tablets.values()].filter((tablet) => zone !== undefined && tablet.pinnedAt !== undefined);
   const freed = placed.map((tablet) => {
     const { pinnedAt: _lifted, ...unpinned } = tablet;
     const isInZone = nodesOf(tablet).some((node) => state.nodes.get(node)?.zone === zone);
     return { ...(isInZone ? tablet : unpinned), chosenLeader: undefined };
   });
-  return { ...withTablets(state, freed), cluster: { ...state.cluster, preferredZone: zone ?? undefined } };
+  const cluster = {
+    ...state.cluster,
+    ...zoneOrderOf(wished),
+    ...(state.cluster.inheritsZones && { inheritsZones: false }),
+  };
+  return { ...withTablets(state, freed), cluster };
 }
 
 /** Otherwise the replicas that stay might be those that are dead or empty. */

@@ -9,7 +9,7 @@ import type { TabletLeaders } from '../leadership/tablet-leaders.ts';
 import type { Administration } from '../membership/administration.ts';
 import { METADATA_TABLET, type Metadata, type TabletRecord } from '../metadata/metadata.ts';
 import { isConfirmed, preferredLeader } from '../metadata/tablet-record.ts';
-import { betterLeaders } from '../placement/preferred-zone.ts';
+import { betterLeaders, betterMetadataLeaders } from '../placement/preferred-zone.ts';
 import type { NodeId } from '../view.ts';
 import type { TabletMembers } from './tablet-members.ts';
 
@@ -56,6 +56,7 @@ export class TabletDuties {
         continue;
       }
       const record = metadata.tablets.get(tablet.id);
+      if (tablet.id === METADATA_TABLET && this.#leadsFromWorseZone(host, tablet, metadata)) continue;
       if (record === undefined) settled += 1;
       if (record === undefined || !tablet.serving) continue;
       if (!this.#hasItsMembers(host, tablet, record)) continue;
@@ -83,6 +84,17 @@ export class TabletDuties {
     else host.markDirty(tablet);
     if (isReached) this.#options.administration.confirm(tablet.id, record);
     return isReached;
+  }
+
+  /** If it does, it hands the metadata group over as soon as a better voter can lead. */
+  #leadsFromWorseZone(host: TabletHost, group: Tablet, metadata: Metadata): boolean {
+    const { leaders, self } = this.#options;
+    const better = betterMetadataLeaders(metadata, group.confState.voters, self());
+    if (better.length === 0) return false;
+    // A change of the voters may be about to take the heir's vote.
+    const isAtRest = group.serving && !group.raft.hasPendingConfChange && group.confState.votersOutgoing.length === 0;
+    if (isAtRest && leaders.handOver(group, 'misplaced', better)) host.markDirty(group);
+    return true;
   }
 
   #leavesThisNode(tablet: Tablet, own: Standing): boolean {

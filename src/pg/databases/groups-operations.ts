@@ -108,9 +108,9 @@ export class GroupsOperations {
     const needed = roomForCopy(bytes, 'optional');
     const records = readGroups(this.#groups.records).map(([, record]) => record);
     const { balancer } = this.#cluster;
-    const preferred = [...balancer.sites().values()]
-      .filter(({ id, isPreferred }) => isPreferred && balancer.isFit(id))
-      .map(({ id }) => id);
+    const fit = [...balancer.sites().values()].filter(({ id }) => balancer.isFit(id));
+    const best = Math.max(1, ...fit.map(({ preference = 0 }) => preference));
+    const preferred = fit.filter(({ preference }) => preference === best).map(({ id }) => id);
     const lacking: NodeView[] = [];
     for (;;) {
       const candidates = able.filter((node) => !lacking.includes(node));

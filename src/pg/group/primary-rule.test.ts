@@ -57,8 +57,9 @@ function asked(primary: Partial<Standing>, nodes: Nodes, behind = 0): number[] {
 
 describe.each<[string, Nodes, number]>([
   ['the first of equals', {}, 2],
-  ['the one with the slot', { 2: { isPreferred: true }, 3: { slots } }, 3],
-  ['the one in the preferred zone', { 3: { isPreferred: true } }, 3],
+  ['the one with the slot', { 2: { preference: 1 }, 3: { slots } }, 3],
+  ['the one in the preferred zone', { 3: { preference: 1 } }, 3],
+  ['the one in the better of two preferred zones', { 2: { preference: 1 }, 3: { preference: 2 } }, 3],
   ['the one that is not drained', { 2: { isDrained: true, slots } }, 3],
   ['the one that is not sick', { 2: { isSick: true } }, 3],
   ['the one that is not stopping', { 2: { isStopping: true } }, 3],
@@ -91,11 +92,11 @@ test('a primary stays where a move would not help', () => {
   expect(asked({ isFull: true }, { 2: { isFull: true } })).toEqual([]);
   expect(asked({ isSick: true }, { 2: { isSick: true }, 3: { isDrained: true } })).toEqual([]);
   expect(asked({ isLeaving: true }, { 2: { isFull: true }, 3: { isLeaving: true } })).toEqual([]);
-  expect(asked({ isPreferred: true }, { 3: { isPreferred: true } })).toEqual([]);
+  expect(asked({ preference: 1 }, { 3: { preference: 1 } })).toEqual([]);
 });
 
 test('moves into the preferred zone become rarer while they do not last', () => {
-  expect(asked({}, { 3: { isPreferred: true } })).toEqual([3]);
+  expect(asked({}, { 3: { preference: 1 } })).toEqual([3]);
   const attempts: Attempt[] = [];
   for (let now_ms = 0; now_ms < 300_000; now_ms += 1_000) {
     const attempt = dueAttempt('misplaced', 0, attempts.at(-1), now_ms);
@@ -108,4 +109,13 @@ test('moves into the preferred zone become rarer while they do not last', () => 
 test('a removal hands over to a drained node only when no other can catch up', () => {
   expect(asked({ isLeaving: true }, { 2: { isDrained: true } }, 3)).toEqual([]);
   expect(asked({ isLeaving: true }, { 2: { isDrained: true }, 3: { aliveFor_ms: 0 } }, 3)).toEqual([2]);
+});
+
+test('a primary moves to the best zone that can lead, and never to a worse one', () => {
+  const zones = { 2: { preference: 1 }, 3: { preference: 2 } };
+  expect(asked({}, zones)).toEqual([3]);
+  expect(asked({}, { ...zones, 3: { preference: 2, aliveFor_ms: 0 } })).toEqual([2]);
+  expect(asked({ preference: 1 }, zones)).toEqual([3]);
+  expect(asked({ preference: 1 }, { 2: { preference: 1 } })).toEqual([]);
+  expect(asked({ preference: 2 }, zones)).toEqual([]);
 });

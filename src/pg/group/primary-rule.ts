@@ -50,8 +50,10 @@ export function primaryMove({
     );
     return staying !== undefined && leadsMetadata ? { reason: 'leaving', to: staying.node } : null;
   }
-  const preferred = well.find(({ isPreferred, isSettled, isLeaving }) => isPreferred && isSettled && !isLeaving);
-  return !primary.isPreferred && !isBusy && preferred?.node === self ? { reason: 'misplaced', to: self } : null;
+  const preferred = well.find(
+    ({ preference, isSettled, isLeaving }) => preference > primary.preference && isSettled && !isLeaving,
+  );
+  return !isBusy && preferred?.node === self ? { reason: 'misplaced', to: self } : null;
 }
 
 /** A move must have been wanted for `steady_ms`. A rest follows each attempt, and doubles with each further one. */

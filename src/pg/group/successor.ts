@@ -59,7 +59,7 @@ export function electionWinner(record: GroupRecord, facts: ServerFacts): Pledge 
     .map(({ node, slots: held }) => {
       if (node !== deposed) return asSuccessor(facts, node, slots, held);
       const former = asSuccessor(facts, node, slots, names);
-      return { ...former, isUnable: former.isUnable || !hasOwnSlots, isPreferred: false };
+      return { ...former, isUnable: former.isUnable || !hasOwnSlots, preference: 0 };
     });
   const winner = candidates.find(({ node }) => node === target) ?? rankSuccessors(candidates)[0];
   return longest.find(({ node }) => node === winner?.node);

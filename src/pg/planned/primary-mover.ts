@@ -1,8 +1,10 @@
 /** The one place that moves living primaries without an operator. It gathers the facts for group/primary-rule.ts, and acts. */
+
 import type { Clock, Timer } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { mayLead } from '../../cluster/leadership/standing.ts';
+import { zonesText } from '../../cluster/metadata/zone-order.ts';
 import { isFit } from '../group/members/wanted-voters.ts';
 import type { PostgresGroup } from '../group/postgres-group.ts';
 import { type Attempt, dueAttempt, type PrimaryMove, primaryMove, type Reason } from '../group/primary-rule.ts';
@@ -46,8 +48,8 @@ export interface MoverOptions {
 
 interface Watch {
   wanted: { readonly reason: Reason; readonly since_ms: number } | null;
-  /** A new preferred zone does not wait for the rest after a move to the old one. */
-  zone: string | undefined;
+  /** New preferred zones do not wait for the rest after a move to the old ones. */
+  zone: string;
   readonly attempts: Map<Reason, Attempt>;
   /** An urgent move does not wait for one that waits for slots. */
   readonly running: Set<Reason>;
@@ -57,7 +59,7 @@ export function movePrimaries(options: MoverOptions): Timer {
   const watches = new WeakMap<PostgresGroup, Watch>();
   return options.clock.every(LOOK_MS, () => {
     for (const group of options.groups.all) {
-      const watch = watches.get(group) ?? { wanted: null, zone: undefined, attempts: new Map(), running: new Set() };
+      const watch = watches.get(group) ?? { wanted: null, zone: '', attempts: new Map(), running: new Set() };
       watches.set(group, watch);
       look(options, group, watch);
     }
@@ -66,7 +68,7 @@ export function movePrimaries(options: MoverOptions): Timer {
 
 function look(options: MoverOptions, group: PostgresGroup, watch: Watch): void {
   const { cluster, clock, logger } = options;
-  const zone = cluster.metadata.cluster?.preferredZone;
+  const zone = zonesText(cluster.metadata.cluster);
   if (zone !== watch.zone) watch.attempts.delete('misplaced');
   watch.zone = zone;
   const move = decide(options, group);

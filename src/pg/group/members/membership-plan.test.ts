@@ -221,7 +221,7 @@ test('a sound server is not exchanged for one that lacks its extensions, though 
 
 test('a group says why it gets no server in the preferred zone, and blames no other node', () => {
   const waitOf = (more: Circumstances) =>
-    wantedVoters(planInput(THREE, FIVE, { zones: 'abcde', sites: { 4: { isPreferred: true } }, ...more })).wait;
+    wantedVoters(planInput(THREE, FIVE, { zones: 'abcde', sites: { 4: { preference: 1 } }, ...more })).wait;
   expect(waitOf({})).toBeNull();
   expect(waitOf({ hasRoom: () => false })).toMatchObject({ cause: 'no-room', nodes: [{ id: 4 }] });
   expect(waitOf({ hasRoom: (node) => node !== 5, hasFiles: () => false })).toMatchObject({

@@ -5,7 +5,7 @@
  * The primary is named first, so it stays when servers move apart: whatever its zone, one server belongs there.
  */
 import type { Urgency } from '../../../cluster/placement/loads.ts';
-import { chooseMembers, hasPreferred, type Site, without } from '../../../cluster/placement/members.ts';
+import { chooseMembers, coverage, type Site, without } from '../../../cluster/placement/members.ts';
 import { crowding } from '../../../cluster/placement/spread.ts';
 import { bestSurvival } from '../../../cluster/placement/survival.ts';
 import type { NodeId } from '../../../cluster/view.ts';
@@ -94,7 +94,7 @@ export function wantedVoters(input: PlanInput): WantedVoters {
   const unchecked = roomy.filter((_, at) => files[at] === null);
   const voters = among(without(roomy, [...poor, ...unchecked]));
   const isSafe = !isShort(voters) && (isRepair || crowding(voters) <= crowding(ideal));
-  if (isSafe && (isRepair || hasPreferred(voters) || !hasPreferred(ideal))) return { voters, wait: null };
+  if (isSafe && (isRepair || coverage(voters) >= coverage(ideal))) return { voters, wait: null };
   const waits: ServerWait[] = [
     { cause: 'no-room', nodes: cramped },
     { cause: 'unmeasured', nodes: unmeasured },
@@ -102,8 +102,8 @@ export function wantedVoters(input: PlanInput): WantedVoters {
     { cause: 'unchecked', nodes: unchecked },
     { cause: 'down', nodes: outsiders.filter(({ isAlive }) => !isAlive) },
   ];
-  // A safe group lacks only a server in the preferred zone.
-  const wouldHelp = ({ isPreferred }: Site): boolean => !isSafe || isPreferred === true;
+  // A safe group lacks only a server in a preferred zone.
+  const wouldHelp = (site: Site): boolean => !isSafe || coverage([...voters, site]) > coverage(voters);
   const relevant = waits.map(({ cause, nodes }) => ({ cause, nodes: nodes.filter(wouldHelp) }));
   return { voters, wait: relevant.find(({ nodes }) => nodes.length > 0) ?? null };
 }
