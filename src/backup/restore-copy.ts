@@ -20,7 +20,7 @@ export interface CopyOptions extends Pick<SurveyOptions, 'repository' | 'signal'
 export async function copyTablets(
   { link, repository, signal }: CopyOptions,
   lineage: readonly Seal[],
-  { number, tabletCount }: Pick<TabletsRequest, 'number' | 'tabletCount'>,
+  { number, tabletCount, preferredZones }: Pick<TabletsRequest, 'number' | 'tabletCount' | 'preferredZones'>,
   progress: Progress,
 ): Promise<void> {
   const ask = async <Result>(name: string, args: object, data = NO_DATA): Promise<Result> =>
@@ -35,6 +35,7 @@ export async function copyTablets(
     tablets: joinSections(spans),
     term: highestTerm(last),
     tabletCount,
+    preferredZones,
   });
   const rounds = roundsOf(objectsOfTablets(lineage));
   const sealed = sealedRounds(lineage, rounds);

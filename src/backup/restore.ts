@@ -171,7 +171,8 @@ async function copy(run: Run): Promise<number> {
   if (!record.copy?.hasTablets && (await hasKeys(link)) && (await step<boolean>(link, 'restore-withdraw', number)))
     throw notEmpty('Redis keys');
   const progress = new Progress(report, 'loading', bytesOfObjects(objectsOfTablets(lineage)));
-  await copyTablets(options, lineage, { number, tabletCount: catalog.tabletCount }, progress);
+  const { tabletCount, preferredZones } = catalog;
+  await copyTablets(options, lineage, { number, tabletCount, preferredZones }, progress);
   const marks = Object.fromEntries(Object.keys(sections).map((name) => [name, catalog.marks(name)]));
   const unfinished = new Map(catalog.section(BACKUP_SECTION)).get(RESTORE_KEY) as RestoreRecord | undefined;
   await step(link, 'restore-publish', { number, sections, marks, unfinished } satisfies PublishRequest);

@@ -54,13 +54,16 @@ export async function surveyBackup(
 export class SealedCatalog {
   /** As that cluster was formed. */
   readonly tabletCount: number;
+  readonly preferredZones: readonly string[] | undefined;
   readonly #sections = new Map<
     string,
     { records: [string, unknown][]; version: number; counters: [string, number][] }
   >();
 
   constructor(metadata: ReadonlyMap<ByteKey, string>) {
-    this.tabletCount = (JSON.parse(metadata.get(CLUSTER_KEY) ?? '{}') as Partial<ClusterRecord>).tabletCount ?? 0;
+    const cluster = JSON.parse(metadata.get(CLUSTER_KEY) ?? '{}') as Partial<ClusterRecord>;
+    this.tabletCount = cluster.tabletCount ?? 0;
+    this.preferredZones = cluster.preferredZones;
     for (const [key, json] of metadata) {
       const place = placeOfKey(key);
       if (place === undefined) continue;

@@ -206,3 +206,34 @@ test.skipIf(!hasS3())(
     expect(await unwritable.redis('GETSET', 'key', 'promoted')).toBe('saved');
   },
 );
+
+test('a standby and a restored cluster take the order of the preferred zones, as far as they have them', async () => {
+  const target = join(folder, 'zones');
+  const inZones = async (zones: string, options: object) => {
+    const cluster = await createCalmCluster({
+      nodes: zones.length,
+      tablets: 1,
+      zones: [...zones],
+      options: { postgres: 'off', ...options },
+    });
+    onTestFinished(() => cluster.close());
+    const { host, ports } = cluster.nodes[0] as ClusterNode;
+    return {
+      run: async (...words: string[]) =>
+        expect(await folkmoot(...words, `--host=${host}:${ports.admin}`)).toMatchObject({ code: 0 }),
+      order: async () => {
+        const { preferredZone, preferredZones } = await cluster.status();
+        return preferredZones ?? preferredZone;
+      },
+    };
+  };
+  const primary = await inZones('abc', { 'backup-to': target, 'seal-every-ms': 500 });
+  await primary.run('prefer-zone', 'c', 'b', 'a');
+  const standby = await inZones('ab', { 'standby-of': target });
+  await expect.poll(standby.order, POLL).toEqual(['b', 'a']);
+  await primary.run('prefer-zone', 'a', 'b');
+  await expect.poll(standby.order, POLL).toEqual(['a', 'b']);
+  const restored = await inZones('b', {});
+  await restored.run('restore', target);
+  expect(await restored.order()).toBe('b');
+});

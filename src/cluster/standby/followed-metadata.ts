@@ -32,6 +32,7 @@ import type { Slot } from '../view.ts';
 import { CATALOG, ChunkQueue } from './chunk-queue.ts';
 import { keysOf } from './chunks.ts';
 import { foundingNodes } from './founding-nodes.ts';
+import { withInheritedZones } from './inherited-zones.ts';
 
 /** Tablets that have been replaced may still hold elections, and doors take a later term for a later time. */
 const TERMS_SKIPPED = 100;
@@ -50,7 +51,7 @@ export function applyCatalogChunks(transaction: Transaction, step: number): bool
   const versions = new Map<string, number>();
   const write = (key: ByteKey, value?: Buffer): void => {
     if (key === CLUSTER_KEY) {
-      adoptForming(transaction, JSON.parse(String(value)) as ClusterRecord);
+      adoptCluster(transaction, JSON.parse(String(value)) as ClusterRecord);
       return;
     }
     const place = placeOfKey(key);
@@ -75,8 +76,14 @@ export function applyCatalogChunks(transaction: Transaction, step: number): bool
 }
 
 /** Where the queues of views are, and how writes are ordered, depends on how the primary was formed. */
-function adoptForming(transaction: Transaction, { tabletCount, formedVersion = 0 }: ClusterRecord): void {
-  putCluster(transaction, { ...(readMetadata(transaction).cluster as ClusterRecord), tabletCount, formedVersion });
+function adoptCluster(transaction: Transaction, primary: ClusterRecord): void {
+  const { cluster, nodes } = readMetadata(transaction);
+  const { tabletCount, formedVersion = 0 } = primary;
+  putCluster(transaction, {
+    ...withInheritedZones(cluster as ClusterRecord, nodes.values(), primary),
+    tabletCount,
+    formedVersion,
+  });
 }
 
 /** Of a copy: throws if its users would let everybody into a cluster that keeps people out. */

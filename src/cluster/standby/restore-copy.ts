@@ -2,6 +2,7 @@
  * A whole restore that stores the backup's keys as they are, by the rounds of a standby's first copy. These requests come between `begin`
  * and `publish` (backup/restore-steps.ts). Each may be repeated, and may come late.
  */
+
 import type { Transaction } from '../../tablet/operation.ts';
 import { malformed, unavailable } from '../backup/messages.ts';
 import { BACKUP_SECTION, RESTORE_KEY, type RestoreCopy, type RestoreRecord } from '../backup/records.ts';
@@ -12,9 +13,11 @@ import type { ClusterCatalog } from '../catalog/catalog.ts';
 import { raiseCatalogVersion, readVersion, TransactionRecords } from '../catalog/catalog-store.ts';
 import type { NewTablet } from '../catalog/standby-record.ts';
 import { type ClusterRecord, METADATA_TABLET, putCluster, readMetadata } from '../metadata/metadata.ts';
+import { isZoneList, zoneOrderOf } from '../metadata/zone-order.ts';
 import { SLOT_COUNT } from '../view.ts';
 import { applySections, partsOf, type StageRequest, sectionsIn, stageSections } from './all-sections.ts';
 import { replaceTablets } from './followed-metadata.ts';
+import { withInheritedZones } from './inherited-zones.ts';
 
 /** A restore has tablets of its own, whose ids keep other requests out. The steps of a standby count from 1. */
 const STEP = 0;
@@ -27,6 +30,8 @@ export interface TabletsRequest {
   readonly term: number;
   /** As its cluster was formed. */
   readonly tabletCount: number;
+  /** Left out unless its cluster preferred several zones. */
+  readonly preferredZones?: readonly string[] | undefined;
 }
 
 export interface RestoreRound {
@@ -54,23 +59,28 @@ export function serveRestoreCopy(requests: Requests, catalog: ClusterCatalog): v
   const enforce = (version: number): Promise<void> =>
     catalog.enforce(BACKUP_SECTION, version).catch((error: Error) => Promise.reject(unavailable(error.message)));
 
-  requests.serve('restore-tablets', async ({ number, tablets, term, tabletCount }: TabletsRequest) => {
-    if (!(tabletCount > 0) || tablets?.at(-1)?.slotLast !== SLOT_COUNT - 1)
-      throw malformed('the restore names no tablets');
-    // Only the fences of the old tablets reach a leader that is cut off from the metadata, so they stay until all doors are closed.
-    await enforce(await on(number, (transaction) => readVersion(transaction, BACKUP_SECTION)));
-    const { rounds, version } = await on(number, (transaction, copy, put) => {
-      if (!copy.hasTablets) {
-        replaceTablets(transaction, tablets, term, node);
-        adoptRoots(transaction, tabletCount);
-        raiseCatalogVersion(transaction);
-        put({ ...copy, hasTablets: true });
-      }
-      return { rounds: copy.rounds, version: readVersion(transaction, BACKUP_SECTION) };
-    });
-    await enforce(version);
-    return { result: rounds };
-  });
+  requests.serve(
+    'restore-tablets',
+    async ({ number, tablets, term, tabletCount, preferredZones = [] }: TabletsRequest) => {
+      if (!(tabletCount > 0) || tablets?.at(-1)?.slotLast !== SLOT_COUNT - 1)
+        throw malformed('the restore names no tablets');
+      if (!isZoneList(preferredZones)) throw malformed('the preferred zones are no list of names');
+      // Only the fences of the old tablets reach a leader that is cut off from the metadata, so they stay until all doors are closed.
+      await enforce(await on(number, (transaction) => readVersion(transaction, BACKUP_SECTION)));
+      const { rounds, version } = await on(number, (transaction, copy, put) => {
+        if (!copy.hasTablets) {
+          replaceTablets(transaction, tablets, term, node);
+          adoptRoots(transaction, tabletCount);
+          if (preferredZones.length > 0) adoptZones(transaction, preferredZones);
+          raiseCatalogVersion(transaction);
+          put({ ...copy, hasTablets: true });
+        }
+        return { rounds: copy.rounds, version: readVersion(transaction, BACKUP_SECTION) };
+      });
+      await enforce(version);
+      return { result: rounds };
+    },
+  );
   requests.serve('restore-stage', async (request: RestoreRound & Pick<StageRequest, 'shares'>, data) => {
     const { number, round, shares } = request;
     const parts = partsOf(request, data);
@@ -93,4 +103,9 @@ type Put = (copy: RestoreCopy) => void;
 function adoptRoots(transaction: Transaction, tabletCount: number): void {
   const cluster = readMetadata(transaction).cluster as ClusterRecord;
   putCluster(transaction, { ...cluster, tabletCount, ownTabletCount: cluster.ownTabletCount ?? cluster.tabletCount });
+}
+
+function adoptZones(transaction: Transaction, zones: readonly string[]): void {
+  const { cluster, nodes } = readMetadata(transaction);
+  putCluster(transaction, withInheritedZones(cluster as ClusterRecord, nodes.values(), zoneOrderOf(zones)));
 }
