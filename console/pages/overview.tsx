@@ -1,4 +1,5 @@
 /** Whether all is well, at a glance, and what to do if it is not. */
+
 import { useState } from 'preact/hooks';
 import {
   type ClusterStatus,
@@ -10,6 +11,7 @@ import type { DataSizes, DoorName } from '../../src/admin/console-api.ts';
 import { isCutOff } from '../../src/admin/cut-off.ts';
 import type { Finding, Severity } from '../../src/admin/doctor/checkup.ts';
 import { type MachineStatus, machinesOf, processesText } from '../../src/admin/machine-status.ts';
+import { zonesText } from '../../src/cluster/metadata/zone-order.ts';
 import { get } from '../api.ts';
 import { healthOf, openDoors, stateOf, type Tone, useCluster, type WholeLive } from '../cluster.ts';
 import { capitalised, counted, DOOR_TITLES, duration, NOTHING, number, percent, rate, size } from '../format.ts';
@@ -187,6 +189,7 @@ function Nodes() {
   const leaders = leadersByNode(live);
   const usage = new Map(live.usage.map((each) => [each.node, each]));
   const machines = machinesOf(live.status.nodes);
+  const zones = zonesText(live.status);
   // In a list that scrolls, what is wrong comes first.
   const rank = (node: NodeStatus): number =>
     Number(machines.length > NODES_IN_SIGHT && stateOf(node, live).tone === 'good');
@@ -198,7 +201,7 @@ function Nodes() {
     return uptime_s === undefined ? (alive ? 'no data' : NOTHING) : duration(1_000 * uptime_s);
   };
   return (
-    <Card title="Nodes">
+    <Card title="Nodes" tools={zones !== '' && <span class="muted">Leaders prefer the zone {zones}</span>}>
       <Table<MachineStatus>
         label="Nodes"
         rows={nodes}

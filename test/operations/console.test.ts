@@ -485,10 +485,12 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.page.route('**/api/console/live*', async (route) => {
       const live = await (await route.fetch()).json();
       for (const node of live.status.nodes) node.zone = node.name === 'node-2' ? 'eu-west-1b' : 'eu-west-1a';
+      Object.assign(live.status, { preferredZone: 'eu-west-1b', preferredZones: ['eu-west-1b', 'eu-west-1a'] });
       await route.fulfill({ json: live });
     });
     await ui.goTo('Overview');
     await ui.shows('Tablets', /eu-west-1anode-\dnode-\deu-west-1bnode-2/);
+    await ui.shows('Nodes', /Leaders prefer the zone eu-west-1b, then eu-west-1a/);
     await ui.setLook('dark', 360);
     expect(await ui.page.getByRole('navigation').getByRole('link').count()).toBe(0);
     for (const [page, card] of Object.entries(cards)) {
