@@ -20,7 +20,7 @@ import type { NodeId } from '../view.ts';
 import type { Draft } from './draft.ts';
 import { bestHandovers, LeaderLoads } from './leader-balance.ts';
 import { REPLICA_BYTES } from './loads.ts';
-import { chooseMembers, coverage, preferredFirst, type Site, without } from './members.ts';
+import { anchorsAmong, chooseMembers, coverage, preferredFirst, type Site, without } from './members.ts';
 import { isPinned } from './repair.ts';
 import { closeness, crowding, spread, zoneCloseness } from './spread.ts';
 
@@ -90,9 +90,11 @@ export class Balance {
   #separate(): void {
     const draft = this.#draft;
     const misplaced = new Set(misplacedTablets(draft.state));
-    const possible = coverage(draft.staying);
+    const anchors = anchorsAmong(draft.staying, []);
     for (const tablet of [...this.#movable]) {
-      if (!misplaced.has(tablet) && (possible === 0 || coverage(draft.membersOf(tablet)) >= possible)) continue;
+      // One member always stays where it is, so looking for more zones than this would be in vain at every plan.
+      const wanted = coverage(anchors.slice(0, Math.max(1, tablet.replicas.length - 1)));
+      if (!misplaced.has(tablet) && (wanted === 0 || coverage(draft.membersOf(tablet)) >= wanted)) continue;
       const members = draft.membersOf(tablet).sort((a, b) => draft.loads.weight(a.id) - draft.loads.weight(b.id));
       const count = members.length;
       const candidates = this.#takers(tablet);

@@ -60,7 +60,7 @@ export function chooseMembers<T extends Site>(group: Group<T>): readonly T[] {
 }
 
 /** A group is led from the preferred zones, so it needs a member in each: the first candidate of each that it lacks, the best zone first. */
-function anchorsAmong<T extends Site>(candidates: readonly T[], staying: readonly T[]): T[] {
+export function anchorsAmong<T extends Site>(candidates: readonly T[], staying: readonly T[]): T[] {
   const anchors: T[] = [];
   let covered = coverage(staying);
   for (const site of candidates) {
