@@ -49,7 +49,7 @@ const ALWAYS = inFolders({
     session-state sharing statements subscription-guard users weak-commits`,
   'test/postgres-servers': 'failover kills',
   'test/redis': 'clients-node collections json order scripts search',
-  'test/security': 'security',
+  'test/security': 'logins security',
   'test/upgrades': 'data-samples',
 });
 
@@ -64,6 +64,7 @@ const RELEASE = inFolders({
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade upgrade-roles',
   'test/redis': 'clients-python libraries search-libraries sentinel workers',
+  'test/security': 'login-clients',
   'test/upgrades': 'converting-upgrade killed-conversion released-data return-to-release unfinished-upgrade',
 });
 

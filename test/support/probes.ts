@@ -4,6 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { type Binaries, type BinaryWishes, findBinaries } from '../../src/pg/server/binaries.ts';
@@ -143,6 +144,10 @@ export const SEARCH_LIBRARIES = installed('node_modules/.search-libraries');
 // Tools and privileges
 
 export const hasOpenssl = (): boolean => works('openssl', 'version');
+/** Debian's folder is only on root's PATH. */
+export const haproxy = (): string | undefined => ['haproxy', '/usr/sbin/haproxy'].find((path) => works(path, '-v'));
+export const hasIpv6 = (): boolean =>
+  Object.values(networkInterfaces()).some((addresses) => addresses?.some(({ address }) => address === '::1'));
 export const hasPrlimit = (): boolean => works('prlimit', '--version');
 export const hasGnuTar = (): boolean => outputOf('tar', '--version')?.includes('GNU') === true;
 export const hasCommit = (commit: string): boolean => works('git', 'cat-file', '-e', `${commit}^{commit}`);
