@@ -11,6 +11,8 @@ import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot, RunningCommand } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
 import { DEADLINE_MS } from '../support/deadline.ts';
+import { addressIn, GuardedNode, NETWORKS, PASSWORD } from '../support/guarded-node.ts';
+import { closeSockets, isLetIn, portsOf, REDIS, sessionAt } from '../support/logins.ts';
 import { valueIn } from '../support/postgres-groups.ts';
 import { GATEWAY_POSTGRES_BIN, hasExtension, hasS3 } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
@@ -92,6 +94,43 @@ test('a delayed standby is rehearsed with, is given wrong targets, and catches u
   expect(await west.standby('promote', '--restore-point=newest')).toMatch(/^0 /);
   expect(await west.redis('GETSET', 'key', 'promoted')).toBe('later');
   await expect.poll(east.findings, POLL).toContain('backup-failing');
+});
+
+test('rules for logins are followed and enforced by a standby, and come back with a restore', async () => {
+  const [primary, standby] = [await GuardedNode.make(), await GuardedNode.make()];
+  const restored = await GuardedNode.make();
+  const all = [primary, standby, restored];
+  onTestFinished(async () => {
+    closeSockets();
+    await Promise.all(all.map((node) => node.close()));
+  });
+  const target = join(folder, 'guarded');
+  await Promise.all(all.map((node) => node.cert('--clients=service')));
+  await Promise.all([primary.start(false, `--backup-to=${target}`, '--seal-every-ms=500'), restored.start(false)]);
+  await primary.addUsers('clerk');
+  await expect.poll(async () => (await folkmoot('backup', 'status', target)).code, POLL).toBe(0);
+  await standby.start(false, `--standby-of=${target}`);
+  const clerk = (network: string) => ({ user: 'clerk', password: PASSWORD, from: addressIn(network) });
+  await expect.poll(() => isLetIn(REDIS, standby.target, clerk(NETWORKS.outside)), POLL).toBe(true);
+  const forbidden = await sessionAt(REDIS, standby.target, clerk(NETWORKS.outside));
+
+  await primary.addUsers('service');
+  await primary.user('needs', 'service', 'certificate');
+  await primary.user('networks', 'clerk', `${NETWORKS.office}.0.0/16`);
+  await expect.poll(forbidden.hasEnded, POLL).toBe(true);
+  expect(await restored.command('restore', target)).toMatchObject({ code: 0 });
+  for (const node of [standby, restored]) {
+    const attempts = [
+      clerk(NETWORKS.office),
+      clerk(NETWORKS.outside),
+      { user: 'service', identity: node.identityOf('service') },
+      { user: 'service', password: PASSWORD },
+    ];
+    for (const port of portsOf(false)) {
+      const results = await Promise.all(attempts.map((attempt) => isLetIn(port, node.target, attempt)));
+      expect(results, port.name).toEqual([true, false, true, false]);
+    }
+  }
 });
 
 /** PostgreSQL finds its libraries relative to its programs. */

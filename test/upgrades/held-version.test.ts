@@ -69,6 +69,11 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
     heldSeal = { time_ms: await untilBackedUp(), steps };
   });
 
+  test('refuses rules for logins, which 0.5 would not enforce', async () => {
+    for (const rule of ['networks admin 10.0.0.0/8', 'needs admin both', 'add service certificate'])
+      expect(await command(THIS_BUILD, member(0), 'user', ...rule.split(' '))).toMatchObject(refusal(/held at 5/));
+  });
+
   test('returns to 0.5 with all data, and its backup goes on', async () => {
     await roll([0, 1, 2], release);
     await untilBackedUp();
