@@ -277,7 +277,7 @@ export const ROUTES: readonly Route[] = [
     access: 'superuser',
     path: '/api/postgres/switchover',
     summary:
-      '`{"node": 2}`, or `{}` for the best one: makes that node the primary of PostgreSQL. With `"force": true` it passes [obstacles](../internals/planned-changes.md); `warnings` names what is lost or left behind.',
+      '`{"node": 2}`, or `{}` for the best one: makes that node the primary of PostgreSQL. With `"force": true` it passes [obstacles](../details/planned-changes.md); `warnings` names what is lost or left behind.',
     answer: async (source, { body }) => {
       const { node = 0 } = body;
       if (node !== 0 && !isId(node)) {

@@ -1,6 +1,6 @@
 /**
  * What a change of role would lose or break, as a pure function of surveys (survey.ts). `doctor` and the commands of `folkmoot standby`
- * all go by this, and docs/internals/planned-changes.md shows it as a table.
+ * all go by this, and docs/details/planned-changes.md shows it as a table.
  *
  * A promotion is refused only where it would make a second primary or an inconsistent one: in a disaster, all else is a warning.
  */

@@ -1,4 +1,4 @@
-/** The differences from Cassandra that random statements meet. Each is listed in docs/internals/cql-edge-cases.md. */
+/** The differences from Cassandra that random statements meet. Each is listed in docs/details/cql.md. */
 
 export interface Difference {
   readonly schema: string;
