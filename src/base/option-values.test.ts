@@ -16,6 +16,14 @@ function failure(work: () => unknown): FolkmootError {
 describe('where values come from', () => {
   const file = { path: 'folkmoot.json', values: { 'redis-port': 3, 'admin-port': 13, 'peer-port': 23 } };
 
+  test.each([
+    { environment: { FOLKMOOT_RESTORE_POINT_EVERY_MS: '500' }, file: { path: 'f', values: { 'seal-every-ms': 900 } } },
+    { environment: {}, file: { path: 'f', values: { 'restore-point-every-ms': 500 } } },
+  ])('an alias counts as its option (%#)', (sources) => {
+    const { values, warnings } = resolveOptions('start', { flags: {}, ...sources });
+    expect([values['seal-every-ms'], warnings]).toEqual([500, []]);
+  });
+
   test('a flag wins over the environment, that over the file, and that over the default', () => {
     const { values, given } = resolveOptions('start', {
       flags: { 'redis-port': '1' },

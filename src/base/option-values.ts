@@ -8,6 +8,7 @@ import { type CommandName, type OptionSpec, runsNodes } from './options/option-s
 import {
   defaultOf,
   environmentName,
+  namesOf,
   OPTIONS,
   type OptionName,
   type OptionValues,
@@ -107,14 +108,15 @@ function findRaw(
   const flag = sources.flags[name];
   if (flag !== undefined) return { raw: flag, source: `--${name}` };
   if (spec.flagOnly) return undefined;
-  const variable = environmentName(name);
-  const fromEnvironment = sources.environment[variable];
-  if (fromEnvironment !== undefined && fromEnvironment !== '' && !isServiceLink(variable, sources.environment))
-    return { raw: fromEnvironment, source: variable };
-  const fromFile = fileValues[name];
-  if (fromFile !== undefined)
-    return { raw: fromFile, source: `"${name}" in ${sources.file?.path ?? 'the config file'}` };
-  return undefined;
+  const names = namesOf(name, spec);
+  for (const variable of names.map(environmentName)) {
+    const raw = sources.environment[variable];
+    if (raw !== undefined && raw !== '' && !isServiceLink(variable, sources.environment))
+      return { raw, source: variable };
+  }
+  const key = names.find((each) => fileValues[each] !== undefined);
+  if (key === undefined) return undefined;
+  return { raw: fileValues[key], source: `"${key}" in ${sources.file?.path ?? 'the config file'}` };
 }
 
 function entriesOf(file: OptionSources['file']): [string, unknown][] {
@@ -135,7 +137,7 @@ function checkedFile(command: CommandName, file: OptionSources['file']): Readonl
   const values: Record<string, unknown> = {};
   for (const [key, value] of entriesOf(file)) {
     values[key] = value;
-    const spec = optionList.find(([name]) => name === key)?.[1];
+    const spec = optionList.find((option) => namesOf(...option).includes(key))?.[1];
     if (spec === undefined) {
       const near = nearest(
         key,
@@ -289,7 +291,7 @@ function isServiceLink(variable: string, environment: OptionSources['environment
 
 /** A command that runs no node may share its environment with an application, so it names only what looks misspelt. */
 function unknownVariables(command: CommandName, environment: OptionSources['environment']): string[] {
-  const known = new Set(optionList.map(([name]) => environmentName(name)));
+  const known = new Set(optionList.flatMap((option) => namesOf(...option).map(environmentName)));
   const bare = (variable: string): string => variable.slice('FOLKMOOT_'.length);
   const own = optionsOf(command).flatMap(([name, spec]) => (spec.flagOnly ? [] : bare(environmentName(name))));
   return Object.keys(environment)

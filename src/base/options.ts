@@ -70,6 +70,10 @@ export function optionsOf(command: CommandName): readonly (readonly [OptionName,
 }
 
 /** `FOLKMOOT_REDIS_PORT` for `redis-port`. */
-export function environmentName(name: OptionName): string {
+export function namesOf(name: OptionName, { alias }: OptionSpec): string[] {
+  return alias === undefined ? [name] : [name, alias];
+}
+
+export function environmentName(name: string): string {
   return `FOLKMOOT_${name.toUpperCase().replaceAll('-', '_')}`;
 }

@@ -2,16 +2,24 @@
 import { existsSync } from 'node:fs';
 import { FolkmootError } from '../base/errors.ts';
 import type { CommandName, OptionSpec } from '../base/options/option-spec.ts';
-import { optionList, optionsOf } from '../base/options.ts';
+import { namesOf, optionList, optionsOf } from '../base/options.ts';
 import type { SingleCommand } from './command.ts';
 
 /** The placeholders of values that may be any text, such as a generated password that begins with a dash. */
 const FREE_TEXT = ['PASSWORD', 'SECRET', 'TOKEN', 'TEXT', 'PATTERN'];
-const FLAGS = new Set(['-h', '--help', '-V', '--version', ...optionList.map(([name]) => `--${name}`)]);
+const FLAGS = new Set([
+  '-h',
+  '--help',
+  '-V',
+  '--version',
+  ...optionList.flatMap((option) => namesOf(...option).map((name) => `--${name}`)),
+]);
 
 /** Throws OPTION_INVALID. `words` follow the name of the command. */
 export function refuseSlips(command: CommandName, words: readonly string[]): void {
-  const specs = new Map(optionsOf(command).map(([name, spec]) => [`--${name}`, spec]));
+  const specs = new Map(
+    optionsOf(command).flatMap(([name, spec]) => namesOf(name, spec).map((each) => [`--${each}`, spec] as const)),
+  );
   for (let at = 0; at < words.length && words[at] !== '--'; at++) {
     const word = words[at] ?? '';
     refuseTypographicDash(word);

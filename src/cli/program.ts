@@ -7,7 +7,7 @@ import { Command as CommanderCommand, CommanderError, Option } from 'commander';
 import { describeError, FolkmootError } from '../base/errors.ts';
 import { plain } from '../base/option-values.ts';
 import { CLIENT, type OptionSpec, runsNodes } from '../base/options/option-spec.ts';
-import { defaultOf, environmentName, type OptionName, optionsOf } from '../base/options.ts';
+import { defaultOf, environmentName, namesOf, type OptionName, optionsOf } from '../base/options.ts';
 import { VERSION } from '../base/package.ts';
 import { loadOptions } from '../node/options.ts';
 import { refuseHelpAsPath, refuseSlips } from './argument-slips.ts';
@@ -164,7 +164,8 @@ function addSubcommands(
 
 /** Values stay as they were written: `option-values.ts` checks them, whatever their source. */
 function commanderOption(name: OptionName, spec: OptionSpec): Option {
-  const flag = spec.type === 'boolean' ? `--${name}` : `--${name} <${spec.placeholder}>`;
+  const names = `--${namesOf(name, spec).join(', --')}`;
+  const flag = spec.type === 'boolean' ? names : `${names} <${spec.placeholder}>`;
   const option = new Option(flag, helpText(spec)).hideHelp(spec.hidden === true);
   option.helpGroup(spec.group === 'Command' ? 'Options:' : `${spec.group}:`);
   if (spec.type === 'list') {

@@ -77,7 +77,7 @@ export function explained(location: string, origin: string, refusal: Refusal): F
 }
 
 function cureOf({ status, code }: Refusal, passes: boolean): string {
-  if (THROTTLED.test(code)) return "Raise the server's limit of requests, or raise --seal-every-ms.";
+  if (THROTTLED.test(code)) return "Raise the server's limit of requests, or raise --restore-point-every-ms.";
   if (isSkewed(code)) return 'Set the clocks of this machine and of the server.';
   if (isRedirect(status))
     return 'Keys go only to the server that you name. If you trust the other one, give it as --s3-endpoint.';

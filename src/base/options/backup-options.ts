@@ -16,12 +16,14 @@ export const BACKUP_OPTIONS = {
   },
   'seal-every-ms': {
     ...BACKUP,
+    alias: 'restore-point-every-ms',
     type: 'integer',
     default: 10_000,
     min: 100,
     max: 3_600_000,
     placeholder: 'MS',
-    description: 'How often a continuous backup (--follow or --backup-to) creates a restore point.',
+    description:
+      'How often a continuous backup (--follow or --backup-to) creates a restore point. --restore-point-every-ms is the same option.',
   },
   'full-every-hours': {
     ...BACKUP,

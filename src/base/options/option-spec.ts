@@ -38,6 +38,8 @@ interface OptionBase {
   readonly commands: readonly CommandName[];
   /** True: a running node takes a new value from the config file on SIGHUP. */
   readonly reloadable: boolean;
+  /** A second name, which works wherever the first does. */
+  readonly alias?: string;
   /** Not in help nor docs; for our own use. */
   readonly hidden?: true;
   /** Taken from the command line only. */
