@@ -44,9 +44,12 @@ beforeAll(async () => {
       declaration: false,
       sourceMap: false,
     },
-    files: ['node/real-clock.ts', 'node/worker-liveness.ts', 'cluster/liveness/worker.ts'].map((file) =>
-      join(root, 'src', file),
-    ),
+    files: [
+      'base/buffer-latin1.d.ts',
+      'node/real-clock.ts',
+      'node/worker-liveness.ts',
+      'cluster/liveness/worker.ts',
+    ].map((file) => join(root, 'src', file)),
     include: [],
   };
   writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify(config));
