@@ -352,7 +352,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.page.evaluate('location.hash = "#/causes"');
     await ui.shows('Hot keys', 'Taking the first samples');
     if (sql !== null) await ui.shows('Slow requests', 'SELECT pg_sleep($1)');
-    await ui.shows('Slow requests', /for i = 1, 5000000 do end 1 a[\d.]+ m?s2\d\d:/);
+    await ui.shows('Slow requests', /"for i = 1, 5000000 do end" 1 a[\d.]+ m?s2\d\d:/);
     await ui.shows('Slow requests', /127\.0\.0\.1:\d+ via node-1/);
     const load = setInterval(() => void Promise.allSettled(Array.from({ length: 20 }, read).flat()), 100);
     try {

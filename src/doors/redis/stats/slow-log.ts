@@ -2,6 +2,7 @@
 import type { SlowEntry } from '../../common/door-activity.ts';
 import type { ReplyOwner } from '../protocol/pending-reply.ts';
 import { Request } from '../protocol/request.ts';
+import { commandText } from './command-text.ts';
 
 const RECENT_MAX = 32;
 const ARGUMENTS_MAX = 32;
@@ -29,7 +30,7 @@ export class SlowLog {
   recent(): SlowEntry[] {
     return this.entries.slice(-RECENT_MAX).map((entry) => {
       const [, at_s, took_us, words, client] = entry;
-      const text = Buffer.from(words.join(' '), 'latin1').toString();
+      const text = commandText(words);
       return { at_ms: at_s * 1_000, took_ms: took_us / 1_000, text, client, ...this.#details.get(entry) };
     });
   }
