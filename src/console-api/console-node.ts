@@ -3,6 +3,7 @@ import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import type { Lab, LabRequest } from '../admin/console-api.ts';
 import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
 import type { Logger } from '../base/log.ts';
+import type { Obstacle } from '../base/obstacles.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { Row } from '../pg/server/local-server.ts';
@@ -19,6 +20,8 @@ export interface ConsoleNode {
   /** Changes with every new primary of PostgreSQL. */
   postgresEpoch(): number;
   checkup(): Promise<Checkup>;
+  /** What a standby would meet if it took over; nothing for a primary. */
+  takeoverObstacles(): Promise<readonly Obstacle[]>;
   moves(): Promise<readonly MoveStatus[]>;
   disk(): NodeVitals['disk'];
   setDrained(isDrained: boolean, onWarning: (warning: string) => void): Promise<void>;

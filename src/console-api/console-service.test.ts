@@ -43,6 +43,7 @@ function serviceWith(parts: Partial<ConsoleNode> = {}): ConsoleService {
     disk: () => null,
     status: () => largeStatus(3, 6),
     checkup: async () => ({ vitals: [] }),
+    takeoverObstacles: async () => [],
     moves: async () => [],
     setDrained: async () => undefined,
     ...parts,
@@ -68,6 +69,19 @@ test('a death is not hidden by hundreds of later refusals', async () => {
   await writeFile(join(dataFolder, 'history', `events-${day}.jsonl`), `${events.join('\n')}\n`);
   const told = (await serviceWith().history(2 * 86_400_000)).events;
   expect([told.length, told[0]?.at_ms, told.at(-1)?.kind]).toEqual([500, start_ms + 600 * 20_000, 'node-down']);
+});
+
+test('a standby shows what would keep it from taking over, until it is promoted', async () => {
+  const obstacle = { problem: 'the standby has no --backup-to', cure: '', isBlocking: true };
+  const codes = async (standby: object | undefined, takeoverObstacles = async () => [obstacle]): Promise<string[]> => {
+    const status = () => ({ ...largeStatus(3, 6), standby });
+    const service = serviceWith({ status, takeoverObstacles } as unknown as ConsoleNode);
+    return JSON.parse(await service.live('')).findings.map(({ code }: { code: string }) => code);
+  };
+  const following = { phase: 'following', state: 'following', target: '/backups', point_ms: 1, lag_ms: 0, reason: '' };
+  expect(await codes(following)).toContain('standby-unready');
+  expect(await codes({ ...following, phase: 'primary' })).not.toContain('standby-unready');
+  expect(await codes(following, () => Promise.reject(new Error('no quorum')))).not.toContain('standby-unready');
 });
 
 test.each([

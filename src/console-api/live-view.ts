@@ -7,8 +7,10 @@ import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import type { Live, NodeUsage, TabletReport } from '../admin/console-api.ts';
 import type { Checkup } from '../admin/doctor/checkup.ts';
 import { findingsOf } from '../admin/doctor/findings.ts';
+import type { Obstacle } from '../base/obstacles.ts';
 import { count, finite, listOf, recordOf } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
+import { isFollowing } from '../cluster/standby/transitions.ts';
 import type { NodeId } from '../cluster/view.ts';
 import { askAll } from './ask-all.ts';
 import type { ConsoleNode } from './console-node.ts';
@@ -27,6 +29,8 @@ const TIMEOUT_MS = 1_500;
 const WAIT_MS = 300;
 /** Vitals, moves and sizes are asked for once in so many refreshes. */
 const SLOW_REFRESHES = 5;
+/** The survey of a standby reaches its backup target from every node, and asks every SQL database. */
+const TAKEOVER_AGE_MS = 30_000;
 
 type Rates = Pick<Live, 'usage' | 'doors' | 'missing'>;
 
@@ -49,6 +53,7 @@ export class LiveView {
   readonly #picture: SharedAnswer<Picture>;
   readonly #rates: SharedAnswer<Rates>;
   readonly #checkup: SharedAnswer<Checkup>;
+  readonly #takeover: SharedAnswer<readonly Obstacle[]>;
   readonly #moves: SharedAnswer<readonly MoveStatus[]>;
   readonly #tablets: SharedAnswer<TabletReport>;
   #readings = new Map<NodeId, Reading>();
@@ -60,6 +65,8 @@ export class LiveView {
     this.#picture = new SharedAnswer(clock, () => this.#paint());
     this.#rates = new SharedAnswer(clock, () => this.#askForRates());
     this.#checkup = new SharedAnswer(clock, () => node.checkup());
+    // A survey that fails must not take the overview with it.
+    this.#takeover = new SharedAnswer(clock, () => node.takeoverObstacles().catch(() => []));
     this.#moves = new SharedAnswer(clock, () => node.moves());
     this.#tablets = new SharedAnswer(clock, () => this.#askForTablets());
     rpc.serve(READING, ownReading);
@@ -84,9 +91,10 @@ export class LiveView {
   async #paint(): Promise<Picture> {
     const { cluster } = this.#node;
     const refresh_ms = this.#refresh_ms;
-    const [rates, checkup, moves = []] = await Promise.all([
+    const [rates, checkup, takeover = [], moves = []] = await Promise.all([
       this.#rates.within(WAIT_MS, 0.8 * refresh_ms),
       this.#checkup.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
+      this.#takeover.within(WAIT_MS, TAKEOVER_AGE_MS),
       this.#moves.within(WAIT_MS, SLOW_REFRESHES * refresh_ms),
     ]);
     const now_ms = cluster.clock.wall_ms();
@@ -102,6 +110,8 @@ export class LiveView {
       waits: checkup?.waits ?? [],
       lastSeal_ms,
       backup: health,
+      // The survey may be older than a promotion.
+      takeover: status.standby !== undefined && isFollowing(status.standby) ? takeover : [],
     });
     const backup = {
       lastBackup_ms: lastSeal_ms,

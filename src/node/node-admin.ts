@@ -66,6 +66,7 @@ export class NodeAdmin implements AdminSource {
       hasStarted: () => life.hasStarted,
       postgresEpoch: () => groups.first.record?.epoch ?? 0,
       checkup: () => this.checkup(),
+      takeoverObstacles: () => this.standbyCheckup(),
       moves: () => this.moves(),
       disk: () => diskUsage.space,
       setDrained: (isDrained, onWarning) => this.setDrained(isDrained, onWarning),

@@ -26,7 +26,7 @@ export interface Checkup {
   readonly waits?: readonly WaitReport[];
   /** Left out by the console, which asks again and again. */
   readonly postgres?: readonly PostgresCheckup[];
-  /** What a standby would meet if it took over. Left out by the console too. */
+  /** What a standby would meet if it took over. */
   readonly takeover?: readonly Obstacle[];
 }
 

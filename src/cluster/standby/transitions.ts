@@ -43,7 +43,7 @@ export function newStandby(target: string): StandbyRecord {
   return { ...FIRST_PRIMARY, phase: 'copying', target };
 }
 
-export function isFollowing({ phase }: StandbyRecord): boolean {
+export function isFollowing({ phase }: Pick<StandbyRecord, 'phase'>): boolean {
   return phase === 'copying' || phase === 'following';
 }
 
