@@ -130,6 +130,28 @@ export interface HistoryPoint {
   readonly diskFree_bytes: number | null;
   /** The names of those nodes. */
   readonly nodes: { readonly cpu: string; readonly memory_bytes: string; readonly diskFree_bytes: string };
+  /** Left out where only nodes before 0.6 have recorded the step. */
+  readonly workings?: WorkingsPoint | undefined;
+}
+
+/** The store, its read cache, connections and replication in one step. Rates and connections are sums over the nodes. */
+export interface WorkingsPoint {
+  /** Of sorted files, not of tablets. */
+  readonly merges_per_s: number;
+  /** Reads that needed the disk. */
+  readonly coldReads_per_s: number;
+  readonly cacheHits_per_s: number;
+  readonly cacheMisses_per_s: number;
+  /** Of the node that had most. */
+  readonly store_bytes: number | null;
+  /** Of the slowest replica of any tablet, and of the slowest PostgreSQL standby; null where there is none. */
+  readonly tabletLag_entries: number | null;
+  readonly sqlLag_bytes: number | null;
+  /** The names of the nodes that have told those: for a lag, that of the leader or primary. */
+  readonly nodes: { readonly store_bytes: string; readonly tabletLag_entries: string; readonly sqlLag_bytes: string };
+  readonly connections: Readonly<Partial<Record<DoorName, number | undefined>>>;
+  /** Names of the nodes that all this lacks, since they ran a release before 0.6. */
+  readonly untold: readonly string[];
 }
 
 export interface History {

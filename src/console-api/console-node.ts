@@ -24,10 +24,24 @@ export interface ConsoleNode {
   takeoverObstacles(): Promise<readonly Obstacle[]>;
   moves(): Promise<readonly MoveStatus[]>;
   disk(): NodeVitals['disk'];
+  workings(): NodeWorkings;
   setDrained(isDrained: boolean, onWarning: (warning: string) => void): Promise<void>;
   onlyReadsRedis(words: readonly Uint8Array[]): boolean;
   /** Asks this node's own PostgreSQL servers; no rows where there is none. */
   queryPostgres(sql: string): Promise<readonly Row[]>;
+}
+
+/** Counts since the store was opened, and levels of this moment. */
+export interface NodeWorkings {
+  readonly merges: number;
+  readonly coldReads: number;
+  readonly cacheHits: number;
+  readonly cacheMisses: number;
+  /** Null while the store is not open. */
+  readonly store_bytes: number | null;
+  /** Of the slowest replica of what this node leads; null if it leads nothing of that kind. */
+  readonly tabletLag_entries: number | null;
+  readonly sqlLag_bytes: number | null;
 }
 
 /** The way to the `folkmoot up` that has started this node. */

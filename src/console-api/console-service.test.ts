@@ -10,7 +10,7 @@ import { RequestMonitor } from '../doors/common/request-monitor.ts';
 import type { ConsoleNode } from './console-node.ts';
 import { ConsoleService } from './console-service.ts';
 import { DoorQueries } from './query/door-queries.ts';
-import { largeStatus } from './statuses.test-support.ts';
+import { IDLE_WORKINGS, largeStatus } from './statuses.test-support.ts';
 
 let dataFolder: string;
 let calls = 0;
@@ -44,6 +44,7 @@ function serviceWith(parts: Partial<ConsoleNode> = {}): ConsoleService {
     status: () => largeStatus(3, 6),
     checkup: async () => ({ vitals: [] }),
     takeoverObstacles: async () => [],
+    workings: () => IDLE_WORKINGS,
     moves: async () => [],
     setDrained: async () => undefined,
     ...parts,
@@ -69,6 +70,17 @@ test('a death is not hidden by hundreds of later refusals', async () => {
   await writeFile(join(dataFolder, 'history', `events-${day}.jsonl`), `${events.join('\n')}\n`);
   const told = (await serviceWith().history(2 * 86_400_000)).events;
   expect([told.length, told[0]?.at_ms, told.at(-1)?.kind]).toEqual([500, start_ms + 600 * 20_000, 'node-down']);
+});
+
+test('what release 0.5 has stored is read, with a gap for what it did not record', async () => {
+  const at_ms = Date.now() - 1_800_000;
+  const doors = [{ door: 'redis', requests: 600, rejected: 0, failed: 0, durations: [] }];
+  const stored = { at_ms, span_ms: 60_000, cpu_ms: 1, memory_bytes: 1, diskFree_bytes: null, doors };
+  await mkdir(join(dataFolder, 'history'));
+  const day = new Date(at_ms).toISOString().slice(0, 10);
+  await writeFile(join(dataFolder, 'history', `samples-${day}.jsonl`), `${JSON.stringify(stored)}\n`);
+  const [first] = (await serviceWith().history(3_600_000)).points;
+  expect([first?.doors.redis?.requests_per_s, first?.workings]).toEqual([10, undefined]);
 });
 
 test('a standby shows what would keep it from taking over, until it is promoted', async () => {

@@ -1,6 +1,17 @@
 import type { ClusterStatus } from '../admin/cluster-status.ts';
 import { portsBy } from '../base/ports.ts';
 import { SLOT_COUNT } from '../cluster/view.ts';
+import type { NodeWorkings } from './console-node.ts';
+
+export const IDLE_WORKINGS: NodeWorkings = {
+  merges: 0,
+  coldReads: 0,
+  cacheHits: 0,
+  cacheMisses: 0,
+  store_bytes: null,
+  tabletLag_entries: null,
+  sqlLag_bytes: null,
+};
 
 /** A healthy cluster of any size. With each `round`, all tablets have another leader. */
 export function largeStatus(nodeCount: number, tabletCount: number, round = 0): ClusterStatus {

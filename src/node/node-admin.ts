@@ -25,6 +25,7 @@ import { setMachineDrained } from './machine/machine-drain.ts';
 import type { SupervisorLink } from './machine/supervisor-link.ts';
 import { NodeDrain } from './node-drain.ts';
 import type { NodeParts } from './node-parts.ts';
+import { workingsOf } from './node-workings.ts';
 import { NodePlans } from './plans.ts';
 import { checkGroup } from './postgres-checkups.ts';
 import { POSTGRES_PATIENCE_MS } from './postgres-groups.ts';
@@ -69,6 +70,7 @@ export class NodeAdmin implements AdminSource {
       takeoverObstacles: () => this.standbyCheckup(),
       moves: () => this.moves(),
       disk: () => diskUsage.space,
+      workings: () => workingsOf(cluster, groups.all),
       setDrained: (isDrained, onWarning) => this.setDrained(isDrained, onWarning),
       onlyReadsRedis: (words) => redis.onlyReads(words),
       queryPostgres: (sql) => servers.inspect(sql),

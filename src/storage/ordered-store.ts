@@ -137,6 +137,9 @@ export interface OrderedStore extends KeyFinder {
   findRanges(rangesIn: RangesIn): Promise<readonly KeyRange[] | null>;
   /** Bytes on disk, for metrics. */
   sizeBytes(): number;
+  /** Of a store of sorted files: their bytes, without the reserve for a full disk, and the merges since it was opened. */
+  readonly dataBytes?: number;
+  readonly merges?: number;
   close(): Promise<void>;
 }
 

@@ -11,8 +11,8 @@ import { parseJson, type Shape } from '../../base/shape.ts';
 
 const DAY_MS = 86_400_000;
 const KEPT_DAYS = 7;
-/** A busy day of samples takes 0.7 MB. */
-export const FILE_BYTES_MAX = 1_048_576;
+/** A busy day of samples takes 1 MB. */
+export const FILE_BYTES_MAX = 1.25 * 1_048_576;
 /** Frequent entries end here; the rest of the file is for the rare ones. */
 const FREQUENT_BYTES_MAX = 0.75 * FILE_BYTES_MAX;
 /** For a disk that hangs. */

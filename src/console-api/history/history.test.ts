@@ -5,10 +5,11 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ClusterEvent } from '../../admin/console-api.ts';
 import { silentLogger } from '../../base/log.ts';
 import { finite, recordOf, text } from '../../base/shape.ts';
-import { largeStatus } from '../statuses.test-support.ts';
+import { IDLE_WORKINGS, largeStatus } from '../statuses.test-support.ts';
 import { DayFiles, FILE_BYTES_MAX } from './day-files.ts';
 import { eventsBetween, mergeEvents, withBurstsJoined } from './events.ts';
-import { pointsOf, type Sample, Steps } from './samples.ts';
+import { pointsOf, type Sample, Steps, withPeaksOf } from './samples.ts';
+import { type Workings, workingsBetween } from './workings.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -48,7 +49,7 @@ describe('the files of the history', () => {
   test('a day is bounded, also over restarts', async () => {
     for (let start = 0; start < 4; start++) {
       const files = open();
-      files.append({ at_ms: 1, note: 'x'.repeat(400_000) });
+      files.append({ at_ms: 1, note: 'x'.repeat(0.4 * FILE_BYTES_MAX) });
       await files.flush();
     }
     expect((await stat(join(folder, 'notes-1970-01-01.jsonl'))).size).toBeLessThanOrEqual(FILE_BYTES_MAX);
@@ -58,7 +59,7 @@ describe('the files of the history', () => {
   test('frequent entries leave room for rare ones', async () => {
     const shape = recordOf({ at_ms: finite, note: text });
     const files = new DayFiles(folder, 'notes', shape, silentLogger, ({ note }) => note !== 'rare');
-    for (let count = 0; count < 12; count++) files.append({ at_ms: 1, note: 'x'.repeat(100_000) });
+    for (let count = 0; count < 12; count++) files.append({ at_ms: 1, note: 'x'.repeat(0.1 * FILE_BYTES_MAX) });
     files.append({ at_ms: 2, note: 'rare' });
     expect((await notesOf(files)).map((note) => note.slice(0, 4))).toEqual([...Array(7).fill('xxxx'), 'rare']);
   });
@@ -79,7 +80,7 @@ describe('points', () => {
   function sampleOf(at_ms: number, span_ms: number, durations: number[]): Sample {
     const requests = durations.reduce((sum, count) => sum + count, 0);
     const doors = [{ door: 'redis' as const, requests, rejected: 0, failed: 0, durations, topExcess_us: undefined }];
-    return { at_ms, span_ms, cpu_ms: span_ms / 2, memory_bytes: 1, diskFree_bytes: null, doors };
+    return { at_ms, span_ms, cpu_ms: span_ms / 2, memory_bytes: 1, diskFree_bytes: null, doors, workings: undefined };
   }
 
   test('a sample is shared among the steps that it covers, and a gap stays one', () => {
@@ -111,6 +112,43 @@ describe('points', () => {
     expect(
       pointsOf(named([sampleOf(0, 1_000, [100]), sampleOf(0, 10_000, [900])]))[0]?.doors.redis?.requests_per_s,
     ).toBe(100);
+  });
+
+  const working = (at_ms: number, span_ms: number, told: Partial<Workings>): Sample => ({
+    ...sampleOf(at_ms, span_ms, []),
+    workings: { ...workingsBetween(IDLE_WORKINGS, IDLE_WORKINGS, {}), ...told },
+  });
+  const clients = (redis: number) => ({ redis, cql: undefined, postgres: undefined });
+
+  test('rates and connections are added up, sizes and lags are the highest, and a node of 0.5 is named', () => {
+    const steps = [
+      working(0, 10_000, { merges: 1, cacheHits: 50, store_bytes: 7, tabletLag_entries: 0, connections: clients(2) }),
+      working(0, 10_000, { merges: 2, coldReads: 30, store_bytes: 9, connections: clients(3) }),
+      sampleOf(0, 10_000, []),
+    ];
+    expect(pointsOf(named(steps))[0]?.workings).toMatchObject({
+      merges_per_s: 0.3,
+      coldReads_per_s: 3,
+      cacheHits_per_s: 5,
+      store_bytes: 9,
+      tabletLag_entries: 0,
+      sqlLag_bytes: null,
+      nodes: { store_bytes: 'node-2', tabletLag_entries: 'node-1' },
+      connections: clients(5),
+      untold: ['node-3'],
+    });
+  });
+
+  test('a short peak outlasts the minute and the step that it is in, and nothing counts twice', () => {
+    const peak = working(0, 10_000, { merges: 6, sqlLag_bytes: 900, connections: clients(40) });
+    const steps = new Steps(0, 120_000, 120_000);
+    steps.add(withPeaksOf([peak], working(0, 60_000, { merges: 6, sqlLag_bytes: 0, connections: clients(1) })));
+    steps.add(working(60_000, 60_000, { merges: 1 }));
+    expect(steps.samples[0]?.workings).toMatchObject({ merges: 7, sqlLag_bytes: 900, connections: clients(40) });
+  });
+
+  test('a store that was opened again gives no negative count', () => {
+    expect(workingsBetween({ ...IDLE_WORKINGS, merges: 9 }, IDLE_WORKINGS, {}).merges).toBe(0);
   });
 
   test('a point names the busiest, the largest and the fullest node', () => {

@@ -15,7 +15,16 @@ import { refreshInterval_ms } from '../live-view.ts';
 import { combine, countsBetween, type Reading, takeReading } from '../readings.ts';
 import { DayFiles } from './day-files.ts';
 import { comesInBursts, eventsBetween, mergeEvents, thinnedTo, withBurstsJoined } from './events.ts';
-import { pointsOf, type Sample, Steps, sample, sampleBetween } from './samples.ts';
+import {
+  type FullReading,
+  pointsOf,
+  type Sample,
+  Steps,
+  sample,
+  sampleBetween,
+  takeFullReading,
+  withPeaksOf,
+} from './samples.ts';
 
 const SAMPLE_MS = 10_000;
 const SAMPLES_PER_MINUTE = 6;
@@ -42,8 +51,8 @@ export class Recorder {
   #timers: Timer[] = [];
   /** Whole minutes that are in the files as well, then the minute that is not yet. */
   readonly #recent: Sample[] = [];
-  #reading: Reading;
-  #minuteReading: Reading;
+  #reading: FullReading;
+  #minuteReading: FullReading;
   #startedAt_ms = 0;
   #seen: { readonly status: ClusterStatus; readonly version: string; readonly at_ms: number } | undefined;
   #lastBackup: { readonly time_ms: number; readonly chain: string } | undefined;
@@ -53,7 +62,7 @@ export class Recorder {
     this.#node = node;
     this.#samples = new DayFiles(folder, 'samples', sample, node.logger);
     this.#events = new DayFiles(folder, 'events', event, node.logger, comesInBursts);
-    this.#reading = this.#minuteReading = takeReading(node);
+    this.#reading = this.#minuteReading = takeFullReading(node);
     node.cluster.rpc.serve(HISTORY, (asked) => (isSensible(asked) ? this.#ownHistory(asked) : null));
   }
 
@@ -66,7 +75,7 @@ export class Recorder {
   async stop(): Promise<void> {
     const timers = this.#timers.splice(0);
     for (const timer of timers) timer.cancel();
-    if (timers.length > 0 && this.#seen !== undefined) this.#endMinute(takeReading(this.#node));
+    if (timers.length > 0 && this.#seen !== undefined) this.#endMinute(takeFullReading(this.#node));
     await Promise.all([this.#samples.flush(), this.#events.flush()]);
   }
 
@@ -103,7 +112,7 @@ export class Recorder {
 
   async #ownHistory({ from_ms, to_ms, step_ms }: TypeOf<typeof span>): Promise<TypeOf<typeof ownHistory>> {
     const steps = new Steps(from_ms, to_ms, step_ms);
-    const recent = [...this.#recent, sampleBetween(this.#reading, takeReading(this.#node), this.#now_ms)];
+    const recent = [...this.#recent, sampleBetween(this.#reading, takeFullReading(this.#node), this.#now_ms)];
     const recentSince_ms = recent[0]?.at_ms ?? to_ms;
     for (const each of recent) steps.add(each);
     if (from_ms < recentSince_ms) {
@@ -124,7 +133,7 @@ export class Recorder {
   }
 
   #takeSample(): void {
-    const reading = takeReading(this.#node);
+    const reading = takeFullReading(this.#node);
     const taken = sampleBetween(this.#reading, reading, this.#now_ms);
     this.#reading = reading;
     if (this.#recent.push(taken) % SAMPLES_PER_MINUTE === 0) this.#endMinute(reading);
@@ -132,9 +141,11 @@ export class Recorder {
     if (refused > 0 && this.#seen !== undefined) this.#note('refused', this.#seen.status, refused);
   }
 
-  #endMinute(reading: Reading): void {
+  #endMinute(reading: FullReading): void {
+    const minute = sampleBetween(this.#minuteReading, reading, this.#now_ms);
+    const parts = this.#recent.filter(({ at_ms, span_ms }) => at_ms + span_ms / 2 > minute.at_ms);
     // The folder of a node that has no cluster yet stays as it is: a backup or a copy may be put there.
-    if (this.#seen !== undefined) this.#samples.append(sampleBetween(this.#minuteReading, reading, this.#now_ms));
+    if (this.#seen !== undefined) this.#samples.append(withPeaksOf(parts, minute));
     this.#minuteReading = reading;
     if (this.#recent.length > RECENT_MINUTES * SAMPLES_PER_MINUTE) this.#recent.splice(0, SAMPLES_PER_MINUTE);
   }

@@ -1,7 +1,9 @@
 /** What a node has done in a span of time, and how such spans become the points of a chart. */
 import type { HistoryPoint } from '../../admin/console-api.ts';
-import { finite, listOf, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
-import { combine, countsBetween, doorCounts, type Reading, ratesOf, rounded } from '../readings.ts';
+import { finite, listOf, optional, orNull, recordOf, type TypeOf } from '../../base/shape.ts';
+import type { ConsoleNode, NodeWorkings } from '../console-node.ts';
+import { combine, countsBetween, doorCounts, type Reading, ratesOf, rounded, takeReading } from '../readings.ts';
+import { joinWorkings, workings, workingsBetween, workingsPointOf } from './workings.ts';
 
 export const sample = recordOf({
   /** Its start. */
@@ -11,10 +13,19 @@ export const sample = recordOf({
   memory_bytes: finite,
   diskFree_bytes: orNull(finite),
   doors: listOf(doorCounts),
+  workings: optional(workings),
 });
 export type Sample = TypeOf<typeof sample>;
 
-export function sampleBetween(before: Reading, after: Reading, end_ms: number): Sample {
+/** With what only the history needs. A live view, which asks every second, is spared the walk over all tablets. */
+export type FullReading = Reading & { readonly workings: NodeWorkings };
+
+export function takeFullReading(node: ConsoleNode): FullReading {
+  return { ...takeReading(node), workings: node.workings() };
+}
+
+export function sampleBetween(before: FullReading, after: FullReading, end_ms: number): Sample {
+  const connections = Object.fromEntries(after.doors.map(({ door }, at) => [door, after.connections[at]]));
   const span_ms = Math.max(1, Math.round(after.uptime_ms - before.uptime_ms));
   return {
     at_ms: Math.round(end_ms) - span_ms,
@@ -23,7 +34,13 @@ export function sampleBetween(before: Reading, after: Reading, end_ms: number): 
     memory_bytes: after.memory_bytes,
     diskFree_bytes: after.disk?.free_bytes ?? null,
     doors: countsBetween(before, after),
+    workings: workingsBetween(before.workings, after.workings, connections),
   };
+}
+
+/** `whole` with the highest levels of its `parts`, whose counts it has already. */
+export function withPeaksOf(parts: readonly Sample[], whole: Sample): Sample {
+  return { ...whole, workings: parts.reduce((peaks, part) => joinWorkings(peaks, part.workings, 0), whole.workings) };
 }
 
 /** One node's samples, cut at the multiples of `step_ms`. `span_ms` of a step is the part of it that was recorded. */
@@ -59,6 +76,7 @@ export class Steps {
         memory_bytes: Math.max(step?.memory_bytes ?? 0, added.memory_bytes),
         diskFree_bytes: least([step?.diskFree_bytes ?? null, added.diskFree_bytes]),
         doors: combine(step?.doors ?? [], added.doors, share),
+        workings: joinWorkings(step?.workings, added.workings, share),
       });
     }
   }
@@ -87,6 +105,7 @@ export function pointsOf(steps: readonly NodeStep[]): HistoryPoint[] {
       memory_bytes: largest.memory_bytes,
       diskFree_bytes: fullest.diskFree_bytes,
       nodes: { cpu: busiest.node, memory_bytes: largest.node, diskFree_bytes: fullest.node },
+      workings: workingsPointOf(nodes, span_ms),
     };
   });
   return points.sort((a, b) => a.at_ms - b.at_ms);

@@ -183,6 +183,10 @@ export class LsmStore implements OrderedStore {
     return this.#merger.merges;
   }
 
+  get dataBytes(): number {
+    return this.#state.bytes;
+  }
+
   get stripes(): readonly Stripe[] {
     return this.#state.stripes;
   }

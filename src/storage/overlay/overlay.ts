@@ -153,7 +153,7 @@ export class Overlay {
     const isHere =
       this.#young.get(key, hashed) !== undefined ||
       this.#frozen?.get(key, hashed) !== undefined ||
-      this.#cache.get(hashed) !== undefined;
+      this.#cache.has(hashed);
     return this.isClosed || this.coldReads.prefetch(isHere ? null : key);
   }
 

@@ -21,6 +21,14 @@ describe('a read cache', () => {
     expect(get(cache, 'cold999')).toBeUndefined();
   });
 
+  it('counts hits and misses, but no look ahead', () => {
+    const pool = new ReadCachePool(3_400);
+    const cache = pool.open();
+    for (let i = 0; i < 3; i++) add(cache, 'key', value);
+    expect([cache.has(hashed.of('key')), cache.has(hashed.of('other'))]).toEqual([true, false]);
+    expect([pool.hits, pool.misses]).toEqual([2, 1]);
+  });
+
   it('takes little more than the bytes of keys and values', () => {
     const cache = new ReadCachePool(2_000_000).open();
     for (let i = 0; i < 10_000; i++) add(cache, String(i).padStart(23), Buffer.alloc(73));

@@ -56,11 +56,20 @@ export class ReadCache {
   /** Shared with every other reader: not to be changed. Null for a key that the store is known not to have. */
   get(key: HashedKey): Buffer | null | undefined {
     this.#isRead = true;
-    return this.#values.get(key);
+    const value = this.#values.get(key);
+    if (value !== undefined) this.#pool.hits += 1;
+    return value;
+  }
+
+  /** For a look ahead of the read, which would otherwise count as a second hit. */
+  has(key: HashedKey): boolean {
+    this.#isRead = true;
+    return this.#values.get(key) !== undefined;
   }
 
   /** `value` is what the store has for `key`, which the cache does not have. */
   add(key: ByteKey, hashed: HashedKey, value: Buffer | null): void {
+    this.#pool.misses += 1;
     if (this.#pool.admitsValue(key)) this.#add(hashed, value);
   }
 
@@ -117,6 +126,9 @@ export class ReadCache {
 /** The memory of the read caches of a node. */
 export class ReadCachePool implements RunMemory {
   readonly values: ValueMemory;
+  /** Reads of single keys. A miss counts when the store has answered, so only once for a read that waits for the disk and begins anew. */
+  hits = 0;
+  misses = 0;
   readonly #caches = new Set<ReadCache>();
   readonly #firstBytesMax: number;
   #bytesMax: number;
