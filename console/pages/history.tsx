@@ -2,11 +2,12 @@
 import type { DoorRates, History, HistoryPoint } from '../../src/admin/console-api.ts';
 import { get } from '../api.ts';
 import { useCluster } from '../cluster.ts';
-import { DOOR_TITLES, DOORS, duration, percent, rate, size } from '../format.ts';
+import { DOOR_TITLES, DOORS, duration, listed, percent, rate, size } from '../format.ts';
 import { useLoaded, useRoute } from '../hooks.ts';
 import { Card, Choice, Empty, Loading, Missing, Problem } from '../parts/basics.tsx';
 import { Chart, type Series } from '../parts/chart.tsx';
 import { Timeline, toneOf } from '../parts/timeline.tsx';
+import { WorkingsCharts } from './workings-charts.tsx';
 
 const RANGES = [
   ['15', '15 min'],
@@ -87,7 +88,7 @@ function Recorded({ history, isOneNode }: { readonly history: History; readonly 
         <Chart {...shared} title="CPU" series={one('Busiest node', 'cpu')} format={percent} least={0.1} />
         <Chart
           {...shared}
-          title="Memory"
+          title="Resident memory"
           series={one('Largest node', 'memory_bytes')}
           format={size}
           least={1}
@@ -101,8 +102,21 @@ function Recorded({ history, isOneNode }: { readonly history: History; readonly 
           least={1}
           base={1_024}
         />
+        <WorkingsCharts {...shared} isOneNode={isOneNode} />
+        <Untold points={points} />
       </div>
       {timeline}
     </div>
+  );
+}
+
+function Untold({ points }: Pick<History, 'points'>) {
+  const names = new Set(points.flatMap(({ workings }) => workings?.untold ?? []));
+  if (names.size === 0 && points.every(({ workings }) => workings !== undefined)) return null;
+  return (
+    <p class="notice warning">
+      Releases before 0.6 do not record connections, lag, the store or its cache.
+      {names.size > 0 && ` Some points of those charts lack ${listed([...names])}.`}
+    </p>
   );
 }

@@ -72,16 +72,20 @@ function Summary({ node }: { readonly node: NodeStatus }) {
             ['Version', usage?.version ?? NOTHING],
             ['Uptime', duration(usage && 1_000 * usage.uptime_s)],
             ['CPU', percent(usage?.cpu)],
-            ['Memory', size(usage?.memory_bytes)],
-            [
-              'Memory budget',
-              memory ? `${percent(memory.used_bytes / memory.budget_bytes)} of ${size(memory.budget_bytes)}` : NOTHING,
-            ],
+            ['Resident memory', size(usage?.memory_bytes)],
+            ['Memory in use', size(memory?.used_bytes)],
+            ['Memory budget', size(memory?.budget_bytes)],
             ['Free disk', disk ? `${size(disk.free_bytes)}, ${percent(disk.free_bytes / disk.size_bytes)}` : NOTHING],
             ['PostgreSQL', roles.join(', ') || NOTHING],
           ]}
         />
       </div>
+      {memory && (
+        <p class="label">
+          Memory in use counts against the budget. Resident memory also includes mapped files, which the system can take
+          back.
+        </p>
+      )}
     </Card>
   );
 }

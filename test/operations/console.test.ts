@@ -402,13 +402,23 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.shows('Health', /Last backup\d.*Redis and CQL data\d/);
     if (nodesFindPostgres) await ui.shows('Health', /SQL data[\d.]+ MB/);
     await ui.card('Nodes').getByRole('link', { name: 'node-2' }).click();
-    await ui.shows('node-2', /Address127\.0\.0\.2.*Memory\d+ MB/);
+    await ui.shows('node-2', /Address127\.0\.0\.2.*Resident memory\d+ MBMemory in use\d+ MBMemory budget\d/);
     await ui.shows('Replicas', /of 6 tablets.*Follower/);
-    await ui.shows('Memory', /This node \d+ MB/);
+    await ui.shows('Resident memory', /This node \d+ MB/);
+    await ui.shows('Data in the store', /This node [\d.]+ K?M?B/);
     await ui.shows('Events', 'node-2 started');
     expect(await ui.card('Events').textContent()).not.toContain('node-1 started');
     await ui.goTo('History');
     await ui.shows('CPU', /Busiest node .* \(node-\d\)/);
+    await ui.shows('Connections', /Redis [1-9].*CQL [1-9]/);
+    await ui.shows('Tablet lag', /Slowest replica [\d,]+ \(led by node-\d\)/);
+    if (nodesFindPostgres) await ui.shows('SQL lag', /Slowest standby [\d.]+ \w+ \(led by node-\d\)/);
+    await ui.shows('Data in the store', /Largest node [1-9][\d.]* \w+ \(node-\d\)/);
+    await ui.shows('File merges', /All nodes \d/);
+    await ui.shows('Cold reads', /All nodes \d/);
+    await ui.button('Table of Read cache').click();
+    await ui.shows('Read cache', /HitsMisses.*\/s[\d.,]*[1-9][\d.,]*\/s\d\d:/);
+    await showsWhatOlderNodesLack();
     await ui.goTo('Connect');
     await ui.shows('CQL', `cqlsh -u folkmoot 127.0.0.1 ${ports.cql}`);
     const shown = async (card: string, at: number) => (await ui.card(card).locator('pre').nth(at).textContent()) ?? '';
@@ -421,6 +431,18 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       { current_user: 'folkmoot' },
     ]);
   });
+
+  async function showsWhatOlderNodesLack(): Promise<void> {
+    await ui.page.route('**/api/console/history*', async (route) => {
+      const history = await (await route.fetch()).json();
+      history.points.at(-1).workings.untold = ['node-3'];
+      if (history.points.length > 1) history.points[0].workings = undefined;
+      await route.fulfill({ json: history });
+    });
+    await ui.button('1 h').click();
+    await ui.page.getByText('Some points of those charts lack node-3').waitFor();
+    await ui.page.unrouteAll({ behavior: 'wait' });
+  }
 
   test('drains a node and adds a user, and shows the commands that do the same', async () => {
     await ui.goTo('Overview');
