@@ -56,6 +56,12 @@ export function moment(at_ms: number): string {
   return day(at_ms) === day(Date.now()) ? time(at_ms) : `${day(at_ms)}, ${time(at_ms)}`;
 }
 
+/** To the millisecond, in a form that sorts as text and that spreadsheets read. */
+export function timestamp(at_ms: number): string {
+  const local = new Date(at_ms - 60_000 * new Date(at_ms).getTimezoneOffset());
+  return local.toISOString().slice(0, -1).replace('T', ' ');
+}
+
 export function listed(names: readonly string[]): string {
   return names.length > 5 ? `${names.slice(0, 4).join(', ')} and ${names.length - 4} more` : names.join(', ');
 }

@@ -1,7 +1,7 @@
 /** The order in which a table is sorted: numbers by value, then texts, with `user:2` before `user:10`. */
 export type Sortable = string | number | null | undefined;
 
-const NUMERAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
+export const NUMERAL = /^-?\d+(\.\d+)?(e[+-]?\d+)?$/i;
 
 export const compareTexts = new Intl.Collator('en', { numeric: true }).compare;
 

@@ -106,7 +106,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       ['RPUSH list a b', '0aEdit1bEdit'],
       ['SADD set m', 'Memberm'],
       ['ZADD zset 1.5 m', 'm1.5'],
-      ['XADD stream 1-1 f v', '1-1fv'],
+      ['XADD stream 1-1 f v', 'IDTimef1-1–v'],
       ['JSON.SET json $ [1.0,true]', '[ 1.0, true ]'],
     ]) {
       await ui.run(written);
@@ -117,6 +117,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button('4,934,476 more characters').click();
     await ui.shows('Value', 'second piece');
     await ui.button('3,885,900 more characters').waitFor();
+    expect((await ui.saveCsv('Value')).text).toHaveLength('\ufeff"Field","Value"\r\n"field",""\r\n'.length + 5_000_012);
     await ui.button('set').click();
     expect.soft(await ui.run('SELECT 3')).toContain('the field Database');
     await ui.page.getByLabel('Redis command').fill('flushdb');
@@ -231,7 +232,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await redis.hgetall('hash')).toEqual({ city: 'Turku', sää: 'two\nlines' });
     expect(await redis.get('text')).toBe('meidän');
     await ui.act('Add a key', { Key: 'työt', Type: { choice: 'stream' }, Field: 'do', Value: MARKUP });
-    await ui.shows('Value', `-0do${MARKUP}`);
+    await ui.shows('Value', /IDTimedo\d+-0\d{4}-[\d :.-]+<img/);
   });
 
   test("shows a stream's groups and the search indexes", async () => {
@@ -243,6 +244,58 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     await ui.button(MARKUP).click();
     await ui.shows('Value', /Last delivered<img.*>110\d+-0.*Idle forworker1/);
     await ui.expectAccessible();
+  });
+
+  test('shows a stream from its newest entry, and a leaderboard from its top', async () => {
+    const start_ms = Date.UTC(2026, 2, 15, 12);
+    for (let at = 0; at < 120; at++) {
+      await redis.xadd('orders', `${start_ms + at}-0`, 'item', `item ${at}`, ...(at % 2 ? ['note', 'gift'] : []));
+    }
+    await redis.zadd('scores', ...Array.from({ length: 120 }, (_, at) => [10 * at - 50, `player ${at}`]).flat());
+    await ui.button('Find').click();
+    await ui.button('orders').click();
+    await ui.shows(
+      'Value',
+      /IDTimeitemnote\d+-02026-03-1\d [\d:]+\.119item 119gift.*\.118item 118–.*100 messages so far/,
+    );
+    await ui.card('Value').getByRole('button', { name: 'Load more' }).click();
+    await ui.shows('Value', /item 20–[^i]*item 19gift.*item 0–120 messages/);
+    await ui.button('Oldest first').click();
+    await ui.shows('Value', /IDTimeitemnote[^i]*item 0–.*item 99gift100 messages so far/);
+    await ui.button('scores').click();
+    await ui.shows('Value', /1player 1191140Edit2player 118.*100 members so far/);
+    await ui.card('Value').getByRole('button', { name: 'Load more' }).click();
+    await ui.shows('Value', /100player 20150Edit101player 19.*120 members/);
+    await ui.button('Lowest first').click();
+    await ui.shows('Value', /Actions120player 0-50Edit119player 1-40/);
+    const { name, text } = await ui.saveCsv('Value');
+    expect([name, ...text.split('\r\n', 2)]).toEqual([
+      'scores.csv',
+      '\ufeff"Rank","Member","Score"',
+      '120,"player 0",-50',
+    ]);
+  });
+
+  test('shows the results of a search as a table, and saves them so that text stays text', async () => {
+    await redis.hset('product:1', { name: '=1+1', price: -5, kind: 'tool' });
+    await redis.hset('product:2', { name: 'sää, "hyvä"\nC:\\', price: 7, kind: 'tool', [MARKUP]: '@home' });
+    await ui.run('FT.CREATE products PREFIX 1 product: SCHEMA price NUMERIC SORTABLE kind TAG');
+    await expect.poll(() => ui.run('FT.SEARCH products * SORTBY price LIMIT 0 1'), SLOW).toContain('1 of 2 results');
+    await ui.run(`FT.SEARCH products * SORTBY price RETURN 3 name price "${MARKUP}"`);
+    await ui.shows('Command', `Keynameprice${MARKUP}product:1=1+1-5–product:2sää`);
+    await ui.expectAccessible();
+    expect((await ui.saveCsv('Command')).text.split('\r\n')).toEqual([
+      `\ufeff"Key","name","price","${MARKUP}"`,
+      `"product:1","'=1+1",-5,`,
+      `"product:2","sää, ""hyvä""\nC:\\",7,"'@home"`,
+      '',
+    ]);
+    await ui.button('Plain reply').click();
+    await ui.shows('Command', '1) 2 2) product:1');
+    await ui.button('Table').click();
+    expect(await ui.run('FT.AGGREGATE products * GROUPBY 1 @kind REDUCE SUM 1 @price AS total')).toContain(
+      'kindtotaltool21 row',
+    );
   });
 
   test('remembers commands over a reload, but none with a password', async () => {
@@ -286,6 +339,24 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
     expect(await ui.run('SELECT * FROM shop.carts')).toContain('4,934,464 more characters');
   });
 
+  test('a table of five columns is whole at a width of 1,360', async () => {
+    await cql.execute(`CREATE TABLE shop.orders (customer uuid, placed timeuuid, address text, paid_at timestamp, quantity int,
+      PRIMARY KEY (customer, placed))`);
+    await cql.execute(`INSERT INTO shop.orders (customer, placed, address, paid_at, quantity)
+      VALUES (uuid(), now(), 'Kauppurienkatu 23 B 14, 90100 Oulu, Finland', toTimestamp(now()), -2)`);
+    await ui.setLook('light', 1_360);
+    await ui.page.reload();
+    await ui.button('shop.orders').click();
+    await ui.shows('Rows', /quantity int.*Finland/);
+    const hidden = `(({ scrollWidth, clientWidth }) => scrollWidth - clientWidth)(document.querySelector('.rows .scroll'))`;
+    await expect.poll(() => ui.page.evaluate(hidden), SLOW).toBe(0);
+    expect(await ui.saveCsv('Rows')).toEqual({
+      name: 'shop.orders.csv',
+      text: expect.stringMatching(/Finland","\d[^"]+Z",-2\r\n$/),
+    });
+    await ui.setLook('light', 1_280);
+  });
+
   test.skipIf(!nodesFindPostgres)(
     'browses the tables of SQL, and no statement slips out of read-only mode',
     async () => {
@@ -300,7 +371,7 @@ describe.skipIf(CHROMIUM === undefined)(`the console${needsChromium}`, () => {
       await ui.button('id integer').click();
       await ui.shows('Rows', /id integer1234567891011.*Only the rows that are loaded are sorted/);
       await ui.button('Load more').click();
-      await ui.shows('Rows', /150 rows$/);
+      await ui.shows('Rows', /150 rowsSave as CSV$/);
       await ui.button('id integer').click();
       await ui.shows('Rows', 'id integer150149148');
       await ui.button('Definition and size').click();

@@ -166,6 +166,13 @@ export class ConsolePage {
     return (await card.textContent()) ?? '';
   }
 
+  /** Presses the button of that card which saves a CSV file. */
+  async saveCsv(card: string): Promise<{ name: string; text: string }> {
+    const button = this.card(card).getByRole('button', { name: 'as CSV' });
+    const [download] = await Promise.all([this.page.waitForEvent('download'), button.click()]);
+    return { name: download.suggestedFilename(), text: readFileSync(await download.path(), 'utf8') };
+  }
+
   expectAccessible(): Promise<void> {
     return inTime('axe', this.#checkAccessibility());
   }

@@ -2,13 +2,14 @@
 import { useRef, useState } from 'preact/hooks';
 import type { DoorName } from '../../../src/admin/console-api.ts';
 import { useCluster } from '../../cluster.ts';
-import { counted, DOOR_TITLES, duration } from '../../format.ts';
+import { DOOR_TITLES } from '../../format.ts';
 import { useTask } from '../../hooks.ts';
-import { Card, LongText, Problem } from '../../parts/basics.tsx';
-import { replyText, textOf, wordsOf } from '../../redis-text.ts';
+import { Card, Problem } from '../../parts/basics.tsx';
+import { wordsOf } from '../../redis-text.ts';
 import { useCommandHistory } from './command-history.ts';
-import { longValuesIn, query } from './queries.ts';
-import { InPieces, NameList, RowTable } from './results.tsx';
+import { CommandResult, type Outcome } from './command-result.tsx';
+import { query } from './queries.ts';
+import { NameList } from './results.tsx';
 import { placeOf, wipingVerbOf } from './wiping.ts';
 
 const EXAMPLES: Readonly<Record<DoorName, string>> = {
@@ -29,7 +30,7 @@ export function Command({
   readonly onChanged: () => void;
 }) {
   const [text, setText] = useState('');
-  const [outcome, setOutcome] = useState<{ result: Awaited<ReturnType<typeof query>>; took_ms: number }>();
+  const [outcome, setOutcome] = useState<Outcome>();
   const [history, remember] = useCommandHistory(door);
   const [showsHistory, setShowsHistory] = useState(false);
   const box = useRef<HTMLTextAreaElement>(null);
@@ -39,12 +40,13 @@ export function Command({
   const { propose } = useCluster();
   const send = async (): Promise<string> => {
     const start_ms = performance.now();
+    const words = door === 'redis' ? wordsOf(text) : [];
     const result = await query(door, {
       database,
       write,
-      ...(door === 'redis' ? { words: wordsOf(text) } : { text, rows: 1_000 }),
+      ...(door === 'redis' ? { words } : { text, rows: 1_000 }),
     });
-    setOutcome({ result, took_ms: performance.now() - start_ms });
+    setOutcome({ words, result, took_ms: performance.now() - start_ms });
     remember(text);
     draft.current = '';
     if (write) onChanged();
@@ -82,11 +84,6 @@ export function Command({
     setShowsHistory(false);
     box.current?.focus();
   };
-  const result = outcome?.result;
-  const rows = result && 'rows' in result ? result : undefined;
-  const summary =
-    rows &&
-    (rows.columns.length === 0 ? rows.tag : `${rows.hasMore ? 'The first ' : ''}${counted(rows.rows.length, 'row')}`);
   return (
     <Card
       title="Command"
@@ -125,26 +122,7 @@ export function Command({
         />
       )}
       <Problem error={task.error} />
-      {rows?.warnings?.map((warning, index) => (
-        <p key={index} class="notice warning">
-          <LongText text={warning} />
-        </p>
-      ))}
-      {result && 'value' in result && (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls has to be reachable by keyboard
-        <pre class="output" tabIndex={0}>
-          <LongText text={replyText(result.value)} />
-        </pre>
-      )}
-      {result &&
-        'value' in result &&
-        longValuesIn(result.value).map((value) => <InPieces key={value.index} value={value} decode={textOf} />)}
-      {rows && rows.columns.length > 0 && (
-        <RowTable label="Result" columns={rows.columns} types={rows.types} rows={rows.rows} isPartial={rows.hasMore} />
-      )}
-      <p role="status" class={outcome ? 'muted' : 'unseen'}>
-        {outcome && `${summary ?? 'Answered'} in ${duration(outcome.took_ms)}`}
-      </p>
+      <CommandResult outcome={outcome} />
     </Card>
   );
 }

@@ -4,12 +4,13 @@ import type { Cell } from '../../../src/admin/console-api.ts';
 import { useCluster } from '../../cluster.ts';
 import { counted, duration, size } from '../../format.ts';
 import { useLoaded } from '../../hooks.ts';
-import { Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
+import { Choice, Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
 import { textOf } from '../../redis-text.ts';
 import { addPart, changeExpiry, deleteKey } from './key-actions.ts';
 import { type PieceLoader, redis, usePieces } from './queries.ts';
 import { type Ask, type RedisType, TYPES, typeTitle } from './redis-types.ts';
 import { InPieces, PiecesEnd, type Row, RowTable, WriteButton } from './results.tsx';
+import { SaveCsv } from './save-csv.tsx';
 import { StreamGroups } from './stream-groups.tsx';
 import { TextView } from './text-view.tsx';
 import { ValueEditor } from './value-editor.tsx';
@@ -28,6 +29,7 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
   const { propose } = useCluster();
   /** The field, index or member that is being edited; empty for a whole value. */
   const [part, setPart] = useState<string>();
+  const [order, setOrder] = useState<'usual' | 'reversed'>('usual');
   const ask: Ask = (...words) => redis(database, ...words);
   const { value: facts, error } = useLoaded(name, async () => {
     const [typeName, life_ms] = await Promise.all([ask<string>('TYPE', name), ask<number>('PTTL', name)]);
@@ -40,7 +42,7 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
   if (facts === undefined) return <Loading />;
   if (facts === null) return <Empty>The key is gone.</Empty>;
   const { typeName, type, life_ms, length } = facts;
-  const isWhole = type.columns.length === 0;
+  const isWhole = type.sheet === undefined;
   const button = (label: string, onClick: () => void, style?: string) => (
     <WriteButton {...{ label, write, style, onClick }} />
   );
@@ -55,6 +57,17 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
           {life_ms < 0 ? 'does not expire' : `expires in ${duration(life_ms)}`}
         </p>
         <div class="tools">
+          {type.orders && (
+            <Choice
+              label="Order"
+              value={order}
+              choices={[
+                ['usual', type.orders[0]],
+                ['reversed', type.orders[1]],
+              ]}
+              onChange={setOrder}
+            />
+          )}
           {isWhole
             ? button('Edit', () => setPart(''))
             : button(`Add ${type.noun}`, () => propose(addPart(database, name, type, onEdited)))}
@@ -62,12 +75,18 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
           {button('Delete', () => propose(deleteKey(database, name, onDeleted)), 'risky')}
         </div>
       </div>
-      <Content type={type} load={type.loader(ask, name, length)} onEdit={write && type.edit ? setPart : undefined} />
+      <Content
+        key={order}
+        name={name}
+        type={type}
+        load={type.loader(ask, name, length, order === 'reversed')}
+        onEdit={write && type.edit ? setPart : undefined}
+      />
       {typeName === 'stream' && <StreamGroups database={database} name={name} />}
       {part !== undefined && type.edit && (
         <ValueEditor
           title={`Edit ${textOf((isWhole ? name : part).slice(0, NAME_CHARS))}`}
-          label={type.columns[1] ?? 'Value'}
+          label={type.edited ?? 'Value'}
           {...{ database, name }}
           edit={type.edit(name, part)}
           isDocument={type.title === 'JSON'}
@@ -80,18 +99,22 @@ export function KeyValue({ database, name, write, onEdited, onDeleted }: KeyValu
 }
 
 function Content({
-  type: { columns, numeric, noun, title },
+  name,
+  type: { sheet: sheetOf, partColumn = 0, noun, title },
   load,
   onEdit,
 }: {
+  readonly name: string;
   readonly type: RedisType;
   readonly load: PieceLoader<Cell[]>;
   readonly onEdit: ((part: string) => void) | undefined;
 }) {
   const pieces = usePieces(load);
   const { items = [] } = pieces;
-  if (columns.length > 0) {
-    const editButton = ([part]: Row) =>
+  if (sheetOf !== undefined) {
+    const sheet = sheetOf(items);
+    const isPartial = pieces.more !== undefined;
+    const editButton = ({ [partColumn]: part }: Row) =>
       typeof part === 'string' && (
         <button
           type="button"
@@ -106,14 +129,15 @@ function Content({
       <>
         <RowTable
           label="Value"
-          columns={columns}
-          numeric={numeric}
-          rows={items}
-          isPartial={pieces.more !== undefined}
+          {...sheet}
+          isPartial={isPartial}
+          hasNulls={false}
           decode={textOf}
           buttons={onEdit && editButton}
         />
-        <PiecesEnd pieces={pieces} loaded={counted(new Set(items.map(([first]) => first)).size, noun)} />
+        <PiecesEnd pieces={pieces} loaded={counted(new Set(items.map((row) => row[partColumn])).size, noun)}>
+          <SaveCsv name={textOf(name.slice(0, NAME_CHARS))} sheet={sheet} isPartial={isPartial} decode={textOf} />
+        </PiecesEnd>
       </>
     );
   }

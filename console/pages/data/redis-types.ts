@@ -2,6 +2,8 @@
 import type { Cell } from '../../../src/admin/console-api.ts';
 import type { Field, Values } from '../../actions.ts';
 import type { PieceLoader } from './queries.ts';
+import type { Sheet } from './sheet.ts';
+import { streamSheet } from './stream-sheet.ts';
 
 const STRING_PIECE_BYTES = 65_536;
 
@@ -33,17 +35,25 @@ export interface RedisType {
   /** The words before the key. */
   readonly lengthCommand: string;
   readonly noun: string;
-  readonly columns: readonly string[];
-  /** The one of `columns` that holds numbers. */
-  readonly numeric?: string;
+  /** Makes a table of what `loader` has given. Left out for a value that is one text. */
+  sheet?(items: readonly Cell[][]): Sheet;
+  /** The names of the order in which people read it, and of the reverse. */
+  readonly orders?: readonly [usual: string, reversed: string];
+  /** The column that has the `part` of `edit`, if it is not the first, and the name of what is edited, if it is not "Value". */
+  readonly partColumn?: number;
+  readonly edited?: string;
   readonly add: Addition;
-  loader(ask: Ask, key: string, length: number): PieceLoader<Cell[]>;
-  /** `part` is the first cell of a row. Left out where nothing can be changed in place. */
+  loader(ask: Ask, key: string, length: number, isReversed: boolean): PieceLoader<Cell[]>;
+  /** `part` is a field, index or member. Left out where nothing can be changed in place. */
   edit?(key: string, part: string): Edit;
 }
 
 function pairs(flat: readonly string[]): string[][] {
   return flat.flatMap((item, index) => (index % 2 === 0 ? [[item, flat[index + 1] ?? '']] : []));
+}
+
+function fixed(columns: readonly string[], ...numeric: number[]): (rows: readonly Cell[][]) => Sheet {
+  return (rows) => ({ columns, rows, numeric });
 }
 
 function scanning(command: string, rows: (items: string[]) => string[][]): RedisType['loader'] {
@@ -69,7 +79,6 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
   string: {
     lengthCommand: 'STRLEN',
     noun: 'byte',
-    columns: [],
     add: { fields: [VALUE], words: (key, { value = '' }) => ['SET', key, value, 'NX'] },
     loader: ranging(
       async (ask, key, first, last) => [[await ask<string>('GETRANGE', key, first, last)]],
@@ -80,7 +89,7 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
   hash: {
     lengthCommand: 'HLEN',
     noun: 'field',
-    columns: ['Field', 'Value'],
+    sheet: fixed(['Field', 'Value']),
     add: { fields: [FIELD, VALUE], words: (key, { field = '', value = '' }) => ['HSETNX', key, field, value] },
     loader: scanning('HSCAN', pairs),
     edit: (key, field) => ({
@@ -92,15 +101,15 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
   set: {
     lengthCommand: 'SCARD',
     noun: 'member',
-    columns: ['Member'],
+    sheet: fixed(['Member']),
     add: { fields: [MEMBER], words: (key, { member = '' }) => ['SADD', key, member] },
     loader: scanning('SSCAN', (items) => items.map((item) => [item])),
   },
   list: {
     lengthCommand: 'LLEN',
     noun: 'element',
-    columns: ['Index', 'Element'],
-    numeric: 'Index',
+    sheet: fixed(['Index', 'Element'], 0),
+    edited: 'Element',
     add: { fields: [VALUE], words: (key, { value = '' }) => ['RPUSH', key, value] },
     loader: ranging(async (ask, key, first, last) =>
       (await ask<string[]>('LRANGE', key, first, last)).map((item, index) => [String(first + index), item]),
@@ -110,35 +119,41 @@ export const TYPES: Readonly<Record<string, RedisType>> = {
   zset: {
     lengthCommand: 'ZCARD',
     noun: 'member',
-    columns: ['Member', 'Score'],
-    numeric: 'Score',
+    sheet: fixed(['Rank', 'Member', 'Score'], 0, 2),
+    orders: ['Highest first', 'Lowest first'],
+    partColumn: 1,
+    edited: 'Score',
     add: {
       fields: [MEMBER, { name: 'score', label: 'Score' }],
       words: (key, { member = '', score = '' }) => ['ZADD', key, 'NX', score, member],
     },
-    loader: ranging(async (ask, key, first, last) =>
-      pairs(await ask<string[]>('ZRANGE', key, first, last, 'WITHSCORES')),
-    ),
+    loader: (ask, key, length, isReversed) =>
+      ranging(async (_ask, _key, first, last) => {
+        const members = pairs(
+          await ask<string[]>('ZRANGE', key, first, last, ...(isReversed ? [] : ['REV']), 'WITHSCORES'),
+        );
+        // The highest score has rank 1 in both orders.
+        return members.map((pair, at) => [String(isReversed ? length - first - at : first + at + 1), ...pair]);
+      })(ask, key, length, isReversed),
     edit: (key, member) => ({ read: ['ZSCORE', key, member], write: (score) => ['ZADD', key, score, member] }),
   },
   stream: {
     lengthCommand: 'XLEN',
     noun: 'message',
-    columns: ['ID', 'Field', 'Value'],
+    sheet: streamSheet,
+    orders: ['Newest first', 'Oldest first'],
     add: { fields: [FIELD, VALUE], words: (key, { field = '', value = '' }) => ['XADD', key, '*', field, value] },
-    loader:
-      (ask, key) =>
-      async (cursor = '-', count) => {
-        const entries = await ask<[string, string[]][]>('XRANGE', key, cursor, '+', 'COUNT', count);
-        const items = entries.flatMap(([id, fields]) => pairs(fields).map((pair) => [id, ...pair]));
-        return { items, next: entries.length < count ? undefined : `(${entries.at(-1)?.[0]}` };
-      },
+    loader: (ask, key, _length, isReversed) => async (cursor, count) => {
+      const range = isReversed ? ['XRANGE', key, cursor ?? '-', '+'] : ['XREVRANGE', key, cursor ?? '+', '-'];
+      const entries = await ask<[string, string[]][]>(...range, 'COUNT', count);
+      const items = entries.map(([id, fields]) => [id, ...fields]);
+      return { items, next: entries.length < count ? undefined : `(${entries.at(-1)?.[0]}` };
+    },
   },
   'ReJSON-RL': {
     title: 'JSON',
     lengthCommand: 'JSON.DEBUG MEMORY',
     noun: 'byte',
-    columns: [],
     add: { fields: [VALUE], words: (key, { value = '' }) => ['JSON.SET', key, '$', value, 'NX'] },
     loader: (ask, key) => async () => ({ items: [[await ask<string>('JSON.GET', key)]], next: undefined }),
     edit: (key) => ({ read: ['JSON.GET', key], write: (document) => ['JSON.SET', key, '$', document] }),

@@ -1,13 +1,14 @@
 /** The parts that the browsers of all doors share. */
 import type { ComponentChildren } from 'preact';
-import { useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import type { Cell, LongValue, Rows } from '../../../src/admin/console-api.ts';
-import { counted } from '../../format.ts';
-import { useTask } from '../../hooks.ts';
+import { counted, NOTHING } from '../../format.ts';
+import { useTask, useWidth } from '../../hooks.ts';
 import { Empty, Loading, LongText, Problem } from '../../parts/basics.tsx';
 import { type Column, Table } from '../../parts/table.tsx';
-import { columnKind } from './column-kind.ts';
+import { holdsNumbers, wrappingOf } from './column-kind.ts';
 import { type Pieces, pieceOf } from './queries.ts';
+import type { Sheet } from './sheet.ts';
 
 const CELL_CHARS = 200;
 
@@ -16,39 +17,50 @@ export type Row = Rows['rows'][number];
 /** From what a door has sent to what is shown. */
 type Decode = (sent: string) => string;
 
-interface RowTableProps extends Pick<Rows, 'columns' | 'types' | 'rows'> {
+interface RowTableProps extends Sheet {
   readonly label: string;
   readonly isPartial: boolean;
-  /** The name of a column of numbers, where there are no `types`. */
-  readonly numeric?: string | undefined;
+  /** False for Redis, where a missing field is no value. */
+  readonly hasNulls?: boolean;
   readonly decode?: Decode;
   readonly buttons?: ((row: Row) => ComponentChildren) | undefined;
 }
 
-export function RowTable({ label, columns, types, rows, isPartial, numeric, decode = String, buttons }: RowTableProps) {
+export function RowTable({ label, isPartial, hasNulls = true, decode = String, buttons, ...sheet }: RowTableProps) {
+  const { columns, types, rows } = sheet;
+  const [frame, width] = useWidth();
+  // Only the browser knows whether the table fits. Wrapping that is left to it would break a UUID although there is room.
+  useLayoutEffect(() => {
+    const scroller = frame.current?.querySelector('.scroll');
+    frame.current?.removeAttribute('data-tight');
+    if (scroller && scroller.scrollWidth > scroller.clientWidth) frame.current?.setAttribute('data-tight', '');
+  }, [width, rows.length, buttons === undefined]);
   const cell = (value: Cell | undefined) => {
-    if (value == null) return <span class="null">NULL</span>;
+    if (value == null) return hasNulls ? <span class="null">NULL</span> : <span class="muted">{NOTHING}</span>;
     if (typeof value === 'string') return <LongText text={decode(value)} first={CELL_CHARS} />;
     return <InPieces value={value} decode={decode} />;
   };
   const title = (name: string, type: string | undefined) => (
     <>
-      {name}
+      {decode(name.slice(0, CELL_CHARS))}
       {type && <span class="column-type"> {type}</span>}
     </>
   );
   const shown = columns.map((name, index): Column<Row> => {
-    const cells = rows.map((row) => row[index]);
-    const kind = name === numeric ? 'code number' : columnKind(types?.[index], cells);
+    const wrapping = wrappingOf(sheet, index);
     return [
       title(name, types?.[index]),
-      (row) => (kind === 'code' ? <div class="wrapped">{cell(row[index])}</div> : cell(row[index])),
-      kind,
+      (row) => (wrapping === 'never' ? cell(row[index]) : <div class={`wrapped-${wrapping}`}>{cell(row[index])}</div>),
+      holdsNumbers(sheet, index) ? 'code number' : wrapping === 'always' ? 'code' : 'code whole',
       (row) => startOf(row[index]),
     ];
   });
   if (buttons) shown.push(['Actions', buttons, 'buttons']);
-  return <Table label={label} rows={rows} isPartial={isPartial} columns={shown} />;
+  return (
+    <div ref={frame} class="stack rows">
+      <Table label={label} rows={rows} isPartial={isPartial} columns={shown} />
+    </div>
+  );
 }
 
 function startOf(cell: Cell | undefined): string | undefined {
@@ -75,8 +87,16 @@ export function InPieces({ value, decode }: { readonly value: LongValue; readonl
   );
 }
 
-/** Says how much is there, and whether that is all. */
-export function PiecesEnd({ pieces, loaded }: { readonly pieces: Pieces<unknown>; readonly loaded: string }) {
+/** Says how much is there, and whether that is all. `children` are further buttons. */
+export function PiecesEnd({
+  pieces,
+  loaded,
+  children,
+}: {
+  readonly pieces: Pieces<unknown>;
+  readonly loaded: string;
+  readonly children?: ComponentChildren;
+}) {
   const { items, more, isBusy, error } = pieces;
   if (items === undefined) return error ? <Problem error={error} /> : <Loading />;
   return (
@@ -84,11 +104,14 @@ export function PiecesEnd({ pieces, loaded }: { readonly pieces: Pieces<unknown>
       <Problem error={error} />
       <div class="bar">
         <p class="muted">{more ? `${loaded} so far` : loaded}</p>
-        {more && (
-          <button type="button" disabled={isBusy} onClick={more}>
-            Load more
-          </button>
-        )}
+        <div class="tools">
+          {children}
+          {more && (
+            <button type="button" disabled={isBusy} onClick={more}>
+              Load more
+            </button>
+          )}
+        </div>
       </div>
     </>
   );

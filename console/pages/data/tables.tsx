@@ -6,6 +6,7 @@ import { useLoaded } from '../../hooks.ts';
 import { Card, Choice, Empty, Loading, Problem } from '../../parts/basics.tsx';
 import { rowsOf, usePieces } from './queries.ts';
 import { NameList, PiecesEnd, type Row, RowTable } from './results.tsx';
+import { SaveCsv } from './save-csv.tsx';
 import { cqlFacts, sqlFacts } from './table-facts.ts';
 
 type TableDoor = 'cql' | 'postgres';
@@ -56,7 +57,7 @@ export function Tables({ changes, ...place }: Place & { readonly changes: number
   const [view, setView] = useState<'Rows' | 'Definition'>('Rows');
   const View = view === 'Rows' ? TableRows : TableDefinition;
   return (
-    <div class="row wide-last">
+    <div class="row wide-last narrow-first">
       <Card title="Tables">
         <TableList key={changes} {...place} chosen={chosen} onChoose={setChosen} />
       </Card>
@@ -115,13 +116,15 @@ function TableRows({ door, database, table }: Place & { readonly table: Row }) {
     head.current = { columns: piece.columns, types: piece.types };
     return piece;
   });
+  const sheet = { ...head.current, rows: pieces.items ?? [] };
+  const isPartial = pieces.more !== undefined;
   return (
     <>
       <h3 class="code">{`${schema}.${name}`}</h3>
-      {pieces.items && (
-        <RowTable label="Rows" {...head.current} rows={pieces.items} isPartial={pieces.more !== undefined} />
-      )}
-      <PiecesEnd pieces={pieces} loaded={counted(pieces.items?.length ?? 0, 'row')} />
+      {pieces.items && <RowTable label="Rows" {...sheet} isPartial={isPartial} />}
+      <PiecesEnd pieces={pieces} loaded={counted(sheet.rows.length, 'row')}>
+        <SaveCsv name={`${schema}.${name}`} sheet={sheet} isPartial={isPartial} />
+      </PiecesEnd>
     </>
   );
 }

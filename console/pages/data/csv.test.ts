@@ -1,0 +1,34 @@
+import { expect, test } from 'vitest';
+import { csvFileName, csvText, withoutCqlQuotes } from './csv.ts';
+
+const fieldOf = (cell: string | null, isNumeric = false): string =>
+  csvText(['a'], [[cell]], () => isNumeric).slice('\ufeff"a"\r\n'.length, -2);
+
+test('quotes, commas, backslashes and line breaks stay, and null differs from an empty text', () => {
+  const rows = [
+    ['say "hei", C:\\', 'two\r\nlines'],
+    [null, ''],
+  ];
+  expect(csvText(['sää', '=b'], rows, () => false)).toBe(
+    '\ufeff"sää","\'=b"\r\n"say ""hei"", C:\\","two\r\nlines"\r\n,""\r\n',
+  );
+});
+
+test.each(['=1+1', '+358 40', '-1+1', '@SUM(A1)', '\tx', '\rx', '\n=1', '  =1', '＝1'])('%j is no formula', (text) => {
+  expect([fieldOf(text), fieldOf(text, true)]).toEqual([`"'${text}"`, `"'${text}"`]);
+});
+
+test('a negative number stays a number, but only in a column of numbers', () => {
+  expect([fieldOf('-1.5e-7', true), fieldOf('-5'), fieldOf('a-5')]).toEqual(['-1.5e-7', `"'-5"`, '"a-5"']);
+});
+
+test('a date of CQL loses its quotes, and a text keeps them', () => {
+  expect(['date', 'text'].map((type) => withoutCqlQuotes("'2026-03-01'", type))).toEqual([
+    '2026-03-01',
+    "'2026-03-01'",
+  ]);
+});
+
+test('any key gives a harmless file name', () => {
+  expect(['shop.carts', '../työt:1', '***'].map(csvFileName)).toEqual(['shop.carts.csv', 'työt-1.csv', 'result.csv']);
+});
