@@ -3,6 +3,7 @@ import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import type { Lab, LabRequest } from '../admin/console-api.ts';
 import type { Checkup, NodeVitals } from '../admin/doctor/checkup.ts';
 import type { Logger } from '../base/log.ts';
+import type { Obstacle } from '../base/obstacles.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { Door } from '../doors/common/door.ts';
 import type { Row } from '../pg/server/local-server.ts';
@@ -19,12 +20,28 @@ export interface ConsoleNode {
   /** Changes with every new primary of PostgreSQL. */
   postgresEpoch(): number;
   checkup(): Promise<Checkup>;
+  /** What a standby would meet if it took over; nothing for a primary. */
+  takeoverObstacles(): Promise<readonly Obstacle[]>;
   moves(): Promise<readonly MoveStatus[]>;
   disk(): NodeVitals['disk'];
+  workings(): NodeWorkings;
   setDrained(isDrained: boolean, onWarning: (warning: string) => void): Promise<void>;
   onlyReadsRedis(words: readonly Uint8Array[]): boolean;
   /** Asks this node's own PostgreSQL servers; no rows where there is none. */
   queryPostgres(sql: string): Promise<readonly Row[]>;
+}
+
+/** Counts since the store was opened, and levels of this moment. */
+export interface NodeWorkings {
+  readonly merges: number;
+  readonly coldReads: number;
+  readonly cacheHits: number;
+  readonly cacheMisses: number;
+  /** Null while the store is not open. */
+  readonly store_bytes: number | null;
+  /** Of the slowest replica of what this node leads; null if it leads nothing of that kind. */
+  readonly tabletLag_entries: number | null;
+  readonly sqlLag_bytes: number | null;
 }
 
 /** The way to the `folkmoot up` that has started this node. */
