@@ -17,7 +17,6 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   large: 'fifty million keys and rows on nodes of 1 GiB, from loading to a restore',
   terabyte: 'stalls and writes of a node with the layout of a terabyte, in sparse files',
   conversion: 'CPU of converting a store from LMDB, and of the way back',
-  'small-memory': 'a store larger than the memory of its node',
   'memory-budget': 'many clients with large values, on nodes with little memory',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',
@@ -33,8 +32,6 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   transfer: 'time and CPU for each GB to fill a new node, to back up and to restore',
   standby: 'lag, cost, switch and promotion of a standby cluster',
   gaps: 'how long writes stop when a node is dead or degraded',
-  pauses: 'stalls of the event loop under large values',
-  console: 'what an open console costs the nodes',
   profile: 'the functions in which nodes spend their time',
   chart: 'draws the saved results',
 };

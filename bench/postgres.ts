@@ -5,7 +5,6 @@ import { fileURLToPath } from 'node:url';
 import { RESULTS } from './comparison.ts';
 import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { Flags } from './options.ts';
-import { measureGroups } from './postgres-groups.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { type Address, PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
 import { SqlCluster } from './sql/cluster.ts';
@@ -27,10 +26,8 @@ const flags = Flags.parse(
     clients: { default: '16', help: 'clients of pgbench' },
     scale: { default: '10', help: 'of the tables of pgbench' },
     cores: { default: '0.4', help: 'for capped: of each node with its PostgreSQL server; needs root' },
-    groups: { default: 'no', help: 'yes: instead, compare one group with two' },
-    pairs: { default: '20', help: 'with --groups: pairs of runs for the cost of routing' },
     data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-    out: { default: RESULTS, help: 'where to write postgres.json and postgres.md, or postgres-groups.md' },
+    out: { default: RESULTS, help: 'where to write postgres.json and postgres.md' },
     root: { default: REPOSITORY, help: 'the built package to measure' },
     before: { default: '', help: 'another built package, which is measured beside this one' },
   },
@@ -56,11 +53,6 @@ const wants = (part: string): boolean => flags.words.length === 0 || flags.words
 async function main(): Promise<void> {
   endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
   const machine = describeMachine(root, folder);
-  if (flags.text('groups') === 'yes') {
-    const pairs = flags.number('pairs');
-    publish('postgres-groups.md', await measureGroups({ ...settings, pairs, machine, root, folder }));
-    return;
-  }
   for (const build of [root, ...flags.list('before')]) {
     const cluster = await SqlCluster.start(build, join(folder, `cluster${clusters.length}`));
     clusters.push(cluster);
@@ -155,7 +147,7 @@ function publish(name: string, text: string): void {
     mkdirSync(out, { recursive: true });
     writeFileSync(join(out, name), text);
     console.log(`written: ${join(out, name)}`);
-  } else if (tables.length === 0) console.log(text);
+  }
 }
 
 main()

@@ -7,7 +7,6 @@ import { createCluster } from 'folkmoot/testing';
 import type { RespConnection } from '#built/clients/redis/resp-connection';
 import { settle } from './measure/processes.ts';
 import { Flags } from './options.ts';
-import { compareCpu } from './search-cpu.ts';
 import { ask, connectRedis } from './servers/ask-redis.ts';
 
 const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and the building of the index.', {
@@ -16,18 +15,7 @@ const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and 
   nodes: { default: '3', help: 'of the cluster' },
   database: { default: '0', help: '0 is spread over the tablets, and others are on one' },
   seconds: { default: '3', help: 'of each query' },
-  commit: {
-    default: '',
-    help: 'compares the CPU time of searches among the texts with this commit, and does nothing else',
-  },
-  only: { default: '', help: 'compares only the searches whose name has this text' },
-  rounds: { default: '5', help: 'of that comparison' },
-  searches: { default: '20', help: 'of each kind in a round' },
 });
-if (flags.text('commit') !== '') {
-  await compareCpu(flags);
-  process.exit();
-}
 
 const REPLY_TIMEOUT_MS = 120_000;
 const BATCH = 500;

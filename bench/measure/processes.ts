@@ -74,11 +74,6 @@ export function memoryOf(pid: number): Memory {
   return { rss_bytes: field('VmRSS'), anonymous_bytes: field('RssAnon') };
 }
 
-/** What the process has made the disk read. */
-export function readOf_bytes(pid: number): number {
-  return Number(/^read_bytes: (\d+)/m.exec(readFileSync(`/proc/${pid}/io`, 'latin1'))?.[1]);
-}
-
 /** What is allocated, which is less than the length of a sparse file. */
 export function diskOf_bytes(path: string): number {
   const { blocks } = statSync(path);
