@@ -1,7 +1,9 @@
 /** Figures of several sides in several rounds, as a table and as files in bench/results/. */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { record } from './all/record.ts';
 import type { Machine } from './measure/machine.ts';
 import { ratiosOf, spreadText } from './statistics.ts';
 
@@ -25,6 +27,8 @@ export interface Comparison {
 
 /** Prints the table, and writes NAME.json and NAME.md. */
 export function saveComparison(folder: string, name: string, comparison: Comparison): void {
+  for (const { name: row, rounds } of comparison.rows)
+    for (const [at, side] of comparison.sides.entries()) record(row, side, rounds[at] ?? []);
   const text = comparisonText(comparison);
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, `${name}.json`), `${JSON.stringify(comparison, null, 1)}\n`);

@@ -2,9 +2,12 @@
  * The Cassandra door against Apache Cassandra, side by side: `npm run bench -- cql --cassandra=FOLDER`. The method is in
  * bench/README.md.
  */
+
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { IS_SMOKE, record } from './all/record.ts';
+import { FOLKMOOT } from './all/result.ts';
 import { CQL_POINTS, CqlLoad, type CqlPoint, type CqlResult, READS } from './cql/load.ts';
 import { cqlTables } from './cql/report.ts';
 import type { CqlResults, CqlSide } from './cql/results.ts';
@@ -105,7 +108,7 @@ async function startCassandra(): Promise<Side> {
   for (let pass = 1; pass <= PASSES_MAX; pass++) {
     const share = await compilers.shareDuring(() => warmAllPoints(load, servers.pids));
     console.log(`cassandra  warm-up ${pass}: the compilers took ${(100 * share).toFixed(1)} % of its CPU`);
-    if (share <= COMPILER_SHARE_MAX) return { name: 'cassandra', servers, load, warmup_s: pass * start_s };
+    if (share <= COMPILER_SHARE_MAX || IS_SMOKE) return { name: 'cassandra', servers, load, warmup_s: pass * start_s };
   }
   throw new Error(`Cassandra is still compiling after ${PASSES_MAX} passes`);
 }
@@ -123,6 +126,20 @@ async function measurePoint(point: CqlPoint, side: Side, { rounds, warmup_s }: C
     return result;
   });
   rounds[name][point] = steady.rounds;
+  // The figures that `all` publishes have no column for errors, so a point with errors is withheld and fails the run.
+  if (steady.rounds.every(({ errors }) => errors === 0)) {
+    const column = name === 'folkmoot' ? FOLKMOOT : 'Cassandra';
+    record(
+      point,
+      column,
+      steady.rounds.map(({ opsPerSecond }) => opsPerSecond),
+    );
+    record(
+      `${point}, p99`,
+      column,
+      steady.rounds.map(({ p99_us }) => p99_us / 1_000),
+    );
+  }
   warmup_s[name][point] = side.warmup_s + steady.warmupWindows * window_s;
 }
 

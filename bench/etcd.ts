@@ -17,16 +17,17 @@ import { sum } from './statistics.ts';
 
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 const HOSTS = ['127.0.79.1', '127.0.79.2', '127.0.79.3'];
-const SETS = POINTS.filter(({ name }) => name === 'set-50' || name === 'set-200');
 
 const flags = Flags.parse('Writes random keys to three nodes and to three members of etcd.', {
   etcd: { default: 'etcd', help: 'its program' },
   keys: { default: '1000000', help: 'keys of 16 + 64 bytes to choose from' },
+  clients: { default: '50,200', help: 'either or both' },
   rounds: { default: '3', help: 'rounds, the sides in turn, each on new servers' },
   seconds: { default: '5', help: 'how long a point runs before it is measured, and then is' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
   out: { default: RESULTS, help: 'where to write etcd.json and etcd.md' },
 });
+const SETS = POINTS.filter(({ name }) => flags.list('clients').some((clients) => name === `set-${clients}`));
 const folder = makeWorkFolder(REPOSITORY, flags.text('data') || undefined);
 const data = join(folder, 'data');
 const keyCount = flags.number('keys');

@@ -5,8 +5,10 @@
  *   npm run bench -- gaps [--rounds=3] [--only=loss] [--etcd=PROGRAM] [--postgres=off]
  *   npm run bench -- gaps --false-alarms=600
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { makeNamespaces, runInRouter } from '#built/testing/torture/namespaces';
+import { record, shortInSmoke } from './all/record.ts';
 import { startEtcd } from './gaps/etcd.ts';
 import { countFalseAlarms } from './gaps/false-alarms.ts';
 import { startFolkmoot } from './gaps/folkmoot.ts';
@@ -20,11 +22,9 @@ import { spreadOf } from './statistics.ts';
 const CLIENTS_PER_DOOR = 2;
 /** Leaves the processors some room, so that one door's stall is not another's gain. */
 const PAUSE_MS = 10;
-const WARM_UP_MS = 1_500;
-const HEALTHY_MS = 2_000;
+const WARM_UP_MS = shortInSmoke(1_500);
 /** Throughput is counted after the time in which leaders have to have moved. */
-const SETTLE_MS = 3_000;
-const SICK_MS = 5_000;
+const SETTLE_MS = shortInSmoke(3_000);
 
 const TITLES = {
   wait: 'Longest wait of a write, ms',
@@ -42,11 +42,15 @@ interface Figure {
 const flags = Flags.parse('Measures what a dead or degraded node costs the clients of another.', {
   rounds: { default: '3', help: 'of each fault, each on new servers' },
   only: { default: '', help: 'a regular expression for the faults to measure' },
+  healthy: { default: '2', help: 'seconds before the fault, in which the healthy throughput is counted' },
+  seconds: { default: '8', help: 'for which a fault lasts; more than 3' },
   postgres: { default: 'on', help: 'off leaves that door out' },
   etcd: { default: '', help: 'its program, to measure it too' },
   'false-alarms': { default: '', help: 'instead, count the elections in so many seconds of full load' },
   router: { default: '', help: 'set by the benchmark itself, when it has entered its network namespace' },
 });
+const HEALTHY_MS = flags.number('healthy') * 1_000;
+const SICK_MS = flags.number('seconds') * 1_000 - SETTLE_MS;
 const router = flags.text('router') || undefined;
 const etcd = flags.text('etcd') || undefined;
 const hasPostgres = flags.text('postgres') === 'on';
@@ -76,6 +80,7 @@ for (let round = 1; round <= flags.number('rounds'); round++) {
         `round ${round}, ${sickness.name}, ${name}: ${found.map(({ value }) => Math.round(value)).join(' ')}`,
       );
       figures.push(...found);
+      for (const { table, row, column, value } of found) if (table === 'wait') record(row, column, [value / 1_000]);
     }
   }
 }

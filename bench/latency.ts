@@ -1,7 +1,10 @@
 /** The worst moments of a cluster, and what it costs at rest: `npm run bench -- latency [ROW...]`. */
+
 import { mkdirSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { record } from './all/record.ts';
+import { FOLKMOOT } from './all/result.ts';
 import { saveRow, tableOf } from './latency/report.ts';
 import type { Figures } from './latency/row.ts';
 import { ROWS } from './latency/rows.ts';
@@ -51,6 +54,8 @@ for (const row of ROWS.filter(({ name }) => flags.words.length === 0 || flags.wo
       }
       if (machine !== undefined) saveRow(row.name, { machine, rounds, earlier });
     }
+    for (const figures of rounds)
+      for (const [title, value] of Object.entries(figures)) record(`${row.name}: ${title}`, FOLKMOOT, [value]);
     console.log(`${row.name}\n${tableOf(rounds, earlier)}`);
   } catch (error) {
     console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);

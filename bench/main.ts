@@ -2,6 +2,8 @@
 import { fileURLToPath } from 'node:url';
 
 const BENCHMARKS: Readonly<Record<string, string>> = {
+  all: 'the twelve benchmarks behind docs/performance.md, in about an hour',
+  publish: 'writes the results of all into that page and its chart',
   speed: 'rates and CPU of the working tree beside an earlier commit and Redis Cluster',
   latency: 'the slowest second, percentiles, stalls, start and rest',
   soak: 'an hour of queue, cache and time series, drawn over time',

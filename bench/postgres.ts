@@ -1,7 +1,9 @@
 /** SQL through three real nodes, beside PgBouncer before PostgreSQL, in one run: `npm run bench -- postgres`. */
+
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { IS_SMOKE, record } from './all/record.ts';
 import { RESULTS } from './comparison.ts';
 import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { Flags } from './options.ts';
@@ -130,7 +132,7 @@ async function fill(address: Address, database: string): Promise<void> {
 async function compare(title: string, load: Load, rows: readonly Row[]): Promise<void> {
   const all = rows.map(([title, way, own]) => ({ way, own, series: { title, rounds: [] } as Series }));
   // Round 0 warms up. The order alternates, so that a machine that gets slower favours nobody.
-  for (let round = 0; round <= settings.rounds; round += 1) {
+  for (let round = IS_SMOKE ? 1 : 0; round <= settings.rounds; round += 1) {
     for (const { way, own, series } of round % 2 === 0 ? all : all.toReversed()) {
       const sample = await measure(way, { ...load, ...own }, (round === 0 ? 2 : 1) * settings.seconds);
       if (round > 0) series.rounds.push(sample);
@@ -138,6 +140,18 @@ async function compare(title: string, load: Load, rows: readonly Row[]): Promise
   }
   const table = { title, series: all.map(({ series }) => series) };
   tables.push(table);
+  for (const { title: way, rounds } of table.series) {
+    record(
+      title,
+      way,
+      rounds.map(({ rate }) => rate),
+    );
+    record(
+      `${title}, CPU`,
+      way,
+      rounds.map(({ proxies_us }) => proxies_us),
+    );
+  }
   console.log(tableText(table));
 }
 

@@ -1,7 +1,9 @@
 /** What further processes on a machine add: `npm run bench -- processes`. */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { IS_SMOKE, shortInSmoke } from './all/record.ts';
 import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { fill, measurePoint, POINTS, type Point } from './measure/points.ts';
@@ -11,8 +13,8 @@ import { endServersWithThisProcess } from './servers/child.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-const UNCACHED_KEYS = 500_000;
-const WARMUP_MS = 2_000;
+const UNCACHED_KEYS = IS_SMOKE ? 5_000 : 500_000;
+const WARMUP_MS = shortInSmoke(2_000);
 
 const flags = Flags.parse(
   'Compares several processes on each machine with one. Words choose the parts: uncached, capped (needs root).',
@@ -54,20 +56,18 @@ async function uncachedRows(): Promise<ComparedRow[]> {
 
 /** Three machines with three processes each, and with one. The load and the cap are those of `scale`. */
 async function cappedRows(): Promise<ComparedRow[]> {
-  const method = { window_ms, cores: flags.number('cores') };
-  const sides = [3, 1].map((processes) => ({ processes, results: [] as Capacities[] }));
-  for (let round = 0; round < rounds; round += 1) {
-    for (const { processes, results } of sides) {
-      results.push(await folkmootCapacity(ROOT, join(folder, 'capped'), 3, method, processes));
-      console.error(`round ${round + 1}, ${processes} on each machine: ${JSON.stringify(results.at(-1))}`);
-      remove(join(folder, 'capped'));
-    }
+  const method = { rounds, window_ms, cores: flags.number('cores') };
+  const sides: Capacities[] = [];
+  for (const processes of [3, 1]) {
+    sides.push(await folkmootCapacity(ROOT, join(folder, 'capped'), 3, method, processes));
+    console.error(`${processes} on each machine: ${JSON.stringify(sides.at(-1))}`);
+    remove(join(folder, 'capped'));
   }
   const titles = { 'get-50': 'GETs a second', 'set-50': 'SETs a second', 'set-50-p16': 'SETs a second, pipeline 16' };
   return Object.entries(titles).map(([name, title]) => ({
     name,
     title: `three machines, three capped processes each: ${title}`,
-    rounds: sides.map(({ results }) => results.map((capacities) => capacities[name as keyof Capacities])),
+    rounds: sides.map((capacities) => capacities[name as keyof Capacities]),
   }));
 }
 

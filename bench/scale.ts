@@ -1,7 +1,9 @@
 /** What another machine adds, and what growing costs: `npm run bench -- scale`. Prints the tables of bench/results/scale.md. */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { record } from './all/record.ts';
 import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { type Capacities, folkmootCapacity, redisCapacity, WORKLOADS } from './scale/capacity.ts';
@@ -13,7 +15,7 @@ const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
 const TITLES = { 'set-50': 'SET', 'set-50-p16': 'SET, pipeline 16', 'get-50': 'GET' };
 
 const flags = Flags.parse('Measures the capacity of 3, 6 and 9 nodes, and what clients feel while a cluster grows.', {
-  rounds: { default: '3', help: 'rounds of the capacity, the sides and sizes in turn; 0 leaves it out' },
+  rounds: { default: '3', help: 'rounds of the capacity, all on one cluster of each size; 0 leaves it out' },
   seconds: { default: '6', help: 'length of each measurement' },
   cores: { default: '0.15', help: 'share of a core for each node, which needs root; 0 for no cap' },
   sizes: { default: '3,6,9', help: 'numbers of nodes' },
@@ -21,24 +23,26 @@ const flags = Flags.parse('Measures the capacity of 3, 6 and 9 nodes, and what c
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
 });
 const folder = makeWorkFolder(REPOSITORY, flags.text('data') || undefined);
-const method = { window_ms: flags.number('seconds') * 1_000, cores: flags.number('cores') };
+const method = {
+  rounds: flags.number('rounds'),
+  window_ms: flags.number('seconds') * 1_000,
+  cores: flags.number('cores'),
+};
 const sizes = flags.list('sizes').map(Number);
 
-async function capacityTable(rounds: number): Promise<string[]> {
+async function capacityTable(): Promise<string[]> {
   const data = join(folder, 'data');
   const sides = [
     { name: 'Folkmoot', measure: (nodes: number) => folkmootCapacity(REPOSITORY, data, nodes, method) },
     { name: 'Redis Cluster', measure: (nodes: number) => redisCapacity(data, nodes, method) },
-  ].map((side) => ({ ...side, rounds: [] as Capacities[][] }));
-  for (let round = 0; round < rounds; round += 1) {
+  ].map((side) => ({ ...side, bySize: [] as Capacities[] }));
+  for (const nodes of sizes) {
     for (const side of sides) {
-      const bySize: Capacities[] = [];
-      for (const nodes of sizes) {
-        bySize.push(await side.measure(nodes));
-        console.error(`round ${round + 1}, ${side.name}, ${nodes} nodes: ${JSON.stringify(bySize.at(-1))}`);
-        rmSync(data, { recursive: true, force: true });
-      }
-      side.rounds.push(bySize);
+      const capacities = await side.measure(nodes);
+      side.bySize.push(capacities);
+      console.error(`${side.name}, ${nodes} nodes: ${JSON.stringify(capacities)}`);
+      for (const work of WORKLOADS) record(`${work}, ${nodes} nodes`, side.name, capacities[work]);
+      rmSync(data, { recursive: true, force: true });
     }
   }
   const cell = (values: readonly number[], digits: number): string => {
@@ -48,7 +52,7 @@ async function capacityTable(rounds: number): Promise<string[]> {
   };
   const rows = WORKLOADS.flatMap((work) =>
     sides.map((side) => {
-      const at = (size: number): number[] => side.rounds.map((bySize) => bySize[size]?.[work] ?? Number.NaN);
+      const at = (size: number): number[] => side.bySize[size]?.[work] ?? [];
       const ratios = (size: number): number[] => at(size).map((value, round) => value / (at(0)[round] as number));
       const cells = sizes.map((_, size) => (size === 0 ? cell(at(0), 3) : cell(ratios(size), 2)));
       return `| ${TITLES[work]} | ${side.name} | ${cells.join(' | ')} |`;
@@ -59,5 +63,5 @@ async function capacityTable(rounds: number): Promise<string[]> {
 }
 
 endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
-if (flags.number('rounds') > 0) console.log(`${(await capacityTable(flags.number('rounds'))).join('\n')}\n`);
+if (flags.number('rounds') > 0) console.log(`${(await capacityTable()).join('\n')}\n`);
 if (flags.number('megabytes') > 0) console.log((await measureGrowth(flags.number('megabytes'))).join('\n'));

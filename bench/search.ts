@@ -2,19 +2,23 @@
  * What searches cost as an index grows: `npm run bench -- search`. One client waits
  * for each reply. A second client reads a key meanwhile, and its longest wait is reported.
  */
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { createCluster } from 'folkmoot/testing';
 import type { RespConnection } from '#built/clients/redis/resp-connection';
+import { record, shortInSmoke } from './all/record.ts';
+import { FOLKMOOT } from './all/result.ts';
 import { settle } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { ask, connectRedis } from './servers/ask-redis.ts';
 
 const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and the building of the index.', {
   documents: { default: '10000,1000000', help: 'the index grows to each in turn' },
-  texts: { default: '10000', help: 'documents with a long text' },
+  texts: { default: '10000', help: 'documents with a long text; 0 leaves them out' },
   nodes: { default: '3', help: 'of the cluster' },
   database: { default: '0', help: '0 is spread over the tablets, and others are on one' },
   seconds: { default: '3', help: 'of each query' },
+  rounds: { default: '1', help: 'of each query' },
 });
 
 const REPLY_TIMEOUT_MS = 120_000;
@@ -43,7 +47,7 @@ try {
     );
     await measureQueries(size);
   }
-  await measureTexts(flags.number('texts'));
+  if (flags.number('texts') > 0) await measureTexts(flags.number('texts'));
 } finally {
   for (const connection of [client, bystander]) connection.close();
   await cluster.close();
@@ -71,8 +75,13 @@ async function load(from: number, to: number, commandOf: (n: number) => string[]
   );
 }
 
-/** Runs `work` once, and again until `seconds` are over. */
-async function measure(documents: number, name: string, seconds: number, work: () => Promise<unknown>): Promise<void> {
+/** Runs `work` once, and again until `seconds` are over. Resolves with the median, in ms. */
+async function measure(
+  documents: number,
+  name: string,
+  seconds: number,
+  work: () => Promise<unknown>,
+): Promise<number> {
   const times_ms: number[] = [];
   let [isWorking, wait_ms] = [true, 0];
   const timed = async (step: () => Promise<unknown>): Promise<number> => {
@@ -93,6 +102,7 @@ async function measure(documents: number, name: string, seconds: number, work: (
   const at = (share: number): number =>
     Number((times_ms[Math.floor(times_ms.length * share)] as number).toPrecision(2));
   row(documents, name, at(0.5), times_ms.length > 1 ? `${at(0.1)}-${at(0.9)}` : 'one run', wait_ms.toFixed(0));
+  return times_ms[times_ms.length >> 1] as number;
 }
 
 async function measureBuild(size: number): Promise<void> {
@@ -130,8 +140,9 @@ async function measureQueries(size: number): Promise<void> {
       )) as unknown[];
       if (total !== matches) throw new Error(`${name} has ${total} matches`);
     };
-    for (const end_ms = performance.now() + 1_000; performance.now() < end_ms; ) await run();
-    await measure(size, `${name}: ${matches} matches`, flags.number('seconds'), run);
+    for (const end_ms = performance.now() + shortInSmoke(1_000); performance.now() < end_ms; ) await run();
+    for (let round = 0; round < flags.number('rounds'); round++)
+      record(name, FOLKMOOT, [await measure(size, `${name}: ${matches} matches`, flags.number('seconds'), run)]);
   }
 }
 

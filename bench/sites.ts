@@ -2,12 +2,14 @@
  * What distance costs: three nodes in three zones, with delayed links. One client for each door sends one request at a time to the
  * node of its zone. At the end the preferred zone is killed, and the clients of the next one see how long nobody can write.
  */
+
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import cassandra from 'cassandra-driver';
 import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
 import { Redis } from 'ioredis';
 import pg from 'pg';
+import { record } from './all/record.ts';
 import { Flags } from './options.ts';
 import { spreadOf, spreadText } from './statistics.ts';
 
@@ -20,6 +22,7 @@ const flags = Flags.parse('Measures requests and failover over three distant sit
 
 const WAIT = { timeout_ms: 180_000 };
 const DOORS = ['Redis', 'CQL', 'SQL'] as const;
+const COLUMNS = DOORS.flatMap((door) => [`${door} write`, `${door} read`]);
 const GAP_WATCH_MS = 4_000;
 
 type Request = (key: number) => Promise<unknown>;
@@ -36,7 +39,7 @@ const lines: string[] = [];
 try {
   await cluster.waitFor(isWhole, WAIT);
   await makeTables();
-  print(`| median of a round, in ms | ${DOORS.flatMap((door) => [`${door} write`, `${door} read`]).join(' | ')} |`);
+  print(`| median of a round, in ms | ${COLUMNS.join(' | ')} |`);
   print(`|---|${'---|'.repeat(2 * DOORS.length)}`);
   await measure('no delay, no preferred zone', a);
   const [ab = 0, ac = 0, bc = 0] = flags.list('round-trips').map(Number);
@@ -69,7 +72,7 @@ function isLedFromA(status: ClusterStatus): boolean {
 async function measure(name: string, node: ClusterNode): Promise<void> {
   const clients = connect(node);
   const cells: string[] = [];
-  for (const request of clients.requests) {
+  for (const [at, request] of clients.requests.entries()) {
     const medians: number[] = [];
     // The first round warms up.
     for (let round = 0; round <= flags.number('rounds'); round++) {
@@ -81,6 +84,7 @@ async function measure(name: string, node: ClusterNode): Promise<void> {
       }
       if (round > 0) medians.push(spreadOf(times).median);
     }
+    record(name, COLUMNS[at] as string, medians);
     cells.push(spreadText(medians));
   }
   print(`| ${name} | ${cells.join(' | ')} |`);
@@ -101,6 +105,7 @@ async function measureFailover(): Promise<void> {
     await clients.close();
     await cluster.start(a);
   }
+  for (const [at, door] of DOORS.entries()) record('gap', door, gaps[at] ?? []);
   print(`| longest gap in b when a is killed | ${gaps.map((each) => `${spreadText(each)} | `).join(' | ')} |`);
 }
 

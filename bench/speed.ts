@@ -1,7 +1,9 @@
 /** The working tree beside an earlier commit and Redis Cluster: `npm run bench -- speed [ROW or GROUP...]`. The method is in speed/report.ts. */
+
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { record } from './all/record.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
@@ -24,6 +26,10 @@ ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}
     'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
     rounds: { default: '3', help: 'turns of each subject in a row' },
     seconds: { default: '', help: 'how long a turn is measured; 3, and 65 for writes beside Redis' },
+    'unbroken-writes': {
+      default: '',
+      help: 'seconds of a round of writes; the rounds of a subject then follow without a pause',
+    },
     warmup: { default: '', help: 'seconds of load before each turn, mostly 1; four times as many in the first round' },
     keys: { default: '', help: 'instead of 200,000 or a million' },
     save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/speed.md and speed.json' },
@@ -34,9 +40,11 @@ ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}
 
 function settingsOf(row: Row): Settings {
   const given = (name: string): number | undefined => (flags.text(name) === '' ? undefined : flags.number(name));
+  const unbroken_s = row.isWrite ? given('unbroken-writes') : undefined;
   return {
+    ...(unbroken_s !== undefined && { isUnbroken: true }),
     rounds: Math.max(1, Math.floor(flags.number('rounds'))),
-    seconds: given('seconds') ?? row.seconds ?? 3,
+    seconds: unbroken_s ?? given('seconds') ?? row.seconds ?? 3,
     warmup: given('warmup') ?? row.warmup ?? 1,
     keys: given('keys') ?? row.keys ?? 200_000,
   };
@@ -72,6 +80,12 @@ for (const [group, rows] of groups) {
         settingsOf(row),
       );
       console.log(rowText(result));
+      for (const { name, turns } of result.series)
+        record(
+          row.name,
+          name,
+          turns.map(({ rate }) => rate),
+        );
       if (machine !== undefined)
         saveRow(result, { ...machine, redis: usesRedis(row) ? redisVersion() : 'none' }, onlyCommit);
     } catch (error) {

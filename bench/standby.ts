@@ -3,6 +3,7 @@
  * half of this machine's cores. The clients run on those of the first primary, and the S3 server on the others. A cluster reaches its own
  * bucket at once, and the other's after a round trip.
  */
+
 import { execFile, execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -11,6 +12,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Cluster, type ClusterNode, createCluster } from 'folkmoot/testing';
+import { record } from './all/record.ts';
 import { connectDoors, type Doors, perSecond, VALUE_BYTES, type Write } from './load/three-doors.ts';
 import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
@@ -20,7 +22,8 @@ import { ratiosOf, spreadOf, spreadText } from './statistics.ts';
 
 const flags = Flags.parse('Measures a standby cluster under writes at all three doors.', {
   nodes: { default: '3', help: 'of each cluster' },
-  rows: { default: '10000', help: 'values behind each door; the last promotions have ten times as many' },
+  rows: { default: '10000', help: 'values behind each door' },
+  growth: { default: '10', help: 'the last promotions have so many times the rows; 1 leaves them out' },
   'round-trip': { default: '100', help: 'between the regions, in ms' },
   rounds: { default: '3', help: 'of each row' },
   seconds: { default: '10', help: 'of a measurement of rates; one of the lag takes twice as long' },
@@ -30,6 +33,7 @@ const ROWS = flags.number('rows');
 const ROUND_MS = flags.number('seconds') * 1_000;
 /** The key that holds the time, above those of the load. */
 const CLOCK = ROWS - 1;
+const DOORS = ['Redis', 'CQL', 'SQL'];
 const PROBE_MS = 100;
 const WAIT = { timeout_ms: 600_000 };
 
@@ -56,9 +60,11 @@ function print(...cells: string[]): void {
   console.log(lines.at(-1));
 }
 
-/** `rounds` has a figure for each door. */
-function row(name: string, rounds: readonly number[][]): void {
-  print(name, ...[0, 1, 2].map((door) => spreadText(rounds.map((round) => round[door] as number))));
+/** `rounds` has a figure for each door. A row with a `key` is recorded under it. */
+function row(name: string, rounds: readonly number[][], key?: string): void {
+  const ofDoors = DOORS.map((_, door) => rounds.map((round) => round[door] as number));
+  if (key !== undefined) for (const [at, door] of DOORS.entries()) record(key, door, ofDoors[at] ?? []);
+  print(name, ...ofDoors.map(spreadText));
 }
 
 async function inRounds<T>(measure: () => Promise<T>): Promise<T[]> {
@@ -210,9 +216,10 @@ async function measureLag(primary: Region, standby: Region, rates: readonly numb
   row(
     'load from here on, writes a second',
     rounds.map(({ doors }) => doors.map(({ rate }) => rate)),
+    'load',
   );
-  row('lag, median, s', at(0.5));
-  row('lag, 99th percentile, s', at(0.99));
+  row('lag, median, s', at(0.5), 'median lag');
+  row('lag, 99th percentile, s', at(0.99), 'p99 lag');
   const days = (performance.now() - began_ms) / 86_400_000;
   for (const [name, { requests }] of Object.entries(ways))
     print(
@@ -255,6 +262,7 @@ async function measurePromotion(
   row(
     `promotion with a silent target until the first write, ${Math.round((3 * rows * VALUE_BYTES) / 1e6)} MB of values, s`,
     rounds,
+    rows === ROWS ? 'promotion' : undefined,
   );
 }
 
@@ -271,13 +279,17 @@ try {
   print('---', '---', '---', '---');
   const rates = await measureCost(east, west);
   await measureLag(east, west, rates);
-  row('pause of writes in a switch, over and back, s', [
-    await pauseOfSwitch(east, west, rates),
-    await pauseOfSwitch(west, east, rates),
-  ]);
+  row(
+    'pause of writes in a switch, over and back, s',
+    [await pauseOfSwitch(east, west, rates), await pauseOfSwitch(west, east, rates)],
+    'switch',
+  );
   await measurePromotion(east, west, rates, ROWS);
-  await east.doors.fill(ROWS, 10 * ROWS);
-  await measurePromotion(east, west, rates, 10 * ROWS);
+  const grown = flags.number('growth') * ROWS;
+  if (grown > ROWS) {
+    await east.doors.fill(ROWS, grown);
+    await measurePromotion(east, west, rates, grown);
+  }
   if (flags.text('out') !== '') writeFileSync(flags.text('out'), `${lines.join('\n')}\n`);
 } catch (error) {
   for (const node of regions.flatMap(({ cluster }) => cluster.nodes)) console.error(node.logTail(20));

@@ -6,7 +6,7 @@ import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
-import { redisVersion, startCommit, startKvrocks, startRedis, startTree } from './speed/subjects.ts';
+import { redisVersion, startCommit, startFolkmoot, startKvrocks, startRedis } from './speed/subjects.ts';
 import { manyKeys } from './store/many-keys.ts';
 import type { Part, Side } from './store/part.ts';
 import { seeks } from './store/seeks.ts';
@@ -22,6 +22,7 @@ Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
     commit: { default: 'f191d625', help: 'the earlier commit, or none' },
     peers: { default: 'redis,kvrocks', help: 'which of them take part' },
     keys: { default: '10000000', help: 'keys of 16 + 200 bytes; the other parts have a tenth as many elements' },
+    'read-cache-bytes': { default: '', help: 'of each node of the working tree; its default when left out' },
     rounds: { default: '7', help: 'turns of each side in a row of reads' },
     turns: { default: '7', help: 'turns of overwrites, each about twice as long as the load' },
     out: { default: RESULTS, help: 'where to write store-PART.json and store-PART.md' },
@@ -37,8 +38,9 @@ const settings = Object.fromEntries(['keys', 'rounds', 'turns'].map((name) => [n
 
 async function startSides({ hasPeers }: Part, data: string): Promise<Side[]> {
   const peers = hasPeers ? flags.list('peers') : [];
+  const cache = flags.list('read-cache-bytes').map((bytes) => `--read-cache-bytes=${bytes}`);
   const starts = {
-    tree: (own: string) => startTree(ROOT, own, ''),
+    tree: (own: string) => startFolkmoot('tree', 'tree', { root: ROOT, folder: own, flags: cache }),
     ...(flags.text('commit') !== 'none' && { commit: (own: string) => startCommit(flags.text('commit'), own) }),
     ...(peers.includes('redis') && { redis: startRedis }),
     ...(peers.includes('kvrocks') && { kvrocks: startKvrocks }),

@@ -126,8 +126,9 @@ for (const [name, data] of Object.entries(DATA_SETS)) {
       figures.set(title, [...(figures.get(title) ?? []), [figure]]);
       console.log(`${side}, ${title}: ${figure.toPrecision(3)}`);
     };
-    // Other benchmarks choose the number of tablets, and 0 is the default.
-    const setup = { root, folder: join(folder, 'nodes'), nodeCount: 1, spareCount: 1, flags: ['--tablets=0'] };
+    // Other benchmarks choose the number of tablets, and 0 is the default. The wait before moves begin is in no figure.
+    const nodeFlags = ['--tablets=0', '--balance-after-ms=1000'];
+    const setup = { root, folder: join(folder, 'nodes'), nodeCount: 1, spareCount: 1, flags: nodeFlags };
     await measure({ setup, data, count: countOf(data, flags.number('megabytes') * 1e6), note });
   }
 }

@@ -1,8 +1,10 @@
 /** The ten nearest vectors at both doors, on three nodes, beside pgvector's HNSW. One client asks, and the stores take turns in each round. */
+
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { record } from './all/record.ts';
 import { memoryOf, settle } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { ratiosOf, spreadOf, spreadText, sum } from './statistics.ts';
@@ -37,6 +39,7 @@ const figures = new Map<string, Map<string, number[]>>();
 function note(row: string, store: string, ...values: number[]): void {
   const cells = figures.get(row) ?? new Map<string, number[]>();
   figures.set(row, cells.set(store, [...(cells.get(store) ?? []), ...values]));
+  record(row, store, values);
   console.error(`${store}, ${row}: ${spreadText(values)}`);
 }
 

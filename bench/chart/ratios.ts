@@ -8,18 +8,8 @@ import type { Machine } from '../measure/machine.ts';
 import type { Results } from '../results.ts';
 import type { SavedRow } from '../speed/report.ts';
 import { PEER, type PostgresResults, type Series } from '../sql/report.ts';
-import { ratiosOf, type Spread, spreadOf } from '../statistics.ts';
-
-export interface Row {
-  readonly title: string;
-  readonly ratio: Spread;
-}
-
-export interface Group {
-  readonly title: string;
-  readonly machines: readonly Machine[];
-  readonly rows: readonly Row[];
-}
+import { ratiosOf, spreadOf } from '../statistics.ts';
+import type { Group, Row } from './svg.ts';
 
 const rates = (rounds: readonly { opsPerSecond: number }[] = []): number[] => rounds.map((each) => each.opsPerSecond);
 

@@ -1,5 +1,7 @@
 /** Ratios as dots with their ranges, on a logarithmic scale. It has its own background: a page's theme does not reach into an image. */
-import type { Group, Row } from './ratios.ts';
+
+import type { Machine } from '../measure/machine.ts';
+import type { Spread } from '../statistics.ts';
 
 const WIDTH = 800;
 const MARGIN = 16;
@@ -19,7 +21,32 @@ rect{fill:var(--paper)}text{font:13px system-ui,sans-serif;fill:var(--ink)}.head
 
 type Scale = (ratio: number) => number;
 
+export interface Row {
+  readonly title: string;
+  readonly ratio: Spread;
+}
+
+export interface ChartGroup {
+  readonly title: string;
+  /** Stands at the right of the title. */
+  readonly note?: string;
+  readonly rows: readonly Row[];
+}
+
+export interface Group extends ChartGroup {
+  readonly machines: readonly Machine[];
+}
+
+/** For reports of several commits, each of which has to be named. */
 export function chartSvg(groups: readonly Group[]): string {
+  const cores = new Set(groups.flatMap(({ machines }) => machines.map((machine) => machine.cores)));
+  return drawChart(
+    groups.map((group) => ({ ...group, note: [...new Set(group.machines.map(({ commit }) => commit))].join(', ') })),
+    `All servers and the load share ${[...cores].join(' or ')} cores. Each group names its commit.`,
+  );
+}
+
+export function drawChart(groups: readonly ChartGroup[], footer: string): string {
   const ratios = groups.flatMap(({ rows }) => rows.flatMap(({ ratio }) => [ratio.min, ratio.max]));
   const [least, most] = [Math.min(0.5, ...ratios), Math.max(2, ...ratios)];
   const low = TICKS.findLast((tick) => tick <= least) ?? least;
@@ -28,10 +55,10 @@ export function chartSvg(groups: readonly Group[]): string {
     Math.round(PLOT_LEFT + ((PLOT_RIGHT - PLOT_LEFT) * Math.log(ratio / low)) / Math.log(high / low));
   const body: string[] = [];
   let y = TOP;
-  for (const { title, machines, rows } of groups) {
+  for (const { title, note, rows } of groups) {
     y += LINE + GROUP_GAP;
-    const commits = new Set(machines.map(({ commit }) => commit));
-    body.push(text('head', MARGIN, y, title), text('note end', WIDTH - MARGIN, y, [...commits].join(', ')));
+    body.push(text('head', MARGIN, y, title));
+    if (note !== undefined) body.push(text('note end', WIDTH - MARGIN, y, note));
     for (const row of rows) {
       y += LINE;
       body.push(rowSvg(row, x, y));
@@ -43,7 +70,6 @@ export function chartSvg(groups: readonly Group[]): string {
       `<path class="${tick === 1 ? 'one' : 'grid'}" d="M${x(tick) + 0.5} ${TOP + 6}V${bottom}"/>` +
       `${text('tick', x(tick), TOP, `${tick}`)}${text('tick', x(tick), bottom + 15, `${tick}`)}`,
   );
-  const cores = new Set(groups.flatMap(({ machines }) => machines.map((machine) => machine.cores)));
   const height = bottom + 50;
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}" role="img">
 <title>${TITLE}</title>
@@ -52,7 +78,7 @@ export function chartSvg(groups: readonly Group[]): string {
 ${text('head', MARGIN, 24, TITLE)}
 ${text('note', MARGIN, 42, 'The median and the range of the rounds, on a logarithmic scale. Left of 1, Folkmoot is slower.')}
 ${[...axis, ...body].join('\n')}
-${text('note', MARGIN, height - 12, `All servers and the load share ${[...cores].join(' or ')} cores. Each group names its commit.`)}
+${text('note', MARGIN, height - 12, footer)}
 </svg>
 `;
 }

@@ -1,5 +1,7 @@
 /** Latency under reads and writes at a fixed rate of arrival, beside Redis Cluster. */
+
 import { join } from 'node:path';
+import { shortInSmoke } from '../all/record.ts';
 import { DOCUMENT, KEY } from '../load/requests.ts';
 import { type LoadResult, type LoadTimes, runLoad } from '../load/run.ts';
 import { fillWith, POINTS, type Point, planFor } from '../measure/points.ts';
@@ -9,8 +11,10 @@ import type { Figures, LatencyRow } from './row.ts';
 const point = (name: string): Point => POINTS.find((each) => each.name === name) as Point;
 const KEYS = 200_000;
 const WINDOW_MS = 180_000;
-const WARMUP_MS = 4_000;
-const TOP_RATE_MS = 8_000;
+/** Redis puts off no work. A shorter turn meets fewer rare stalls, so it can only favour Redis. */
+const REDIS_WINDOW_MS_MAX = 20_000;
+const WARMUP_MS = shortInSmoke(4_000);
+const TOP_RATE_MS = shortInSmoke(8_000);
 const STEADY_KEYS = 1_000_000;
 const STEADY_RATE = 8_000;
 const STEADY_WINDOW_MS = 100_000;
@@ -31,12 +35,14 @@ export const MIXED: LatencyRow = {
   name: 'mixed',
   method:
     'A pool of 50 clients sends as many GETs as SETs of 200,000 keys, for three minutes, at half of the top rate that Folkmoot reaches ' +
-    'with that mix. The Redis Cluster of the speed benchmark gets the same rate, with WAIT 1 after each SET.',
+    'with that mix. The Redis Cluster of the speed benchmark gets the same rate for 20 s, with WAIT 1 after each SET.',
   measure: (setup) =>
     withBoth(setup, point('set-50-p16'), KEYS, async (tree, inTurns) => {
       const rate = (await run(tree, { warmup_ms: WARMUP_MS, window_ms: TOP_RATE_MS })).opsPerSecond / 2;
-      const times = { warmup_ms: WARMUP_MS, window_ms: WINDOW_MS * setup.scale };
-      return inTurns(rate, (subject) => run(subject, times, rate));
+      return inTurns(rate, (subject) => {
+        const window_ms = Math.min(WINDOW_MS * setup.scale, subject.kind === 'redis' ? REDIS_WINDOW_MS_MAX : WINDOW_MS);
+        return run(subject, { warmup_ms: WARMUP_MS, window_ms }, rate);
+      });
     }),
 };
 

@@ -14,6 +14,8 @@ import type { LatencyRow, Setup } from './row.ts';
 const SET = POINTS.find(({ name }) => name === 'set-50') as Point;
 const KEYS = 200_000;
 const LOAD_MS = 30_000;
+/** At any scale there has to be a third second. */
+const LOAD_MS_MIN = 4_000;
 const SETTLE_MS = 30_000;
 const IDLE_MS = 20_000;
 
@@ -37,7 +39,8 @@ export const WARM_UP: LatencyRow = {
       const nodes = cluster.nodes.map(({ host, ports }) => ({ host, port: ports.redis }));
       const slots = async () => (nodes[0] && (await slotsOf(nodes[0], nodes))) ?? [];
       const plan = await planFor({ nodes, slots, waitReplicas: 0 }, SET, KEYS);
-      const { rates, errors, errorSamples } = await runLoad(plan, { warmup_ms: 0, window_ms: LOAD_MS * setup.scale });
+      const window_ms = Math.max(LOAD_MS * setup.scale, LOAD_MS_MIN);
+      const { rates, errors, errorSamples } = await runLoad(plan, { warmup_ms: 0, window_ms });
       if (errors > 0) throw new Error(`errors: ${errorSamples}`);
       console.log(`  writes in each second: ${rates.map(Math.round).join(' ')}`);
       const third = rates[2] ?? Number.NaN;

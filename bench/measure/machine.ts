@@ -39,7 +39,7 @@ export function describeMachine(root: string, folder: string): Machine {
 const LOOK_MS = 2_000;
 
 /** How many cores are busy, on average over two seconds. */
-function coresInUse(): number {
+export function coresInUse(): number {
   const before = cpuTimes();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, LOOK_MS);
   const after = cpuTimes();

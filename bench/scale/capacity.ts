@@ -2,27 +2,32 @@
  * What a cluster takes at equal load for each node. Throughput says nothing while the nodes compete for cores, so each is capped at
  * a share that all can have at once. Without a cap the figure is operations for each CPU second of the busiest node.
  */
+import { shortInSmoke } from '../all/record.ts';
 import { fill, measurePoint, POINTS, type Point } from '../measure/points.ts';
 import { capCpu } from '../servers/control-group.ts';
 import type { Deployment } from '../servers/deployment.ts';
 import { FolkmootCluster } from '../servers/folkmoot.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
+import { REDIS_PROGRAM } from '../speed/subjects.ts';
 import { sum } from '../statistics.ts';
 
 const CLIENTS_A_NODE = 32;
 const KEYS_A_NODE = 10_000;
 const REPLICAS = 2;
 /** Until a node's code is compiled it costs several times as much. */
-const WARMUP_MS = { folkmoot: 10_000, redis: 300 };
+const WARMUP_MS = { folkmoot: shortInSmoke(10_000), redis: 300 };
 
 export interface Method {
+  /** All on one cluster, since its start and warm-up take longer than a round. */
+  readonly rounds: number;
   readonly window_ms: number;
   /** For each node; 0 for no cap. */
   readonly cores: number;
 }
 
 export const WORKLOADS = ['get-50', 'set-50', 'set-50-p16'] as const;
-export type Capacities = Record<(typeof WORKLOADS)[number], number>;
+/** The figure of each round. */
+export type Capacities = Record<(typeof WORKLOADS)[number], number[]>;
 
 export async function folkmootCapacity(
   root: string,
@@ -47,6 +52,8 @@ export async function redisCapacity(folder: string, nodes: number, method: Metho
     nodeTimeout_ms: 15_000,
     replicasPerMaster: REPLICAS,
     masters: nodes,
+    program: REDIS_PROGRAM,
+    flags: ['--repl-diskless-sync-delay', '0'],
   });
   try {
     await cluster.start(true);
@@ -74,7 +81,7 @@ export async function redisCapacity(folder: string, nodes: number, method: Metho
 async function measure(
   target: Deployment,
   nodes: number,
-  { window_ms, cores }: Method,
+  { rounds, window_ms, cores }: Method,
   busiest: (cpu_us: readonly number[]) => number,
 ): Promise<Capacities> {
   const keys = KEYS_A_NODE * nodes;
@@ -89,15 +96,17 @@ async function measure(
   }
   const processesOf = (node: number): number[] => target.pids.filter((_, index) => index % nodes === node);
   const lifts = cores > 0 ? Array.from({ length: nodes }, (_, node) => capCpu(processesOf(node), cores)) : [];
-  const capacities: Partial<Capacities> = {};
+  const capacities: Capacities = { 'get-50': [], 'set-50': [], 'set-50-p16': [] };
   try {
     for (const name of WORKLOADS) {
-      const result = await measurePoint(target, pointOf(name), keys, { warmup_ms: window_ms / 3, window_ms });
-      if (result.errors > 0) throw new Error(`${target.side} refused ${result.errors}: ${result.errorSamples[0]}`);
-      capacities[name] = cores > 0 ? result.opsPerSecond : 1e6 / busiest(result.serverCpu_us);
+      for (let round = 0; round < rounds; round++) {
+        const result = await measurePoint(target, pointOf(name), keys, { warmup_ms: window_ms / 3, window_ms });
+        if (result.errors > 0) throw new Error(`${target.side} refused ${result.errors}: ${result.errorSamples[0]}`);
+        capacities[name].push(cores > 0 ? result.opsPerSecond : 1e6 / busiest(result.serverCpu_us));
+      }
     }
   } finally {
     for (const lift of lifts) lift();
   }
-  return capacities as Capacities;
+  return capacities;
 }

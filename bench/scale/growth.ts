@@ -1,5 +1,7 @@
 /** What clients feel while tablets are split, and while a fourth node takes its share. They use the single-endpoint ports. */
+
 import { type Cluster, type ClusterStatus, createCluster } from 'folkmoot/testing';
+import { record, shortInSmoke } from '../all/record.ts';
 import type { LoadPlan } from '../load/plan.ts';
 import { KEY, valueText } from '../load/requests.ts';
 import { fillKeys, type LoadResult, pause, runLoad } from '../load/run.ts';
@@ -7,7 +9,7 @@ import { SLOT_COUNT } from '../load/slots.ts';
 import { sum } from '../statistics.ts';
 
 const VALUE_BYTES = 1_024;
-const WINDOW_MS = 3_000;
+const WINDOW_MS = shortInSmoke(3_000);
 const TIMEOUT_MS = 1_800_000;
 const SPLITS = 4;
 
@@ -37,18 +39,21 @@ export async function measureGrowth(megabytes: number): Promise<string[]> {
     const grown = await during(pause(3 * WINDOW_MS));
     const rate = (results: readonly LoadResult[]): number =>
       sum(results.map((each) => each.opsPerSecond)) / results.length;
-    const row = (title: string, results: readonly LoadResult[]): string => {
+    const row = (key: string, title: string, results: readonly LoadResult[]): string => {
       const longest_ms = Math.max(...results.map(({ max_us }) => max_us)) / 1_000;
       const errors = sum(results.map((each) => each.errors));
-      return `| ${title} | ${Math.round((100 * rate(results)) / rate(calm))} % | ${Math.round(longest_ms)} ms | ${errors} |`;
+      const throughput = (100 * rate(results)) / rate(calm);
+      for (const [column, value] of Object.entries({ throughput, 'longest wait': longest_ms, errors }))
+        record(key, column, [value]);
+      return `| ${title} | ${Math.round(throughput)} % | ${Math.round(longest_ms)} ms | ${errors} |`;
     };
     return [
       `| ${megabytes} MB, 16 clients that write | throughput | longest wait | errors |`,
       '|---|--:|--:|--:|',
-      row('calm', calm),
-      row(`${SPLITS} splits`, splitting),
-      row(`a fourth node takes its share, in ${Math.round(await joined)} s`, growing),
-      row('calm again, with four nodes on the same cores', grown),
+      row('calm', 'calm', calm),
+      row('splitting', `${SPLITS} splits`, splitting),
+      row('growing', `a fourth node takes its share, in ${Math.round(await joined)} s`, growing),
+      row('grown', 'calm again, with four nodes on the same cores', grown),
     ];
   } finally {
     await cluster.close();

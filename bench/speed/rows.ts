@@ -14,6 +14,7 @@ export interface Row {
   readonly over: 'redis' | 'commit' | { readonly name: string; readonly work: Work };
   /** The same for all rows of a group, as is `keys`. */
   readonly runsOnRedis: boolean;
+  readonly isWrite?: true;
   readonly keys?: number;
   readonly seconds?: number;
   readonly warmup?: number;
@@ -42,7 +43,7 @@ function besideRedis(command: Command, pipeline: number): Row {
     work: commandWork(command, pipeline),
     over: 'redis',
     runsOnRedis: true,
-    ...(command.isWrite && { seconds: WRITE_SECONDS }),
+    ...(command.isWrite && { isWrite: true, seconds: WRITE_SECONDS }),
   };
 }
 
@@ -94,7 +95,7 @@ function cql(point: Parameters<typeof cqlWork>[0]): Row {
 
 export const GROUPS: Readonly<Record<string, readonly Row[]>> = {
   strings: plainAndPipelined(GET, SET),
-  million: [...plainAndPipelined(GET), besideRedis(SET, PIPELINE)].map(million),
+  million: plainAndPipelined(GET, SET).map(million),
   'four-million': [besideRedis(GET, PIPELINE), besideRedis(GET, 1), besideRedis(SET, PIPELINE)].map(fourMillion),
   hashes: plainAndPipelined(
     { command: ['HGET', KEY, MEMBER], expects: '$', isWrite: false, fill: hashes },

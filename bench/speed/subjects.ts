@@ -1,4 +1,5 @@
 /** The clusters that take turns. */
+import { IS_SMOKE } from '../all/record.ts';
 import type { Endpoint } from '../load/client.ts';
 import { SLOT_COUNT } from '../load/slots.ts';
 import { output } from '../measure/machine.ts';
@@ -10,7 +11,7 @@ import { REDIS_SERVER } from '../servers/redis.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
 import { Profiler } from './profiler.ts';
 
-const REDIS_PROGRAM = process.env['REDIS_8_BIN'] ?? REDIS_SERVER;
+export const REDIS_PROGRAM = process.env['REDIS_8_BIN'] ?? REDIS_SERVER;
 /** After a load of ten million keys, the merges of three nodes on two cores take minutes. */
 const QUIET_TIMEOUT_MS = 600_000;
 const QUIET_CORES = 0.25;
@@ -67,7 +68,7 @@ export async function startFolkmoot(
     slots: () => cluster.slots(),
     async untilQuiet() {
       // CPU alone would not tell: a node is idle until its flush is due.
-      await cluster.untilStored();
+      if (!IS_SMOKE) await cluster.untilStored();
       await untilIdle(pids);
     },
     kill: () => cluster.kill(),
@@ -126,6 +127,7 @@ export async function startKvrocks(folder: string, limit?: MemoryLimit): Promise
 }
 
 async function untilIdle(pids: readonly number[]): Promise<void> {
+  if (IS_SMOKE) return;
   if (!(await settle(pids, QUIET_TIMEOUT_MS, QUIET_CORES, QUIET_FOR_MS)))
     throw new Error(`still busy ${QUIET_TIMEOUT_MS} ms after the load`);
 }

@@ -15,6 +15,8 @@ export interface Settings {
   readonly seconds: number;
   readonly warmup: number;
   readonly keys: number;
+  /** A subject takes all its rounds at once. Together they then include the flushes, which short turns with rests would leave out. */
+  readonly isUnbroken?: true;
 }
 
 export interface Turn {
@@ -53,15 +55,22 @@ export async function measureRow(row: Row, subjects: readonly Subject[], setting
       : [{ name: `${subject.name}, ${over.name}`, subject, work: over.work, turns: [] }]),
   ]);
   await Promise.all(subjects.map((subject) => work.fill?.(subject, settings.keys).catch(blame(subject))));
-  for (let round = 0; round < settings.rounds; round++) {
-    const warmup = settings.warmup * (round === 0 ? FIRST_WARMUP_FACTOR : 1);
-    for (const entrant of round % 2 === 0 ? entrants : [...entrants].reverse()) {
-      await Promise.all(subjects.map((subject) => subject.untilQuiet().catch(blame(subject))));
-      const profile = round === settings.rounds - 1 && entrant.work === work ? name : undefined;
-      entrant.turns.push(await takeTurn(entrant, { ...settings, warmup }, profile).catch(blame(entrant)));
-    }
+  for (const [entrant, round] of orderOfTurns(entrants, settings)) {
+    const goesOn = settings.isUnbroken && round > 0;
+    if (!goesOn) await Promise.all(subjects.map((subject) => subject.untilQuiet().catch(blame(subject))));
+    const warmup = goesOn ? 0 : settings.warmup * (round === 0 ? FIRST_WARMUP_FACTOR : 1);
+    const profile = round === settings.rounds - 1 && entrant.work === work ? name : undefined;
+    entrant.turns.push(await takeTurn(entrant, { ...settings, warmup }, profile).catch(blame(entrant)));
   }
   return { name, title, settings, series: entrants.map((entrant) => seriesOf(entrant, entrants, row)) };
+}
+
+function orderOfTurns(entrants: readonly Entrant[], { rounds, isUnbroken }: Settings): (readonly [Entrant, number])[] {
+  const all = Array.from({ length: rounds }, (_, round) => round);
+  if (isUnbroken) return entrants.flatMap((entrant) => all.map((round) => [entrant, round] as const));
+  return all.flatMap((round) =>
+    (round % 2 === 0 ? entrants : entrants.toReversed()).map((entrant) => [entrant, round] as const),
+  );
 }
 
 function blame({ name }: { readonly name: string }): (cause: Error) => never {
@@ -72,7 +81,7 @@ function blame({ name }: { readonly name: string }): (cause: Error) => never {
 
 async function takeTurn(
   { subject, work }: Entrant,
-  { keys, warmup, seconds }: Settings,
+  { keys, warmup, seconds, rounds, isUnbroken }: Settings,
   profile: string | undefined,
 ): Promise<Turn> {
   const { pids, profiler } = subject;
@@ -82,10 +91,11 @@ async function takeTurn(
     all_ms: sum(pids.map(cpuOf_ms)),
     serving_ms: sum(pids.map(mainThreadCpuOf_ms)),
   });
+  const redis_s = Math.min(seconds, REDIS_SECONDS_MAX / (isUnbroken ? rounds : 1));
   const clocks = { begin: read(), end: read() };
   const rate = await work.run(subject, keys, {
     warmup_ms: warmup * 1_000,
-    window_ms: (subject.kind === 'redis' ? Math.min(seconds, REDIS_SECONDS_MAX) : seconds) * 1_000,
+    window_ms: (subject.kind === 'redis' ? redis_s : seconds) * 1_000,
     onWindow(edge) {
       clocks[edge] = read();
       if (profile !== undefined) profiler?.toggle(busiest);

@@ -1,4 +1,5 @@
 /** Strings of 200 bytes that compress as JSON does: loaded, read at random, and overwritten at random by 50 clients. */
+import { shortInSmoke } from '../all/record.ts';
 import { KEY_BYTES } from '../load/keys.ts';
 import { DOCUMENT, KEY } from '../load/requests.ts';
 import { fillKeys, type LoadResult, runLoad } from '../load/run.ts';
@@ -11,7 +12,7 @@ import { COPIES, cacheFiles, freshSeed, inTurns, type Part, type Side, storeByte
 
 const PIPELINE = 16;
 const FILL_TIMEOUT_MS = 3_600_000;
-const READ_TIMES = { warmup_ms: 1_000, window_ms: 3_000 };
+const READ_TIMES = { warmup_ms: shortInSmoke(1_000), window_ms: shortInSmoke(3_000) };
 /** A turn of overwrites lasts as long as so many loads. Merges reach their steady state when about every key has been written again. */
 const LOADS_IN_A_TURN = 2;
 const SIZE_SAMPLE_MS = 2_000;

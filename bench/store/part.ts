@@ -1,7 +1,9 @@
 /** What the parts of `npm run bench -- store` share. */
+
 import { createReadStream, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { finished } from 'node:stream/promises';
+import { IS_SMOKE } from '../all/record.ts';
 import type { ComparedRow } from '../comparison.ts';
 import { pause } from '../load/run.ts';
 import { settle } from '../measure/processes.ts';
@@ -48,7 +50,7 @@ export async function inTurns<Figure>(
 /** Also waits for the merges that begin only after a pause. They would fall into the next side's turn, and the device's counters are shared. */
 export async function untilMerged({ subject }: Side): Promise<void> {
   await subject.untilQuiet();
-  if (subject.kind === 'redis' || subject.kind === 'kvrocks') return;
+  if (subject.kind === 'redis' || subject.kind === 'kvrocks' || IS_SMOKE) return;
   await pause(QUIET_MERGES_MS);
   await subject.untilQuiet();
   // Merges that wait for the device look idle for a moment.

@@ -1,5 +1,7 @@
 /** A second node joins while clients read from the first as fast as they can. */
+
 import type { ClusterStatus } from 'folkmoot/testing';
+import { shortInSmoke } from '../all/record.ts';
 import { Histogram } from '../load/histogram.ts';
 import { pause } from '../load/run.ts';
 import { SLOT_COUNT } from '../load/slots.ts';
@@ -10,8 +12,8 @@ import type { Reader } from './data-sets.ts';
 import { statusOf } from './nodes.ts';
 
 const LOOK_MS = 100;
-const WARM_UP_MS = 5_000;
-const BEFORE_MS = 10_000;
+const WARM_UP_MS = shortInSmoke(5_000);
+const BEFORE_MS = shortInSmoke(10_000);
 const TIMEOUT_MS = 6 * 3_600_000;
 
 export interface Joining {

@@ -1,13 +1,15 @@
 /** Asks a cluster's first node, and runs commands of the same build against it. */
+
 import { join } from 'node:path';
 import type { ClusterStatus } from 'folkmoot/testing';
+import { shortInSmoke } from '../all/record.ts';
 import { pause } from '../load/run.ts';
 import { cpuOf_ms, familyCpuOf_ms } from '../measure/processes.ts';
 import { ServerProcess } from '../servers/child.ts';
 import type { FolkmootCluster } from '../servers/folkmoot.ts';
 
 /** Longer than a stripe waits for its last merge. */
-const REST_MS = 35_000;
+const REST_MS = shortInSmoke(35_000);
 const LOOK_MS = 1_000;
 const RESTING_CPU_SHARE = 0.1;
 

@@ -1,0 +1,149 @@
+/** The benchmarks of `npm run bench -- all`, with their sizes. bench/README.md says what each leaves out to fit the hour. */
+import type { NeedName } from './needs.ts';
+
+export interface Step {
+  /** What follows `npm run bench --`. */
+  readonly command: string;
+  /** Follows the command in a smoke run. Of two flags with one name the later counts. */
+  readonly smoke: string;
+  /** The program would write its own report into bench/results/, unless it is given another folder. */
+  readonly hasOut?: true;
+  readonly needs: readonly NeedName[];
+}
+
+export interface Benchmark {
+  readonly name: string;
+  /** On two quiet cores, added up from the turns, waits and loads. */
+  readonly estimate_s: number;
+  readonly steps: readonly Step[];
+}
+
+export const HOUR_S = 3_600;
+
+export const PLAN: readonly Benchmark[] = [
+  {
+    name: 'redis',
+    estimate_s: 465,
+    steps: [
+      {
+        command:
+          'speed million-get million-get-p16 million-set million-set-p16 lpush-p16 zrank single-get-p16 --commit=none --seconds=2 --unbroken-writes=22',
+        smoke: '--keys=2000 --rounds=1 --seconds=1 --unbroken-writes=1 --warmup=0.2',
+        needs: ['redis', 'redis-cli'],
+      },
+    ],
+  },
+  {
+    name: 'latency',
+    estimate_s: 455,
+    steps: [
+      // A turn of 65 s, which includes the flush that a busy tablet may put off for a minute.
+      { command: 'latency mixed --scale=0.36', smoke: '--rounds=1 --scale=0.005', needs: ['redis', 'redis-cli'] },
+      { command: 'latency key-expiry warm-up --rounds=1', smoke: '--scale=0.002', needs: [] },
+    ],
+  },
+  {
+    name: 'store',
+    estimate_s: 350,
+    steps: [
+      {
+        // As many keys for each byte of the cache as ten million have with 64 MiB.
+        command: 'store keys --commit=none --keys=1000000 --read-cache-bytes=6710886 --rounds=3 --turns=1',
+        smoke: '--keys=10000 --rounds=1',
+        hasOut: true,
+        needs: ['redis', 'redis-cli', 'kvrocks'],
+      },
+    ],
+  },
+  {
+    name: 'cql',
+    estimate_s: 385,
+    steps: [
+      {
+        command: 'cql --nodes=1 --only=insert,select,batch,lookup,scan --rounds=3 --seconds=6 --start-seconds=3',
+        smoke: '--rounds=1 --seconds=0.6 --start-seconds=0.2 --heap=512',
+        hasOut: true,
+        needs: ['cassandra', 'java'],
+      },
+    ],
+  },
+  {
+    name: 'sql',
+    estimate_s: 210,
+    steps: [
+      {
+        command: 'postgres reads full-pool mixed tpc-b capped --rounds=3 --seconds=2',
+        smoke: '--rounds=1 --seconds=1 --scale=1',
+        hasOut: true,
+        needs: ['postgres', 'pgbouncer', 'root'],
+      },
+    ],
+  },
+  {
+    name: 'etcd',
+    estimate_s: 115,
+    steps: [
+      { command: 'etcd --clients=50 --seconds=8', smoke: '--rounds=1 --seconds=0.5', hasOut: true, needs: ['etcd'] },
+    ],
+  },
+  {
+    name: 'search',
+    estimate_s: 220,
+    steps: [
+      {
+        command: 'search --documents=1000000 --texts=0 --rounds=3 --seconds=1',
+        smoke: '--documents=1000 --rounds=1 --seconds=0.1',
+        needs: [],
+      },
+      {
+        command: 'vectors --stores=redis,pgvector',
+        smoke: '--vectors=500 --queries=5 --rounds=1',
+        needs: ['pgvector'],
+      },
+    ],
+  },
+  {
+    name: 'failover',
+    estimate_s: 455,
+    steps: [
+      {
+        command: 'gaps --only=killed|paused|link|MTU|30|sends|hangs --etcd=etcd --healthy=0.5 --seconds=5',
+        smoke: '--rounds=1 --healthy=0.2 --seconds=1',
+        needs: ['postgres', 'etcd', 'ip', 'nft', 'root'],
+      },
+    ],
+  },
+  {
+    name: 'sites',
+    estimate_s: 100,
+    steps: [{ command: 'sites --requests=25', smoke: '--requests=2 --rounds=1', needs: ['postgres'] }],
+  },
+  {
+    name: 'standby',
+    estimate_s: 170,
+    steps: [
+      {
+        command: 'standby --nodes=1 --seconds=3 --growth=1',
+        smoke: '--rows=200 --rounds=1 --seconds=0.5',
+        needs: ['postgres', 'rclone', 'taskset'],
+      },
+    ],
+  },
+  {
+    name: 'transfer',
+    estimate_s: 170,
+    steps: [{ command: 'transfer rows --megabytes=250', smoke: '--megabytes=10 --readers=4', hasOut: true, needs: [] }],
+  },
+  {
+    name: 'scale',
+    estimate_s: 455,
+    steps: [
+      {
+        command: 'scale --sizes=3,9 --seconds=2 --megabytes=256',
+        smoke: '--rounds=1 --seconds=1 --megabytes=2',
+        needs: ['redis', 'redis-cli', 'root'],
+      },
+      { command: 'processes --seconds=2', smoke: '--rounds=1 --seconds=1', hasOut: true, needs: ['root'] },
+    ],
+  },
+];

@@ -1,0 +1,284 @@
+/** The tables of docs/performance.md. Their rows are fixed here, so a row cannot drop out because of how it has turned out. */
+import { FOLKMOOT } from '../all/result.ts';
+import { type Cell, figure, once, ratio } from './cells.ts';
+
+/** Null leaves a cell empty. */
+type Row = readonly [title: string, ...cells: (Cell | null)[]];
+
+export interface Table {
+  /** The name of its marked block. */
+  readonly block: string;
+  readonly benchmark: string;
+  readonly head: readonly string[];
+  readonly rows: readonly Row[];
+}
+
+const DOORS = ['Redis', 'CQL', 'SQL'];
+const GAP_DOORS = ['redis, cluster port', 'redis, single-endpoint port', 'cassandra', 'postgresql'];
+
+const ours = (row: string): Cell => figure(row, FOLKMOOT);
+const beside = (row: string, peer: string): Cell[] => [ours(row), figure(row, peer), ratio(row, FOLKMOOT, peer)];
+const atDoors = (row: string): Cell[] => DOORS.map((door) => figure(row, door));
+
+/** From the name of a figure's row to its title. */
+function rows(titles: Readonly<Record<string, string>>, cellsOf: (row: string) => (Cell | null)[]): Row[] {
+  return Object.entries(titles).map(([row, title]) => [title, ...cellsOf(row)]);
+}
+
+function sql(title: string, row: string, way: string): Row {
+  const cpu = `${row}, CPU`;
+  return [title, figure(row, way), ratio(row, way, 'PgBouncer'), figure(cpu, way), figure(cpu, 'PgBouncer')];
+}
+
+function scale(title: string, work: string, side: string): Row {
+  const [three, nine] = [`${work}, 3 nodes`, `${work}, 9 nodes`];
+  return [title, figure(three, side), { of: [nine, side], over: [three, side] }];
+}
+
+export const TABLES: readonly Table[] = [
+  {
+    block: 'redis',
+    benchmark: 'redis',
+    head: ['requests a second', FOLKMOOT, 'Redis Cluster', 'ratio'],
+    rows: rows(
+      {
+        'million-get': 'GET',
+        'million-get-p16': 'GET, pipeline 16',
+        'million-set': 'SET',
+        'million-set-p16': 'SET, pipeline 16',
+        'lpush-p16': 'LPUSH, pipeline 16',
+        zrank: 'ZRANK among a million members',
+      },
+      (row) => beside(row, 'Redis'),
+    ),
+  },
+  {
+    block: 'single-endpoint',
+    benchmark: 'redis',
+    head: ['requests a second', 'single endpoint', 'cluster port', 'ratio'],
+    rows: [['GET, pipeline 16', ...beside('single-get-p16', `${FOLKMOOT}, cluster port`)]],
+  },
+  {
+    block: 'latency',
+    benchmark: 'latency',
+    head: ['GET and SET at half of the top rate', FOLKMOOT, 'Redis Cluster'],
+    rows: [
+      ['requests a second', ours('mixed: requests a second'), ours('mixed: requests a second')],
+      ...['median', '99th percentile', 'longest'].map(
+        (what): Row => [`${what}, ms`, ours(`mixed: ${what}, ms`), ours(`mixed: ${what} of Redis, ms`)],
+      ),
+    ],
+  },
+  {
+    block: 'stalls',
+    benchmark: 'latency',
+    head: ['what', 'in one run'],
+    rows: rows(
+      {
+        "key-expiry: another client's longest wait, ms":
+          "A million keys expire at once: another client's longest wait, ms",
+        'key-expiry: the commands, ms': 'A SCAN and a RANDOMKEY that meet those keys, ms',
+        'warm-up: third second / warm': "A new cluster's writes in its third second / those once it is warm",
+      },
+      (row) => [once(ours(row))],
+    ),
+  },
+  {
+    block: 'store',
+    benchmark: 'store',
+    head: ['requests a second', FOLKMOOT, '/ Redis Cluster', '/ Kvrocks'],
+    rows: [
+      ...rows({ 'get-p1': 'GET', 'get-p16': 'GET, pipeline 16' }, storeCells),
+      ...rows({ load: 'loading, in one run', rate: 'overwriting, in one run' }, (row) => storeCells(row).map(once)),
+    ],
+  },
+  {
+    block: 'store-files',
+    benchmark: 'store',
+    head: ['files / keys and values, in one run', FOLKMOOT, 'Kvrocks'],
+    rows: rows({ loaded: 'after loading', files: 'the most during overwrites' }, (row) =>
+      [ours(row), figure(row, 'Kvrocks')].map(once),
+    ),
+  },
+  {
+    block: 'cql',
+    benchmark: 'cql',
+    head: ['statement', 'a second', '/ Cassandra', '99th percentile, ms', 'that of Cassandra'],
+    rows: rows(
+      {
+        select: 'SELECT of one row',
+        lookup: 'SELECT of one row by an index',
+        scan: 'SELECT of 100 rows from a token on',
+        insert: 'INSERT of one row',
+        batch: 'batch of 10 INSERTs into one partition',
+      },
+      (row) => [ours(row), ratio(row, FOLKMOOT, 'Cassandra'), ours(`${row}, p99`), figure(`${row}, p99`, 'Cassandra')],
+    ),
+  },
+  {
+    block: 'sql',
+    benchmark: 'sql',
+    head: ['pgbench', 'transactions a second', '/ PgBouncer', 'CPU of the nodes, µs', 'that of PgBouncer'],
+    rows: [
+      sql("reads at the primary's node", 'Reads', "the primary's node"),
+      sql('reads at another node', 'Reads', 'another node'),
+      sql('reads by 60 clients', 'Reads, 60 clients', "the primary's node"),
+      sql("the read port of a standby's node", 'Reads', "read port, a standby's node"),
+      sql('the same beside 100 commits a second', 'Reads beside 100 commits/s', "read port, a standby's node"),
+      sql("TPC-B at the primary's node", 'TPC-B', "the primary's node"),
+      sql('TPC-B at another node', 'TPC-B', 'another node'),
+    ],
+  },
+  {
+    block: 'sql-capped',
+    benchmark: 'sql',
+    head: ['reads a second, with 0.4 cores for each node', 'read port', 'write port', 'ratio'],
+    rows: ['all nodes', "the primary's node"].map((at): Row => {
+      const [row, read, write] = ['Reads with 0.4 cores for each node', `read port, ${at}`, `write port, ${at}`];
+      return [`clients at ${at}`, figure(row, read), figure(row, write), ratio(row, read, write)];
+    }),
+  },
+  {
+    block: 'etcd',
+    benchmark: 'etcd',
+    head: ['50 clients', FOLKMOOT, 'etcd', 'ratio'],
+    rows: rows({ 'rate-50': 'writes a second', 'cpu_us-50': 'CPU for a write, µs' }, (row) => beside(row, 'etcd')),
+  },
+  {
+    block: 'search',
+    benchmark: 'search',
+    head: ['FT.SEARCH among a million documents', 'ms'],
+    rows: rows(
+      {
+        'a tag': 'a tag with 10 matches',
+        'a word': 'a word with 100 matches',
+        'a range of numbers': 'a range of numbers with 100 matches',
+        'a range of a twentieth': 'a range with 50,000 matches',
+        'a tag of half the documents': 'a tag that half of the documents have',
+      },
+      (row) => [ours(row)],
+    ),
+  },
+  {
+    block: 'vectors',
+    benchmark: 'search',
+    head: ['the ten nearest of 100,000 vectors with 384 dimensions', `${FOLKMOOT}, exact`, "pgvector's HNSW"],
+    rows: [
+      ['a search, ms', figure('a search, ms', 'redis'), figure('a search, ms', 'pgvector')],
+      ...rows(
+        { recall: 'the share that is found', 'the first search, ms': 'the first search, in one run, ms' },
+        (row) => [figure(row, 'redis'), figure(row, 'pgvector')].map(once),
+      ),
+    ],
+  },
+  {
+    block: 'failover',
+    benchmark: 'failover',
+    head: [
+      'longest wait of a write, s',
+      'Redis, cluster port',
+      'Redis, single endpoint',
+      'Cassandra',
+      'PostgreSQL',
+      'etcd',
+    ],
+    rows: [
+      ...['killed', 'paused (SIGSTOP)', 'one link down', 'wrong MTU', '30 % packet loss', 'only sends'].map(
+        (fault): Row => [fault, ...[...GAP_DOORS, 'etcd'].map((door) => figure(fault, door))],
+      ),
+      ['PostgreSQL hangs', ...GAP_DOORS.map((door) => figure('PostgreSQL hangs', door)), null],
+    ],
+  },
+  {
+    block: 'sites',
+    benchmark: 'sites',
+    head: ['client, ms', ...DOORS.flatMap((door) => [`${door} write`, `${door} read`])],
+    rows: [
+      ...rows(
+        {
+          'no delay, no preferred zone': 'without any delay',
+          'client in a, no preferred zone': 'in a, no zone preferred',
+          'client in a, which is preferred': 'in a, which is preferred',
+          'client in b': 'in b, while a is preferred',
+        },
+        (row) => DOORS.flatMap((door) => [figure(row, `${door} write`), figure(row, `${door} read`)]),
+      ),
+      ['longest wait in b when a is killed', ...atDoors('gap').flatMap((cell) => [cell, null])],
+    ],
+  },
+  {
+    block: 'standby',
+    benchmark: 'standby',
+    head: ['what', ...DOORS],
+    rows: [
+      ...rows(
+        {
+          load: 'writes a second',
+          'median lag': 'the lag that a reader sees, median, s',
+          'p99 lag': 'its 99th percentile, s',
+          promotion: 'from `standby promote` to the first write, s',
+        },
+        atDoors,
+      ),
+      ['pause of writes in a planned switch, once each way, s', ...atDoors('switch').map(once)],
+    ],
+  },
+  {
+    block: 'transfer',
+    benchmark: 'transfer',
+    head: ['CQL rows with an index', 'in one run'],
+    rows: rows(
+      {
+        'files, GB': 'the files, GB',
+        'missing replica, seconds of copying a GB': 'replacing a node, s for a GB',
+        'missing replica, 99th percentile meanwhile / before': "the readers' 99th percentile meanwhile / before",
+        'missing replica, reads a second meanwhile / before': 'their rate meanwhile / before',
+        'missing replica, failed reads': 'their failed reads',
+        'rebalancing, seconds of copying a GB': 'rebalancing onto a new node, s for a GB',
+        'full backup, seconds a GB': 'a full backup, encrypted, s for a GB',
+        'full backup, CPU seconds a GB': 'its CPU time, s for a GB',
+        'whole restore, seconds a GB until the command ends': 'a whole restore into one node, s for a GB',
+        'whole restore, CPU seconds a GB': 'its CPU time, s for a GB',
+      },
+      (row) => [once(ours(`rows: ${row}`))],
+    ),
+  },
+  {
+    block: 'scale',
+    benchmark: 'scale',
+    head: ['with 0.15 cores for each node', 'three nodes, a second', 'nine nodes / three'],
+    rows: Object.entries({ 'get-50': 'GET', 'set-50': 'SET', 'set-50-p16': 'SET, pipeline 16' }).flatMap(
+      ([work, title]) => [scale(title, work, FOLKMOOT), scale(`${title}, on Redis Cluster`, work, 'Redis Cluster')],
+    ),
+  },
+  {
+    block: 'growth',
+    benchmark: 'scale',
+    head: ['in one run', 'throughput, %', 'longest wait, ms', 'errors'],
+    rows: rows({ calm: 'calm', splitting: 'tablets split', growing: 'a fourth node takes its share' }, (row) =>
+      ['throughput', 'longest wait', 'errors'].map((column) => once(figure(row, column))),
+    ),
+  },
+  {
+    block: 'processes',
+    benchmark: 'scale',
+    head: ['requests a second', 'several processes', 'one process', 'ratio'],
+    rows: rows(
+      {
+        uncached: 'one machine with two processes: GET past the read cache, pipeline 16',
+        'get-50': 'three machines with three capped processes each: GET',
+        'set-50': 'the same: SET',
+        'set-50-p16': 'the same: SET, pipeline 16',
+      },
+      (row) => [
+        figure(row, 'several processes'),
+        figure(row, 'one process'),
+        ratio(row, 'several processes', 'one process'),
+      ],
+    ),
+  },
+];
+
+function storeCells(row: string): Cell[] {
+  return [ours(row), ratio(row, FOLKMOOT, 'Redis'), ratio(row, FOLKMOOT, 'Kvrocks')];
+}
