@@ -95,10 +95,9 @@ export const TABLES: readonly Table[] = [
   {
     block: 'store-files',
     benchmark: 'store',
-    head: ['files / keys and values, in one run', FOLKMOOT, 'Kvrocks'],
-    rows: rows({ loaded: 'after loading', files: 'the most during overwrites' }, (row) =>
-      [ours(row), figure(row, 'Kvrocks')].map(once),
-    ),
+    // Without Kvrocks, which may still hold much of so few keys in memory.
+    head: ['files / keys and values', 'in one run'],
+    rows: rows({ loaded: 'after loading', files: 'the most during overwrites' }, (row) => [once(ours(row))]),
   },
   {
     block: 'cql',
