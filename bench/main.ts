@@ -2,6 +2,8 @@
 import { fileURLToPath } from 'node:url';
 
 const BENCHMARKS: Readonly<Record<string, string>> = {
+  all: 'the twelve benchmarks behind docs/performance.md, in about an hour',
+  publish: 'writes the results of all into that page and its chart',
   speed: 'rates and CPU of the working tree beside an earlier commit and Redis Cluster',
   latency: 'the slowest second, percentiles, stalls, start and rest',
   soak: 'an hour of queue, cache and time series, drawn over time',
@@ -17,7 +19,6 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   large: 'fifty million keys and rows on nodes of 1 GiB, from loading to a restore',
   terabyte: 'stalls and writes of a node with the layout of a terabyte, in sparse files',
   conversion: 'CPU of converting a store from LMDB, and of the way back',
-  'small-memory': 'a store larger than the memory of its node',
   'memory-budget': 'many clients with large values, on nodes with little memory',
   etcd: 'writes beside etcd',
   scale: 'what another machine adds, and what growing costs',
@@ -33,8 +34,6 @@ const BENCHMARKS: Readonly<Record<string, string>> = {
   transfer: 'time and CPU for each GB to fill a new node, to back up and to restore',
   standby: 'lag, cost, switch and promotion of a standby cluster',
   gaps: 'how long writes stop when a node is dead or degraded',
-  pauses: 'stalls of the event loop under large values',
-  console: 'what an open console costs the nodes',
   profile: 'the functions in which nodes spend their time',
   chart: 'draws the saved results',
 };
