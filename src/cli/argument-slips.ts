@@ -17,7 +17,7 @@ const FLAGS = new Set([
 
 /** Throws OPTION_INVALID. `words` follow the name of the command. */
 export function refuseSlips(command: CommandName, words: readonly string[]): void {
-  const specs = new Map(
+  const specs = new Map<string, OptionSpec>(
     optionsOf(command).flatMap(([name, spec]) => namesOf(name, spec).map((each) => [`--${each}`, spec] as const)),
   );
   for (let at = 0; at < words.length && words[at] !== '--'; at++) {
