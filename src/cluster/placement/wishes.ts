@@ -5,6 +5,7 @@
 
 import { FolkmootError } from '../../base/errors.ts';
 import { LAST_RESORT } from '../../base/last-resort.ts';
+import { ClusterVersion, FIRST_VERSION } from '../cluster-version.ts';
 import { abridged, hasSiblingAmong, meantBy } from '../machines.ts';
 import { canDoWithout, membershipVersion, tabletOf } from '../metadata/membership-changes.ts';
 import { type Metadata, type TabletRecord, withNode, withTablets } from '../metadata/metadata.ts';
@@ -162,7 +163,7 @@ function withPreferredZones({ state, staying }: Draft, wished: readonly string[]
   const cluster = {
     ...state.cluster,
     ...zoneOrderOf(wished),
-    ...(state.cluster.inheritsZones && { inheritsZones: false }),
+    ...((state.cluster.version ?? FIRST_VERSION) >= ClusterVersion.v0_6 && { inheritsZones: false }),
   };
   return { ...withTablets(state, freed), cluster };
 }

@@ -14,6 +14,7 @@ test.each<[string, string[], string, number?]>([
   ['follows to a single zone', ['ab', 'c'], 'c'],
   ['follows to none, and on', ['ab', '', 'bc'], 'bc'],
   ['keeps its own zone', ['!c', 'ab'], 'c'],
+  ['keeps its own choice of none', ['!', 'ab'], ''],
   ['keeps what has replaced the order', ['ab', '!cb', 'xy', 'ab'], 'cb'],
   ['goes on preferring none when it was told to', ['ab', '!', 'ab'], ''],
   ['takes nothing below cluster version 6', ['ab'], '', 5],
