@@ -206,6 +206,7 @@ export class LeaderTransaction implements Transaction {
     this.wrote = true;
     this.disk.blocks();
     if (this.batch === null) {
+      assert(this.receipts === undefined, 'receipts end with the batch whose writes they tell of');
       this.#batchSequence += 1;
       this.batch = this.#overlay.openBatch(this.#batchSequence);
     }

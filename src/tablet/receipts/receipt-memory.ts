@@ -100,6 +100,7 @@ export class ReceiptPool {
   /** The largest makes room, so that busy tablets do not push out the last receipts of one that is electing a leader. */
   resized(memory: ReceiptMemory, change_bytes: number): void {
     this.bytes += change_bytes;
+    assert(memory.bytes >= 0 && memory.bytes <= this.bytes, 'the pool counts the pages of every replica');
     if (memory.bytes === 0) this.#holders.delete(memory);
     else this.#holders.add(memory);
     if (change_bytes < 0) return;
