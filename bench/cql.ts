@@ -35,6 +35,10 @@ const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache
   clients: { default: '64', help: 'statements under way at a time' },
   rounds: { default: '6', help: 'of every point, without a pause, once its rate has stopped rising' },
   seconds: { default: '11', help: 'of a round of writes; reads take half as long' },
+  'flush-seconds': {
+    default: '',
+    help: "of a round of Folkmoot's writes instead, so that the rounds include its flush",
+  },
   'start-seconds': { default: '5', help: 'of each point in a pass of the warm-up' },
   only: { default: '', help: `${CQL_POINTS.join(', ')}; all when left out` },
   side: { default: '', help: 'folkmoot or cassandra; both when left out' },
@@ -119,7 +123,10 @@ async function warmAllPoints(load: CqlLoad, pids: readonly number[]): Promise<vo
 
 async function measurePoint(point: CqlPoint, side: Side, { rounds, warmup_s }: CqlResults): Promise<void> {
   const { name, servers, load } = side;
-  const window_s = flags.number('seconds') / (READS.includes(point) ? 2 : 1);
+  const isLonger = name === 'folkmoot' && flags.text('flush-seconds') !== '';
+  const window_s = READS.includes(point)
+    ? flags.number('seconds') / 2
+    : flags.number(isLonger ? 'flush-seconds' : 'seconds');
   const steady = await measureWhenSteady(flags.number('rounds'), async () => {
     const result = await load.measure(point, servers.pids, { clients, warmup_ms: 0, window_ms: window_s * 1_000 });
     console.log(`${name.padEnd(10)} ${point.padEnd(7)} ${windowText(result)}`);

@@ -8,7 +8,6 @@ import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { fill, measurePoint, POINTS, type Point } from './measure/points.ts';
 import { Flags } from './options.ts';
-import { type Capacities, folkmootCapacity } from './scale/capacity.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { FolkmootCluster } from './servers/folkmoot.ts';
 
@@ -16,16 +15,11 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const UNCACHED_KEYS = IS_SMOKE ? 5_000 : 500_000;
 const WARMUP_MS = shortInSmoke(2_000);
 
-const flags = Flags.parse(
-  'Compares several processes on each machine with one. Words choose the parts: uncached, capped (needs root).',
-  {
-    rounds: { default: '3', help: 'turns of each side' },
-    seconds: { default: '6', help: 'length of each measurement' },
-    cores: { default: '0.15', help: 'share of a core for each process of "capped"' },
-    out: { default: RESULTS, help: 'where to write processes.md and processes.json' },
-  },
-  ['uncached', 'capped'],
-);
+const flags = Flags.parse('Compares two processes on a machine with one, for reads that miss the read cache.', {
+  rounds: { default: '3', help: 'turns of each side' },
+  seconds: { default: '6', help: 'length of each measurement' },
+  out: { default: RESULTS, help: 'where to write processes.md and processes.json' },
+});
 const folder = makeWorkFolder(ROOT, undefined);
 const remove = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(() => remove(folder));
@@ -54,30 +48,11 @@ async function uncachedRows(): Promise<ComparedRow[]> {
   return [{ name: 'uncached', title, rounds: sides.map(({ rates }) => rates) }];
 }
 
-/** Three machines with three processes each, and with one. The load and the cap are those of `scale`. */
-async function cappedRows(): Promise<ComparedRow[]> {
-  const method = { rounds, window_ms, cores: flags.number('cores') };
-  const sides: Capacities[] = [];
-  for (const processes of [3, 1]) {
-    sides.push(await folkmootCapacity(ROOT, join(folder, 'capped'), 3, method, processes));
-    console.error(`${processes} on each machine: ${JSON.stringify(sides.at(-1))}`);
-    remove(join(folder, 'capped'));
-  }
-  const titles = { 'get-50': 'GETs a second', 'set-50': 'SETs a second', 'set-50-p16': 'SETs a second, pipeline 16' };
-  return Object.entries(titles).map(([name, title]) => ({
-    name,
-    title: `three machines, three capped processes each: ${title}`,
-    rounds: sides.map((capacities) => capacities[name as keyof Capacities]),
-  }));
-}
-
 const machine = describeMachine(ROOT, folder);
-const rows: ComparedRow[] = [];
-for (const [part, measure] of Object.entries({ uncached: uncachedRows, capped: cappedRows }))
-  if (flags.words.length === 0 || flags.words.includes(part)) rows.push(...(await measure()));
+const rows = await uncachedRows();
 saveComparison(flags.text('out'), 'processes', {
   machine,
-  settings: { rounds, seconds: flags.number('seconds'), cores: flags.number('cores') },
+  settings: { rounds, seconds: flags.number('seconds') },
   sides: ['several processes', 'one process'],
   rows,
 });

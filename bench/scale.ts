@@ -1,4 +1,4 @@
-/** What another machine adds, and what growing costs: `npm run bench -- scale`. Prints the tables of bench/results/scale.md. */
+/** What another machine adds, and what growing costs: `npm run bench -- scale`. */
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -19,6 +19,10 @@ const flags = Flags.parse('Measures the capacity of 3, 6 and 9 nodes, and what c
   seconds: { default: '6', help: 'length of each measurement' },
   cores: { default: '0.15', help: 'share of a core for each node, which needs root; 0 for no cap' },
   sizes: { default: '3,6,9', help: 'numbers of nodes' },
+  processes: {
+    default: '3',
+    help: 'also measures the smallest size with so many capped processes a node; 1 leaves it out',
+  },
   megabytes: { default: '1024', help: 'data of the cluster that grows; 0 leaves it out' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
 });
@@ -44,6 +48,12 @@ async function capacityTable(): Promise<string[]> {
       for (const work of WORKLOADS) record(`${work}, ${nodes} nodes`, side.name, capacities[work]);
       rmSync(data, { recursive: true, force: true });
     }
+  }
+  const [machines = 3, processes] = [sizes[0], flags.number('processes')];
+  if (processes > 1) {
+    const capacities = await folkmootCapacity(REPOSITORY, data, machines, method, processes);
+    console.log(`Folkmoot, ${machines} machines with ${processes} processes: ${JSON.stringify(capacities)}`);
+    for (const work of WORKLOADS) record(`${work}, ${machines} nodes`, 'several processes', capacities[work]);
   }
   const cell = (values: readonly number[], digits: number): string => {
     const { median, min, max } = spreadOf(values);

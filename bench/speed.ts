@@ -5,14 +5,17 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { record } from './all/record.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { memoryOf } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { rowText, saveRow } from './speed/report.ts';
 import { GROUPS, type Row } from './speed/rows.ts';
-import { redisVersion, type Subject, startCommit, startRedis, startTree } from './speed/subjects.ts';
+import { redisVersion, type Subject, startCommit, startRedis, startRedisPrimary, startTree } from './speed/subjects.ts';
 import { measureRow, type Settings } from './speed/turns.ts';
+import { sum } from './statistics.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const COPIES = 3;
 const groups = Object.entries(GROUPS);
 const namesOf = (rows: readonly Row[]): string[] => rows.map(({ name }) => name);
 
@@ -58,7 +61,7 @@ function startSubjects(row: Row, data: string): Promise<Subject[]> {
   return Promise.all([
     startTree(ROOT, join(data, 'tree'), flags.text('profile')),
     ...(commit === 'none' ? [] : [startCommit(commit, join(data, 'commit'))]),
-    ...(usesRedis(row) ? [startRedis(join(data, 'redis'))] : []),
+    ...(usesRedis(row) ? [startRedis(join(data, 'redis')), startRedisPrimary(join(data, 'primary'))] : []),
   ]);
 }
 
@@ -86,6 +89,8 @@ for (const [group, rows] of groups) {
           name,
           turns.map(({ rate }) => rate),
         );
+      for (const { name, pids } of subjects)
+        record(`${row.name}, MB`, name, [sum(pids.map((pid) => memoryOf(pid).rss_bytes)) / COPIES / 1e6]);
       if (machine !== undefined)
         saveRow(result, { ...machine, redis: usesRedis(row) ? redisVersion() : 'none' }, onlyCommit);
     } catch (error) {

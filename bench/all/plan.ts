@@ -27,7 +27,7 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         command:
-          'speed million-get million-get-p16 million-set million-set-p16 lpush-p16 zrank single-get-p16 --commit=none --seconds=2 --unbroken-writes=22',
+          'speed million-get million-get-p16 million-set million-set-p16 lrange-p16 lpush-p16 zrank single-get-p16 bullmq --commit=none --seconds=2 --unbroken-writes=22',
         smoke: '--keys=2000 --rounds=1 --seconds=1 --unbroken-writes=1 --warmup=0.2',
         needs: ['redis', 'redis-cli'],
       },
@@ -39,7 +39,7 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       // A turn of 65 s, which includes the flush that a busy tablet may put off for a minute.
       { command: 'latency mixed --scale=0.36', smoke: '--rounds=1 --scale=0.005', needs: ['redis', 'redis-cli'] },
-      { command: 'latency key-expiry warm-up --rounds=1', smoke: '--scale=0.002', needs: [] },
+      { command: 'latency key-expiry cql-expiry warm-up --rounds=1', smoke: '--scale=0.002', needs: [] },
     ],
   },
   {
@@ -60,8 +60,9 @@ export const PLAN: readonly Benchmark[] = [
     estimate_s: 385,
     steps: [
       {
-        command: 'cql --nodes=1 --only=insert,select,batch,lookup,scan --rounds=3 --seconds=6 --start-seconds=3',
-        smoke: '--rounds=1 --seconds=0.6 --start-seconds=0.2 --heap=512',
+        command:
+          'cql --nodes=1 --only=insert,select,batch,lookup,scan --rounds=3 --seconds=6 --flush-seconds=17 --start-seconds=3',
+        smoke: '--rounds=1 --seconds=0.6 --flush-seconds=0.6 --start-seconds=0.2 --heap=512',
         hasOut: true,
         needs: ['cassandra', 'java'],
       },
@@ -116,7 +117,7 @@ export const PLAN: readonly Benchmark[] = [
   {
     name: 'sites',
     estimate_s: 100,
-    steps: [{ command: 'sites --requests=25', smoke: '--requests=2 --rounds=1', needs: ['postgres'] }],
+    steps: [{ command: 'sites --requests=15', smoke: '--requests=2 --rounds=1', needs: ['postgres'] }],
   },
   {
     name: 'standby',
@@ -143,7 +144,7 @@ export const PLAN: readonly Benchmark[] = [
         smoke: '--rounds=1 --seconds=1 --megabytes=2',
         needs: ['redis', 'redis-cli', 'root'],
       },
-      { command: 'processes --seconds=2', smoke: '--rounds=1 --seconds=1', hasOut: true, needs: ['root'] },
+      { command: 'processes --seconds=2', smoke: '--rounds=1 --seconds=1', hasOut: true, needs: [] },
     ],
   },
 ];

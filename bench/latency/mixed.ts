@@ -12,7 +12,7 @@ const point = (name: string): Point => POINTS.find((each) => each.name === name)
 const KEYS = 200_000;
 const WINDOW_MS = 180_000;
 /** Redis puts off no work. A shorter turn meets fewer rare stalls, so it can only favour Redis. */
-const REDIS_WINDOW_MS_MAX = 20_000;
+const REDIS_WINDOW_MS_MAX = 12_000;
 const WARMUP_MS = shortInSmoke(4_000);
 const TOP_RATE_MS = shortInSmoke(8_000);
 const STEADY_KEYS = 1_000_000;
@@ -35,7 +35,7 @@ export const MIXED: LatencyRow = {
   name: 'mixed',
   method:
     'A pool of 50 clients sends as many GETs as SETs of 200,000 keys, for three minutes, at half of the top rate that Folkmoot reaches ' +
-    'with that mix. The Redis Cluster of the speed benchmark gets the same rate for 20 s, with WAIT 1 after each SET.',
+    'with that mix. The Redis Cluster of the speed benchmark gets the same rate for 12 s, with WAIT 1 after each SET.',
   measure: (setup) =>
     withBoth(setup, point('set-50-p16'), KEYS, async (tree, inTurns) => {
       const rate = (await run(tree, { warmup_ms: WARMUP_MS, window_ms: TOP_RATE_MS })).opsPerSecond / 2;

@@ -35,22 +35,32 @@ function scale(title: string, work: string, side: string): Row {
   return [title, figure(three, side), { of: [nine, side], over: [three, side] }];
 }
 
+function processes(title: string, row: string, single: string): Row {
+  const several = 'several processes';
+  return [title, figure(row, several), figure(row, single), ratio(row, several, single)];
+}
+
 export const TABLES: readonly Table[] = [
   {
     block: 'redis',
     benchmark: 'redis',
-    head: ['requests a second', FOLKMOOT, 'Redis Cluster', 'ratio'],
-    rows: rows(
-      {
-        'million-get': 'GET',
-        'million-get-p16': 'GET, pipeline 16',
-        'million-set': 'SET',
-        'million-set-p16': 'SET, pipeline 16',
-        'lpush-p16': 'LPUSH, pipeline 16',
-        zrank: 'ZRANK among a million members',
-      },
-      (row) => beside(row, 'Redis'),
-    ),
+    head: ['requests a second', FOLKMOOT, '/ Redis Cluster', '/ one Redis primary'],
+    rows: [
+      ...rows(
+        {
+          'million-get': 'GET',
+          'million-get-p16': 'GET, pipeline 16',
+          'million-set': 'SET',
+          'million-set-p16': 'SET, pipeline 16',
+          'lrange-p16': 'LRANGE, pipeline 16',
+          'lpush-p16': 'LPUSH, pipeline 16',
+          zrank: 'ZRANK among a million members',
+          bullmq: 'BullMQ jobs, where Redis waits for no replica',
+        },
+        redisCells,
+      ),
+      ['memory of one copy of a million keys, in one run, MB', ...redisCells('million-set-p16, MB').map(once)],
+    ],
   },
   {
     block: 'single-endpoint',
@@ -78,6 +88,10 @@ export const TABLES: readonly Table[] = [
         "key-expiry: another client's longest wait, ms":
           "A million keys expire at once: another client's longest wait, ms",
         'key-expiry: the commands, ms': 'A SCAN and a RANDOMKEY that meet those keys, ms',
+        'cql-expiry: longest wait of another client, ms':
+          "A million rows expire at once: another client's longest wait, ms",
+        'cql-expiry: until the statements are answered, s':
+          'A query that meets those rows, with 2 s of waiting for them to expire, s',
         'warm-up: third second / warm': "A new cluster's writes in its third second / those once it is warm",
       },
       (row) => [once(ours(row))],
@@ -262,21 +276,18 @@ export const TABLES: readonly Table[] = [
     block: 'processes',
     benchmark: 'scale',
     head: ['requests a second', 'several processes', 'one process', 'ratio'],
-    rows: rows(
-      {
-        uncached: 'one machine with two processes: GET past the read cache, pipeline 16',
-        'get-50': 'three machines with three capped processes each: GET',
-        'set-50': 'the same: SET',
-        'set-50-p16': 'the same: SET, pipeline 16',
-      },
-      (row) => [
-        figure(row, 'several processes'),
-        figure(row, 'one process'),
-        ratio(row, 'several processes', 'one process'),
-      ],
-    ),
+    rows: [
+      processes('one machine with two processes: GET past the read cache, pipeline 16', 'uncached', 'one process'),
+      processes('three machines with three capped processes each: GET', 'get-50, 3 nodes', FOLKMOOT),
+      processes('the same: SET', 'set-50, 3 nodes', FOLKMOOT),
+      processes('the same: SET, pipeline 16', 'set-50-p16, 3 nodes', FOLKMOOT),
+    ],
   },
 ];
+
+function redisCells(row: string): Cell[] {
+  return [ours(row), ratio(row, FOLKMOOT, 'Redis'), ratio(row, FOLKMOOT, 'one Redis primary')];
+}
 
 function storeCells(row: string): Cell[] {
   return [ours(row), ratio(row, FOLKMOOT, 'Redis'), ratio(row, FOLKMOOT, 'Kvrocks')];

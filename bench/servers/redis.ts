@@ -40,16 +40,18 @@ export class ReplicatedRedis implements Deployment {
   readonly nodes: readonly Endpoint[];
   readonly folders: readonly string[];
   readonly #port: number;
+  readonly #program: string;
   #processes: ServerProcess[] = [];
 
-  private constructor(folder: string, port: number) {
+  private constructor(folder: string, port: number, program: string) {
+    this.#program = program;
     this.#port = port;
     this.nodes = [{ host: HOST, port }];
     this.folders = ['primary', 'replica-1', 'replica-2'].map((name) => join(folder, name));
   }
 
-  static async create(folder: string): Promise<ReplicatedRedis> {
-    const redis = new ReplicatedRedis(folder, await freePorts([HOST], 3));
+  static async create(folder: string, program = REDIS_SERVER): Promise<ReplicatedRedis> {
+    const redis = new ReplicatedRedis(folder, await freePorts([HOST], 3), program);
     for (const each of redis.folders) mkdirSync(each, { recursive: true });
     await redis.start();
     return redis;
@@ -64,7 +66,7 @@ export class ReplicatedRedis implements Deployment {
       // Else the primary waits five seconds for further replicas before it serves the first.
       const replica = index === 0 ? ['--repl-diskless-sync-delay', '0'] : ['--replicaof', `${HOST} ${this.#port}`];
       const own = ['--bind', HOST, '--port', `${this.#port + index}`, '--dir', folder];
-      return new ServerProcess(REDIS_SERVER, [...own, ...REDIS_FLAGS, ...replica]);
+      return new ServerProcess(this.#program, [...own, ...REDIS_FLAGS, ...replica]);
     });
     await waitUntil('two Redis replicas in sync', READY_TIMEOUT_MS, () => this.#replicasOnline());
   }

@@ -7,7 +7,7 @@ import type { Routes } from '../measure/points.ts';
 import { settle } from '../measure/processes.ts';
 import { FolkmootCluster, type FolkmootSetup } from '../servers/folkmoot.ts';
 import { KVROCKS_PROGRAM, type MemoryLimit, startKvrocksServers } from '../servers/kvrocks.ts';
-import { REDIS_SERVER } from '../servers/redis.ts';
+import { REDIS_SERVER, ReplicatedRedis } from '../servers/redis.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
 import { Profiler } from './profiler.ts';
 
@@ -106,6 +106,23 @@ export async function startRedis(folder: string): Promise<Subject> {
     slots: async () => ranges.map((range, node) => ({ ...range, node })),
     untilQuiet: () => untilIdle(pids),
     kill: () => cluster.kill(),
+  };
+}
+
+/** Three processes instead of the cluster's nine, which makes it the faster peer on few cores. */
+export async function startRedisPrimary(folder: string): Promise<Subject> {
+  const redis = await ReplicatedRedis.create(folder, REDIS_PROGRAM);
+  const { nodes, pids, waitReplicas } = redis;
+  return {
+    kind: 'redis',
+    name: `one Redis primary ${redisVersion()}`,
+    nodes,
+    pids,
+    waitReplicas,
+    singleNodes: nodes,
+    slots: () => redis.slots(),
+    untilQuiet: () => untilIdle(pids),
+    kill: () => redis.stop(),
   };
 }
 
