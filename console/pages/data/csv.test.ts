@@ -14,9 +14,17 @@ test('quotes, commas, backslashes and line breaks stay, and null differs from an
   );
 });
 
-test.each(['=1+1', '+358 40', '-1+1', '@SUM(A1)', '\tx', '\rx', '\n=1', '  =1', '＝1'])('%j is no formula', (text) => {
+test.each(['=1+1', '+358 40', '-1+1', '@SUM(A1)', '\tx', '\rx', '  =1', '＝1'])('%j is no formula', (text) => {
   expect([fieldOf(text), fieldOf(text, true)]).toEqual([`"'${text}"`, `"'${text}"`]);
 });
+
+test.each(['x;=1+1;', 'x\n=1+1\n', '\n=1', 'x\t @a', 'x;"-1'])(
+  'nor has %j one where semicolons divide cells',
+  (text) => {
+    const cells = csvText(['a', 'b'], [['id', text]], () => false).split(/[;\t\r\n]/);
+    expect(cells.filter((cell) => /^[ "]*[=+\-@]/.test(cell))).toEqual([]);
+  },
+);
 
 test('a negative number stays a number, but only in a column of numbers', () => {
   expect([fieldOf('-1.5e-7', true), fieldOf('-5'), fieldOf('a-5')]).toEqual(['-1.5e-7', `"'-5"`, '"a-5"']);

@@ -9,6 +9,8 @@ import { NUMERAL } from '../../order.ts';
 const BYTE_ORDER_MARK = '\ufeff';
 /** Quotes do not keep a spreadsheet from running these. Some skip spaces first, and some take the full-width signs too. */
 const FORMULA_START = /^(?:[\t\r\n]|\s*[=+\-@＝＋－＠])/;
+/** Where the list separator is a semicolon, Excel overlooks the quotes of all columns but the first, and begins a cell behind each of these. */
+const BEFORE_INNER_FORMULA = /[;\t\r\n](?=[ "]*[=+\-@＝＋－＠])/g;
 
 /** Null is an empty field, and an empty text is `""`. `isNumeric` tells the columns in which -5 is a number. */
 export function csvText(
@@ -25,7 +27,8 @@ export function csvText(
 }
 
 function textField(text: string): string {
-  return `"${FORMULA_START.test(text) ? "'" : ''}${text.replaceAll('"', '""')}"`;
+  const inert = (FORMULA_START.test(text) ? "'" : '') + text.replace(BEFORE_INNER_FORMULA, "$&'");
+  return `"${inert.replaceAll('"', '""')}"`;
 }
 
 /** The console shows these types of CQL as literals, in whose quotes a spreadsheet would see no date. */
