@@ -1,6 +1,6 @@
 /** What the console's history records of this node's store and replication. */
 import type { Cluster } from '../cluster/cluster.ts';
-import { lagOf } from '../cluster/metadata/replica-progress.ts';
+import { knownLagOf } from '../cluster/metadata/replica-progress.ts';
 import type { NodeWorkings } from '../console-api/console-node.ts';
 import type { PostgresGroup } from '../pg/group/postgres-group.ts';
 import { groupStatus } from './postgres-status.ts';
@@ -21,7 +21,7 @@ export function workingsOf(cluster: Cluster, groups: readonly PostgresGroup[]): 
     cacheHits: host?.readCache.hits ?? 0,
     cacheMisses: host?.readCache.misses ?? 0,
     store_bytes: store?.dataBytes ?? null,
-    tabletLag_entries: highest(led.map(({ raft }) => lagOf(raft).lag)),
+    tabletLag_entries: highest(led.map(({ raft }) => knownLagOf(raft))),
     sqlLag_bytes: highest(standbys.map(({ lag_bytes }) => lag_bytes)),
   };
 }

@@ -104,6 +104,11 @@ export class Raft {
     return this.#core.role === Role.leader;
   }
 
+  /** Of the entry with which this leader has begun its term. */
+  get termStartIndex(): LogIndex {
+    return this.#core.termStartIndex;
+  }
+
   get commitIndex(): LogIndex {
     return this.#core.log.committed;
   }

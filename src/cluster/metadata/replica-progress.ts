@@ -48,3 +48,14 @@ export function lagOf(raft: Raft): { lag: number; behind: number } {
   }
   return { lag, behind };
 }
+
+/**
+ * Entries that the slowest other replica is known to miss. `lagOf` counts the whole log for one that has not answered this leader,
+ * which is safe for decisions, but would show millions of entries after every failover.
+ */
+export function knownLagOf(raft: Raft): number {
+  let lag = 0;
+  for (const { match } of raft.followers)
+    lag = Math.max(lag, raft.commitIndex - (match > 0 ? match : raft.termStartIndex - 1));
+  return lag;
+}
