@@ -57,7 +57,7 @@ export class LongWork {
   }
 
   /** An entry was read or written. */
-  step(value?: Buffer): void {
+  step(value?: Uint8Array): void {
     this.#steps += value === undefined ? 1 : 1 + (value.length >>> STEP_BYTES_SHIFT);
     if (this.#steps >= STEPS) this.announce();
   }

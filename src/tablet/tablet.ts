@@ -148,7 +148,7 @@ export class Tablet extends ReplicaState {
     this.#receipts = options.receipts;
     this.#transaction = new LeaderTransaction(options.overlay, options.host.clock, options.host.work);
     this.#transaction.receiptMemory = options.receipts;
-    this.#transaction.history = historyOf(options.raft, options.overlay);
+    this.#transaction.history = historyOf(options.raft, options.overlay, options.host.work);
     // Raft may have stepped down in this turn, which `serving` shows only at its end.
     this.#transaction.deferHandover = () => (this.raft.isLeader ? this.#handover.defer() : undefined);
     this.#appliedTransaction = new AppliedTransaction(options.overlay, options.host.work);

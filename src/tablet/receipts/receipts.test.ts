@@ -1,4 +1,4 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { Outcome, Probe, put, Rig, type Station } from '../host-rig.test-support.ts';
 import { ReceiptWriter, readReceipts } from './receipt-format.ts';
 import { ReceiptMemory, ReceiptPool, type Recollection } from './receipt-memory.ts';
@@ -128,6 +128,21 @@ it("a leader's log tells of a key only as far back as it reaches, and not past a
   expect(isUnwritten('quiet', term - 1)).toBe(false);
   await rig.until(() => leader.tablet.raft.firstIndex > appliedIndex + 1);
   expect(isUnwritten('quiet')).toBe(false);
+});
+
+it('a search of the log for many keys is announced as long work, so that peers do not take the leader for stuck', async () => {
+  const rig = await threeNodes();
+  const { appliedIndex, term } = rig.leader().tablet.raft;
+  const leader = await handTo(rig, 2);
+  for (let key = 0; key < 20; key += 1) await rig.run(leader, put(`written ${key}`, '1'));
+  const announce = vi.spyOn(leader.host.work, 'announce');
+  const keys = Array.from({ length: 100 }, (_, key) => `absent ${key}`);
+  const probe = new Probe(({ history }) =>
+    String(keys.every((key) => history?.isUnwrittenSince(key, appliedIndex, term))),
+  );
+  leader.tablet.submit(probe);
+  expect(probe.seen).toBe('true');
+  expect(announce).toHaveBeenCalled();
 });
 
 describe('the receipts of a node', () => {
