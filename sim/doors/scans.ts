@@ -43,7 +43,7 @@ export async function readKeys(client: ClientMachine, keys: readonly string[]): 
   return keys.filter((_, at) => values[at] !== null);
 }
 
-/** One master after the other, as cluster clients do it. A node that restarts forgets its share (doors/redis/scan-shares.ts). */
+/** One master after the other, as cluster clients do it. A node that restarts forgets its share (doors/redis/execution/scan-shares.ts). */
 export async function scanMasters(client: ClientMachine): Promise<string[]> {
   const { host, port } = client.prng.pick(client.endpoints(DOOR_PORTS.redis));
   const lives = new Map(client.world.machines.map((machine) => [machine.host, machine.lives]));

@@ -1,4 +1,4 @@
-/** What all groups, and a move, say to the removal of a node (group/removal.ts). */
+/** What all groups, and a move, say to the removal of a node (group/members/removal.ts). */
 import { FolkmootError } from '../../base/errors.ts';
 import type { RemovalGuard } from '../../cluster/membership/removal-guards.ts';
 import type { NodeId } from '../../cluster/view.ts';

@@ -152,7 +152,7 @@ export interface GroupRecord {
   readonly ownSettings?: readonly string[];
   /** The last base that it was fed (`GroupPoint.base`). It outlasts the promotion. */
   readonly lastBase?: number;
-  /** Never stored: another group's record, as the servers of a move act on it (groups/move-rules.ts). */
+  /** Never stored: another group's record, as the servers of a move act on it (databases/move-rules.ts). */
   readonly isForeign?: true;
 }
 

@@ -1,4 +1,4 @@
-/** An operator's switchover and upgrade, which look for obstacles before they act. A move does so in groups/groups-operations.ts. */
+/** An operator's switchover and upgrade, which look for obstacles before they act. A move does so in databases/groups-operations.ts. */
 import type { Clock } from '../../base/clock.ts';
 import { notChecked, type Obstacle, type PlannedOptions, passObstacles } from '../../base/obstacles.ts';
 import type { Rpc } from '../../cluster/transport/rpc.ts';

@@ -12,7 +12,7 @@ import { WireClient } from './wire-client.ts';
 const OUTPUT_MAX = 16 * 1024;
 /**
  * A promotion copies the segment that it ends, and whoever follows it gets that from its beginning: with PostgreSQL's usual 16 MB a failover
- * takes 60 ms longer (docs/performance.md).
+ * takes 60 ms longer.
  */
 const WAL_SEGMENT_MB = 4;
 
