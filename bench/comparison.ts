@@ -1,7 +1,5 @@
-/** Figures of several sides in several rounds, as a table and as files in bench/results/. */
+/** Figures of several sides in several rounds, as a table. */
 
-import { mkdirSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { record } from './all/record.ts';
 import type { Machine } from './measure/machine.ts';
@@ -25,15 +23,13 @@ export interface Comparison {
   readonly rows: readonly ComparedRow[];
 }
 
-/** Prints the table, and writes NAME.json and NAME.md. */
-export function saveComparison(folder: string, name: string, comparison: Comparison): void {
+/** Prints the table and returns it. `all` gets the figures, if it runs this program. */
+export function reportComparison(comparison: Comparison): string {
   for (const { name: row, rounds } of comparison.rows)
     for (const [at, side] of comparison.sides.entries()) record(row, side, rounds[at] ?? []);
   const text = comparisonText(comparison);
-  mkdirSync(folder, { recursive: true });
-  writeFileSync(join(folder, `${name}.json`), `${JSON.stringify(comparison, null, 1)}\n`);
-  writeFileSync(join(folder, `${name}.md`), text);
-  console.log(`\n${text}\nwritten: ${join(folder, `${name}.md`)}`);
+  console.log(`\n${text}`);
+  return text;
 }
 
 function comparisonText({ machine, settings, sides, rows }: Comparison): string {

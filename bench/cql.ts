@@ -3,7 +3,7 @@
  * bench/README.md.
  */
 
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { IS_SMOKE, record } from './all/record.ts';
@@ -42,7 +42,6 @@ const flags = Flags.parse('Measures the Cassandra door of Folkmoot beside Apache
   'start-seconds': { default: '5', help: 'of each point in a pass of the warm-up' },
   only: { default: '', help: `${CQL_POINTS.join(', ')}; all when left out` },
   side: { default: '', help: 'folkmoot or cassandra; both when left out' },
-  out: { default: '', help: 'the folder of cql-NODES.json and cql-NODES.md; bench/results when left out' },
   root: { default: REPOSITORY, help: 'the built package to measure' },
 });
 
@@ -63,8 +62,6 @@ interface Side {
 
 async function main(): Promise<void> {
   endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
-  const out = flags.text('out') || join(root, 'bench', 'results');
-  const file = join(out, `cql-${nodeCount}.json`);
   const results: CqlResults = {
     machine: describeMachine(root, folder),
     nodes: nodeCount,
@@ -85,11 +82,7 @@ async function main(): Promise<void> {
     load.close();
     await servers.stop();
   }
-  mkdirSync(out, { recursive: true });
-  writeFileSync(file, `${JSON.stringify(results, null, 1)}\n`);
-  const tables = cqlTables(results);
-  writeFileSync(join(out, `cql-${nodeCount}.md`), tables);
-  console.log(`\n${tables}`);
+  console.log(`\n${cqlTables(results)}`);
 }
 
 async function startFolkmoot(): Promise<Side> {

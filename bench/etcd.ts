@@ -4,7 +4,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { RESULTS, saveComparison } from './comparison.ts';
+import { reportComparison } from './comparison.ts';
 import { runPuts } from './load/etcd-puts.ts';
 import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
 import { measurePoint, POINTS, VALUE_BYTES } from './measure/points.ts';
@@ -25,7 +25,6 @@ const flags = Flags.parse('Writes random keys to three nodes and to three member
   rounds: { default: '3', help: 'rounds, the sides in turn, each on new servers' },
   seconds: { default: '5', help: 'how long a point runs before it is measured, and then is' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: RESULTS, help: 'where to write etcd.json and etcd.md' },
 });
 const SETS = POINTS.filter(({ name }) => flags.list('clients').some((clients) => name === `set-${clients}`));
 const folder = makeWorkFolder(REPOSITORY, flags.text('data') || undefined);
@@ -87,5 +86,5 @@ const rows = SETS.flatMap(({ clients }, index) =>
 );
 const etcd = /Version: (\S+)/.exec(output(flags.text('etcd'), '--version'))?.[1] ?? 'unknown';
 const settings = { keys: keyCount, seconds: flags.number('seconds'), rounds: flags.number('rounds'), etcd };
-saveComparison(flags.text('out'), 'etcd', { machine, settings, sides: ['Folkmoot', 'etcd'], rows });
+reportComparison({ machine, settings, sides: ['Folkmoot', 'etcd'], rows });
 process.exit(0);

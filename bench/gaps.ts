@@ -61,7 +61,7 @@ if (flags.text('false-alarms') !== '') {
 if (router === undefined) {
   const code = await runInRouter();
   if (code !== null) process.exit(code);
-  console.error('bench:gaps: network namespaces need root and ip; faults of the network and etcd are left out');
+  console.error('Network namespaces need root and ip; faults of the network and etcd are left out');
 }
 endServersWithThisProcess(() => undefined);
 const addresses = router === undefined ? undefined : (await makeNamespaces(router, 3)).addresses;

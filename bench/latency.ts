@@ -5,10 +5,10 @@ import { resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { record } from './all/record.ts';
 import { FOLKMOOT } from './all/result.ts';
-import { saveRow, tableOf } from './latency/report.ts';
+import { tableOf } from './latency/report.ts';
 import type { Figures } from './latency/row.ts';
 import { ROWS } from './latency/rows.ts';
-import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
 import { rootOfCommit } from './speed/subjects.ts';
@@ -22,28 +22,22 @@ const flags = Flags.parse(
     rounds: { default: '3', help: 'of each row, each on new servers' },
     scale: { default: '1', help: 'multiplies sizes and durations, for a quick look' },
     root: { default: '', help: 'the folder of another built package to measure' },
-    commit: { default: '', help: 'an earlier commit to take turns with; saved as latency-COMMIT, at any scale' },
-    save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/latency.md and latency.json' },
+    commit: { default: '', help: 'an earlier commit to take turns with' },
   },
   names,
 );
 const scale = flags.number('scale');
 const root = resolve(flags.text('root') || ROOT);
 const commit = flags.text('commit');
-if (flags.isOn('save') && ((scale !== 1 && commit === '') || flags.text('root') !== '')) {
-  console.error('Only the working tree at full size is saved: leave out --scale and --root.');
-  process.exit(2);
-}
 
 const commitRoot = commit === '' ? undefined : await rootOfCommit(commit);
 const folder = makeWorkFolder(ROOT, undefined);
 const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(removeData);
-const machine = flags.isOn('save') ? describeMachine(ROOT, folder) : undefined;
 
 for (const row of ROWS.filter(({ name }) => flags.words.length === 0 || flags.words.includes(name))) {
   const rounds: Figures[] = [];
-  const earlier = commitRoot === undefined ? undefined : { commit, scale, rounds: [] as Figures[] };
+  const earlier = commitRoot === undefined ? undefined : { commit, rounds: [] as Figures[] };
   const sides = new Map([[root, rounds]]);
   if (commitRoot !== undefined && earlier !== undefined) sides.set(commitRoot, earlier.rounds);
   try {
@@ -52,11 +46,10 @@ for (const row of ROWS.filter(({ name }) => flags.words.length === 0 || flags.wo
         mkdirSync(folder, { recursive: true });
         figures.push(await row.measure({ root, folder, scale, round }).finally(removeData));
       }
-      if (machine !== undefined) saveRow(row.name, { machine, rounds, earlier });
     }
     for (const figures of rounds)
       for (const [title, value] of Object.entries(figures)) record(`${row.name}: ${title}`, FOLKMOOT, [value]);
-    console.log(`${row.name}\n${tableOf(rounds, earlier)}`);
+    console.log(`${row.name}: ${row.method}\n${tableOf(rounds, earlier)}`);
   } catch (error) {
     console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
     process.exitCode = 1;

@@ -1,17 +1,16 @@
 /** SQL through three real nodes, beside PgBouncer before PostgreSQL, in one run: `npm run bench -- postgres`. */
 
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { IS_SMOKE, record } from './all/record.ts';
-import { RESULTS } from './comparison.ts';
-import { describeMachine, makeWorkFolder, output } from './measure/machine.ts';
+import { makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
-import { type Address, PostgresServers, postgresProgram, type Way } from './servers/postgres.ts';
+import { type Address, PostgresServers, type Way } from './servers/postgres.ts';
 import { SqlCluster } from './sql/cluster.ts';
 import { type Load, measure, runClient } from './sql/pgbench.ts';
-import { PEER, postgresReport, type Series, type Table, tableText } from './sql/report.ts';
+import { PEER, type Series, tableText } from './sql/report.ts';
 
 /** bench/dist/ is two folders below the package. */
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url));
@@ -29,7 +28,6 @@ const flags = Flags.parse(
     scale: { default: '10', help: 'of the tables of pgbench' },
     cores: { default: '0.4', help: 'for capped: of each node with its PostgreSQL server; needs root' },
     data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-    out: { default: RESULTS, help: 'where to write postgres.json and postgres.md' },
     root: { default: REPOSITORY, help: 'the built package to measure' },
     before: { default: '', help: 'another built package, which is measured beside this one' },
   },
@@ -46,7 +44,6 @@ const root = flags.text('root');
 const folder = makeWorkFolder(root, flags.text('data') || undefined);
 const peer = new PostgresServers(join(folder, 'postgres'));
 const clusters: SqlCluster[] = [];
-const tables: Table[] = [];
 
 type Row = readonly [title: string, way: Way, load?: Partial<Load>];
 
@@ -54,7 +51,6 @@ const wants = (part: string): boolean => flags.words.length === 0 || flags.words
 
 async function main(): Promise<void> {
   endServersWithThisProcess(() => rmSync(folder, { recursive: true, force: true }));
-  const machine = describeMachine(root, folder);
   for (const build of [root, ...flags.list('before')]) {
     const cluster = await SqlCluster.start(build, join(folder, `cluster${clusters.length}`));
     clusters.push(cluster);
@@ -63,14 +59,6 @@ async function main(): Promise<void> {
   if (PARTS.slice(0, 4).some(wants)) await besidePeer();
   if (wants('capped')) await capped(clusters[0] as SqlCluster);
   if (wants('extensions')) await withExtensions(clusters[0] as SqlCluster);
-  const versions = [postgresProgram('postgres'), 'pgbouncer'].map(
-    (each) => output(each, '--version').split('\n')[0] ?? '',
-  );
-  const results = { machine, versions, settings, tables };
-  publish('postgres.md', postgresReport(results));
-  const rounded = (_: string, value: unknown): unknown =>
-    typeof value === 'number' ? Number(value.toFixed(1)) : value;
-  publish('postgres.json', `${JSON.stringify({ format: 2, ...results }, rounded)}\n`);
 }
 
 async function besidePeer(): Promise<void> {
@@ -139,7 +127,6 @@ async function compare(title: string, load: Load, rows: readonly Row[]): Promise
     }
   }
   const table = { title, series: all.map(({ series }) => series) };
-  tables.push(table);
   for (const { title: way, rounds } of table.series) {
     record(
       title,
@@ -153,15 +140,6 @@ async function compare(title: string, load: Load, rows: readonly Row[]): Promise
     );
   }
   console.log(tableText(table));
-}
-
-function publish(name: string, text: string): void {
-  const out = flags.text('out');
-  if (out !== '') {
-    mkdirSync(out, { recursive: true });
-    writeFileSync(join(out, name), text);
-    console.log(`written: ${join(out, name)}`);
-  }
 }
 
 main()

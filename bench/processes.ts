@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { IS_SMOKE, shortInSmoke } from './all/record.ts';
-import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
+import { type ComparedRow, reportComparison } from './comparison.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { fill, measurePoint, POINTS, type Point } from './measure/points.ts';
 import { Flags } from './options.ts';
@@ -18,7 +18,6 @@ const WARMUP_MS = shortInSmoke(2_000);
 const flags = Flags.parse('Compares two processes on a machine with one, for reads that miss the read cache.', {
   rounds: { default: '3', help: 'turns of each side' },
   seconds: { default: '6', help: 'length of each measurement' },
-  out: { default: RESULTS, help: 'where to write processes.md and processes.json' },
 });
 const folder = makeWorkFolder(ROOT, undefined);
 const remove = (path: string): void => rmSync(path, { recursive: true, force: true, maxRetries: 5 });
@@ -50,7 +49,7 @@ async function uncachedRows(): Promise<ComparedRow[]> {
 
 const machine = describeMachine(ROOT, folder);
 const rows = await uncachedRows();
-saveComparison(flags.text('out'), 'processes', {
+reportComparison({
   machine,
   settings: { rounds, seconds: flags.number('seconds') },
   sides: ['several processes', 'one process'],

@@ -3,7 +3,6 @@
  * node of its zone. At the end the preferred zone is killed, and the clients of the next one see how long nobody can write.
  */
 
-import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import cassandra from 'cassandra-driver';
 import { type ClusterNode, type ClusterStatus, createCluster } from 'folkmoot/testing';
@@ -17,7 +16,6 @@ const flags = Flags.parse('Measures requests and failover over three distant sit
   'round-trips': { default: '20,40,60', help: 'in ms: between a and b, a and c, b and c' },
   requests: { default: '40', help: 'of each kind in a round' },
   rounds: { default: '3', help: 'of each row' },
-  out: { default: '', help: 'a file for the table' },
 });
 
 const WAIT = { timeout_ms: 180_000 };
@@ -35,12 +33,11 @@ interface Clients {
 
 const cluster = await createCluster({ options: { postgres: 'on' }, zones: ['a', 'b', 'c'], startTimeout_ms: 180_000 });
 const [a, b, c] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
-const lines: string[] = [];
 try {
   await cluster.waitFor(isWhole, WAIT);
   await makeTables();
-  print(`| median of a round, in ms | ${COLUMNS.join(' | ')} |`);
-  print(`|---|${'---|'.repeat(2 * DOORS.length)}`);
+  console.log(`| median of a round, in ms | ${COLUMNS.join(' | ')} |`);
+  console.log(`|---|${'---|'.repeat(2 * DOORS.length)}`);
   await measure('no delay, no preferred zone', a);
   const [ab = 0, ac = 0, bc = 0] = flags.list('round-trips').map(Number);
   await Promise.all([cluster.delayLink(a, b, ab), cluster.delayLink(a, c, ac), cluster.delayLink(b, c, bc)]);
@@ -51,14 +48,8 @@ try {
   await measure('client in a, which is preferred', a);
   await measure('client in b', b);
   await measureFailover();
-  if (flags.text('out') !== '') writeFileSync(flags.text('out'), `${lines.join('\n')}\n`);
 } finally {
   await cluster.close();
-}
-
-function print(line: string): void {
-  lines.push(line);
-  console.log(line);
 }
 
 function isWhole({ postgres, underReplicated }: ClusterStatus): boolean {
@@ -87,7 +78,7 @@ async function measure(name: string, node: ClusterNode): Promise<void> {
     record(name, COLUMNS[at] as string, medians);
     cells.push(spreadText(medians));
   }
-  print(`| ${name} | ${cells.join(' | ')} |`);
+  console.log(`| ${name} | ${cells.join(' | ')} |`);
   await clients.close();
 }
 
@@ -106,7 +97,7 @@ async function measureFailover(): Promise<void> {
     await cluster.start(a);
   }
   for (const [at, door] of DOORS.entries()) record('gap', door, gaps[at] ?? []);
-  print(`| longest gap in b when a is killed | ${gaps.map((each) => `${spreadText(each)} | `).join(' | ')} |`);
+  console.log(`| longest gap in b when a is killed | ${gaps.map((each) => `${spreadText(each)} | `).join(' | ')} |`);
 }
 
 async function longestGap(write: Request): Promise<number> {

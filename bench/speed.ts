@@ -1,16 +1,16 @@
-/** The working tree beside an earlier commit and Redis Cluster: `npm run bench -- speed [ROW or GROUP...]`. The method is in speed/report.ts. */
+/** The working tree beside an earlier commit and Redis: `npm run bench -- speed [ROW or GROUP...]`. */
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { record } from './all/record.ts';
-import { describeMachine, makeWorkFolder } from './measure/machine.ts';
+import { makeWorkFolder } from './measure/machine.ts';
 import { memoryOf } from './measure/processes.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
-import { rowText, saveRow } from './speed/report.ts';
+import { rowText } from './speed/report.ts';
 import { GROUPS, type Row } from './speed/rows.ts';
-import { redisVersion, type Subject, startCommit, startRedis, startRedisPrimary, startTree } from './speed/subjects.ts';
+import { type Subject, startCommit, startRedis, startRedisPrimary, startTree } from './speed/subjects.ts';
 import { measureRow, type Settings } from './speed/turns.ts';
 import { sum } from './statistics.ts';
 
@@ -20,12 +20,11 @@ const groups = Object.entries(GROUPS);
 const namesOf = (rows: readonly Row[]): string[] => rows.map(({ name }) => name);
 
 const flags = Flags.parse(
-  `Measures the built working tree beside an earlier commit and Redis Cluster (REDIS_8_BIN). Name groups or rows, or none for all:
+  `Measures the built working tree beside an earlier commit and Redis (REDIS_8_BIN). Name groups or rows, or none for all:
 
 ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}`).join('\n')}`,
   {
-    commit: { default: '3a7c31e0', help: 'the earlier commit, or none' },
-    'only-commit': { default: '', isSwitch: true, help: 'compare with nothing else, and save as speed-COMMIT' },
+    commit: { default: '90d49574', help: 'the earlier commit, or none' },
     'no-redis': { default: '', isSwitch: true, help: 'leave Redis out' },
     rounds: { default: '3', help: 'turns of each subject in a row' },
     seconds: { default: '', help: 'how long a turn is measured; 3, and 65 for writes beside Redis' },
@@ -35,7 +34,6 @@ ${groups.map(([group, rows]) => `  ${group.padEnd(14)}${namesOf(rows).join(' ')}
     },
     warmup: { default: '', help: 'seconds of load before each turn, mostly 1; four times as many in the first round' },
     keys: { default: '', help: 'instead of 200,000 or a million' },
-    save: { default: '', isSwitch: true, help: 'replace these rows in bench/results/speed.md and speed.json' },
     profile: { default: '', help: 'a folder for ROW.cpuprofile: one node of the working tree in the last round' },
   },
   groups.flatMap(([group, rows]) => [group, ...namesOf(rows)]),
@@ -53,8 +51,7 @@ function settingsOf(row: Row): Settings {
   };
 }
 
-const onlyCommit = flags.isOn('only-commit') ? flags.text('commit') : undefined;
-const usesRedis = (row: Row): boolean => row.runsOnRedis && !flags.isOn('no-redis') && onlyCommit === undefined;
+const usesRedis = (row: Row): boolean => row.runsOnRedis && !flags.isOn('no-redis');
 
 function startSubjects(row: Row, data: string): Promise<Subject[]> {
   const commit = flags.text('commit');
@@ -68,7 +65,6 @@ function startSubjects(row: Row, data: string): Promise<Subject[]> {
 const folder = makeWorkFolder(ROOT, undefined);
 const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(removeData);
-const machine = flags.isOn('save') ? describeMachine(ROOT, folder) : undefined;
 const isNamed = (name: string): boolean => flags.words.length === 0 || flags.words.includes(name);
 
 // Each group has new servers, so that its figures do not depend on which others are run.
@@ -77,11 +73,7 @@ for (const [group, rows] of groups) {
   for (const row of rows.filter(({ name }) => isNamed(group) || isNamed(name))) {
     subjects ??= await startSubjects(row, join(folder, group));
     try {
-      const result = await measureRow(
-        onlyCommit === undefined ? row : { ...row, over: 'commit' },
-        subjects,
-        settingsOf(row),
-      );
+      const result = await measureRow(row, subjects, settingsOf(row));
       console.log(rowText(result));
       for (const { name, turns } of result.series)
         record(
@@ -91,8 +83,6 @@ for (const [group, rows] of groups) {
         );
       for (const { name, pids } of subjects)
         record(`${row.name}, MB`, name, [sum(pids.map((pid) => memoryOf(pid).rss_bytes)) / COPIES / 1e6]);
-      if (machine !== undefined)
-        saveRow(result, { ...machine, redis: usesRedis(row) ? redisVersion() : 'none' }, onlyCommit);
     } catch (error) {
       console.error(`${row.name} FAILED: ${error instanceof Error ? error.message : error}`);
       process.exitCode = 1;

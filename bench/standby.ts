@@ -5,7 +5,7 @@
  */
 
 import { execFile, execFileSync } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -27,7 +27,6 @@ const flags = Flags.parse('Measures a standby cluster under writes at all three 
   'round-trip': { default: '100', help: 'between the regions, in ms' },
   rounds: { default: '3', help: 'of each row' },
   seconds: { default: '10', help: 'of a measurement of rates; one of the lag takes twice as long' },
-  out: { default: '', help: 'a file for the table' },
 });
 const ROWS = flags.number('rows');
 const ROUND_MS = flags.number('seconds') * 1_000;
@@ -53,11 +52,9 @@ const ending = new AbortController();
 endServersWithThisProcess(cleanUp);
 const half = Math.floor(availableParallelism() / 2);
 const regions: Region[] = [];
-const lines: string[] = [];
 
 function print(...cells: string[]): void {
-  lines.push(`| ${cells.join(' | ')} |`);
-  console.log(lines.at(-1));
+  console.log(`| ${cells.join(' | ')} |`);
 }
 
 /** `rounds` has a figure for each door. A row with a `key` is recorded under it. */
@@ -290,7 +287,6 @@ try {
     await east.doors.fill(ROWS, grown);
     await measurePromotion(east, west, rates, grown);
   }
-  if (flags.text('out') !== '') writeFileSync(flags.text('out'), `${lines.join('\n')}\n`);
 } catch (error) {
   for (const node of regions.flatMap(({ cluster }) => cluster.nodes)) console.error(node.logTail(20));
   throw error;

@@ -2,7 +2,7 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { type ComparedRow, RESULTS, saveComparison } from './comparison.ts';
+import { type ComparedRow, reportComparison } from './comparison.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { Flags } from './options.ts';
 import { endServersWithThisProcess } from './servers/child.ts';
@@ -19,13 +19,12 @@ const flags = Flags.parse(
   `Measures the built working tree beside an earlier commit, Redis Cluster (REDIS_8_BIN) and Kvrocks (KVROCKS_BIN).
 Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
   {
-    commit: { default: 'f191d625', help: 'the earlier commit, or none' },
+    commit: { default: '90d49574', help: 'the earlier commit, or none' },
     peers: { default: 'redis,kvrocks', help: 'which of them take part' },
     keys: { default: '10000000', help: 'keys of 16 + 200 bytes; the other parts have a tenth as many elements' },
     'read-cache-bytes': { default: '', help: 'of each node of the working tree; its default when left out' },
     rounds: { default: '7', help: 'turns of each side in a row of reads' },
     turns: { default: '7', help: 'turns of overwrites, each about twice as long as the load' },
-    out: { default: RESULTS, help: 'where to write store-PART.json and store-PART.md' },
   },
   Object.keys(PARTS),
 );
@@ -61,7 +60,7 @@ for (const [name, part] of Object.entries(PARTS)) {
     );
     rows.push(row);
   }
-  saveComparison(flags.text('out'), `store-${name}`, {
+  reportComparison({
     machine: { ...machine, redis: sides.some(({ subject }) => subject.kind === 'redis') ? redisVersion() : 'none' },
     settings,
     sides: sides.map(({ subject }) => subject.name),

@@ -1,8 +1,8 @@
 /** What flushes and merges cost a node that has the layout of a terabyte, in sparse files: `npm run bench -- terabyte`. */
-import { readFileSync, rmSync, statSync, watch } from 'node:fs';
+import { readFileSync, rmSync, statSync, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { RESULTS, saveComparison } from './comparison.ts';
+import { RESULTS, reportComparison } from './comparison.ts';
 import type { Endpoint } from './load/client.ts';
 import type { LoadPlan } from './load/plan.ts';
 import { KEY, valueText } from './load/requests.ts';
@@ -56,7 +56,7 @@ const flags = Flags.parse('One node takes 1,000 SETs of 200 bytes a second, with
   seconds: { default: '30', help: 'of the window' },
   profile: { default: 'no', help: 'with yes, only the large node runs, and its busiest functions are printed' },
   data: { default: '', help: 'where to put the data; a folder in the temporary folder, if that is on a disk' },
-  out: { default: RESULTS, help: 'where to write terabyte.json and terabyte.md' },
+  out: { default: RESULTS, help: 'where to write terabyte.md' },
 });
 const isProfiled = flags.text('profile') === 'yes';
 const folder = makeWorkFolder(REPOSITORY, flags.text('data') || undefined);
@@ -177,11 +177,12 @@ if (!isProfiled) {
     title,
     rounds: [large, small].map((figures) => [figures[name as keyof Figures]]),
   }));
-  saveComparison(flags.text('out'), 'terabyte', {
+  const report = reportComparison({
     machine,
     settings: { ...settings, runs: `${runsMin} to ${runsMax}` },
     sides: ['large', '9 GB'],
     rows,
   });
+  writeFileSync(join(flags.text('out'), 'terabyte.md'), report);
 }
 process.exit();

@@ -2,7 +2,7 @@
 import { cpSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { RESULTS, saveComparison } from './comparison.ts';
+import { reportComparison } from './comparison.ts';
 import { describeMachine, makeWorkFolder } from './measure/machine.ts';
 import { diskOf_bytes } from './measure/processes.ts';
 import { Flags } from './options.ts';
@@ -25,7 +25,6 @@ const flags = Flags.parse(
     megabytes: { default: '1100', help: "about the size of the store's files" },
     readers: { default: '50', help: 'clients that read meanwhile, each as fast as it can' },
     commit: { default: 'none', help: 'another commit, which is built and measured too' },
-    out: { default: RESULTS, help: 'where to write transfer.md and transfer.json' },
   },
   Object.keys(DATA_SETS),
 );
@@ -132,7 +131,7 @@ for (const [name, data] of Object.entries(DATA_SETS)) {
     await measure({ setup, data, count: countOf(data, flags.number('megabytes') * 1e6), note });
   }
 }
-saveComparison(flags.text('out'), 'transfer', {
+reportComparison({
   machine,
   settings: { megabytes: flags.number('megabytes'), readers: flags.number('readers') },
   sides: [...builds.keys()],

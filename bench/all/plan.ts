@@ -6,8 +6,6 @@ export interface Step {
   readonly command: string;
   /** Follows the command in a smoke run. Of two flags with one name the later counts. */
   readonly smoke: string;
-  /** The program would write its own report into bench/results/, unless it is given another folder. */
-  readonly hasOut?: true;
   readonly needs: readonly NeedName[];
 }
 
@@ -50,7 +48,6 @@ export const PLAN: readonly Benchmark[] = [
         // As many keys for each byte of the cache as ten million have with 64 MiB.
         command: 'store keys --commit=none --keys=1000000 --read-cache-bytes=6710886 --rounds=3 --turns=1',
         smoke: '--keys=10000 --rounds=1',
-        hasOut: true,
         needs: ['redis', 'redis-cli', 'kvrocks'],
       },
     ],
@@ -63,7 +60,6 @@ export const PLAN: readonly Benchmark[] = [
         command:
           'cql --nodes=1 --only=insert,select,batch,lookup,scan --rounds=3 --seconds=6 --flush-seconds=17 --start-seconds=3',
         smoke: '--rounds=1 --seconds=0.6 --flush-seconds=0.6 --start-seconds=0.2 --heap=512',
-        hasOut: true,
         needs: ['cassandra', 'java'],
       },
     ],
@@ -75,7 +71,6 @@ export const PLAN: readonly Benchmark[] = [
       {
         command: 'postgres reads full-pool mixed tpc-b capped --rounds=3 --seconds=2',
         smoke: '--rounds=1 --seconds=1 --scale=1',
-        hasOut: true,
         needs: ['postgres', 'pgbouncer', 'root'],
       },
     ],
@@ -83,9 +78,7 @@ export const PLAN: readonly Benchmark[] = [
   {
     name: 'etcd',
     estimate_s: 115,
-    steps: [
-      { command: 'etcd --clients=50 --seconds=8', smoke: '--rounds=1 --seconds=0.5', hasOut: true, needs: ['etcd'] },
-    ],
+    steps: [{ command: 'etcd --clients=50 --seconds=8', smoke: '--rounds=1 --seconds=0.5', needs: ['etcd'] }],
   },
   {
     name: 'search',
@@ -133,7 +126,7 @@ export const PLAN: readonly Benchmark[] = [
   {
     name: 'transfer',
     estimate_s: 170,
-    steps: [{ command: 'transfer rows --megabytes=250', smoke: '--megabytes=10 --readers=4', hasOut: true, needs: [] }],
+    steps: [{ command: 'transfer rows --megabytes=250', smoke: '--megabytes=10 --readers=4', needs: [] }],
   },
   {
     name: 'scale',
@@ -144,7 +137,7 @@ export const PLAN: readonly Benchmark[] = [
         smoke: '--rounds=1 --seconds=1 --megabytes=2',
         needs: ['redis', 'redis-cli', 'root'],
       },
-      { command: 'processes --seconds=2', smoke: '--rounds=1 --seconds=1', hasOut: true, needs: [] },
+      { command: 'processes --seconds=2', smoke: '--rounds=1 --seconds=1', needs: [] },
     ],
   },
 ];

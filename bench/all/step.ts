@@ -23,11 +23,7 @@ export async function runStep(step: Step, isSmoke: boolean, interruption: AbortS
   const file = join(scratch, 'figures.jsonl');
   writeFileSync(file, '');
   const needs = step.needs.map((name): Need => NEEDS[name]);
-  const words = [
-    ...commandOf(step, isSmoke).split(' '),
-    ...needs.flatMap(({ flags = [] }) => flags),
-    ...(step.hasOut ? [`--out=${scratch}`] : []),
-  ];
+  const words = [...commandOf(step, isSmoke).split(' '), ...needs.flatMap(({ flags = [] }) => flags)];
   const env = Object.assign({}, process.env, ...needs.map((need) => need.env), {
     [FIGURES_VARIABLE]: file,
     [SMOKE_VARIABLE]: String(isSmoke),

@@ -71,8 +71,6 @@ export const POINTS: readonly Point[] = [
 export interface PointResult extends LoadResult {
   /** CPU time of each server process per operation, in the order of `Deployment.pids`. */
   readonly serverCpu_us: readonly number[];
-  /** Longest delay of each node's event loop. */
-  readonly pauses_ms: readonly number[];
 }
 
 export interface PointTimes {
@@ -98,11 +96,9 @@ export async function measurePoint(
     else end = now;
     times.onWindow?.(edge);
   };
-  await target.pauses_ms();
   const load = await runLoad(plan, { ...times, onWindow }, workerCount);
-  const pauses_ms = await target.pauses_ms();
   const serverCpu_us = end.map((value, index) => ((value - (begin[index] ?? 0)) * 1_000) / load.operations);
-  return { ...load, serverCpu_us, pauses_ms };
+  return { ...load, serverCpu_us };
 }
 
 /** Writes every key once, without waiting for replicas. */

@@ -1,5 +1,5 @@
 /**
- * The rows of the chart, among them the worst ratio to each peer that was known when they were chosen. The chart promises equal
+ * The rows of the chart, among them those that lost most clearly when they were chosen. The chart promises equal
  * durability, so it has no writes beside Kvrocks, which does not wait for its replicas, and none beside the single node of Cassandra.
  */
 import { FOLKMOOT } from '../all/result.ts';
@@ -26,6 +26,7 @@ export const CHART_ROWS: readonly ChartRow[] = [
   row(REDIS, 'LPUSH, pipeline 16', 'redis', 'lpush-p16', 'Redis'),
   row(REDIS, 'GET that misses the read cache, pipeline 16', 'store', 'get-p16', 'Redis'),
   row(OTHERS, 'The same GET / Kvrocks', 'store', 'get-p16', 'Kvrocks'),
+  row(OTHERS, 'GET from memory, pipeline 16 / one Redis primary', 'redis', 'million-get-p16', 'one Redis primary'),
   row(OTHERS, 'SET / etcd', 'etcd', 'rate-50', 'etcd'),
   row(CQL, 'SELECT of one row', 'cql', 'select', 'Cassandra'),
   row(CQL, 'SELECT of one row by an index', 'cql', 'lookup', 'Cassandra'),

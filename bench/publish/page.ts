@@ -1,9 +1,9 @@
 /** From the results of one run to the blocks and the chart of docs/performance.md. Nothing here reads or writes a file. */
 import { PLAN } from '../all/plan.ts';
 import { mismatchOf, type Result } from '../all/result.ts';
-import { drawChart } from '../chart/svg.ts';
 import { spreadOf, spreadText, sum } from '../statistics.ts';
 import { lacksOfCell, roundsOf } from './cells.ts';
+import { drawChart } from './chart.ts';
 import { CHART_ROWS } from './chart-rows.ts';
 import { TABLES, type Table } from './tables.ts';
 

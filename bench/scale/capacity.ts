@@ -65,7 +65,6 @@ export async function redisCapacity(folder: string, nodes: number, method: Metho
       folders: [],
       waitReplicas: 1,
       slots: async () => (await cluster.slots()) ?? [],
-      pauses_ms: async () => [],
       untilStored: async () => undefined,
       stop: () => cluster.stop(),
       start: () => cluster.start(false),

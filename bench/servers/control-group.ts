@@ -37,16 +37,6 @@ export function capCpu(pids: readonly number[], cores: number): () => void {
   );
 }
 
-/** Of a process in a `MemoryCap`, from the whole device MAJOR:MINOR. Returns what lifts the cap. */
-export function capReads(pid: number, device: string, perSecond: number): () => void {
-  if (!IS_UNIFIED) return cap([pid], 'blkio', { 'blkio.throttle.read_iops_device': `${device} ${perSecond}` });
-  // In version 2 a process has one group for all limits.
-  const group = /^0::(.*\/folkmoot-bench-.*)$/m.exec(readFileSync(`/proc/${pid}/cgroup`, 'utf8'))?.[1];
-  if (group === undefined) throw new Error(`process ${pid} is in no control group of this benchmark`);
-  writeFileSync(join(ROOT, group, 'io.max'), `${device} riops=${perSecond}`);
-  return () => undefined;
-}
-
 function cap(pids: readonly number[], controller: string, settings: Record<string, string | number>): () => void {
   const { group, home } = makeGroup(controller, settings);
   moveTo(group, pids);

@@ -19,8 +19,6 @@ export interface Deployment {
   /** Replicas that a SET must wait for by WAIT to be as safe as on the other side; 0 when the reply says it already. */
   readonly waitReplicas: number;
   slots(): Promise<readonly SlotRange[]>;
-  /** Longest delay of each server's event loop since this was asked last; empty where there is no such thing. */
-  pauses_ms(): Promise<readonly number[]>;
   /** Until the servers have written to disk all that they will write for the load so far. */
   untilStored(): Promise<void>;
   /** Ends the servers in order and keeps their data. */

@@ -178,11 +178,6 @@ export class FolkmootCluster implements Deployment {
     return ranges ?? [];
   }
 
-  async pauses_ms(): Promise<readonly number[]> {
-    // Collecting the metrics begins a new interval.
-    return (await this.#gauges('nodejs_eventloop_lag_max_seconds')).map((seconds) => seconds * 1_000);
-  }
-
   untilStored(): Promise<void> {
     return waitUntil('a flush of all nodes', FLUSH_TIMEOUT_MS, async () => {
       await pause(250);

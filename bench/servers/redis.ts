@@ -76,27 +76,11 @@ export class ReplicatedRedis implements Deployment {
     for (const process of [...this.#processes].reverse()) await process.stop();
   }
 
-  async pauses_ms(): Promise<readonly number[]> {
-    return [];
-  }
-
   /** Each server syncs its log as it goes. */
   async untilStored(): Promise<void> {}
 
   async slots(): Promise<readonly SlotRange[]> {
     return [{ first: 0, last: 16_383, node: 0 }];
-  }
-
-  /** The smallest log that says the same, as Redis would make it by itself from time to time. */
-  async rewriteLogs(): Promise<void> {
-    for (const index of this.folders.keys()) {
-      const server = { host: HOST, port: this.#port + index };
-      await askOnce(server, 'BGREWRITEAOF');
-      await waitUntil('BGREWRITEAOF', READY_TIMEOUT_MS, async () => {
-        const info = String(await askOnce(server, 'INFO', 'persistence'));
-        return info.includes('aof_rewrite_in_progress:0') && info.includes('aof_rewrite_scheduled:0');
-      });
-    }
   }
 
   async #replicasOnline(): Promise<boolean> {

@@ -1,5 +1,5 @@
 /** A soak run as panels of lines over one axis of time. */
-import { STYLE, text } from '../chart/svg.ts';
+import { STYLE, text } from '../publish/chart.ts';
 import { driftText, rounded, type Samples } from './samples.ts';
 
 const WIDTH = 800;

@@ -5,7 +5,7 @@ import { keyText } from '../load/keys.ts';
 import { KEY } from '../load/requests.ts';
 import { type LoadTimes, pause } from '../load/run.ts';
 import { slotOfKey } from '../load/slots.ts';
-import { bullMq } from '../queues/rows.ts';
+import { bullMqCallers } from './bullmq.ts';
 import { fillBy } from './command-work.ts';
 import type { Subject } from './subjects.ts';
 import type { Work } from './work.ts';
@@ -66,7 +66,7 @@ export const BULLMQ_WORK: Work = {
     const closers: (() => unknown)[] = [];
     const leader = subject.singleNodes[await queueLeader(subject)] as Endpoint;
     try {
-      return await rateOf(await bullMq({ leader, closers }), times);
+      return await rateOf(bullMqCallers(leader, closers), times);
     } finally {
       await inTime(closers.map((close) => close()));
     }

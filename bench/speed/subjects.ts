@@ -6,7 +6,7 @@ import { output } from '../measure/machine.ts';
 import type { Routes } from '../measure/points.ts';
 import { settle } from '../measure/processes.ts';
 import { FolkmootCluster, type FolkmootSetup } from '../servers/folkmoot.ts';
-import { KVROCKS_PROGRAM, type MemoryLimit, startKvrocksServers } from '../servers/kvrocks.ts';
+import { KVROCKS_PROGRAM, startKvrocksServers } from '../servers/kvrocks.ts';
 import { REDIS_SERVER, ReplicatedRedis } from '../servers/redis.ts';
 import { RedisCluster } from '../servers/redis-cluster.ts';
 import { Profiler } from './profiler.ts';
@@ -126,8 +126,8 @@ export async function startRedisPrimary(folder: string): Promise<Subject> {
   };
 }
 
-export async function startKvrocks(folder: string, limit?: MemoryLimit): Promise<Subject> {
-  const { primary, processes } = await startKvrocksServers(folder, limit);
+export async function startKvrocks(folder: string): Promise<Subject> {
+  const { primary, processes } = await startKvrocksServers(folder);
   const pids = processes.map(({ pid }) => pid);
   return {
     kind: 'kvrocks',

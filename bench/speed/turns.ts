@@ -35,7 +35,6 @@ export interface Series {
 export interface RowResult {
   readonly name: string;
   readonly title: string;
-  readonly settings: Settings;
   readonly series: readonly Series[];
 }
 
@@ -62,7 +61,7 @@ export async function measureRow(row: Row, subjects: readonly Subject[], setting
     const profile = round === settings.rounds - 1 && entrant.work === work ? name : undefined;
     entrant.turns.push(await takeTurn(entrant, { ...settings, warmup }, profile).catch(blame(entrant)));
   }
-  return { name, title, settings, series: entrants.map((entrant) => seriesOf(entrant, entrants, row)) };
+  return { name, title, series: entrants.map((entrant) => seriesOf(entrant, entrants, row)) };
 }
 
 function orderOfTurns(entrants: readonly Entrant[], { rounds, isUnbroken }: Settings): (readonly [Entrant, number])[] {

@@ -1,6 +1,8 @@
+import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { HOUR_S, PLAN } from '../../bench/all/plan.ts';
 import { type Figure, joinRounds, mismatchOf, type Result } from '../../bench/all/result.ts';
+import { RUN_FOLDER, readResults } from '../../bench/all/saved.ts';
 import { fillBlocks } from '../../bench/publish/blocks.ts';
 import { type Cell, figure, once, ratio } from '../../bench/publish/cells.ts';
 import { CHART_ROWS } from '../../bench/publish/chart-rows.ts';
@@ -97,14 +99,21 @@ describe('the tables and the chart', () => {
     ]);
   });
 
-  test('a whole run gives every block and a chart of ten rows, losing ones included, without a commit', () => {
+  test('of the manual are those of the saved run (npm run bench -- publish)', () => {
+    const { blocks, chart } = publicationOf(readResults(RUN_FOLDER));
+    const page = readFileSync('docs/performance.md', 'utf8');
+    expect(page).toBe(fillBlocks(page, blocks));
+    expect(readFileSync('docs/performance.svg', 'utf8')).toBe(chart);
+  });
+
+  test('a whole run gives every block and a chart of eleven rows, losing ones included, without a commit', () => {
     const { blocks, chart } = publicationOf(wholeRun());
     expect([...blocks.keys()]).toEqual(['run', ...TABLES.map(({ block }) => block)]);
     expect(blocks.get('run')).toMatch(
       /0\.6\.0 on Node\.js 20\.20\.2, which took 50 minutes.*Abacus.*were etcd 3\.4\.$/s,
     );
-    expect(CHART_ROWS).toHaveLength(10);
-    expect(chart.match(/<g class="loses">/g)).toHaveLength(10);
+    expect(CHART_ROWS).toHaveLength(11);
+    expect(chart.match(/<g class="loses">/g)).toHaveLength(11);
     expect([chart, ...blocks.values()].join()).not.toMatch(/c0ffee|NaN|undefined/);
   });
 

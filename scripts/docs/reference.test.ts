@@ -1,9 +1,6 @@
 /** The generated parts of the manual agree with the code. `npm run docs` rewrites them. */
 import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { readGroups } from '../../bench/chart/ratios.ts';
-import { chartSvg } from '../../bench/chart/svg.ts';
 import { PrometheusMetrics } from '../../src/admin/prometheus.ts';
 import { commandSpecs } from '../../src/doors/redis/commands/all.ts';
 import { completeNodeOptions, Node } from '../../src/index.ts';
@@ -40,14 +37,6 @@ test('docs/getting-started/first-programs.md shows the programs that are tested'
   expect(read(path).match(listing)).toHaveLength(3);
   const text = read(path).replace(listing, (_all, head, file) => `${head}${read(`${DOCS}/../${file}`)}\`\`\``);
   await expect(text).toMatchFileSnapshot(path);
-});
-
-test('the chart is current, has the losing rows, and compares only replicated writes of equal durability', async () => {
-  const chart = chartSvg(readGroups(fileURLToPath(new URL('../../bench/results', import.meta.url))));
-  expect(chart).toContain('ZRANK');
-  expect(chart).toContain('ten million keys');
-  expect(chart).not.toMatch(/without WAIT|IF NOT EXISTS/);
-  await expect(chart).toMatchFileSnapshot(`${DOCS}/performance.svg`);
 });
 
 /** Watches a node being put together. A scrape would not do: it names no labels of a metric without samples. */
