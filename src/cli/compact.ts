@@ -13,7 +13,7 @@ const POLL_MS = 200;
 export const compactCommand: Command = {
   name: 'compact',
   summary: 'shrink the data files, to return free space to the disk',
-  details: `Rewrites the data files of NODE, or of all nodes one after the other, without deleted and overwritten data, while the nodes keep serving clients. Nodes give most of that space back by themselves. Below cluster version 5 they only reuse it, and each needs enough free disk space for a copy of its data. The command waits until all is done. If you interrupt it, the node that is being compacted still finishes.
+  details: `Rewrites the data files of NODE, or of all nodes one after the other, without deleted and overwritten data, while the nodes keep serving clients. Nodes give most of that space back by themselves. The command waits until all is done. If you interrupt it, the node that is being compacted still finishes.
 
   folkmoot compact
   folkmoot compact node-2`,
