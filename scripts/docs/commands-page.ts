@@ -33,7 +33,7 @@ export function commandsPage(): string {
       const blocks = details
         .split('\n\n')
         .map((block) => (block.includes('\n') || block.startsWith(' ') ? fenced('text', block) : paragraph(block)));
-      return [`## ${name}`, usage(command), ...blocks, paragraph(`Options: ${flags.join(', ')}.`)];
+      return [`## ${name}`, ...usage(command), ...blocks, paragraph(`Options: ${flags.join(', ')}.`)];
     }),
   );
 }
@@ -48,14 +48,14 @@ function connecting(): string[] {
   return ['## Connecting to a node', ...paragraphs.map((text) => paragraph(text))];
 }
 
-function usage(command: Command): string {
+/** Nothing for a command that takes only options. */
+function usage(command: Command): string[] {
   if ('subcommands' in command) {
     const rows = command.subcommands.map((each) => [code(usageOf(command, each)), each.summary]);
-    return table(['command', 'purpose'], rows);
+    return [table(['command', 'purpose'], rows)];
   }
   const { name, argument } = command;
-  return fenced(
-    'text',
-    `folkmoot ${name} [options]${argument === undefined ? '' : argument.isOptional ? ` [${argument.name}]` : ` <${argument.name}>`}`,
-  );
+  if (argument === undefined) return [];
+  const operand = argument.isOptional ? `[${argument.name}]` : `<${argument.name}>`;
+  return [fenced('text', `folkmoot ${name} [options] ${operand}`)];
 }

@@ -4,8 +4,7 @@
  *
  * A configuration is the set of required operations that are placed, the state they lead to, and which optional ones are
  * used. A move places a required operation that no unplaced one precedes in time, and before it perhaps optional ones. Six
- * rules keep the number of configurations small; docs/internals/checker.md proves that together they keep at least one
- * linearization if there is one:
+ * rules keep the number of configurations small, and together they keep at least one linearization if there is one:
  *
  *  1. A read that is possible now is placed at once, and nothing else is tried instead of it.
  *  2. A configuration that is no better than one that was seen is not visited (`visited.ts`).
@@ -13,6 +12,21 @@
  *  4. Optional operations are only placed right before a required one that needs them.
  *  5. When an operation that must come soon is impossible for good (`Prepared.hopeless`), the configuration is given up.
  *  6. So it is when a fact is lost that is still needed and cannot come back (`obligations.ts`).
+ *
+ * Operations are required if `ok` and optional if `unknown`. A completion is a sequence of unplaced operations that includes
+ * all required ones, respects real time and gives the recorded outputs. The first four rules are safe for these reasons:
+ *
+ *  1. A read that is possible now can move to the front of a completion, since it changes no state.
+ *  2. A configuration with the same required operations and state, and no more optional ones used, has all completions of
+ *     the one that it dominates.
+ *  3. Of two optional operations with equal inputs, the earlier one may happen wherever the later one may.
+ *  4. In the completion with the fewest optional operations, placed latest, each stands right before a required one that
+ *     needs it.
+ *
+ * Suppose that the search fails although a linearization exists. Among the visited configurations with a completion, take
+ * one with the fewest required operations left, and the completion of rule 4. Its first move was tried, since rules 5 and 6
+ * drop only what has no completion. By rules 1 and 3 the result has a completion, with fewer required operations. It, or one
+ * that dominates it, was visited: a contradiction.
  */
 import type { Candidate, Model, Prepared } from '../model.ts';
 import { Configuration, type Frame } from './configuration.ts';
