@@ -55,6 +55,12 @@ describe('what people see of a cluster', () => {
     expect(statusLines({ ...STATUS, clusterId: '' })[0]).toContain('folkmoot init');
   });
 
+  test('does not call the replicas in place before a new cluster has made its tablets', () => {
+    expect(statusLines({ ...STATUS, tablets: [], underReplicated: 0 })[1]).toBe(
+      '1 of 2 nodes alive; 0 tablets, not serving yet',
+    );
+  });
+
   test('tells the memory of the node, and who waits for it', () => {
     const memory = { used_bytes: 2 ** 28, budget_bytes: 2 ** 29, waitingClients: 3 };
     expect(statusLines({ ...STATUS, memory })).toContain('memory of this node: 256 MB of 512 MB; 3 clients waiting');

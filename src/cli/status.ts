@@ -202,6 +202,8 @@ export function tabletSummary(status: ClusterStatus): string {
   const misplaced = status.misplaced?.length ?? 0;
   if (misplaced > 0) notes.push(`${count(misplaced)} with replicas in one zone or machine`);
   if (status.underReplicated > 0) notes.push(`${count(status.underReplicated)} under-replicated`);
+  // A new cluster makes its tablets once its nodes have joined, and operators wait for these words before they use it.
+  else if (status.tablets.length === 0) notes.push('not serving yet');
   else if (misplaced + rebuilding === 0) notes.push('all replicas in place');
   if (status.restoring !== undefined) notes.push(`the restore of ${status.restoring} is NOT COMPLETE`);
   return notes.join(', ');
