@@ -211,8 +211,8 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: PROPOSALS,
-        find: 'if (older === undefined) this.#orphans.set(proposal.index, [proposal]);\n      else older.push(proposal);',
-        replace: 'void older;\n      this.#finish(proposal, Outcome.notLeader);',
+        find: 'this.#orphans.set(proposal.index, proposal);',
+        replace: 'this.#finish(proposal, Outcome.notLeader);',
       },
     ],
   },
@@ -329,9 +329,9 @@ export const MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'forgotten-when-deposed-twice',
-    focus: 'leaders',
-    edits: [{ file: PROPOSALS, find: 'else older.push(proposal);', replace: 'else older[0] = proposal;' }],
+    name: 'orphan-outlives-a-later-term',
+    testFile: 'src/tablet/lost-leadership.test.ts',
+    edits: [{ file: PROPOSALS, find: ' && orphan.term >= entry.term) return;', replace: ') return;' }],
   },
   {
     name: 'votes-for-a-shorter-log',

@@ -35,10 +35,8 @@ export class Proposals {
   #inFlight: Proposal[] = [];
   #head = 0;
   #inFlightBytes = 0;
-  /** By log index. There may be several at one index: a log that this replica has lost may be the one that wins. */
-  readonly #orphans = new Map<number, Proposal[]>();
-  /** No orphan of an earlier term is left. */
-  #settledTerm = 0;
+  /** By log index. All are of one term: before a replica proposes again, it applies an entry of its new term, which settles them. */
+  readonly #orphans = new Map<number, Proposal>();
 
   constructor(completions: Completions) {
     this.#completions = completions;
@@ -108,11 +106,8 @@ export class Proposals {
 
   /** The leadership is over. */
   orphanAll(): void {
-    for (const proposal of this.#inFlight.slice(this.#head)) {
-      const older = this.#orphans.get(proposal.index);
-      if (older === undefined) this.#orphans.set(proposal.index, [proposal]);
-      else older.push(proposal);
-    }
+    assert(!this.hasInFlight || this.#orphans.size === 0, 'a leader proposes when its earlier orphans are settled');
+    for (const proposal of this.#inFlight.slice(this.#head)) this.#orphans.set(proposal.index, proposal);
     this.#inFlight = [];
     this.#head = 0;
     this.#inFlightBytes = 0;
@@ -121,27 +116,24 @@ export class Proposals {
   /** Answers the orphans whose fate an entry decides that is applied. */
   settleOrphans(entry: Entry): void {
     if (this.#orphans.size === 0) return;
-    // Where another entry took its place in the log it can never commit (log matching, thesis 3.5).
-    for (const orphan of this.#orphans.get(entry.index) ?? [])
+    // In the order of their indexes, so the first that stays open ends the pass.
+    for (const [index, orphan] of this.#orphans) {
+      // An entry of a later term also rules out those behind it, since terms ascend in the log. On an idle tablet no entry
+      // would ever come to their indexes.
+      if (index > entry.index && orphan.term >= entry.term) return;
+      assert(index >= entry.index, 'no entry passes an orphan unseen');
+      this.#orphans.delete(index);
+      // Where another entry took its place in the log it can never commit (log matching, thesis 3.5).
       this.#finish(orphan, orphan.term === entry.term ? Outcome.done : Outcome.notLeader);
-    this.#orphans.delete(entry.index);
-    if (entry.term === this.#settledTerm) return;
-    this.#settledTerm = entry.term;
-    // Terms ascend in the log. On an idle tablet no entry would ever come to the indexes of these.
-    for (const [index, orphans] of this.#orphans) {
-      for (const orphan of orphans) if (orphan.term < entry.term) this.#finish(orphan, Outcome.notLeader);
-      const open = orphans.filter(({ term }) => term >= entry.term);
-      if (open.length === 0) this.#orphans.delete(index);
-      else this.#orphans.set(index, open);
     }
   }
 
   /** This replica will not apply the entries up to `lastIndex`, so it never learns what became of their orphans. */
   giveUpOrphans(lastIndex: number): void {
-    for (const [index, orphans] of this.#orphans) {
+    for (const [index, orphan] of this.#orphans) {
       if (index > lastIndex) continue;
       this.#orphans.delete(index);
-      for (const orphan of orphans) this.#finish(orphan, Outcome.unknown);
+      this.#finish(orphan, Outcome.unknown);
     }
   }
 
@@ -153,12 +145,10 @@ export class Proposals {
       this.#finish(proposal, Outcome.unknown);
       timedOut();
     }
-    for (const [index, orphans] of this.#orphans) {
-      // The oldest comes first.
-      while (orphans[0] !== undefined && orphans[0].proposedAt_ms <= oldest_ms) {
-        this.#finish(orphans.shift() as Proposal, Outcome.unknown);
-      }
-      if (orphans.length === 0) this.#orphans.delete(index);
+    for (const [index, orphan] of this.#orphans) {
+      if (orphan.proposedAt_ms > oldest_ms) break;
+      this.#orphans.delete(index);
+      this.#finish(orphan, Outcome.unknown);
     }
   }
 
