@@ -602,7 +602,7 @@ export const MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/doors/redis/execution/forward.ts',
-        find: 'this.#end(step, Ending.unknown);',
+        find: 'if (numbered === undefined) this.#end(step, Ending.unknown);\n    else this.#lost.add(step, numbered, index);',
         replace: 'this.#end(step, Ending.unavailable);',
       },
     ],
