@@ -37,6 +37,7 @@ const pages = Object.fromEntries(
     new Page(`docs/operations/${name}.md`),
   ]),
 );
+const DOWNGRADE = new Page('docs/details/older-releases.md').under('Going back')[0] as string;
 const listing = (page: string, heading: string, at = 0): string => pages[page]?.under(heading)[at] ?? '';
 
 const nodes = new Map<number, RunningCommand>();
@@ -97,7 +98,7 @@ async function restart(machines: readonly number[], changes: object): Promise<vo
   for (const machine of machines) expect(await nodes.get(machine)?.ended).toMatchObject({ code: 0 });
   if (shell.script === releases.old) {
     shell.script = releases.current;
-    for (const machine of machines) await on(machine, listing('upgrading', 'Go back'));
+    for (const machine of machines) await on(machine, DOWNGRADE);
     shell.script = releases.old;
   }
   await Promise.all(machines.map(async (machine) => (await start(machine, changes)).ready(WAIT.timeout)));
