@@ -121,18 +121,17 @@ function printSummary(): void {
     ({ benchmark }) => !isSmoke || wanted.some(({ name }) => name === benchmark),
   );
   console.log(`\n${isSmoke ? 'A smoke run' : 'The run'} of commit ${origin.commit}, on ${origin.host.processor}:`);
-  for (const { name, estimate_s } of isSmoke ? wanted : PLAN) {
+  for (const { name } of isSmoke ? wanted : PLAN) {
     const result = results.find(({ benchmark }) => benchmark === name);
-    const state = failures.has(name) ? `FAILED: ${failures.get(name)}` : stateOf(result, estimate_s);
+    const state = failures.has(name) ? `FAILED: ${failures.get(name)}` : stateOf(result);
     console.log(`  ${name.padEnd(10)}${state}`);
   }
   console.log(`  ${'in all'.padEnd(10)}${sum(results.map(({ duration_s }) => duration_s))} s`);
   if (!isSmoke && failures.size === 0 && results.length === PLAN.length) console.log('Next: npm run bench -- publish');
 }
 
-function stateOf(result: Result | undefined, estimate_s: number): string {
+function stateOf(result: Result | undefined): string {
   if (result === undefined) return 'not measured';
-  if (isSmoke) return `${result.duration_s} s`;
   const busy = result.coresBusyBefore > BUSY_CORES_MAX ? `; ${result.coresBusyBefore} cores were BUSY before it` : '';
-  return `${result.duration_s} s, estimated at ${estimate_s}${busy}`;
+  return `${result.duration_s} s${busy}`;
 }

@@ -1,4 +1,4 @@
-/** The benchmarks of `npm run bench -- all`, with their sizes. bench/README.md says what each leaves out to fit the hour. */
+/** The benchmarks of `npm run bench -- all`, with their sizes. bench/README.md has their methods. */
 import type { NeedName } from './needs.ts';
 
 export interface Step {
@@ -11,17 +11,12 @@ export interface Step {
 
 export interface Benchmark {
   readonly name: string;
-  /** On two quiet cores, added up from the turns, waits and loads. */
-  readonly estimate_s: number;
   readonly steps: readonly Step[];
 }
-
-export const HOUR_S = 3_600;
 
 export const PLAN: readonly Benchmark[] = [
   {
     name: 'redis',
-    estimate_s: 465,
     steps: [
       {
         command:
@@ -33,7 +28,6 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'latency',
-    estimate_s: 455,
     steps: [
       // A turn of 65 s, which includes the flush that a busy tablet may put off for a minute.
       { command: 'latency mixed --scale=0.36', smoke: '--rounds=1 --scale=0.005', needs: ['redis', 'redis-cli'] },
@@ -42,7 +36,6 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'store',
-    estimate_s: 350,
     steps: [
       {
         // As many keys for each byte of the cache as ten million have with 64 MiB.
@@ -54,7 +47,6 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'cql',
-    estimate_s: 385,
     steps: [
       {
         command:
@@ -66,7 +58,6 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'sql',
-    estimate_s: 210,
     steps: [
       {
         command: 'postgres reads full-pool mixed tpc-b capped --rounds=3 --seconds=2',
@@ -77,12 +68,10 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'etcd',
-    estimate_s: 115,
     steps: [{ command: 'etcd --clients=50 --seconds=8', smoke: '--rounds=1 --seconds=0.5', needs: ['etcd'] }],
   },
   {
     name: 'search',
-    estimate_s: 220,
     steps: [
       {
         command: 'search --documents=1000000 --texts=0 --rounds=3 --seconds=1',
@@ -98,7 +87,6 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'failover',
-    estimate_s: 455,
     steps: [
       {
         command: 'gaps --only=killed|paused|link|MTU|30|sends|hangs --etcd=etcd --healthy=0.5 --seconds=5',
@@ -109,12 +97,10 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'sites',
-    estimate_s: 100,
     steps: [{ command: 'sites --requests=15', smoke: '--requests=2 --rounds=1', needs: ['postgres'] }],
   },
   {
     name: 'standby',
-    estimate_s: 170,
     steps: [
       {
         command: 'standby --nodes=1 --seconds=3 --growth=1',
@@ -125,12 +111,10 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'transfer',
-    estimate_s: 170,
     steps: [{ command: 'transfer rows --megabytes=250', smoke: '--megabytes=10 --readers=4', needs: [] }],
   },
   {
     name: 'scale',
-    estimate_s: 455,
     steps: [
       {
         command: 'scale --sizes=3,9 --seconds=2 --megabytes=256',

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { HOUR_S, PLAN } from '../../bench/all/plan.ts';
+import { PLAN } from '../../bench/all/plan.ts';
 import { type Figure, joinRounds, mismatchOf, type Result } from '../../bench/all/result.ts';
 import { RUN_FOLDER, readResults } from '../../bench/all/saved.ts';
 import { fillBlocks } from '../../bench/publish/blocks.ts';
@@ -8,7 +8,6 @@ import { type Cell, figure, once, ratio } from '../../bench/publish/cells.ts';
 import { CHART_ROWS } from '../../bench/publish/chart-rows.ts';
 import { lacksOf, publicationOf, tableText } from '../../bench/publish/page.ts';
 import { TABLES, type Table } from '../../bench/publish/tables.ts';
-import { sum } from '../../bench/statistics.ts';
 
 const COMMIT = 'c0ffee12'.repeat(5);
 const HOST = { id: 'one', processor: 'Abacus', cores: 2, memory_gib: 8, kernel: '6.1', node: 'v20.20.2' };
@@ -36,10 +35,6 @@ function changed(name: string, change: (result: Result) => Partial<Result>): Res
 }
 
 describe('the plan', () => {
-  test('is estimated to fit into an hour', () => {
-    expect(sum(PLAN.map(({ estimate_s }) => estimate_s))).toBeLessThanOrEqual(HOUR_S);
-  });
-
   test('has a table for each benchmark, and a benchmark for each table', () => {
     expect(new Set(TABLES.map(({ benchmark }) => benchmark))).toEqual(new Set(PLAN.map(({ name }) => name)));
     expect(new Set(TABLES.map(({ block }) => block)).size).toBe(TABLES.length);
