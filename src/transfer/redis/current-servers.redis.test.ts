@@ -23,6 +23,9 @@ HMGET big f g i|HPEXPIRETIME big FIELDS 3 f g i|XRANGE x - +|XPENDING x g|XLEN o
 const ONLY_IN_REDIS = `XADD once IDMP producer 1 * f v|XADD once MAXLEN 5 IDMPAUTO producer * f w|XCFGSET once IDMP-MAXSIZE 5
 XACKDEL x g ACKED IDS 1 2|ARSET array 5 x 12 1.5 ${'long'.repeat(9)}|ARINSERT array y|VADD first VALUES 2 1 2 e|RENAME first vectors`;
 
+/** With `everysec`, Redis answers a write before its log has it, whenever a sync is still running. */
+const WITH_LOG = ['--appendonly', 'yes', '--appendfsync', 'always'];
+
 async function setUp(program: string, ...flags: string[]) {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-import-'));
   const doors = await startDoors();
@@ -45,8 +48,7 @@ describe.skipIf(!hasCurrent)('current servers (skipped without REDIS_8_BIN and V
       const flags = way === 'live without DUMP' ? ['--rename-command', 'DUMP', ''] : [];
       const { folder, source, target, printed, print, importLive } = await setUp(
         CURRENT[dialect],
-        '--appendonly',
-        'yes',
+        ...WITH_LOG,
         ...flags,
       );
       await send(source, WRITES);
@@ -75,20 +77,8 @@ describe.skipIf(!hasCurrent)('current servers (skipped without REDIS_8_BIN and V
     ])(
       '%s, written with cluster-enabled %s, warns of a spread database unless a cluster wrote it',
       async (file, mode) => {
-        const flags = [
-          '--appendonly',
-          'yes',
-          '--cluster-enabled',
-          mode,
-          '--cluster-port',
-          String((await freePorts()).peer),
-        ];
-        const { folder, source, target, printed, print } = await setUp(
-          CURRENT[dialect],
-          '--appendfsync',
-          'always',
-          ...flags,
-        );
+        const flags = ['--cluster-enabled', mode, '--cluster-port', String((await freePorts()).peer)];
+        const { folder, source, target, printed, print } = await setUp(CURRENT[dialect], ...WITH_LOG, ...flags);
         await source.line('CLUSTER ADDSLOTSRANGE 0 16383');
         await expect.poll(() => source.line('MSET {a}1 v {a}2 v'), { timeout: 20_000 }).toBe('OK');
         await send(source, 'RENAME {a}1 b|SAVE');
