@@ -44,7 +44,7 @@ for (const row of ROWS.filter(({ name }) => flags.words.length === 0 || flags.wo
     for (let round = 0; round < flags.number('rounds'); round++) {
       for (const [root, figures] of round % 2 === 0 ? sides : [...sides].reverse()) {
         mkdirSync(folder, { recursive: true });
-        figures.push(await row.measure({ root, folder, scale, round }).finally(removeData));
+        figures.push(...[await row.measure({ root, folder, scale, round }).finally(removeData)].flat());
       }
     }
     for (const figures of rounds)

@@ -31,7 +31,9 @@ interface Clients {
   close(): Promise<unknown>;
 }
 
-const cluster = await createCluster({ options: { postgres: 'on' }, zones: ['a', 'b', 'c'], startTimeout_ms: 180_000 });
+// The wait before leaders return to the preferred zone is in no figure.
+const options = { postgres: 'on', 'balance-after-ms': 1_000 };
+const cluster = await createCluster({ options, zones: ['a', 'b', 'c'], startTimeout_ms: 180_000 });
 const [a, b, c] = cluster.nodes as [ClusterNode, ClusterNode, ClusterNode];
 try {
   await cluster.waitFor(isWhole, WAIT);

@@ -25,6 +25,7 @@ Name some of ${Object.keys(PARTS).join(', ')}, or none for all.`,
     'read-cache-bytes': { default: '', help: 'of each node of the working tree; its default when left out' },
     rounds: { default: '7', help: 'turns of each side in a row of reads' },
     turns: { default: '7', help: 'turns of overwrites, each about twice as long as the load' },
+    seconds: { default: '0', help: "of a turn of overwrites instead; a peer's lasts a quarter as long" },
   },
   Object.keys(PARTS),
 );
@@ -33,7 +34,7 @@ const folder = makeWorkFolder(ROOT, undefined);
 const removeData = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
 endServersWithThisProcess(removeData);
 const machine = describeMachine(ROOT, folder);
-const settings = Object.fromEntries(['keys', 'rounds', 'turns'].map((name) => [name, flags.number(name)]));
+const settings = Object.fromEntries(['keys', 'rounds', 'turns', 'seconds'].map((name) => [name, flags.number(name)]));
 
 async function startSides({ hasPeers }: Part, data: string): Promise<Side[]> {
   const peers = hasPeers ? flags.list('peers') : [];
@@ -41,8 +42,9 @@ async function startSides({ hasPeers }: Part, data: string): Promise<Side[]> {
   const starts = {
     tree: (own: string) => startFolkmoot('tree', 'tree', { root: ROOT, folder: own, flags: cache }),
     ...(flags.text('commit') !== 'none' && { commit: (own: string) => startCommit(flags.text('commit'), own) }),
-    ...(peers.includes('redis') && { redis: startRedis }),
+    // Kvrocks comes first, since its long load covers the wait for Folkmoot's merges.
     ...(peers.includes('kvrocks') && { kvrocks: startKvrocks }),
+    ...(peers.includes('redis') && { redis: startRedis }),
   };
   const sides: Side[] = [];
   for (const [name, start] of Object.entries(starts))

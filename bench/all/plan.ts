@@ -20,7 +20,7 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         command:
-          'speed million-get million-get-p16 million-set million-set-p16 lrange-p16 lpush-p16 zrank single-get-p16 bullmq --commit=none --seconds=2 --unbroken-writes=22',
+          'speed million-get million-get-p16 million-set million-set-p16 lrange-p16 lpush-p16 zrank single-get-p16 bullmq --commit=none --seconds=2 --warmup=0.5 --unbroken-writes=22',
         smoke: '--keys=2000 --rounds=1 --seconds=1 --unbroken-writes=1 --warmup=0.2',
         needs: ['redis', 'redis-cli'],
       },
@@ -29,8 +29,8 @@ export const PLAN: readonly Benchmark[] = [
   {
     name: 'latency',
     steps: [
-      // A turn of 65 s, which includes the flush that a busy tablet may put off for a minute.
-      { command: 'latency mixed --scale=0.36', smoke: '--rounds=1 --scale=0.005', needs: ['redis', 'redis-cli'] },
+      // Three rounds of 22 s, which include the flush that a busy tablet may put off for a minute.
+      { command: 'latency mixed --rounds=1 --scale=0.36', smoke: '--scale=0.005', needs: ['redis', 'redis-cli'] },
       { command: 'latency key-expiry cql-expiry warm-up --rounds=1', smoke: '--scale=0.002', needs: [] },
     ],
   },
@@ -39,8 +39,8 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         // As many keys for each byte of the cache as ten million have with 64 MiB.
-        command: 'store keys --commit=none --keys=1000000 --read-cache-bytes=6710886 --rounds=3 --turns=1',
-        smoke: '--keys=10000 --rounds=1',
+        command: 'store keys --commit=none --keys=1000000 --read-cache-bytes=6710886 --rounds=3 --turns=1 --seconds=64',
+        smoke: '--keys=10000 --rounds=1 --seconds=4',
         needs: ['redis', 'redis-cli', 'kvrocks'],
       },
     ],
@@ -50,7 +50,7 @@ export const PLAN: readonly Benchmark[] = [
     steps: [
       {
         command:
-          'cql --nodes=1 --only=insert,select,batch,lookup,scan --rounds=3 --seconds=6 --flush-seconds=17 --start-seconds=3',
+          'cql --nodes=1 --only=insert,select,lookup,scan --rounds=3 --seconds=6 --flush-seconds=17 --start-seconds=3',
         smoke: '--rounds=1 --seconds=0.6 --flush-seconds=0.6 --start-seconds=0.2 --heap=512',
         needs: ['cassandra', 'java'],
       },
@@ -68,7 +68,7 @@ export const PLAN: readonly Benchmark[] = [
   },
   {
     name: 'etcd',
-    steps: [{ command: 'etcd --clients=50 --seconds=8', smoke: '--rounds=1 --seconds=0.5', needs: ['etcd'] }],
+    steps: [{ command: 'etcd --clients=50 --seconds=6', smoke: '--rounds=1 --seconds=0.5', needs: ['etcd'] }],
   },
   {
     name: 'search',
@@ -117,7 +117,7 @@ export const PLAN: readonly Benchmark[] = [
     name: 'scale',
     steps: [
       {
-        command: 'scale --sizes=3,9 --seconds=2 --megabytes=256',
+        command: 'scale --sizes=3,9 --seconds=3 --megabytes=256',
         smoke: '--rounds=1 --seconds=1 --megabytes=2',
         needs: ['redis', 'redis-cli', 'root'],
       },

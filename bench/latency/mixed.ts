@@ -10,10 +10,14 @@ import type { Figures, LatencyRow } from './row.ts';
 
 const point = (name: string): Point => POINTS.find((each) => each.name === name) as Point;
 const KEYS = 200_000;
-const WINDOW_MS = 180_000;
-/** Redis puts off no work. A shorter turn meets fewer rare stalls, so it can only favour Redis. */
-const REDIS_WINDOW_MS_MAX = 12_000;
+/** They follow each other without a rest, so that together they include the flushes. */
+const WINDOWS = 3;
+const WINDOW_MS = 60_000;
+/** Redis puts off no work. A shorter window meets fewer rare stalls, so it can only favour Redis. */
+const REDIS_WINDOW_MS_MAX = 6_000;
 const WARMUP_MS = shortInSmoke(4_000);
+/** Each window has new clients. */
+const CLIENTS_WARMUP_MS = shortInSmoke(1_000);
 const TOP_RATE_MS = shortInSmoke(8_000);
 const STEADY_KEYS = 1_000_000;
 const STEADY_RATE = 8_000;
@@ -34,14 +38,17 @@ function checked(subject: Subject, result: LoadResult): LoadResult {
 export const MIXED: LatencyRow = {
   name: 'mixed',
   method:
-    'A pool of 50 clients sends as many GETs as SETs of 200,000 keys, for three minutes, at half of the top rate that Folkmoot reaches ' +
-    'with that mix. The Redis Cluster of the speed benchmark gets the same rate for 12 s, with WAIT 1 after each SET.',
+    'A pool of 50 clients sends as many GETs as SETs of 200,000 keys, for three rounds of a minute, at half of the top rate that Folkmoot reaches ' +
+    'with that mix. The Redis Cluster of the speed benchmark gets the same rate for 6 s a round, with WAIT 1 after each SET.',
   measure: (setup) =>
     withBoth(setup, point('set-50-p16'), KEYS, async (tree, inTurns) => {
       const rate = (await run(tree, { warmup_ms: WARMUP_MS, window_ms: TOP_RATE_MS })).opsPerSecond / 2;
-      return inTurns(rate, (subject) => {
+      return inTurns(rate, async (subject) => {
         const window_ms = Math.min(WINDOW_MS * setup.scale, subject.kind === 'redis' ? REDIS_WINDOW_MS_MAX : WINDOW_MS);
-        return run(subject, { warmup_ms: WARMUP_MS, window_ms }, rate);
+        const results: LoadResult[] = [];
+        for (let at = 0; at < WINDOWS; at++)
+          results.push(await run(subject, { warmup_ms: at === 0 ? WARMUP_MS : CLIENTS_WARMUP_MS, window_ms }, rate));
+        return results;
       });
     }),
 };
@@ -58,39 +65,30 @@ export const STEADY: LatencyRow = {
     const paced = async (subject: Subject, each: Point): Promise<LoadResult> =>
       checked(subject, await runLoad({ ...(await planFor(subject, each, keys)), rate: STEADY_RATE / 2 }, times));
     const both = async (subject: Subject) =>
-      (await Promise.all([paced(subject, set), paced(subject, point('get-50'))]))[0];
+      (await Promise.all([paced(subject, set), paced(subject, point('get-50'))])).slice(0, 1);
     return withBoth(setup, { ...set, pipeline: 64 }, keys, (_tree, inTurns) => inTurns(STEADY_RATE, both));
   },
 };
 
-type InTurns = (rate: number, load: (subject: Subject) => Promise<LoadResult>) => Promise<Figures>;
+type InTurns = (rate: number, load: (subject: Subject) => Promise<LoadResult[]>) => Promise<Figures[]>;
 
 /** Starts and fills Folkmoot and Redis Cluster. */
 async function withBoth(
   { root, folder, round }: Parameters<LatencyRow['measure']>[0],
   fill: Point,
   keys: number,
-  measure: (tree: Subject, inTurns: InTurns) => Promise<Figures>,
-): Promise<Figures> {
+  measure: (tree: Subject, inTurns: InTurns) => Promise<Figures[]>,
+): Promise<Figures[]> {
   const both = await Promise.all([startTree(root, join(folder, 'tree'), ''), startRedis(join(folder, 'redis'))]);
   const quiet = () => Promise.all(both.map((subject) => subject.untilQuiet()));
   const inTurns: InTurns = async (rate, load) => {
-    const results = new Map<Subject, LoadResult>();
+    const results = new Map<Subject, LoadResult[]>();
     for (const subject of round % 2 === 0 ? both : both.toReversed()) {
       await quiet();
       results.set(subject, await load(subject));
     }
-    const [ours, redis] = both.map((subject) => results.get(subject)) as [LoadResult, LoadResult];
-    return {
-      '99th percentile / that of Redis Cluster': ours.p99_us / redis.p99_us,
-      'requests a second': rate,
-      'median, ms': ours.p50_us / 1_000,
-      'median of Redis, ms': redis.p50_us / 1_000,
-      '99th percentile, ms': ours.p99_us / 1_000,
-      '99th percentile of Redis, ms': redis.p99_us / 1_000,
-      'longest, ms': ours.max_us / 1_000,
-      'longest of Redis, ms': redis.max_us / 1_000,
-    };
+    const [ours, redis] = both.map((subject) => results.get(subject)) as [LoadResult[], LoadResult[]];
+    return ours.map((result, at) => figuresOf(rate, result, redis[at] as LoadResult));
   };
   try {
     for (const subject of both) await fillWith(subject, fill, keys);
@@ -99,4 +97,17 @@ async function withBoth(
   } finally {
     await Promise.all(both.map((subject) => subject.kill()));
   }
+}
+
+function figuresOf(rate: number, ours: LoadResult, redis: LoadResult): Figures {
+  return {
+    '99th percentile / that of Redis Cluster': ours.p99_us / redis.p99_us,
+    'requests a second': rate,
+    'median, ms': ours.p50_us / 1_000,
+    'median of Redis, ms': redis.p50_us / 1_000,
+    '99th percentile, ms': ours.p99_us / 1_000,
+    '99th percentile of Redis, ms': redis.p99_us / 1_000,
+    'longest, ms': ours.max_us / 1_000,
+    'longest of Redis, ms': redis.max_us / 1_000,
+  };
 }

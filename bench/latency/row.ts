@@ -17,6 +17,6 @@ export interface LatencyRow {
   readonly name: string;
   /** What is done, in whole sentences. */
   readonly method: string;
-  /** One round, on servers that it starts and ends. */
-  measure(setup: Setup): Promise<Figures>;
+  /** One round, or several without a pause, on servers that it starts and ends. */
+  measure(setup: Setup): Promise<Figures | Figures[]>;
 }

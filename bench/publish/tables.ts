@@ -73,7 +73,7 @@ export const TABLES: readonly Table[] = [
     benchmark: 'latency',
     head: ['GET and SET at half of the top rate', FOLKMOOT, 'Redis Cluster'],
     rows: [
-      ['requests a second', ours('mixed: requests a second'), ours('mixed: requests a second')],
+      ['requests a second', once(ours('mixed: requests a second')), once(ours('mixed: requests a second'))],
       ...['median', '99th percentile', 'longest'].map(
         (what): Row => [`${what}, ms`, ours(`mixed: ${what}, ms`), ours(`mixed: ${what} of Redis, ms`)],
       ),
@@ -123,7 +123,6 @@ export const TABLES: readonly Table[] = [
         lookup: 'SELECT of one row by an index',
         scan: 'SELECT of 100 rows from a token on',
         insert: 'INSERT of one row',
-        batch: 'batch of 10 INSERTs into one partition',
       },
       (row) => [ours(row), ratio(row, FOLKMOOT, 'Cassandra'), ours(`${row}, p99`), figure(`${row}, p99`, 'Cassandra')],
     ),

@@ -2,8 +2,9 @@
  * What a cluster takes at equal load for each node. Throughput says nothing while the nodes compete for cores, so each is capped at
  * a share that all can have at once. Without a cap the figure is operations for each CPU second of the busiest node.
  */
-import { shortInSmoke } from '../all/record.ts';
+import { IS_SMOKE, shortInSmoke } from '../all/record.ts';
 import { fill, measurePoint, POINTS, type Point } from '../measure/points.ts';
+import { settle } from '../measure/processes.ts';
 import { capCpu } from '../servers/control-group.ts';
 import type { Deployment } from '../servers/deployment.ts';
 import { FolkmootCluster } from '../servers/folkmoot.ts';
@@ -14,6 +15,7 @@ import { sum } from '../statistics.ts';
 const CLIENTS_A_NODE = 32;
 const KEYS_A_NODE = 10_000;
 const REPLICAS = 2;
+const SETTLE_TIMEOUT_MS = 30_000;
 /** Until a node's code is compiled it costs several times as much. */
 const WARMUP_MS = { folkmoot: shortInSmoke(10_000), redis: 300 };
 
@@ -89,10 +91,12 @@ async function measure(
     clients: CLIENTS_A_NODE * nodes,
   });
   await fill(target, keys);
-  // Reads come last here and first below, so that they do not pay for storing the writes.
+  // Reads come last here and first below, after the flush, so that they do not pay for storing the writes.
   for (const name of WORKLOADS.toReversed()) {
     await measurePoint(target, pointOf(name), keys, { warmup_ms: 0, window_ms: WARMUP_MS[target.side] });
   }
+  if (!IS_SMOKE) await target.untilStored();
+  await settle(target.pids, SETTLE_TIMEOUT_MS);
   const processesOf = (node: number): number[] => target.pids.filter((_, index) => index % nodes === node);
   const lifts = cores > 0 ? Array.from({ length: nodes }, (_, node) => capCpu(processesOf(node), cores)) : [];
   const capacities: Capacities = { 'get-50': [], 'set-50': [], 'set-50-p16': [] };

@@ -8,13 +8,25 @@ import { type Point, planFor } from '../measure/points.ts';
 import { familyCpuOf_ms } from '../measure/processes.ts';
 import { CLIENTS } from '../speed/work.ts';
 import { sum } from '../statistics.ts';
-import { COPIES, cacheFiles, freshSeed, inTurns, type Part, type Side, storeBytes, untilMerged } from './part.ts';
+import {
+  COPIES,
+  cacheFiles,
+  freshSeed,
+  inTurns,
+  isPeer,
+  type Part,
+  type Side,
+  storeBytes,
+  untilMerged,
+} from './part.ts';
 
 const PIPELINE = 16;
 const FILL_TIMEOUT_MS = 3_600_000;
-const READ_TIMES = { warmup_ms: shortInSmoke(1_000), window_ms: shortInSmoke(3_000) };
+const READ_TIMES = { warmup_ms: shortInSmoke(1_000), window_ms: shortInSmoke(2_000) };
 /** A turn of overwrites lasts as long as so many loads. Merges reach their steady state when about every key has been written again. */
 const LOADS_IN_A_TURN = 2;
+/** Of a turn whose length is given. A shorter turn meets fewer compactions, so it can only favour the peer. */
+const PEER_SHARE = 0.25;
 const SIZE_SAMPLE_MS = 2_000;
 
 export const pointOf = (isWrite: boolean, pipeline: number): Point => ({
@@ -28,7 +40,7 @@ export const pointOf = (isWrite: boolean, pipeline: number): Point => ({
 
 export const manyKeys: Part = {
   hasPeers: true,
-  async *measure(sides, { keys, rounds, turns }) {
+  async *measure(sides, { keys, rounds, turns, seconds }) {
     const space = (name: string, when: string) => ({
       name,
       title: `files / keys and values, ${when}`,
@@ -36,12 +48,17 @@ export const manyKeys: Part = {
     });
     const lastTenth = Math.floor(keys * 0.9);
     const turns_s = new Map<Side, number>();
-    const loading = await inTurns(sides, 1, async (side) => {
-      turns_s.set(side, (LOADS_IN_A_TURN * keys) / (await load(side, 0, lastTenth)));
-      const rate = await load(side, lastTenth, keys);
-      await untilMerged(side);
-      return rate;
-    });
+    const loading: number[][] = [];
+    let merged = Promise.resolve();
+    for (const side of sides) {
+      // Only the last tenth is timed, so a peer takes the rest while the side before it merges. Folkmoot must not rest in between.
+      if (!isPeer(side)) await merged;
+      const [rate] = await Promise.all([load(side, 0, lastTenth), merged]);
+      turns_s.set(side, seconds * (isPeer(side) ? PEER_SHARE : 1) || (LOADS_IN_A_TURN * keys) / rate);
+      loading.push([await load(side, lastTenth, keys)]);
+      merged = untilMerged(side);
+    }
+    await merged;
     yield { name: 'load', title: 'loading the last tenth, keys a second', rounds: loading };
     yield space('loaded', 'after loading');
     for (const pipeline of [1, PIPELINE]) {

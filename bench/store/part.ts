@@ -27,8 +27,12 @@ export interface Part {
   readonly hasPeers: boolean;
   measure(
     sides: readonly Side[],
-    settings: Readonly<Record<'keys' | 'rounds' | 'turns', number>>,
+    settings: Readonly<Record<'keys' | 'rounds' | 'turns' | 'seconds', number>>,
   ): AsyncGenerator<ComparedRow>;
+}
+
+export function isPeer({ subject }: Side): boolean {
+  return subject.kind === 'redis' || subject.kind === 'kvrocks';
 }
 
 /** For each side its figures. Each turn begins when all are quiet, and every second round goes backwards. */
@@ -48,9 +52,10 @@ export async function inTurns<Figure>(
 }
 
 /** Also waits for the merges that begin only after a pause. They would fall into the next side's turn, and the device's counters are shared. */
-export async function untilMerged({ subject }: Side): Promise<void> {
+export async function untilMerged(side: Side): Promise<void> {
+  const { subject } = side;
   await subject.untilQuiet();
-  if (subject.kind === 'redis' || subject.kind === 'kvrocks' || IS_SMOKE) return;
+  if (isPeer(side) || IS_SMOKE) return;
   await pause(QUIET_MERGES_MS);
   await subject.untilQuiet();
   // Merges that wait for the device look idle for a moment.
