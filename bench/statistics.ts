@@ -19,7 +19,7 @@ export function spreadOf(values: readonly number[]): Spread {
 export function spreadText(values: readonly number[]): string {
   const { median, min, max } = spreadOf(values);
   const text = (value: number): string => Number(value.toPrecision(3)).toLocaleString('en-US');
-  return values.length > 1 ? `${text(median)} (${text(min)}–${text(max)})` : text(median);
+  return text(min) !== text(max) ? `${text(median)} (${text(min)}–${text(max)})` : text(median);
 }
 
 /** Round by round, as far as both sides have rounds. */

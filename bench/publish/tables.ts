@@ -73,7 +73,7 @@ export const TABLES: readonly Table[] = [
     benchmark: 'latency',
     head: ['GET and SET at half of the top rate', FOLKMOOT, 'Redis Cluster'],
     rows: [
-      ['requests a second', once(ours('mixed: requests a second')), once(ours('mixed: requests a second'))],
+      ['requests a second', ours('mixed: requests a second'), ours('mixed: requests a second')],
       ...['median', '99th percentile', 'longest'].map(
         (what): Row => [`${what}, ms`, ours(`mixed: ${what}, ms`), ours(`mixed: ${what} of Redis, ms`)],
       ),
