@@ -140,7 +140,7 @@ async function measureQueries(size: number): Promise<void> {
       )) as unknown[];
       if (total !== matches) throw new Error(`${name} has ${total} matches`);
     };
-    for (const end_ms = performance.now() + shortInSmoke(1_000); performance.now() < end_ms; ) await run();
+    for (const end_ms = performance.now() + shortInSmoke(1_000); performance.now() < end_ms;) await run();
     for (let round = 0; round < flags.number('rounds'); round++)
       record(name, FOLKMOOT, [await measure(size, `${name}: ${matches} matches`, flags.number('seconds'), run)]);
   }

@@ -742,7 +742,7 @@ function spoilFiles(machine: Machine, pattern: RegExp): void {
 
 /** Writes for so long, and says how many replicas each machine has given up. */
 function lostAfter(world: SimWorld, for_ms: number): number[] {
-  for (const end_ms = world.scheduler.now_ms + for_ms; world.scheduler.now_ms < end_ms; ) {
+  for (const end_ms = world.scheduler.now_ms + for_ms; world.scheduler.now_ms < end_ms;) {
     writeGap_ms(world);
     world.run(world.scheduler.now_ms + 1_000);
   }

@@ -67,7 +67,7 @@ async function firstFailure(seeds: readonly number[], file?: string): Promise<Ru
 async function catchBySeed(mutation: Mutation, count: number): Promise<Catch | undefined> {
   await buildMutant(mutation.edits);
   try {
-    for (let seeds = seedsOf(mutation, count); ; ) {
+    for (let seeds = seedsOf(mutation, count); ;) {
       const failed = await firstFailure(seeds, MUTANT);
       if (failed?.failure == null) return undefined;
       const { seed, failure } = failed;

@@ -43,7 +43,7 @@ export function metadataOf(world: SimWorld): Metadata {
 /** Runs until the cluster is at rest and `holds`. */
 export function settle(world: SimWorld, holds: (metadata: Metadata) => boolean = () => true): void {
   const whyNot = (): string | null => whyNotConverged(world) ?? (holds(metadataOf(world)) ? null : 'it is at rest');
-  for (const end_ms = world.scheduler.now_ms + 90_000; world.scheduler.now_ms < end_ms; ) {
+  for (const end_ms = world.scheduler.now_ms + 90_000; world.scheduler.now_ms < end_ms;) {
     world.run(world.scheduler.now_ms + 250);
     if (whyNot() === null) return;
   }

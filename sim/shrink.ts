@@ -19,9 +19,9 @@ export async function shrink(result: RunResult, progress: (faults: number) => vo
     progress(schedule.length);
     return true;
   };
-  for (let part = Math.ceil(best.schedule.length / 2); part >= 1 && runs < RUNS_MAX; ) {
+  for (let part = Math.ceil(best.schedule.length / 2); part >= 1 && runs < RUNS_MAX;) {
     let shortened = false;
-    for (let at = 0; at < best.schedule.length && runs < RUNS_MAX; ) {
+    for (let at = 0; at < best.schedule.length && runs < RUNS_MAX;) {
       const { schedule } = best;
       if (await fails([...schedule.slice(0, at), ...schedule.slice(at + part)])) shortened = true;
       else at += part;

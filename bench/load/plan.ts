@@ -24,8 +24,7 @@ export interface LoadPlan {
 }
 
 export type ToWorker =
-  | { readonly type: 'plan'; readonly plan: LoadPlan }
-  | { readonly type: 'start' | 'record' | 'stop' | 'close' };
+  { readonly type: 'plan'; readonly plan: LoadPlan } | { readonly type: 'start' | 'record' | 'stop' | 'close' };
 
 export type FromWorker =
   | { readonly type: 'open' | 'filled' }

@@ -66,7 +66,7 @@ export async function measureJoining(
   const joined = cluster.addNode();
   const copies = { first_ms: Number.NaN, last_ms: Number.NaN, total_ms: 0 };
   let state = { isCopying: false, share: 0 };
-  for (let at_ms = performance.now(); state.isCopying || state.share < wantedShare; ) {
+  for (let at_ms = performance.now(); state.isCopying || state.share < wantedShare;) {
     if (at_ms - start.at_ms > TIMEOUT_MS) throw new Error('the new node has not got its share');
     const [status] = await Promise.all([statusOf(cluster), pause(LOOK_MS)]);
     const now_ms = performance.now();

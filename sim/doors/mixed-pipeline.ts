@@ -189,7 +189,7 @@ class MixedPipeline {
 
   async #staysConnected(subscriber: RespLine): Promise<boolean> {
     const { scheduler } = this.#client.world;
-    for (const end_ms = scheduler.now_ms + DISCONNECT_MS; scheduler.now_ms < end_ms; ) await this.#client.pause(100);
+    for (const end_ms = scheduler.now_ms + DISCONNECT_MS; scheduler.now_ms < end_ms;) await this.#client.pause(100);
     return !subscriber.lost;
   }
 

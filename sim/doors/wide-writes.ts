@@ -14,7 +14,7 @@ async function untilFrozen(client: ClientMachine): Promise<void> {
     machines.some(({ process }) =>
       [...(process?.cluster.host?.all() ?? [])].some((each) => each.isLeading && !each.serving),
     );
-  for (const end_ms = scheduler.now_ms + WAIT_MS; scheduler.now_ms < end_ms && !isFrozen(); )
+  for (const end_ms = scheduler.now_ms + WAIT_MS; scheduler.now_ms < end_ms && !isFrozen();)
     await client.pause(POLL_MS);
 }
 

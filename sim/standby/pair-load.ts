@@ -35,7 +35,7 @@ export class PairLoad {
   async write(goesOn: (hasSchema: boolean) => boolean): Promise<void> {
     const { prng, world } = this.#machine;
     const steps = [...(this.#workload?.schemaSteps ?? [])];
-    for (let writes = 0; this.#workload !== null && goesOn(steps.length === 0); ) {
+    for (let writes = 0; this.#workload !== null && goesOn(steps.length === 0);) {
       const step = writes % WRITES_PER_SCHEMA_STEP === 0 ? steps[0] : undefined;
       const stamp = Math.floor(world.scheduler.now_ms * 1_000);
       if (!(await this.#attempt(step?.() ?? this.#workload.write(prng.below(KEYS), stamp)))) continue;

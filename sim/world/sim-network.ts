@@ -272,7 +272,7 @@ export class StreamEnd implements Connection {
         this.#fly({ bytes: chunk, error: null, arrive_ms: 0 });
         continue;
       }
-      for (let at = 0; at < chunk.length; ) {
+      for (let at = 0; at < chunk.length;) {
         const size = 1 + this.#network.prng.below(piece_bytes);
         this.#fly({ bytes: chunk.subarray(at, at + size), error: null, arrive_ms: 0 });
         at += size;

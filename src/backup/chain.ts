@@ -160,7 +160,7 @@ export class Chain {
 
   /** Stores everything up to a moment. */
   async #reachMoment(): Promise<StoredMoment> {
-    for (let failures = 0; ; ) {
+    for (let failures = 0; ;) {
       await this.#prepare();
       const moment = await this.#findMoment();
       if (moment === null) continue;

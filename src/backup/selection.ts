@@ -15,9 +15,7 @@ import { type DatabaseMove, IN_PLACE, keyItems } from '../doors/redis/restore/ke
 import type { Stage } from './stage.ts';
 
 export type Selection =
-  | { readonly kind: 'whole' }
-  | { readonly kind: 'keyspace'; readonly name: string; readonly as: string }
-  | KeySelection;
+  { readonly kind: 'whole' } | { readonly kind: 'keyspace'; readonly name: string; readonly as: string } | KeySelection;
 
 export interface KeySelection {
   readonly kind: 'keys';

@@ -21,7 +21,7 @@ export async function pieceOfZeros(keys: number): Promise<Buffer> {
     [],
   );
   const slices: Buffer[] = [];
-  for (let from: ByteKey | null = ''; from !== null; ) {
+  for (let from: ByteKey | null = ''; from !== null;) {
     const { slice, next } = readSlice(
       new Overlay(store),
       [{ lo: slotKey(0, 0), hi: slotKey(0, 1) }],

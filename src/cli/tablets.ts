@@ -35,7 +35,7 @@ async function reshape({ options, words, print }: CommandContext): Promise<ExitC
   const client = adminClient(options);
   // A node takes a request for what has been done already as a repetition, and reports it done.
   if ((await client.status()).tablets.every(({ id }) => id !== Number(tablet))) throw gone(tablet);
-  for (let said = ''; ; ) {
+  for (let said = ''; ;) {
     const progress = await client.reshape(
       tablet,
       change as 'split' | 'merge',

@@ -28,7 +28,7 @@ async function readPieces(descriptor: number, position: number, length: number):
   spare = undefined;
   const bytes = Buffer.allocUnsafe(length);
   let filled = 0;
-  for (let isAtEnd = false; filled < length && !isAtEnd; ) {
+  for (let isAtEnd = false; filled < length && !isAtEnd;) {
     const before = (position + filled) % ALIGNMENT_BYTES;
     const end = Math.min(PIECE_BYTES, before + length - filled);
     const asked = Math.ceil(end / ALIGNMENT_BYTES) * ALIGNMENT_BYTES;

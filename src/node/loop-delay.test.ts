@@ -15,7 +15,7 @@ function rig() {
     loop.fire();
   };
   const second = (share: number): void => {
-    for (const end_ms = loop.now_ms + 1_000; loop.now_ms < end_ms; ) round(share);
+    for (const end_ms = loop.now_ms + 1_000; loop.now_ms < end_ms;) round(share);
   };
   delay.start();
   return { loop, round, second, longest_ms: () => Math.round(delay.take().max / 1e6) };

@@ -115,7 +115,7 @@ test.each([
 test('the scrub reads the device under files that are cached, and caches none that are not', async () => {
   const deviceBytes = (): number => Number(/^read_bytes: (\d+)/m.exec(readFileSync('/proc/self/io', 'latin1'))?.[1]);
   const pass = async (): Promise<void> => {
-    for (let from: string | null = ''; from !== null; ) {
+    for (let from: string | null = ''; from !== null;) {
       const part: ScrubbedPart = await store.scrub(from, 1_500_000);
       expect([part.damaged, part.unread]).toEqual([[], undefined]);
       from = part.next;

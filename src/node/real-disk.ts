@@ -87,7 +87,7 @@ export class RealDisk implements Disk {
       // Zeros are written, not only reserved: a later write into reserved blocks changes metadata and costs a journal
       // commit in its fdatasync.
       const zeros = Buffer.alloc(Math.min(FILL_BYTES, size));
-      for (let from = 0; from < size; ) {
+      for (let from = 0; from < size;) {
         const rests = freeBytes >= RESTING_FREE_BYTES_MIN && mayRest?.(from) === true;
         const length = rests ? RESTING_FILL_WRITES : FILL_WRITES;
         const starts = Array.from({ length }, (_, index) => from + index * FILL_BYTES);
@@ -158,13 +158,13 @@ export class RealDisk implements Disk {
 }
 
 async function fill(handle: fs.promises.FileHandle, zeros: Buffer, from: number, to: number): Promise<void> {
-  for (let at = from; at < to; ) at += (await handle.write(zeros, 0, to - at, at)).bytesWritten;
+  for (let at = from; at < to;) at += (await handle.write(zeros, 0, to - at, at)).bytesWritten;
 }
 
 async function writeSynced(path: string, flags: string, pieces: readonly Uint8Array[]): Promise<void> {
   const descriptor = await promisify(fs.open)(path, flags, PRIVATE);
   try {
-    for (let left = piecesAfter(pieces, 0); left.length > 0; ) {
+    for (let left = piecesAfter(pieces, 0); left.length > 0;) {
       const step = piecesUpTo(left, SYNCED_STEP_BYTES);
       const written = await new Promise<number>((resolve, reject) =>
         fs.writev(descriptor, step, (error, bytes) => (error === null ? resolve(bytes) : reject(error))),
@@ -216,7 +216,7 @@ class RealReadOnlyFile implements ReadOnlyFile {
 
   async read(position: number, length: number): Promise<Buffer> {
     const buffer = Buffer.allocUnsafe(length);
-    for (let filled = 0; filled < length; ) {
+    for (let filled = 0; filled < length;) {
       const { bytesRead } = await readLater(this.#descriptor, buffer, filled, length - filled, position + filled);
       if (bytesRead === 0) return buffer.subarray(0, filled);
       filled += bytesRead;

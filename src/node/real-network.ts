@@ -128,7 +128,7 @@ export class SocketConnection implements Connection {
   readonly #writeSlice = (): void => {
     this.#isSliceDue = false;
     if (this.#socket.destroyed) return;
-    for (let left = SLICE_BYTES; this.#slices.length > 0; ) {
+    for (let left = SLICE_BYTES; this.#slices.length > 0;) {
       const slice = this.#slices[0] as Uint8Array;
       left -= slice.length;
       if (left < 0) break;

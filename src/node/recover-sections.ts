@@ -12,7 +12,7 @@ import { GROUP_SECTION } from '../pg/group/group-record.ts';
 export const recoverSections: RecoverSections = (open, { survivors, lastSpace, lastGroup }) => {
   // A tablet may hold rows of a table that the surviving metadata never heard of. No new table must inherit them.
   const schema = open(CQL_SECTION);
-  for (let space = 0; space < lastSpace; ) space = newSpace(schema);
+  for (let space = 0; space < lastSpace;) space = newSpace(schema);
 
   recoverGroups(open(GROUP_SECTION), survivors, lastGroup);
 

@@ -245,7 +245,7 @@ export class Interaction {
       ?.split(',')
       .map(Number);
     const nodes = [...this.#nodes.values()].filter((node) => only === undefined || only.includes(node.id));
-    for (let busy = true; busy; ) {
+    for (let busy = true; busy;) {
       busy = false;
       for (const node of nodes) {
         while (node.raft.hasReady()) {

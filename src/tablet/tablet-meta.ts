@@ -144,7 +144,7 @@ export interface StoredMetas {
 export function readMetas(store: OrderedStore): StoredMetas {
   const metas = new Map<number, TabletMeta | null>();
   let witness = 0;
-  for (let from = META_LO; ; ) {
+  for (let from = META_LO; ;) {
     try {
       store.scan(from, META_HI, false, (key, value) => {
         if (key === metaKey(NO_TABLET)) witness = value.length === 8 ? value.readDoubleLE(0) : 0;

@@ -68,7 +68,7 @@ export async function headOf(handle: FileHandle, size: number): Promise<Buffer> 
 
 /** `start`: null for a pipe, which has no positions. */
 export async function* chunksOf(handle: FileHandle, start: 0 | null = 0): AsyncGenerator<Buffer> {
-  for (let done = 0; ; ) {
+  for (let done = 0; ;) {
     const position = start === null ? null : done;
     const { buffer, bytesRead } = await handle.read(Buffer.allocUnsafe(CHUNK_BYTES), 0, CHUNK_BYTES, position);
     if (bytesRead === 0) return;
@@ -95,7 +95,7 @@ async function copyOf(chunks: AsyncIterable<Buffer>): Promise<FileHandle> {
   try {
     let size = 0;
     for await (const chunk of chunks) {
-      for (const start = size; size < start + chunk.length; )
+      for (const start = size; size < start + chunk.length;)
         size += (await copy.write(chunk, size - start, null, size).catch(explainTemporary)).bytesWritten;
     }
     return copy;

@@ -214,7 +214,7 @@ describe('disks that fill up', () => {
         (await running.status()).tablets.filter(({ replicas }) => replicas.includes(small.id)).length;
       const before = await replicasOnSmall();
       // It may only have been behind with its flushes.
-      for (const end = count + 200; count < end; ) await client.send('SET', `k${count++}`, value);
+      for (const end = count + 200; count < end;) await client.send('SET', `k${count++}`, value);
       await expect.poll(replicasOnSmall).toBeLessThan(before);
       await expect.poll(isFull(running, small)).toBe(false);
       await untilReplicated(running, 60_000);
@@ -300,7 +300,7 @@ describe('data that is deleted', () => {
       /** Returns how many were written before the disk stayed full for a while: a store that is only behind catches up. */
       const fillWith = async (write: (number: number) => Promise<string>): Promise<number> => {
         let count = 0;
-        for (let refusals = 0; refusals < 15; ) {
+        for (let refusals = 0; refusals < 15;) {
           const replies = await Promise.all(Array.from({ length: 50 }, (_, at) => write(count + at)));
           if (replies.includes('OK')) count += 50;
           refusals = replies.some((reply) => reply.includes('disk is full')) ? refusals + 1 : 0;

@@ -202,7 +202,7 @@ test('a node that comes back answers nothing before it knows the schema of the c
   await client.execute('CREATE TABLE f.meanwhile (k int PRIMARY KEY)');
   const started = cluster.start(node);
   const refusals = new Set<string>();
-  for (let isAnswered = false; !isAnswered; ) {
+  for (let isAnswered = false; !isAnswered;) {
     const connection = new CqlConnection(node.host, node.ports.cql, { user: 'cassandra', password: 'cassandra' });
     try {
       const reply = await connection.send({ statement: { text: 'SELECT k FROM f.meanwhile', values: [] } });

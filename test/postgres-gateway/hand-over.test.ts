@@ -53,7 +53,7 @@ describe.skipIf(!hasPostgres)(`claimed backends${needsPostgres}`, () => {
   test('are shared when others have used it up', async () => {
     await begin('CREATE ROLE anna LOGIN');
     await served('anna');
-    for (let hasRoom = true; hasRoom; ) {
+    for (let hasRoom = true; hasRoom;) {
       const direct = new pg.Client({ host: primary.folder, user: 'anna', database: 'shop' });
       onTestFinished(() => direct.end());
       await direct.connect().catch(() => (hasRoom = false));

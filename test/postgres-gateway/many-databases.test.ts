@@ -137,7 +137,7 @@ describe.skipIf(!hasPostgres)(`many databases${needsPostgres}`, () => {
   test('a refusal of the server closes an idle connection', async () => {
     const port = doors[0]?.port ?? 0;
     for (const database of DATABASES.slice(0, 3)) await visit({ database, port });
-    for (let hasRoom = true; hasRoom; )
+    for (let hasRoom = true; hasRoom;)
       await open({ host: primary.folder, database: 'postgres' }).catch(() => (hasRoom = false));
     await visit({ database: DATABASES[3], port });
   });

@@ -84,7 +84,7 @@ export async function cqlSurface(): Promise<Surface> {
 
 /** Answers come as frames, and in segments after the one to STARTUP of version 5. */
 function objectionToFrames(received: Buffer): string {
-  for (let at = 0; at < received.length; ) {
+  for (let at = 0; at < received.length;) {
     const first = received[at] as number;
     if (first < VERSION_OF_ANSWERS + 3 || first > VERSION_OF_ANSWERS + 5) {
       // What a segment holds is short, so it stands there as it is.

@@ -36,7 +36,7 @@ export async function redisSurface(options: Partial<RedisDoorOptions> = {}): Pro
     },
     turn: () => new Promise((resolve) => setImmediate(resolve)),
     objection: (received) => {
-      for (let at = 0; at < received.length; ) {
+      for (let at = 0; at < received.length;) {
         const end = skipReply(received, at);
         if (end > received.length) return 'a reply is cut off';
         const reply = received.toString('latin1', at, end);

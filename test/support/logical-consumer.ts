@@ -29,7 +29,7 @@ export async function useLogicalDecoding(cluster: Cluster): Promise<ClusterNode>
   const voters = cluster.nodes.filter(({ id }) => servers.some(({ node }) => node === id));
   const levelOf = (node: ClusterNode) => askServer(node, 'SHOW wal_level').catch(() => null);
   // A node that is killed at once may start its server before it has the setting again.
-  for (let stale = voters; stale.length > 0; ) {
+  for (let stale = voters; stale.length > 0;) {
     await Promise.all(stale.map((node) => cluster.kill(node)));
     await Promise.all(stale.map((node) => cluster.start(node)));
     await vi.waitUntil(async () => !(await Promise.all(voters.map(levelOf))).includes(null), { timeout: 120_000 });

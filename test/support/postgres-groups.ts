@@ -94,7 +94,7 @@ export class BankAndList {
   /** At full pace, which stays. */
   async more(count: number): Promise<void> {
     this.isSlow = false;
-    for (const goal = this.#acknowledged.length + count; this.#acknowledged.length < goal; ) await pause(5);
+    for (const goal = this.#acknowledged.length + count; this.#acknowledged.length < goal;) await pause(5);
   }
 
   /** Resolves with all that was wrong. */

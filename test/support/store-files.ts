@@ -19,12 +19,7 @@ export function digestsOf(folder: string): Record<string, string> {
 }
 
 type Fault =
-  | 'KILL_AT_CHANGE'
-  | 'UNREADABLE_LMDB'
-  | 'FREE_BYTES'
-  | 'FULL_UNTIL_FREED'
-  | 'WITHOUT_LMDB'
-  | 'NO_SORTED_FILES';
+  'KILL_AT_CHANGE' | 'UNREADABLE_LMDB' | 'FREE_BYTES' | 'FULL_UNTIL_FREED' | 'WITHOUT_LMDB' | 'NO_SORTED_FILES';
 
 /** The environment of a command with these faults (conversion-faults.cjs). */
 export function withFaults(faults: Partial<Record<Fault, string | number>>): Record<string, string> {

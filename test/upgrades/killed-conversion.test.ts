@@ -81,7 +81,7 @@ describe.skipIf(!hasRelease)(`older releases and this build lose nothing${needsR
     const original = `${node.data}.original`;
     copy(node.data, original);
     const closed: boolean[] = [];
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       copy(original, node.data);
       const env = withFaults({ KILL_AT_CHANGE: closed.length + 1 });
       const killed = node.start({ ...HELD, env });
@@ -102,7 +102,7 @@ describe.skipIf(!hasRelease)(`older releases and this build lose nothing${needsR
     const original = `${node.data}.original`;
     copy(node.data, original);
     const closed: boolean[] = [];
-    for (let isDone = false; !isDone; ) {
+    for (let isDone = false; !isDone;) {
       copy(original, node.data);
       const env = withFaults({ KILL_AT_CHANGE: closed.length + 1 });
       isDone = (await node.offline(['downgrade'], { env })).signal === null;

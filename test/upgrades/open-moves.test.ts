@@ -38,7 +38,7 @@ function redisAt({ host, ports }: NodeAddress) {
 
 async function write(node: NodeAddress, bytes: number): Promise<void> {
   const client = redisAt(node);
-  for (const keys = keysOf(bytes); keys.length > 0; ) {
+  for (const keys = keysOf(bytes); keys.length > 0;) {
     const replies = await Promise.all(keys.splice(0, 64).map((key) => client.send('SET', `key:${key}`, valueAt(key))));
     expect(new Set(replies.map(String))).toEqual(new Set(['OK']));
   }

@@ -21,7 +21,7 @@ export function placeOf(door: DoorName, verb: string, database: string): string 
 function fromFirstWord(text: string, doCommentsNest: boolean): string {
   const blank = /[\s;]+|(?:--|\/\/)[^\r\n]*/y;
   let at = 0;
-  for (let depth = 0; at < text.length; ) {
+  for (let depth = 0; at < text.length;) {
     blank.lastIndex = at;
     if (text.startsWith('/*', at) && (depth === 0 || doCommentsNest)) {
       depth += 1;

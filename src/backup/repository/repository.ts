@@ -183,7 +183,7 @@ async function lineageOf(files: Files, last: SealRef, known: readonly Seal[]): P
   };
   await inBatches(unknown, readAhead, SEAL_READS_MAX);
   const lineage: Seal[] = [];
-  for (let name: string | null = last.name; name !== null; ) {
+  for (let name: string | null = last.name; name !== null;) {
     const seal: Seal = byName.get(name) ?? (await readSeal(files, name));
     lineage.push(seal);
     name = seal.parent;

@@ -13,7 +13,7 @@ const GALLOP = 4;
 export async function tailOf(files: Files, chain: string, reached: number): Promise<SealRef[]> {
   let tail: SealRef[] = [];
   let [found, absent] = [0, Number.POSITIVE_INFINITY];
-  for (let from = reached < PAGE_SEALS / 2 ? 1 : reached - FORK_SEALS; ; ) {
+  for (let from = reached < PAGE_SEALS / 2 ? 1 : reached - FORK_SEALS; ;) {
     const { seals, isLast } = await files.page(chain, from, PAGE_SEALS);
     if (seals.length === 0) absent = from;
     else {

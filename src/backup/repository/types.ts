@@ -19,10 +19,7 @@ export interface RepositoryOptions {
 
 export type S3Options = S3Server & S3Access;
 export type S3Access =
-  | S3Keys
-  | { readonly credentialsFile: string }
-  | { readonly credentialsCommand: string }
-  | WebIdentity;
+  S3Keys | { readonly credentialsFile: string } | { readonly credentialsCommand: string } | WebIdentity;
 
 export interface S3Keys {
   readonly accessKey: string;

@@ -17,7 +17,7 @@ export function askSql<Name extends keyof Calls>(
 /** A new base backup of the primary. Throws NOT_FOUND when it is broken off. */
 export async function* basePieces(cluster: Asker, signal: AbortSignal): AsyncGenerator<Answer<BasePiece>> {
   const id = randomUUID();
-  for (let index = 0; ; ) {
+  for (let index = 0; ;) {
     signal.throwIfAborted();
     const { result, data } = await askSql(cluster, 'sql-base', { id, index });
     if (result === null) continue;

@@ -120,7 +120,7 @@ export class PostgresFollower implements SqlFollower {
     if (hasBase)
       await askAll(0n, (where) => askSql(link, 'sql-feed-begin', { group, base, copy, bytes, version }, where));
     const batches = this.#read(pieces);
-    for (let next = await batches.next(); !next.done; ) {
+    for (let next = await batches.next(); !next.done;) {
       const { content, data } = next.value;
       const end = !hasBase && 'lsn' in content ? BigInt(content.lsn) + BigInt(data.length) : 0n;
       [next] = await Promise.all([batches.next(), put(end, content, data)]);
@@ -137,7 +137,7 @@ export class PostgresFollower implements SqlFollower {
 
   /** A backlog has a small piece of log for each second, so those that adjoin are read together and sent as one. */
   async *#read(pieces: readonly Piece[]): AsyncGenerator<{ content: Content; data: Buffer }> {
-    for (let at = 0; at < pieces.length; ) {
+    for (let at = 0; at < pieces.length;) {
       const first = pieces[at] as Piece;
       const batch = [first];
       for (const next of pieces.slice(at + 1, at + READS_MAX)) {

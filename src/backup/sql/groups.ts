@@ -31,7 +31,7 @@ export class PostgresCapture implements SqlCapture {
   async prepare(mayCopyBase = true): Promise<void> {
     const { link, signal } = this.#options;
     // A move may have gone on while bases were copied.
-    for (let prepared = ''; ; ) {
+    for (let prepared = ''; ;) {
       const { groups, isSplitting } = await groupsOf(link);
       if (isSplitting) await pause(LOOK_MS, null, { signal });
       else if (String(groups) === prepared) return;

@@ -173,7 +173,7 @@ export class TargetFeed implements Feed {
   async #path(from: SealRef, to: SealRef, listed: readonly SealRef[]): Promise<Seal[] | null> {
     const left = new Set(listed.map(({ name }) => name));
     const path: Seal[] = [];
-    for (let name: string | null = to.name; name !== from.name; ) {
+    for (let name: string | null = to.name; name !== from.name;) {
       if (name === null || !left.delete(name)) return null;
       const seal: Seal | null = await this.#read(name);
       if (seal === null) return null;

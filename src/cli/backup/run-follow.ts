@@ -59,7 +59,7 @@ async function follow({ argument, options, print }: CommandContext): Promise<voi
   };
   const history = () => notes.history();
   await notes.note('started');
-  for (let hasOpened = false; !signal.aborted; ) {
+  for (let hasOpened = false; !signal.aborted;) {
     try {
       const repository = await openRepository(target, { create: true, history, onSilence: onFailure });
       hasOpened = true;

@@ -6,8 +6,7 @@ export type CqlValue = string | number | boolean | null | readonly CqlValue[];
 
 /** `list` is a set, too. */
 export type CqlType =
-  | { readonly kind: 'text' | 'int' | 'bigint' | 'boolean' }
-  | { readonly kind: 'list'; readonly element: CqlType };
+  { readonly kind: 'text' | 'int' | 'bigint' | 'boolean' } | { readonly kind: 'list'; readonly element: CqlType };
 
 export interface CqlColumn {
   readonly name: string;

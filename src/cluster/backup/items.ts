@@ -37,7 +37,7 @@ export function encodeItems(items: readonly Item[]): Buffer {
 
 export function decodeItems(bytes: Buffer): Item[] {
   const items: Item[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const keyAt = at + HEADER_BYTES;
     if (keyAt > bytes.length) throw malformed('an item is cut off');
     const valueAt = keyAt + bytes.readUInt32BE(at + 2);
@@ -55,7 +55,7 @@ export function decodeItems(bytes: Buffer): Item[] {
 
 /** A scan that can be interrupted, of a state that does not change. */
 export function* entriesIn(state: Pick<Transaction, 'scan'>, lo: ByteKey, hi: ByteKey): Generator<[ByteKey, Buffer]> {
-  for (let from = lo; from < hi; ) {
+  for (let from = lo; from < hi;) {
     const page: [ByteKey, Buffer][] = [];
     let bytes = 0;
     let next = hi;

@@ -71,7 +71,7 @@ export function* writeBatchesOf(piece: Buffer, content: KeyFinder): Generator<Bu
 
 /** A write batch, a slice, or the tablet whose base begins. Throws `DamagedError`. */
 export function* recordsOf(piece: Buffer): Generator<Buffer | SliceRecord | TabletSpan> {
-  for (let at = 0; at < piece.length; ) {
+  for (let at = 0; at < piece.length;) {
     const kind = piece[at];
     const from = at + HEADER_BYTES;
     at = from > piece.length ? from : from + piece.readUInt32BE(at + 1);

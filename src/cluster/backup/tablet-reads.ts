@@ -129,7 +129,7 @@ function readLog(node: BackupNode, logs: LogKeeper, { after, through, bytes_max 
   const end = through ?? log.appliedIndex;
   const batches: Uint8Array[] = [];
   let { index } = after;
-  for (let bytes = 0; index < end && bytes < bytes_max; ) {
+  for (let bytes = 0; index < end && bytes < bytes_max;) {
     index += 1;
     const { type, data }: Entry = log.entryAt(index);
     // Receipts are of use only to the running cluster.
@@ -148,7 +148,7 @@ async function readBase(node: BackupNode, request: BaseRequest): Promise<Answer<
   const isSliced = request.takesSlices === true && tablet !== METADATA_TABLET;
   const parts: Buffer[] = [];
   let next: ByteKey | null = String(from);
-  for (let bytes = 0; next !== null && parts.length < PARTS_MAX && bytes < PARTS_MAX * SNAPSHOT_CHUNK_BYTES; ) {
+  for (let bytes = 0; next !== null && parts.length < PARTS_MAX && bytes < PARTS_MAX * SNAPSHOT_CHUNK_BYTES;) {
     const lo: ByteKey = next;
     const part: Part = await withoutStalls(overlay.coldReads, (waits) =>
       readPart(replicaAt(node, tablet, start.index), lo, waits, isSliced ? asSlice : asBatch),

@@ -208,11 +208,7 @@ describe('the protocol of extending and withdrawing, all interleavings', () => {
 
   /** Ways to get it wrong, each of which the search must notice. */
   type Fault =
-    | 'none'
-    | 'extends by a plain store'
-    | 'does not look again'
-    | 'does not withdraw'
-    | 'withdraws by a plain store';
+    'none' | 'extends by a plain store' | 'does not look again' | 'does not withdraw' | 'withdraws by a plain store';
 
   const workerTimes = [
     [9, 9],

@@ -143,7 +143,7 @@ export class Balance {
     let takers = nodes.filter((node) => this.#draft.conditions.isFit(node) && !this.#draft.isBusy(node));
     let givers: NodeId[] = [];
     // Weights change only by a move.
-    for (let hasTaken = true; takers.length > 0; ) {
+    for (let hasTaken = true; takers.length > 0;) {
       if (hasTaken) {
         takers.sort(byWeight);
         givers = nodes.toSorted((a, b) => byWeight(b, a));

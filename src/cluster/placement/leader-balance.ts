@@ -94,7 +94,7 @@ function shortestChain(
   loadOf: LoadOf,
 ): Chain | undefined {
   const reached = new Set([from]);
-  for (let ends: [NodeId, readonly Handover[]][] = [[from, []]]; ends.length > 0; ) {
+  for (let ends: [NodeId, readonly Handover[]][] = [[from, []]]; ends.length > 0;) {
     const longer: [NodeId, Chain][] = [];
     for (const [end, chain] of ends) {
       for (const [next, handover] of ways.get(end) ?? []) {

@@ -138,7 +138,7 @@ export class Attempt {
   async #prepare(tablet: TabletId, leader: NodeId): Promise<void> {
     const { clock, rpc, metadata } = this.#options;
     let lagging: Slow = { slow: [] };
-    for (let since_ms = clock.monotonic_ms(); clock.monotonic_ms() - since_ms < LAG_TIMEOUT_MS; ) {
+    for (let since_ms = clock.monotonic_ms(); clock.monotonic_ms() - since_ms < LAG_TIMEOUT_MS;) {
       this.#recordsAtRest(metadata.state);
       const preparation = await rpc.call(leader, PREPARE, this.#request(tablet), PREPARE_TIMEOUT_MS);
       if (preparation === null) throw notNow(`the leader of tablet ${tablet} has changed`);

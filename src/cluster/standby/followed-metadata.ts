@@ -67,7 +67,7 @@ export function applyCatalogChunks(transaction: Transaction, step: number): bool
       versions.set(name, 0);
     }
   };
-  for (const queue = new ChunkQueue(transaction, CATALOG); queue.has(step); )
+  for (const queue = new ChunkQueue(transaction, CATALOG); queue.has(step);)
     replay(transaction, queue.take(), clear, write);
   // Tablets name versions that their leader must have, and nodes notice a change only by a version that they have not seen.
   for (const [name, version] of versions)

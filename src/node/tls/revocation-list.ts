@@ -98,7 +98,7 @@ function partsOf(field: Field | undefined): Field[] {
 /** Each is a tag, a length and a body. A length from 128 on is preceded by 128 + the count of its bytes. */
 function fieldsOf(bytes: Buffer): Field[] {
   const fields: Field[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const first = bytes[at + 1] ?? 0;
     const count = first < 0x80 ? 0 : first - 0x80;
     const start = at + 2 + count;

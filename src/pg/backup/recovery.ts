@@ -161,7 +161,7 @@ export class Recovery {
 
   async #writeLog(from: bigint, data: Buffer): Promise<void> {
     const { server } = this.#plan;
-    for (let at = 0; at < data.length; ) {
+    for (let at = 0; at < data.length;) {
       const lsn = from + BigInt(at);
       const offset = Number(lsn - segmentStart(lsn, server.segmentBytes));
       this.#segments.add(lsn - BigInt(offset));

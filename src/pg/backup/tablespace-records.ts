@@ -24,7 +24,7 @@ export function emptyTablespaceLocations(log: Buffer, end: number): boolean {
   let isChanged = false;
   for (let page = 0; page < end; page += PAGE_BYTES) {
     const rest = log.readUInt16LE(page + 2) & PAGE_HEADER.continues ? log.readUInt32LE(page + 16) : 0;
-    for (let at = page + headerBytes(log, page) + aligned(rest); at < page + PAGE_BYTES; ) {
+    for (let at = page + headerBytes(log, page) + aligned(rest); at < page + PAGE_BYTES;) {
       const length = log.readUInt32LE(at);
       if (length < RECORD_HEADER_BYTES) break;
       const inPage = Math.min(length, page + PAGE_BYTES - at);

@@ -27,14 +27,7 @@ export interface DatabaseEntry {
 }
 
 export type MovePhase =
-  | 'copying'
-  | 'holding'
-  | 'splitting'
-  | 'opening'
-  | 'cleaning'
-  | 'done'
-  | 'releasing'
-  | 'cancelled';
+  'copying' | 'holding' | 'splitting' | 'opening' | 'cleaning' | 'done' | 'releasing' | 'cancelled';
 
 export interface Move {
   readonly database: string;

@@ -9,7 +9,7 @@ import { cancelMove, giveToNewGroup } from './move-rules.ts';
 
 /** `lastGroup`: the highest that a survivor has a folder of, which may be all that is left of a database. */
 export function recoverGroups(records: CatalogRecords, survivors: readonly NodeId[], lastGroup = FIRST_GROUP): void {
-  for (let id = FIRST_GROUP; id < lastGroup; ) id = nextGroupId(records);
+  for (let id = FIRST_GROUP; id < lastGroup;) id = nextGroupId(records);
   const survives = (id: number): boolean => {
     const record = readGroup(records, id);
     return record !== null && survivingServers(record, survivors).length > 0;

@@ -78,7 +78,7 @@ export class StagedLog {
 
   #spans(from: bigint, to: bigint): { path: string; offset: number; at: bigint; bytes: number }[] {
     const spans = [];
-    for (let at = from; at < to; ) {
+    for (let at = from; at < to;) {
       const first = segmentStart(at, FILE_BYTES);
       const offset = Number(at - first);
       const bytes = Math.min(FILE_BYTES - offset, Number(to - at));
@@ -99,7 +99,7 @@ export async function readAt(path: string, offset: number, bytes: number): Promi
 async function writeAt(path: string, data: Buffer, offset: number): Promise<void> {
   const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
   try {
-    for (let at = 0; at < data.length; ) at += (await file.write(data, at, data.length - at, offset + at)).bytesWritten;
+    for (let at = 0; at < data.length;) at += (await file.write(data, at, data.length - at, offset + at)).bytesWritten;
     await file.datasync();
   } finally {
     await file.close();

@@ -69,7 +69,7 @@ export class Multiplexer {
     const chunk = this.#cutHeader === null ? arrived : Buffer.concat([this.#cutHeader, arrived]);
     this.#cutHeader = null;
     this.arrivals += 1;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#dataLeft_bytes > 0) {
         const end = Math.min(chunk.length, at + this.#dataLeft_bytes);
         this.#dataLeft_bytes -= end - at;
@@ -98,7 +98,7 @@ export class Multiplexer {
   // --- for channels
 
   sendData(id: number, bytes: Uint8Array): void {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       this.#makeRoom();
       const length = Math.min(bytes.length - at, OUTPUT_BYTES - this.#outputEnd - HEADER_BYTES);
       this.#header(id, Kind.data, length);

@@ -38,7 +38,7 @@ export class FileWriter {
   }
 
   async append(bytes: Buffer): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const copied = bytes.copy(this.#chunk, this.#filled, at);
       assert(copied > 0, 'a file is no longer than announced');
       at += copied;
@@ -78,7 +78,7 @@ export class FileWriter {
       const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
       try {
         if (position === 0 && this.#owner !== null) await file.chown(this.#owner.uid, this.#owner.gid);
-        for (let at = 0; at < chunk.length; ) {
+        for (let at = 0; at < chunk.length;) {
           at += (await file.write(chunk, at, chunk.length - at, position + at)).bytesWritten;
         }
         if (position > 0 && (position + chunk.length) % SYNC_BYTES === 0) await file.datasync();

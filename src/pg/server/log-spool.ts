@@ -58,7 +58,7 @@ export class LogSpool {
 
   /** One call at a time. */
   async append(bytes: Buffer): Promise<void> {
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const copied = bytes.copy(this.#segment, this.#filled, at);
       at += copied;
       this.#filled += copied;
@@ -81,7 +81,7 @@ export class LogSpool {
   /** For a server that runs: the segments that are whole at the call. */
   async deliverWhole(logFolder: string, signal: AbortSignal): Promise<void> {
     if (!this.hasWholeSegment) return;
-    for (const current = this.#current; this.#first < current; ) {
+    for (const current = this.#current; this.#first < current;) {
       signal.throwIfAborted();
       const file = await open(this.#pathIn(this.#options.folder, this.#first), 'r+');
       await file.sync().finally(() => file.close());
@@ -113,7 +113,7 @@ export class LogSpool {
     const file = await open(path, 'w', 0o600);
     try {
       // `writeFile` takes a turn of a busy event loop for each 512 KiB.
-      for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
+      for (let at = 0; at < bytes.length;) at += (await file.write(bytes, at)).bytesWritten;
       if (user !== null) await file.chown(user.uid, user.gid);
     } finally {
       await file.close();

@@ -41,7 +41,7 @@ export class TarReader {
   }
 
   async write(piece: Buffer): Promise<void> {
-    for (let at = 0; at < piece.length; ) {
+    for (let at = 0; at < piece.length;) {
       const length = await this.#some(piece.subarray(at));
       at += length;
     }

@@ -120,7 +120,7 @@ async function progressOf(files: StoreFiles): Promise<Progress | null> {
 /** Each step has the whole patience for reads that fail: the node's start has it only once, however long the conversion takes. */
 async function patiently(options: ConversionOptions, from: Progress, later: LaterWrites | null): Promise<Progress> {
   const { clock, beforeStep } = options;
-  for (let until_ms: number | undefined; ; ) {
+  for (let until_ms: number | undefined; ;) {
     beforeStep(Math.floor(100 * shareOf(from)));
     try {
       return await withLmdbFile(options, (file) => step(options, file, from, later));

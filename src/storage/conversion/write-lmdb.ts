@@ -115,7 +115,7 @@ async function fill(lmdb: LmdbLibrary, folder: string, store: OrderedStore): Pro
     return next;
   };
   try {
-    for (let from = ''; from !== END; ) from = database.transactionSync(() => putFrom(from));
+    for (let from = ''; from !== END;) from = database.transactionSync(() => putFrom(from));
   } finally {
     await database.close();
   }

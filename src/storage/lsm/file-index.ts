@@ -93,7 +93,7 @@ export class FileIndex {
 
   #pageFrom(key: KeyBytes): number {
     let page = 0;
-    for (let end = this.#rowPages; page < end; ) {
+    for (let end = this.#rowPages; page < end;) {
       const middle = (page + end) >>> 1;
       if (key.compare(this.#fences, this.#fenceEnd(middle - 1), this.#fenceEnd(middle)) > 0) page = middle + 1;
       else end = middle;

@@ -80,7 +80,7 @@ export class FlushedFile {
     const { deleted } = this.#open().index;
     const ranges = [...deleted];
     const unsearched: KeyRange[] = [];
-    for (let key = this.#keyFrom(''); key !== null; ) {
+    for (let key = this.#keyFrom(''); key !== null;) {
       const stripe = stripeAt(state.stripes, key);
       const range: KeyRange = { lo: key, hi: stripe.hi };
       ranges.push(range);
@@ -124,7 +124,7 @@ export class FlushedFile {
   async #findReplaced({ lo, hi }: KeyRange): Promise<Replacement[]> {
     const { coldReads } = this.#ground;
     const found: Replacement[] = [];
-    for (let key: ByteKey | null = lo; key !== null && key < hi; ) {
+    for (let key: ByteKey | null = lo; key !== null && key < hi;) {
       const own: ByteKey = key;
       const ownBytes = valueBytesOf(this.#open().index, own);
       const { bytes, next } = await withoutStalls(coldReads, () => this.#lookBelow(own, ownBytes));

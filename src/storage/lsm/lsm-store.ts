@@ -160,7 +160,7 @@ export class LsmStore implements OrderedStore {
   }
 
   async #check(): Promise<void> {
-    for (let from: ByteKey | null = ''; from !== null; ) {
+    for (let from: ByteKey | null = ''; from !== null;) {
       const { next, damaged, unread = [] }: ScrubbedPart = await this.#checkPart(from);
       this.damaged = this.damaged.concat(damaged, this.#options.isCheckFinal ? unread : []);
       this.isUnchecked ||= unread.length > 0;

@@ -102,7 +102,7 @@ function runsOf(stripes: readonly Stripe[]): readonly Run[] {
 
 function writeRuns(out: FieldWriter, { lo, hi, runs }: Stripe, old: readonly Run[]): void {
   out.number(runs.length);
-  for (let at = 0; at < runs.length; ) {
+  for (let at = 0; at < runs.length;) {
     const run = runs[at] as Run;
     const from = old.indexOf(run);
     let kept = 0;
@@ -157,7 +157,7 @@ export class EditReader implements Contents {
 
   #runs(fields: FieldReader, lo: ByteKey, hi: ByteKey, old: readonly Run[]): Run[] {
     const runs = new Array<Run>(fields.number());
-    for (let at = 0; at < runs.length; ) {
+    for (let at = 0; at < runs.length;) {
       const kept = fields.number();
       if (kept === NEW_RUN) runs[at++] = readRunBody(fields, fields.text() || lo, fields.text() || hi, this.#files);
       else {

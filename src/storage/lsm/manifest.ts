@@ -81,7 +81,7 @@ class ListEncoder<Item> {
   encode(items: readonly Item[]): Buffer[] {
     const stretches: Stretch<Item>[] = [];
     let from = 0;
-    for (let at = 0; at < items.length; ) {
+    for (let at = 0; at < items.length;) {
       const known = this.#known.get(items[at] as Item);
       // A few new items take their neighbours along, or the stretches would become ever shorter.
       const mayKeep = at === from || isLong(at - from);

@@ -71,7 +71,7 @@ export class StoreSize {
   /** As `OrderedStore.findRanges`. Each call of `rangesIn` is shown some more of the keys. */
   async findRanges(rangesIn: RangesIn): Promise<KeyRange[] | null> {
     const all: KeyRange[] = [];
-    for (let from: ByteKey | null = ''; from !== null; ) {
+    for (let from: ByteKey | null = ''; from !== null;) {
       while (this.#work >= STRETCH_WORK) await this.#rest();
       const start: ByteKey = from;
       const { ranges, next } = await withoutStalls(this.#options.coldReads, () => this.#rangesFrom(start, rangesIn));
@@ -116,7 +116,7 @@ export class StoreSize {
     let exactBytes = 0;
     let sampledBytes = 0;
     for (const range of ranges) {
-      for (let { lo } = range; lo < range.hi && lo < RECORDS_FIRST; ) {
+      for (let { lo } = range; lo < range.hi && lo < RECORDS_FIRST;) {
         while (this.#work >= STRETCH_WORK) await this.#rest();
         const rest = { lo, hi: range.hi };
         const exactBytesMax = exactBytes < FEW_PARTS_BYTES ? EXACT_BYTES_MAX.few : EXACT_BYTES_MAX.many;

@@ -90,7 +90,7 @@ export class OrderedCells<Cell extends Keyed> {
 
   /** Takes the settled cells of [lo, hi) out, and visits them. */
   remove(lo: ByteKey, hi: ByteKey, visit: (cell: Cell) => void): void {
-    for (let at = this.#chunkFor(lo); at < this.#chunks.length; ) {
+    for (let at = this.#chunkFor(lo); at < this.#chunks.length;) {
       const chunk = this.#chunks[at] as Cell[];
       if ((chunk[0] as Cell).key >= hi) return;
       const from = lowerBound(chunk, lo);

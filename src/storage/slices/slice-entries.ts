@@ -70,7 +70,7 @@ function visitEntries(stored: Buffer, salt: number, position: number, shown: Key
   const place = decoded.add(staged, salt, position);
   if (place === NOT_CACHED) throw notASlice('a block has a wrong checksum');
   if (visitor.takeBlock !== undefined && isTakenWhole(place, stored, shown, visitor)) return;
-  for (reader.open(decoded, place); reader.at < reader.end; ) {
+  for (reader.open(decoded, place); reader.at < reader.end;) {
     readEntry();
     const key = lastKey();
     if (rangeWith(shown, key) !== undefined)

@@ -65,7 +65,7 @@ function apply(overlay: Overlay, { ranges = [], entries = [] }: Write): void {
 
 function slicesOf(overlay: Overlay, ranges: readonly KeyRange[] = [KEYS], limits = LIMITS): Buffer[] {
   const slices: Buffer[] = [];
-  for (let from: string | null = ''; from !== null; ) {
+  for (let from: string | null = ''; from !== null;) {
     const { slice, next } = readSlice(overlay, ranges, from, limits);
     slices.push(slice);
     from = next;

@@ -109,7 +109,7 @@ export async function copyState(
 ): Promise<void> {
   const { state } = source;
   for (const { lo, hi } of ranges) {
-    for (let next: string | undefined = lo; next !== undefined; ) {
+    for (let next: string | undefined = lo; next !== undefined;) {
       const from: string = next;
       const piece: StoreChange[] = [];
       let bytes = 0;

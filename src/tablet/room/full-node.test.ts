@@ -380,7 +380,7 @@ it('a removal that is too large for the full followers makes way for a smaller o
   const rig = new Rig(3);
   const leader = await withFilledDisks(rig, [2, 3]);
   const { term } = leader.tablet.raft;
-  for (let outcome: Outcome | null = null; outcome !== Outcome.unknown; ) {
+  for (let outcome: Outcome | null = null; outcome !== Outcome.unknown;) {
     expect(leader.tablet.raft.term).toBeLessThan(term + 4);
     const large = new Probe((transaction) => {
       for (let n = 0; n < 700; n++) transaction.delete('k'.repeat(100) + n);

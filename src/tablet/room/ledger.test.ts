@@ -33,7 +33,7 @@ async function alone(segmentBytes = SEGMENT_BYTES) {
 
 /** The clock all but stands still, as it seems to for an event loop under load. */
 async function burst(rig: Rig, station: Station): Promise<number> {
-  for (let count = 0; ; ) {
+  for (let count = 0; ;) {
     const write = put(`k${count}`, VALUE);
     station.tablet.submit(write);
     while (write.outcome === null) {

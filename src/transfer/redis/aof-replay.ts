@@ -154,7 +154,7 @@ export class AofReplay {
 
 /** Redis has logged only the first of an entry's repeats, so IDMP has nothing left to decide. */
 function withoutProducer(request: Request): Request {
-  for (let at = 2; at < request.count; ) {
+  for (let at = 2; at < request.count;) {
     const word = request.word(at);
     if (word.startsWith('IDMP')) return Request.from(request.rest(0).toSpliced(at, XADD_WIDTHS.get(word) ?? 0));
     if (word === 'MAXLEN' || word === 'MINID')

@@ -77,7 +77,7 @@ export class CopiedKeys {
 
   /** Keys may come and go between the pages. */
   *pages(database: number): Generator<CopiedKey[]> {
-    for (let from = SPACE; ; ) {
+    for (let from = SPACE; ;) {
       const page: CopiedKey[] = [];
       this.#scratch.part(database).scan(from, AFTER_ALL, false, (name, value) => {
         from = `${name}\0`;

@@ -42,7 +42,7 @@ export async function isOfStandalone(file: FileHandle): Promise<boolean> {
 function lacksSlots(head: Buffer): boolean {
   const version = readFileVersion(head.subarray(0, HEADER_BYTES));
   if (version < FIRST_VERSION_WITH_SLOTS) return false;
-  for (let bytes = head.subarray(HEADER_BYTES); bytes[0] !== SLOT_MARK; ) {
+  for (let bytes = head.subarray(HEADER_BYTES); bytes[0] !== SLOT_MARK;) {
     const { record, size } = readRecord(bytes, version);
     if (record.type === 'key' || record.type === 'foreign') return true;
     if (record.type === 'end' || (record.type === 'hint' && bytes.subarray(0, size).includes(SLOT_FIELD))) break;

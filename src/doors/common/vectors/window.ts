@@ -43,7 +43,7 @@ export class Window {
     this.#target = target;
     const cache = VectorCache.of(transaction, source);
     let { lo } = range;
-    for (let spent = 0, start = 0; lo < range.hi && spent < PIECE_WORK.value; ) {
+    for (let spent = 0, start = 0; lo < range.hi && spent < PIECE_WORK.value;) {
       const { block, hi, work } = cache.read(transaction, { lo, hi: range.hi });
       if (scratch.length < start + block.length) scratch = new Float64Array(2 * (start + block.length));
       block.vectors.bounds(target, scratch, start);

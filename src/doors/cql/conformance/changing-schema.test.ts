@@ -82,7 +82,7 @@ it('rows that IN names come in their order, and page by page, when a type has go
   const rows = ['= 1 | 1', '= 1 | 2', '= null | 1', '= null | 2'];
   expect((await client.query(query)).slice(1)).toEqual(rows);
   const pages: string[] = [];
-  for (let state: Page['pagingState'] = null; ; ) {
+  for (let state: Page['pagingState'] = null; ;) {
     const page = await client.page(query, 1, state);
     pages.push(...page.lines.slice(1));
     state = page.pagingState;

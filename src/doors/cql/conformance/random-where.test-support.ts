@@ -63,7 +63,7 @@ export class RandomTable {
     if (prng.chance(0.9))
       relations.push(...this.partition.filter(() => prng.chance(0.95)).map((column) => this.#exact(column)));
     if (prng.chance(0.1)) relations.push(this.#token());
-    for (let at = 0; at < this.clustering.length && prng.chance(0.85); ) {
+    for (let at = 0; at < this.clustering.length && prng.chance(0.85);) {
       const width = prng.chance(0.5) ? 1 : 1 + prng.below(this.clustering.length - at);
       relations.push(this.#clustering(this.clustering.slice(at, at + width)));
       // Now and then a column is left out, or restricted twice.

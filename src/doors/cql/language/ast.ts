@@ -21,14 +21,7 @@ export interface QualifiedName {
 // Types
 
 export type TypeSyntax =
-  | NativeType
-  | CollectionType
-  | MapType
-  | TupleType
-  | VectorType
-  | FrozenType
-  | UserType
-  | CustomType;
+  NativeType | CollectionType | MapType | TupleType | VectorType | FrozenType | UserType | CustomType;
 
 export const NATIVE_TYPE_NAMES = [
   'ascii',

@@ -328,7 +328,7 @@ export class Tokens {
   #lineComment(at: number): number {
     const text = this.text;
     let end = at + 2;
-    for (let code = text.charCodeAt(end); end < text.length && code !== 0x0a && code !== 0x0d; ) {
+    for (let code = text.charCodeAt(end); end < text.length && code !== 0x0a && code !== 0x0d;) {
       code = text.charCodeAt(++end);
     }
     return end;

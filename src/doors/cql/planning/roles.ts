@@ -35,14 +35,7 @@ import { resourcePath, resourceText } from './authorization.ts';
 import { ResultWriter } from './result-writer.ts';
 
 type RoleStatement =
-  | CreateRole
-  | AlterRole
-  | DropRole
-  | GrantRole
-  | ListRoles
-  | ListUsers
-  | GrantPermissions
-  | ListPermissions;
+  CreateRole | AlterRole | DropRole | GrantRole | ListRoles | ListUsers | GrantPermissions | ListPermissions;
 
 interface RoleContext {
   readonly access: AccessControl;

@@ -22,7 +22,7 @@ function readLikeDrivers(segments: readonly Buffer[], compressed: boolean): Buff
     expect(segment.end).toBe(bytes.length);
     if (segment.selfContained) {
       expect(parts).toEqual([]);
-      for (let at = 0; at < segment.payload.length; ) {
+      for (let at = 0; at < segment.payload.length;) {
         const end = at + 9 + segment.payload.readInt32BE(at + 5);
         messages.push(segment.payload.subarray(at, end));
         at = end;

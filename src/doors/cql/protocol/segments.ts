@@ -38,7 +38,7 @@ function payloadCrc(payload: Buffer): number {
 export function encodeSegments(messages: Buffer, compressed: boolean): Buffer[] {
   const segments: Buffer[] = [];
   let start = 0;
-  for (let at = 0; at < messages.length; ) {
+  for (let at = 0; at < messages.length;) {
     const end = at + MESSAGE_HEADER_BYTES + messages.readInt32BE(at + MESSAGE_LENGTH_AT);
     if (end - start > SEGMENT_PAYLOAD_MAX && start < at) {
       segments.push(encodeSegment(messages.subarray(start, at), true, compressed));

@@ -63,7 +63,7 @@ function finishBatches(state: SealedState, log: number, tables: TablesBySpace): 
 
 function deliverParcels(state: SealedState, source: number, tables: TablesBySpace): void {
   for (const queue of filledQueues(state.begin(), source)) {
-    for (let after: string | undefined = ''; after !== undefined; ) {
+    for (let after: string | undefined = ''; after !== undefined;) {
       const parcels = oldestParcels(state.begin(), queue, after);
       for (const [slotFirst, share] of sharesOf(parcels, (slot) => firstSlotIn(state, slot))) {
         const transaction = new LongKeys().over(state.begin(), slotFirst);

@@ -22,7 +22,7 @@ export class DeletionSweep implements Sweep {
     const { slotFirst, slotLast } = this.#section;
     const deferred = new DeferredDeletions(transaction, slotFirst);
     this.#hasMore = true;
-    for (let piece = deferred.pieceFrom(''); piece !== undefined; ) {
+    for (let piece = deferred.pieceFrom(''); piece !== undefined;) {
       const space = spaceOfKey(piece.lo);
       const table = this.#tables.tableOfSpace(space);
       // Its table is being restored, or is removed by drop-sweep.ts; or a division has left it for sections/tidy.ts.

@@ -77,7 +77,7 @@ export class ExpiryCheck implements Sweep {
   #look(transaction: Transaction, from: ByteKey, budget: Budget): { stale: KeyRange[]; next: ByteKey | undefined } {
     const end = expiryBound(this.#section.slotFirst + 1, 0);
     const stale: { lo: ByteKey; hi: ByteKey }[] = [];
-    for (let next = from; ; ) {
+    for (let next = from; ;) {
       const entries = firstKeys(transaction, next, end, KEYS_AT_A_TIME.value);
       if (entries.length === 0) return { stale, next: undefined };
       for (const entry of entries) {

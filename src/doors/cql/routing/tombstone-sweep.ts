@@ -68,7 +68,7 @@ export class TombstoneSweep implements Sweep {
     for (const [space, { begun_ms }] of this.#walks)
       if (begun_ms > now_ms || this.#tables.tableOfSpace(space) === undefined) this.#walks.delete(space);
     this.due_ms = NEVER;
-    for (let key = firstKey(transaction, head, afterPrefix(head)); key !== undefined; ) {
+    for (let key = firstKey(transaction, head, afterPrefix(head)); key !== undefined;) {
       const space = spaceOfKey(key.slice(head.length));
       key = firstKey(transaction, head + spaceBytes(space + 1), afterPrefix(head));
       const table = this.#tables.tableOfSpace(space);

@@ -97,18 +97,7 @@ export interface Position {
 }
 
 export type Operator =
-  | '='
-  | '!='
-  | '<'
-  | '<='
-  | '>'
-  | '>='
-  | 'in'
-  | 'contains'
-  | 'containsKey'
-  | 'like'
-  | 'between'
-  | 'notNull';
+  '=' | '!=' | '<' | '<=' | '>' | '>=' | 'in' | 'contains' | 'containsKey' | 'like' | 'between' | 'notNull';
 
 /** On a column, of any kind; a list's element by index (int), a map's by key, a user type's field by position (smallint). */
 export interface Predicate {

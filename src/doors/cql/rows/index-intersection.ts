@@ -160,7 +160,7 @@ export class Intersection {
 
 function firstFrom(sorted: readonly ByteKey[], from: ByteKey): ByteKey | undefined {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >> 1;
     if ((sorted[middle] as ByteKey) < from) low = middle + 1;
     else high = middle;

@@ -90,7 +90,7 @@ export class IndexRead {
     this.#collectRange(count);
     if (!intersection.hasConditions || intersection.findsPartitions) return false;
     let [rows, keys] = [0, 0];
-    for (let from: ByteKey | undefined = ''; from !== undefined; ) {
+    for (let from: ByteKey | undefined = ''; from !== undefined;) {
       if (keys > count * COUNTING_KEYS_PER_ROW) return false;
       const { found, next, cost } = intersection.batch(from);
       rows += found.length;
@@ -136,7 +136,7 @@ export class IndexRead {
 
   #walk(reader: StepReader, keysMax: number): void {
     const { findsPartitions, predicates } = this.#intersection;
-    for (let from: ByteKey | undefined = this.#start(reader); from !== undefined; ) {
+    for (let from: ByteKey | undefined = this.#start(reader); from !== undefined;) {
       const { found, missed, next, cost } = this.#intersection.batch(from, keysMax);
       const keys = missed === undefined ? found : [...found, missed];
       this.#fetch(keys, reader.rowsWanted);

@@ -38,7 +38,7 @@ export function followLongKeys(transaction: Transaction): FollowedWrites {
     const list = forkListHead(slotOfKey(key));
     if (lists.has(list)) return;
     lists.add(list);
-    for (let fork = firstKey(transaction, list, afterPrefix(list)); fork !== undefined; ) {
+    for (let fork = firstKey(transaction, list, afterPrefix(list)); fork !== undefined;) {
       const space = fork.slice(list.length, list.length + SPACE_BYTES);
       transaction.derived?.dropWithPrefix(space);
       fork = firstKey(transaction, afterPrefix(list + space), afterPrefix(list));

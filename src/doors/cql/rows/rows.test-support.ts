@@ -25,12 +25,7 @@ import type { TestTablet } from './test-tablet.test-support.ts';
 import { writeRows } from './write.ts';
 
 export type Value =
-  | number
-  | string
-  | bigint
-  | readonly Value[]
-  | ReadonlyMap<Value, Value>
-  | { readonly [field: string]: Value | null };
+  number | string | bigint | readonly Value[] | ReadonlyMap<Value, Value> | { readonly [field: string]: Value | null };
 
 export function toWire(type: DataType, value: Value): Buffer {
   switch (type.kind) {

@@ -55,7 +55,7 @@ function withHashes(
 ): ByteKey[] {
   const found: ByteKey[] = [];
   const end = afterPrefix(prefix);
-  for (let key = firstKey(transaction, prefix, end); key !== undefined; ) {
+  for (let key = firstKey(transaction, prefix, end); key !== undefined;) {
     const begun = key.slice(0, length);
     if (isWanted(transaction.get(key) as Buffer)) found.push(begun);
     key = firstKey(transaction, afterPrefix(begun), end);
@@ -67,7 +67,7 @@ function withHashes(
 function withScales(transaction: Transaction, prefix: ByteKey, piece: string): ByteKey[] {
   const found: ByteKey[] = [];
   const end = afterPrefix(prefix);
-  for (let key = firstKey(transaction, prefix, end); key !== undefined; ) {
+  for (let key = firstKey(transaction, prefix, end); key !== undefined;) {
     const scaled = key.slice(0, prefix.length + SCALE_BYTES);
     if (firstKey(transaction, scaled + piece, afterPrefix(scaled + piece)) !== undefined) found.push(scaled + piece);
     key = firstKey(transaction, afterPrefix(scaled), end);

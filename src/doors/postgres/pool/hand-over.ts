@@ -60,7 +60,7 @@ export class HandOver {
 
   /** Sessions need a backend there. All share one question, so all are asked. */
   free(node: NodeId, longestWait_ms: number): void {
-    for (let at = 0; at < this.#idle.length; ) {
+    for (let at = 0; at < this.#idle.length;) {
       const connection = this.#idle[at] as ServerConnection;
       if (connection.claim === null || connection.node !== node || this.waitsFor(connection.claim, longestWait_ms))
         at += 1;

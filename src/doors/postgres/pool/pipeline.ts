@@ -73,13 +73,7 @@ export interface ExpectedDescription {
 }
 
 export type Expected =
-  | number
-  | Change
-  | ExpectedParse
-  | ExpectedClose
-  | ExpectedDescription
-  | ExpectedCommand
-  | ExpectedInsertions;
+  number | Change | ExpectedParse | ExpectedClose | ExpectedDescription | ExpectedCommand | ExpectedInsertions;
 
 /** How PostgreSQL will take the next message. */
 type Input =

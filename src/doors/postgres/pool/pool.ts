@@ -313,7 +313,7 @@ export class Pool implements ConnectionOwner {
   /** Gives connections to who waits, and opens some when there are too few. */
   serve(): void {
     const { routes } = this.#host;
-    for (let i = 0; i < this.#waiting.length && !routes.isHeld(this.kind); ) {
+    for (let i = 0; i < this.#waiting.length && !routes.isHeld(this.kind);) {
       const waiter = this.#waiting[i] as Waiter;
       const connection = this.#pick(waiter);
       if (connection !== null) {
@@ -341,7 +341,7 @@ export class Pool implements ConnectionOwner {
       this.#host.statistics.waitTimeouts += 1;
       first.refused(null);
     }
-    for (let i = 0; i < this.#idle.length; ) {
+    for (let i = 0; i < this.#idle.length;) {
       const connection = this.#idle[i] as ServerConnection;
       const isRight = routes.isRight(this.kind, connection);
       // The last one stands for idle clients in pg_stat_activity.

@@ -88,7 +88,7 @@ export function merge(noted: Entries, found: Entries, first: Entries, md5Stamp: 
   }
 
   // One that is refused may have made way for another.
-  for (let before = -1; before !== refused.size; ) {
+  for (let before = -1; before !== refused.size;) {
     before = refused.size;
     for (const key of taken) {
       const conflict = conflictOf(key);

@@ -75,7 +75,7 @@ export function superusersOf(roles: ReadonlyMap<string, Role>): Set<string> {
   const found = new Set([OWN_ROLE]);
   for (const { name, superuser } of roles.values()) if (superuser) found.add(name);
   const members = new Set(found);
-  for (let before = 0; before !== members.size; ) {
+  for (let before = 0; before !== members.size;) {
     before = members.size;
     for (const { name, memberOf, grantedBySql } of roles.values()) {
       if (memberOf.some((group) => members.has(group))) members.add(name);

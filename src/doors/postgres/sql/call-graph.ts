@@ -37,7 +37,7 @@ export class CallGraph {
 
   constructor(functions: readonly Callable[]) {
     let byDynamic = 0;
-    for (let hasGrown = true; hasGrown; ) {
+    for (let hasGrown = true; hasGrown;) {
       hasGrown = false;
       for (const { name, words, leaves: own, isDynamic, isAttached, isFired, isOfExtension } of functions) {
         let leaves = own | (isDynamic && !isOfExtension ? byDynamic : 0);

@@ -30,7 +30,7 @@ export function parseFieldType(text: string): FieldType | undefined {
 function readNumber(bytes: Uint8Array, offset: number, width: number): number {
   let value = 0;
   let at = offset;
-  for (let left = width; left > 0; ) {
+  for (let left = width; left > 0;) {
     const skip = at % 8;
     const taken = Math.min(8 - skip, left);
     const byte = bytes[Math.floor(at / 8)] ?? 0;
@@ -44,7 +44,7 @@ function readNumber(bytes: Uint8Array, offset: number, width: number): number {
 function writeNumber(bytes: Uint8Array, offset: number, width: number, value: number): void {
   let rest = value;
   let end = offset + width;
-  for (let left = width; left > 0; ) {
+  for (let left = width; left > 0;) {
     // The last bits first: they are the remainder of a division, whatever the width.
     const after = (8 - (end % 8)) % 8;
     const taken = Math.min(8 - after, left);

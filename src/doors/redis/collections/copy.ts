@@ -33,7 +33,7 @@ export function copyElements(keyspace: Keyspace, slot: number, value: Buffer): B
   const to = elementPrefix(slot, id);
   const end = afterPrefix(from);
   let lo = from;
-  for (let more = true; more; ) {
+  for (let more = true; more;) {
     // A visitor must not write, so entries are read and written in turns.
     const entries: { key: string; value: Buffer }[] = [];
     transaction.scan(lo, end, false, (key, element) => entries.push({ key, value: element }) < CHUNK_ENTRIES.value);

@@ -302,7 +302,7 @@ export class CountedIndex {
 
   #group(children: readonly Entry[], size: number): Entry[] {
     const groups: Entry[] = [];
-    for (let at = 0; at < children.length; ) {
+    for (let at = 0; at < children.length;) {
       const from = at;
       let count = 0;
       // The size of a block of level 1 is in elements, and that of any other in children.

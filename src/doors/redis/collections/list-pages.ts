@@ -47,7 +47,7 @@ export const PACKED: PageFormat = {
   countOf: (page) => PACKED.boundsOf(page).length / 2,
   boundsOf(page) {
     const bounds: number[] = [];
-    for (const reader = new PackedReader(page, 0); !reader.done; ) {
+    for (const reader = new PackedReader(page, 0); !reader.done;) {
       reader.next();
       bounds.push(reader.start, reader.end);
     }

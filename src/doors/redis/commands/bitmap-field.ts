@@ -33,7 +33,7 @@ function parseOperations(context: CommandContext): FieldOperation[] {
   const { request } = context;
   const operations: FieldOperation[] = [];
   let overflow: Overflow = 'WRAP';
-  for (let index = 2; index < request.count; ) {
+  for (let index = 2; index < request.count;) {
     const kind = request.word(index);
     const left = request.count - index - 1;
     if (kind === 'OVERFLOW' && left >= 1) {

@@ -106,7 +106,7 @@ class SearchParser {
 
   parse(): GeoSearch {
     const { request } = this.#context;
-    for (let index = this.#readFixed(); index < request.count; ) {
+    for (let index = this.#readFixed(); index < request.count;) {
       const read = this.#readOption(index, request.word(index), request.count - index - 1);
       if (read === 0) this.#context.syntaxError();
       index += read;

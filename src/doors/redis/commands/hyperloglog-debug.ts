@@ -29,7 +29,7 @@ function storeDense(context: CommandContext, { payload, expire_ms }: Found): Buf
 /** The runs of a sparse HyperLogLog: `z:` few zeros, `Z:` many, `v:value,length`. */
 function describeRuns(payload: Buffer): string {
   const parts: string[] = [];
-  for (let at = HEADER_BYTES; at < payload.length; ) {
+  for (let at = HEADER_BYTES; at < payload.length;) {
     const { length, value, bytes } = runAt(payload, at);
     if (value !== 0) parts.push(`v:${value},${length}`);
     else parts.push(`${bytes === 2 ? 'Z' : 'z'}:${length}`);

@@ -161,7 +161,7 @@ test('a cursor gives each key once while its reader changes the documents, howev
   await client.call('EVAL', "for i = 1, 2500 do redis.call('HSET', 'p:{a}' .. i, 'cost', 100 + i) end", 1, '{a}');
   const keys: string[] = [];
   let line = 'FT.AGGREGATE i @price>100 LOAD 1 __key TIMEOUT 60000 WITHCURSOR';
-  for (let isOpen = true; isOpen; ) {
+  for (let isOpen = true; isOpen;) {
     const reader = await doors.single();
     const [[, ...rows], id] = (await reader.line(line)) as [string[][], number];
     keys.push(...rows.map((row) => row[1] as string));

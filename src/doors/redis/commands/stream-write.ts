@@ -112,7 +112,7 @@ function trimReleased(stream: RedisStream, references: References, count: number
     const unreferenced = stream.countBelow(references.firstPending(stream.firstId, end) ?? end, count);
     if (unreferenced > 0) stream.trim(unreferenced);
   }
-  for (let start = 0n; length - stream.length < count; ) {
+  for (let start = 0n; length - stream.length < count;) {
     const page = stream.range({ start, end, count: Math.min(TRIM_STEP, count - (length - stream.length)) });
     if (page.length === 0) break;
     for (const { id } of page) {

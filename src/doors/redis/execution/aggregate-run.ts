@@ -39,7 +39,7 @@ export class AggregateRun {
     const { router, clock } = this.#services;
     const end_ms = clock.monotonic_ms() + this.#timeout_ms;
     try {
-      for (const page = this.#pipeline.page(options); ; ) {
+      for (const page = this.#pipeline.page(options); ;) {
         const { done, value } = page.next();
         if (done && value.isLast) this.close();
         if (done) return value;

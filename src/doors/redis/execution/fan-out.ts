@@ -182,7 +182,7 @@ function gather<Part>(first: readonly Part[], gathering: Gathering<Part>): Comma
 export function rangesByTablet({ topology }: DoorServices, { first, last }: SlotRange): SlotRange[] {
   if (isDatabaseSlot(first)) return [{ first, last }];
   const ranges: SlotRange[] = [];
-  for (let from = first; from <= last; ) {
+  for (let from = first; from <= last;) {
     const to = Math.min(last, topology.tabletOf(from)?.slotLast ?? last);
     ranges.push({ first: from, last: to });
     from = to + 1;

@@ -15,7 +15,7 @@ export async function firstKey(door: DoorServices, ranges: readonly SlotRange[])
 }
 
 async function inSlots(door: DoorServices, { first, last }: SlotRange): Promise<Buffer | undefined> {
-  for (let place = { slot: first, position: 0 }; place.slot <= last; ) {
+  for (let place = { slot: first, position: 0 }; place.slot <= last;) {
     const end = Math.min(last, door.topology.tabletOf(place.slot)?.slotLast ?? last);
     const reply = await step(door, place.slot, '@SCAN', String(end), formatCursor(place));
     const [slot, position, key] = arrayElements(reply) ?? [];
@@ -27,7 +27,7 @@ async function inSlots(door: DoorServices, { first, last }: SlotRange): Promise<
 }
 
 async function inDatabase(door: DoorServices, slot: number): Promise<Buffer | undefined> {
-  for (let cursor = '0'; ; ) {
+  for (let cursor = '0'; ;) {
     const reply = await step(door, slot, '@SCANDB', cursor);
     const [next, keys] = arrayElements(reply) ?? [];
     if (next === undefined || keys === undefined) return reply;

@@ -50,7 +50,7 @@ export function namedKeys(table: CommandTable, request: Request, keySlot: number
 /** Of @EXEC watched (key stamp)* (argc argument*)*. */
 export function queuedRequests(packed: Request): Request[] {
   const requests: Request[] = [];
-  for (let at = 2 + 2 * Number(packed.string(1)); at < packed.count; ) {
+  for (let at = 2 + 2 * Number(packed.string(1)); at < packed.count;) {
     const from = at + 1;
     at = from + Number(packed.string(at));
     requests.push(new Request(packed.buffer, packed.offsets.slice(from * 2, at * 2)));

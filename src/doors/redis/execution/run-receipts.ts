@@ -103,7 +103,7 @@ export function recordedReplies(receipts: Buffer): ReadonlyMap<number, RecordedR
   for (const { call, bytes } of readReceipts(receipts)) {
     const replies = runs.get(call) ?? new Map<number, RepliesReader>();
     runs.set(call, replies);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const index = bytes.readUInt16LE(at);
       assert(!replies.has(index), 'a command of a run is evaluated once');
       const reader = new RepliesReader(bytes, at + INDEX_BYTES);

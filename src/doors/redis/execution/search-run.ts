@@ -64,7 +64,7 @@ export async function* allMatches(
     yield (await run.rank(request)).hits;
     return;
   }
-  for (const open = run.start(); open.length > 0; ) {
+  for (const open = run.start(); open.length > 0;) {
     const steps = await Promise.all(open.splice(0, STREAMED_SECTIONS.value).map((walk) => run.step(walk, request)));
     open.unshift(...steps.flatMap(({ next }) => next));
     // They go as one batch, so that an idle cursor holds no matches that its budget has not counted.
@@ -180,7 +180,7 @@ class SearchRun {
 
   async #tallies(range: SlotRange): Promise<Tally[]> {
     const ofSection = async ({ section }: Walk): Promise<Tally[]> => {
-      for (let tally: Tally | undefined; ; ) {
+      for (let tally: Tally | undefined; ;) {
         const reply = await this.#ask('@FT.TALLY', section, () => encodeTallyOrder(this.#request, tally));
         if (reply === undefined) return this.#tallies(section);
         tally = decodeTally(reply);

@@ -142,7 +142,7 @@ function valueRun(value: number, length: number): number {
 /** Visits the runs in order. False when they do not tell of exactly 16384 registers. */
 export function visitRuns(payload: Uint8Array, visit: (first: number, run: Run) => void): boolean {
   let first = 0;
-  for (let at = HEADER_BYTES; at < payload.length; ) {
+  for (let at = HEADER_BYTES; at < payload.length;) {
     const run = runAt(payload, at);
     if (first + run.length > REGISTER_COUNT) return false;
     visit(first, run);

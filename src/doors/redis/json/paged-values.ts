@@ -62,7 +62,7 @@ class PagedArray extends LazyArray {
   /** The elements of the run that has this index, and its place among them. */
   #locate(index: number): { members: JsonValue[]; at: number } {
     let low = 0;
-    for (let high = this.runs.length - 1; low < high; ) {
+    for (let high = this.runs.length - 1; low < high;) {
       const middle = (low + high + 1) >>> 1;
       if ((this.#starts[middle] as number) <= index) low = middle;
       else high = middle - 1;

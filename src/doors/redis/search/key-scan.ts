@@ -17,7 +17,7 @@ export function scanKeys(
 ): ByteKey | undefined {
   const { transaction } = keyspace;
   let next: ByteKey | undefined;
-  for (let least = from === '' ? first : Math.max(first, slotOfKey(from)); least <= last && next === undefined; ) {
+  for (let least = from === '' ? first : Math.max(first, slotOfKey(from)); least <= last && next === undefined;) {
     const counted = transaction.keyAt(countKey(least), countRangeEnd(last), 0);
     if (counted === undefined) break;
     const slot = slotOfKey(counted);

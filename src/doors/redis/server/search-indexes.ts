@@ -143,7 +143,7 @@ export class SearchIndexes {
 
   /** The user must be allowed to read the index that loses the alias. */
   async changeAlias(change: AliasChange, user: string): Promise<void> {
-    for (let before = this.#aliased(change.database, change.alias); ; ) {
+    for (let before = this.#aliased(change.database, change.alias); ;) {
       if (before !== undefined) this.open(change.database, before, user);
       try {
         await this.#catalog.change(INDEXES_SECTION, { ...change, before } satisfies CheckedAliasChange);

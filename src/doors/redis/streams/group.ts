@@ -225,7 +225,7 @@ export class ConsumerGroup {
 
   /** Reads page by page, so that the caller may stop early and write in between. */
   *walkPending(range: Omit<IdRange, 'count'>, owner?: Consumer): Generator<PendingEntry> {
-    for (let { start } = range; ; ) {
+    for (let { start } = range; ;) {
       const page = this.pendingIn({ start, end: range.end, count: PAGE_ENTRIES.value }, owner);
       yield* page;
       const last = page[PAGE_ENTRIES.value - 1];

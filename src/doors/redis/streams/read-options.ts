@@ -12,7 +12,7 @@ export const OPTION_WIDTHS: ReadonlyMap<string, number> = new Map([
 
 /** The index of the option; -1 when it is not there, or behind something that is no option. */
 export function findReadOption(request: Request, option: 'BLOCK' | 'STREAMS'): number {
-  for (let index = 1; index < request.count; ) {
+  for (let index = 1; index < request.count;) {
     const word = request.word(index);
     if (word === option) return index;
     index += OPTION_WIDTHS.get(word) ?? request.count;

@@ -56,17 +56,7 @@ export type CommandFlag =
   | 'no_mandatory_keys';
 
 export type KeyFlag =
-  | 'RO'
-  | 'RW'
-  | 'OW'
-  | 'RM'
-  | 'access'
-  | 'update'
-  | 'insert'
-  | 'delete'
-  | 'variable_flags'
-  | 'incomplete'
-  | 'not_key';
+  'RO' | 'RW' | 'OW' | 'RM' | 'access' | 'update' | 'insert' | 'delete' | 'variable_flags' | 'incomplete' | 'not_key';
 
 /** Where keys stand among a command's arguments, in the terms of Redis's key specifications. */
 export interface KeySpec {

@@ -10,10 +10,7 @@ import { type Candidate, type Facts, isRequired, type Model, type Prepared } fro
 import { showValue, type Value, valueKey } from './values.ts';
 
 export type RegisterInput =
-  | readonly ['set', Value]
-  | readonly ['get']
-  | readonly ['cas', Value | null, Value]
-  | readonly ['delete'];
+  readonly ['set', Value] | readonly ['get'] | readonly ['cas', Value | null, Value] | readonly ['delete'];
 
 /** null is also what a `set` may be said to have returned. */
 export type RegisterOutput = Value | boolean | null;

@@ -10,10 +10,7 @@ import { type Candidate, type Facts, isRequired, type Model, type Prepared } fro
 import { showList, showValue, type Value, valueKey, withResult } from './values.ts';
 
 export type SetInput =
-  | readonly ['add', Value]
-  | readonly ['remove', Value]
-  | readonly ['contains', Value]
-  | readonly ['members'];
+  readonly ['add', Value] | readonly ['remove', Value] | readonly ['contains', Value] | readonly ['members'];
 export type SetOutput = boolean | readonly Value[];
 
 type SetCandidate = Candidate<SetInput, SetOutput>;

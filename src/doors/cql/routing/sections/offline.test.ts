@@ -24,7 +24,7 @@ test('each part has the index entries of its rows, also when the division is don
   const open = (name: string) => ({ entries: () => [...rig.catalog.section(name).records] }) as never;
   for (const piecesMax of [4, 100]) {
     const piece = divideOffline(open, { slotFirst: 0, slotLast: 16_383 }, [5_000, 10_000]);
-    for (let pieces = 1; tablet.run(piece) && pieces < piecesMax; ) pieces += 1;
+    for (let pieces = 1; tablet.run(piece) && pieces < piecesMax;) pieces += 1;
   }
   const tables = new TablesBySpace(rig.registry);
   for (const section of SECTIONS) {

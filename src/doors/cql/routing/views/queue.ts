@@ -137,7 +137,7 @@ export function queuedAt_ms({ bytes }: Parcel): number {
 export function filledQueues(transaction: Transaction, source: number): QueueName[] {
   const head = queuesHead(source);
   const queues: QueueName[] = [];
-  for (let key = firstKey(transaction, head, afterPrefix(head)); key !== undefined; ) {
+  for (let key = firstKey(transaction, head, afterPrefix(head)); key !== undefined;) {
     const queue = { source, target: (key.charCodeAt(head.length) << 8) | key.charCodeAt(head.length + 1) };
     queues.push(queue);
     key = firstKey(transaction, afterPrefix(queueHead(queue)), afterPrefix(head));

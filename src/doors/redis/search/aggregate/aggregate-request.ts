@@ -93,7 +93,7 @@ export class AggregateRequest {
       load.isWhole = true;
       return;
     }
-    for (const list = new Arguments(args.list('LOAD')); !list.isDone; ) {
+    for (const list = new Arguments(args.list('LOAD')); !list.isDone;) {
       const source = propertyName(list.text('LOAD'));
       load.columns.push({ source, name: list.accept('AS') ? list.text('AS') : source });
     }

@@ -130,7 +130,7 @@ export function aggregateAtOnce(
   const budget = new Budget();
   try {
     const pipeline = new Pipeline(plan, budget, prng);
-    for (const page = pipeline.page({ resp3 }); budget.work <= UNBROKEN_WORK_MAX; ) {
+    for (const page = pipeline.page({ resp3 }); budget.work <= UNBROKEN_WORK_MAX;) {
       const { done, value } = page.next();
       if (done) return value.reply;
       if (value === 'pause') continue;

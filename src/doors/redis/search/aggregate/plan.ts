@@ -84,7 +84,7 @@ function stepOf(clause: Exclude<Clause, Load>, scope: Scope): Step {
       return limiting(clause.limit);
     case 'SORTBY': {
       const keys: SortKey[] = [];
-      for (const args = new Arguments(clause.keys); !args.isDone; ) keys.push(parseSortKey(args, scope));
+      for (const args = new Arguments(clause.keys); !args.isDone;) keys.push(parseSortKey(args, scope));
       return sorting(keys, clause.limit);
     }
     case 'GROUPBY':
