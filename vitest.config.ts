@@ -50,7 +50,7 @@ export default defineConfig({
     // not, and run two at a time (scripts/tests/run-files.js).
     maxWorkers: 3,
     // Otherwise each project of each run transforms the same sources again.
-    experimental: { fsModuleCache: true },
+    fsModuleCache: true,
     sequence: { sequencer: LongestFirst },
     reporters: ['default', ...(RESULTS === undefined ? [] : [new ResultsReporter(RESULTS)])],
     projects: [

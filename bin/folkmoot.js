@@ -2,7 +2,14 @@
 import module from 'node:module';
 import { fileURLToPath } from 'node:url';
 
-// For the dependencies, from Node.js 22 on. Beside the code, since who can write to the cache can change what runs; a read-only
-// package does without.
-module.enableCompileCache?.(fileURLToPath(new URL('../dist/compile-cache', import.meta.url)));
+// npm only warns about `engines`, and an older Node.js would fail later, without naming the cause.
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  process.stderr.write(
+    `folkmoot: ${process.execPath} is Node.js ${process.versions.node}. Install Node.js 26 or newer.\n`,
+  );
+  process.exit(1);
+}
+
+// For the dependencies. Beside the code, since who can write to the cache can change what runs; a read-only package does without.
+module.enableCompileCache(fileURLToPath(new URL('../dist/compile-cache', import.meta.url)));
 await import('../dist/esm/main.js');

@@ -1,6 +1,6 @@
 # In the clone: npm pack --pack-destination=deploy && docker build --tag=folkmoot deploy
-# Any Debian with Node.js and npm will do as BASE.
-ARG BASE=docker.io/library/node:22-bookworm-slim
+# Any Debian with Node.js 26 and npm will do as BASE.
+ARG BASE=docker.io/library/node:26-bookworm-slim
 FROM $BASE
 # Major versions. "folkmoot pg upgrade" needs the old and the new one: --build-arg POSTGRES="15 18"
 ARG POSTGRES=15

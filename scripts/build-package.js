@@ -24,7 +24,7 @@ if (result.status !== 0) process.exit(result.status ?? 1);
 
 const libraries = { index: join(dist, 'index.js'), testing: join(dist, 'testing/index.js') };
 // Node.js needs half a second of processor to find and link the several hundred modules of a node, each time that one starts.
-// CommonJS, since Jest needs it, and since Node.js 20 can cache the bytecode of nothing else (src/cli/code-cache.ts).
+// CommonJS, since Jest needs it, and since our cache of bytecode takes nothing else (src/cli/code-cache.ts).
 const command = { main: join(dist, 'cli/main.js'), 'code-cache': join(dist, 'cli/code-cache.js') };
 const chunks = await bundle({ ...command, ...libraries }, 'cjs', 'cjs', 'cjs');
 writeEsmEntry('main', "require('../cjs/code-cache.cjs').runWithCodeCache(require.resolve('../cjs/main.cjs'));");

@@ -11,7 +11,7 @@ const { createCluster } = require('folkmoot/testing');
 
 test('a cluster starts', async () => {
   expect(typeof Node).toBe('function');
-  const cluster = await createCluster({ nodes: 1, startTimeout_ms: 100_000 });
+  const cluster = await createCluster({ nodes: 1, tls: true, startTimeout_ms: 100_000 });
   expect((await cluster.leaderOf('key')).name).toBe('node-1');
   await cluster.close();
 }, 120_000);
@@ -29,7 +29,7 @@ const checks = {
     const file = readdirSync(project).find((name) => name.endsWith('.tgz'));
     writeFileSync(join(project, 'package.json'), '{ "private": true }\n');
     writeFileSync(join(project, 'cluster.test.js'), TEST);
-    run(project, 'npm', 'install', ...QUIET, `./${file}`, 'jest@29');
+    run(project, 'npm', 'install', ...QUIET, `./${file}`, 'jest@30');
     run(project, 'node_modules/.bin/folkmoot', '--version');
     run(project, 'node_modules/.bin/jest');
   },

@@ -6,15 +6,13 @@
 //   npm run test:release -- --list
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { delimiter, dirname } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { inMemory, NEWEST_NODE, releasePrograms } from './tests/programs.js';
+import { inMemory, releasePrograms } from './tests/programs.js';
 import { Progress } from './tests/progress.js';
 import { runFiles } from './tests/run-files.js';
 import { runScript, stepEnded } from './tests/steps.js';
-import { AREAS, allTestFiles, areaOf, MODELS, tierOf } from './tests/suite.js';
+import { AREAS, allTestFiles, areaOf } from './tests/suite.js';
 
 /** More rounds than CI has the time for. */
 const THOROUGH = { FAILOVER_ROUNDS: '10', DIFFERENTIAL_COMMANDS: '70000', PIPELINE_SESSIONS: '5000' };
@@ -28,17 +26,14 @@ const THOROUGH = { FAILOVER_ROUNDS: '10', DIFFERENTIAL_COMMANDS: '70000', PIPELI
 
 process.chdir(fileURLToPath(new URL('..', import.meta.url)));
 const files = allTestFiles();
-const withServers = files.filter((file) => tierOf(file) !== 'fast' && !MODELS.includes(file));
 const parts = [
   scripts('check', 'check', 'test:install'),
   ...AREAS.map((area) =>
     testFiles(
       area,
       files.filter((file) => areaOf(file) === area),
-      process.execPath,
     ),
   ),
-  testFiles('newest-node', withServers, NEWEST_NODE),
   scripts('fixed-seeds', 'test:sim'),
   scripts('mutations', 'sim:mutations'),
   scripts(
@@ -86,17 +81,12 @@ function scripts(name, ...commands) {
   return { name, items: commands, run };
 }
 
-/** @type {(name: string, items: string[], node: string) => Part} */
-function testFiles(name, items, node) {
+/** @type {(name: string, items: string[]) => Part} */
+function testFiles(name, items) {
   /** @type {Part['run']} */
   const run = async (left, note) => {
-    if (!existsSync(node)) {
-      console.error(`${node} is missing: run ".ci/install release"`);
-      return false;
-    }
-    const programs = releasePrograms();
-    const env = { ...THOROUGH, ...programs, ...inMemory(), PATH: `${dirname(node)}${delimiter}${programs.PATH}` };
-    const { isPassed, passedFiles } = runFiles(left, { env, node, isStrict: true });
+    const env = { ...THOROUGH, ...releasePrograms(), ...inMemory() };
+    const { isPassed, passedFiles } = runFiles(left, { env, isStrict: true });
     note(passedFiles);
     return isPassed;
   };

@@ -2,6 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { JAVA } from '../servers/cassandra.ts';
 import { postgresProgram } from '../servers/postgres.ts';
 
 export interface Need {
@@ -42,8 +43,8 @@ export const NEEDS = {
   },
   java: {
     title: 'Java',
-    cure: 'put the `java` of Java 17 first on PATH (Debian: openjdk-17-jre-headless)',
-    version: () => versionOf('java', /^\w+ (17[\d.]*)/),
+    cure: `${INSTALL}, or put the java of Java 17 first on PATH`,
+    version: () => versionOf(JAVA, /^\w+ (17[\d.]*)/),
   },
   postgres: { title: 'PostgreSQL', cure: `${INSTALL}, or set POSTGRES_BIN`, version: postgresVersion },
   pgvector: {

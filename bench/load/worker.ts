@@ -49,7 +49,7 @@ class LoadProcess {
         return this.#stop();
       case 'close':
         for (const client of this.#clients) client.close();
-        process.disconnect();
+        process.disconnect?.();
     }
   }
 

@@ -20,6 +20,10 @@ export interface CassandraSetup {
 
 const READY_TIMEOUT_MS = 180_000;
 
+const DEBIANS_JAVA = `/usr/lib/jvm/java-17-openjdk-${process.arch === 'x64' ? 'amd64' : process.arch}/bin/java`;
+/** Cassandra 5.0 runs on no Java after 17. */
+export const JAVA = existsSync(DEBIANS_JAVA) ? DEBIANS_JAVA : 'java';
+
 /** What Java 17 has to open to it; as in Cassandra's own jvm17-server.options. */
 const EXPORTS = [
   'java.base/jdk.internal.misc',
@@ -97,7 +101,7 @@ export class CassandraCluster {
     const log = join(data, 'logback.xml');
     writeFileSync(yaml, this.#configuration(index, data));
     writeFileSync(log, LOGBACK);
-    const process = new ServerProcess('java', [
+    const process = new ServerProcess(JAVA, [
       `-Xms${heap_mib}m`,
       `-Xmx${heap_mib}m`,
       '-XX:+UseG1GC',

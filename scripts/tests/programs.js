@@ -18,8 +18,6 @@ const RELEASE_TOOLS = ['helm', 'compose', 'kubernetes'].map((name) => `/tmp/folk
 const MEMORY_FOLDER = '/dev/shm';
 const MEMORY_BYTES_MIN = 10e9;
 
-export const NEWEST_NODE = '/tmp/folkmoot-node/bin/node';
-
 /** The variables for those that are there. */
 export function installedPrograms() {
   return present(PLACES);

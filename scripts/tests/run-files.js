@@ -21,7 +21,6 @@ const SECOND_TRIES_MAX = 3;
  * @typedef {object} RunOptions
  * @property {readonly string[]} [flags] For vitest.
  * @property {Record<string, string>} [env]
- * @property {string} [node] The program that runs the tests and their nodes.
  * @property {boolean} [isStrict] A skip fails, unless test/allowed-skips.txt has it.
  */
 
@@ -68,7 +67,7 @@ function runAgain(file, options, allowedSkips) {
 }
 
 /** @type {(files: readonly string[], options: RunOptions) => { results: FileResult[], status: number | string | null }} */
-function runVitest(files, { flags = [], env: more = {}, node = process.execPath }) {
+function runVitest(files, { flags = [], env: more = {} }) {
   const folder = mkdtempSync(join(tmpdir(), 'folkmoot-results-'));
   const path = join(folder, 'results.jsonl');
   writeFileSync(path, '');
@@ -79,7 +78,10 @@ function runVitest(files, { flags = [], env: more = {}, node = process.execPath 
   // A file for each core. A third cluster on two cores would make all of them miss their timeouts.
   const isLimited = files.some((file) => tierOf(file) !== 'fast') && !flags.some((flag) => /^--maxWorkers/.test(flag));
   const limit = isLimited ? [`--maxWorkers=${Math.min(2, availableParallelism())}`] : [];
-  const { status, signal } = spawnSync(node, [VITEST, 'run', ...limit, ...flags, ...files], { stdio: 'inherit', env });
+  const { status, signal } = spawnSync(process.execPath, [VITEST, 'run', ...limit, ...flags, ...files], {
+    stdio: 'inherit',
+    env,
+  });
   const lines = readFileSync(path, 'utf8').split('\n').filter(Boolean);
   rmSync(folder, { recursive: true });
   return { results: lines.map((line) => JSON.parse(line)), status: status ?? signal };

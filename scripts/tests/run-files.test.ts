@@ -65,6 +65,6 @@ test('a release goes on with what is left, and begins anew on another source', (
   const path = join(folder(), 'coverage/release.json');
   new Progress(path, 'one').note('store', ['a']);
   expect(new Progress(path, 'one').left('store', ['a', 'b'])).toEqual(['b']);
-  expect(new Progress(path, 'one').left('newest-node', ['a'])).toEqual(['a']);
+  expect(new Progress(path, 'one').left('other', ['a'])).toEqual(['a']);
   expect(new Progress(path, 'two').left('store', ['a', 'b'])).toEqual(['a', 'b']);
 });

@@ -60,7 +60,7 @@ const RELEASE = inFolders({
   'test/cluster': 'addresses growth repeated-writes sites',
   'test/cql': 'drivers gocql python',
   'test/operations': 'console-operations deploy-chart deploy-image.release drill findings monitoring verify',
-  'test/package': 'applications.release examples node-versions',
+  'test/package': 'applications.release examples old-node',
   'test/postgres-gateway': 'keycloak',
   'test/postgres-servers': 'extensions groups-faults slot-failover upgrade upgrade-roles',
   'test/redis': 'clients-python libraries search-libraries sentinel workers',

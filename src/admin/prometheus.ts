@@ -1,6 +1,6 @@
-/** `Metrics` over prom-client: instruments are read at the scrape, so that nothing is paid for between two of them, or before the first. */
+/** `Metrics` over Prometheus's client. Instruments are read at the scrape, so nothing is paid for between two of them, or before the first. */
 import type { Histogram as Delays } from 'node:perf_hooks';
-import type { Metric, Registry } from 'prom-client';
+import type { Metric, Registry } from '@prometheus-io/client';
 import { assert } from '../base/assert.ts';
 import { Histogram, type Metrics, type Sample } from '../base/metrics.ts';
 
@@ -12,7 +12,7 @@ interface PromValue {
 
 type Kind = 'counter' | 'gauge' | 'histogram';
 
-/** In place of prom-client's own, under its names. */
+/** In place of the library's own, under its names. */
 const DELAY_FIGURES: Readonly<Record<string, (delays: Delays) => number>> = {
   min: ({ min }) => min,
   max: ({ max }) => max,
@@ -28,7 +28,7 @@ const CPU_PARTS: Readonly<Record<string, (usage: NodeJS.CpuUsage) => number>> = 
   system_seconds: ({ system }) => system,
   seconds: ({ user, system }) => user + system,
 };
-/** prom-client's timer cannot be turned off. */
+/** The library's timers cannot be turned off. */
 const NEVER_MS = 2 ** 31 - 1;
 
 export class PrometheusMetrics implements Metrics {
@@ -81,10 +81,13 @@ export class PrometheusMetrics implements Metrics {
   }
 
   async #loadRegistry(): Promise<Registry> {
-    const { collectDefaultMetrics, Registry } = await import('prom-client');
+    const { collectDefaultMetrics, Registry } = await import('@prometheus-io/client');
     const registry = new Registry();
     registry.setDefaultLabels(this.#labels);
-    collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
+    const timers = { eventLoopMonitoringPrecision: NEVER_MS, eventLoopUtilizationTimeout: NEVER_MS };
+    collectDefaultMetrics({ register: registry, ...timers });
+    // Without their timer, these would stay empty.
+    for (const kind of ['summary', 'histogram']) registry.removeSingleMetric(`nodejs_eventloop_utilization_${kind}`);
     return registry;
   }
 
@@ -135,7 +138,7 @@ export class PrometheusMetrics implements Metrics {
   }
 
   #add(type: Kind, name: string, help: string, values: () => PromValue[]): void {
-    // The registry asks its metrics for `get()` only; prom-client's classes would keep a second copy of every number.
+    // The registry asks its metrics for `get()` only; the library's classes would keep a second copy of every number.
     const metric = { name, help, type, aggregator: 'sum', get: async () => ({ name, help, type, values: values() }) };
     this.#metrics.set(name, metric as unknown as Metric);
   }

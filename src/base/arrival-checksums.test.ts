@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ARRIVAL_BYTES_MIN, ArrivalChecksums, arrivalChecksumOf } from './arrival-checksums.ts';
 
@@ -16,10 +16,10 @@ function note(sizes: readonly number[]): void {
   checksums.note(memory, ROOM);
 }
 
-test('are those of any part, and of what lies before it, too', () => {
+test('are those of any part, and of what lies before it, too', async () => {
   const sizes = fc.array(fc.integer({ min: 0, max: LENGTH / 4 }), { maxLength: 20 });
   const from = fc.integer({ min: 0, max: ROOM + LENGTH - ARRIVAL_BYTES_MIN });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, from, fc.nat(), (pieces, begin, more) => {
       note(pieces);
       const rest = ROOM + LENGTH - begin - ARRIVAL_BYTES_MIN;

@@ -1,10 +1,10 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { combineCrc32 } from './crc32-combine.ts';
 
-test('the checksum of two pieces follows from those of each', () => {
-  fc.assert(
+test('the checksum of two pieces follows from those of each', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.uint8Array({ maxLength: 300 }), (first, second) => {
       expect(combineCrc32(crc32(first), crc32(second), second.length)).toBe(crc32(second, crc32(first)));
     }),

@@ -31,7 +31,7 @@ it('keeps all bytes in order, and few in the stream, when the reader pauses and 
   readDirectly(accepted);
   const chunks: Buffer[] = [];
   let queued = 0;
-  accepted.on('data', (chunk) => {
+  accepted.on('data', (chunk: Buffer) => {
     queued = Math.max(queued, accepted.readableLength);
     if (chunks.push(chunk) % 3 !== 0) return;
     accepted.pause();

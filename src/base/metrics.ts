@@ -1,6 +1,6 @@
 /**
  * What the layers need of metrics. Hot paths keep plain numbers, which are read when somebody scrapes; `admin/prometheus.ts`
- * is the implementation over prom-client, so that nothing below it knows of it.
+ * is the implementation over Prometheus's client, so that nothing below it knows of it.
  *
  * Names are `folkmoot_<part>_<what>_<unit>`; counters end in `_total`; times are in seconds, sizes in bytes.
  */

@@ -1,6 +1,6 @@
 /**
  * Loads the bundles of the command with the bytecode that an earlier node has left. Compiling is a third of a node's start. The
- * cache of Node.js itself needs version 22, and is written when a process exits, which a killed node never does.
+ * cache of Node.js itself is taken as a file is loaded, so it lacks the functions that V8 compiles at their first call.
  *
  *   a file of the cache:  CRC-32 of the bundle's path, its text and the rest (4)  what V8 has serialized
  *

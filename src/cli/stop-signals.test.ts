@@ -32,7 +32,7 @@ test('SIGTERM never cuts the handover short, however often it comes; a later Ctr
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const stop = listenForStop(['SIGHUP']);
-  const hear = process.listeners('SIGHUP').at(-1);
+  const hear = process.listeners('SIGHUP').at(-1) as NodeJS.SignalsListener | undefined;
   for (const signal of ['SIGTERM', 'SIGTERM', 'SIGTERM', 'SIGINT'] as const) {
     hear?.(signal);
     vi.advanceTimersByTime(2_000);

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { formatLsn, parseLsn } from './lsn.ts';
 
-test('every 64-bit place survives being written and read', () => {
-  fc.assert(fc.property(fc.bigInt(0n, (1n << 64n) - 1n), (lsn) => parseLsn(formatLsn(lsn)) === lsn));
+test('every 64-bit place survives being written and read', async () => {
+  await fc.assert(fc.property(fc.bigInt(0n, (1n << 64n) - 1n), (lsn) => parseLsn(formatLsn(lsn)) === lsn));
 });
 
 test('places are written as PostgreSQL writes them', () => {

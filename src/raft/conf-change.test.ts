@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { changeConf, decodeConfChange, encodeConfChange, isJoint, leaveJoint, membersOf } from './conf-change.ts';
 import { type ConfChange, ConfChangeType, type ConfState } from './types.ts';
@@ -84,8 +84,8 @@ describe('properties', () => {
     return typeof joint === 'string' ? joint : changeConf(joint, leaveJoint);
   }
 
-  test('a joint change comes to the same as its changes one by one', () => {
-    fc.assert(
+  test('a joint change comes to the same as its changes one by one', async () => {
+    await fc.assert(
       fc.property(ids, changes, (voters, list) => {
         // A voter that is never touched keeps every step on the way from being without voters.
         let before = conf([...voters, 8].sort((a, b) => a - b));
@@ -101,8 +101,8 @@ describe('properties', () => {
     );
   });
 
-  test('nobody is in two places, and lists are sorted', () => {
-    fc.assert(
+  test('nobody is in two places, and lists are sorted', async () => {
+    await fc.assert(
       fc.property(
         ids,
         changes,
@@ -125,7 +125,7 @@ describe('properties', () => {
     );
   });
 
-  test('what is encoded is read back', () => {
+  test('what is encoded is read back', async () => {
     const transitions = fc.constantFrom<ConfChange['transition']>(
       'auto',
       'jointImplicit',
@@ -136,7 +136,7 @@ describe('properties', () => {
       type: fc.constantFrom(addVoter, addLearner, remove),
       replica: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(transitions, fc.array(record), (transition, list) => {
         const encoded = encodeConfChange({ transition, changes: list });
         // A view into a larger buffer, as the log gives it.

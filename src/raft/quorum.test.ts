@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { anyIndex, jointVote, majorityIndex, majorityVote, VoteResult } from './quorum.ts';
 import { Tracker } from './tracker.ts';
@@ -34,17 +34,17 @@ describe('majorities', () => {
     expect(majorityIndex([1, 2, 3, 4, 5])).toBe(3);
   });
 
-  test('the committed index is what trying all finds', () => {
-    fc.assert(
+  test('the committed index is what trying all finds', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(20), { maxLength: 9 }), (indexes) => {
         expect(majorityIndex(indexes.slice())).toBe(majorityIndexByTrying(indexes));
       }),
     );
   });
 
-  test('a vote stands as trying all says', () => {
+  test('a vote stands as trying all says', async () => {
     const vote = fc.constantFrom(true, false, null);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(vote, { maxLength: 9 }), (votes) => {
         expect(countVote(votes)).toBe(voteByTrying(votes));
       }),
@@ -63,8 +63,8 @@ describe('joint majorities', () => {
     return tracker;
   }
 
-  test('both halves must have an index for it to be committed', () => {
-    fc.assert(
+  test('both halves must have an index for it to be committed', async () => {
+    await fc.assert(
       fc.property(ids, outgoingIds, byId, (voters, outgoing, matches) => {
         const tracker = makeTracker(voters, outgoing);
         for (const progress of tracker.all) progress.match = matches[progress.id] ?? 0;
@@ -74,8 +74,8 @@ describe('joint majorities', () => {
     );
   });
 
-  test('read rounds count this replica as having answered', () => {
-    fc.assert(
+  test('read rounds count this replica as having answered', async () => {
+    await fc.assert(
       fc.property(ids, outgoingIds, byId, (voters, outgoing, rounds) => {
         const tracker = makeTracker(voters, outgoing);
         for (const progress of tracker.all) progress.readRound = rounds[progress.id] ?? 0;
@@ -86,9 +86,9 @@ describe('joint majorities', () => {
     );
   });
 
-  test('both halves must win a vote, and one is enough to lose it', () => {
+  test('both halves must win a vote, and one is enough to lose it', async () => {
     const votesById = fc.array(fc.constantFrom(true, false, null), { minLength: 10, maxLength: 10 });
-    fc.assert(
+    await fc.assert(
       fc.property(ids, outgoingIds, votesById, (voters, outgoing, votes) => {
         const tracker = makeTracker(voters, outgoing);
         for (let id = 1; id < 10; id++) {
@@ -106,8 +106,8 @@ describe('joint majorities', () => {
     );
   });
 
-  test('a quorum of those counted', () => {
-    fc.assert(
+  test('a quorum of those counted', async () => {
+    await fc.assert(
       fc.property(
         ids,
         outgoingIds,

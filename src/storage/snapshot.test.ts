@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { DamagedError } from './errors.ts';
 import { MemoryStore } from './memory-store.test-support.ts';
@@ -81,7 +81,7 @@ describe('a snapshot stream', () => {
     expect(() => reader.next()).toThrow('after the last one');
   });
 
-  it('with the log replayed over it is the state of the sender, whatever was written meanwhile', () => {
+  it('with the log replayed over it is the state of the sender, whatever was written meanwhile', async () => {
     const keyArbitrary = fc.nat(2_999).map(key);
     const commandArbitrary = fc.record({
       key: keyArbitrary,
@@ -89,7 +89,7 @@ describe('a snapshot stream', () => {
       hi: keyArbitrary,
       kind: fc.constantFrom('put', 'put', 'delete', 'range', 'flush', 'chunk'),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(commandArbitrary, { minLength: 5, maxLength: 40 }), (commands) => {
         const store = new MemoryStore();
         store.apply(

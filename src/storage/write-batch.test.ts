@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { noteRoom, ROOM_BYTES } from '../base/room-before.ts';
 import { DamagedError } from './errors.ts';
@@ -43,8 +43,8 @@ describe('a write batch', () => {
     expect(data.toString('hex')).toBe('01' + '01' + '03' + '01610162' + '016b037676' + '016400' + '02ff0001');
   });
 
-  it('gives back ranges and entries in order', () => {
-    fc.assert(
+  it('gives back ranges and entries in order', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.record({ lo: keyArbitrary, hi: keyArbitrary })),
         fc.array(fc.tuple(keyArbitrary, fc.option(keyArbitrary, { nil: null }))),
@@ -146,7 +146,7 @@ describe('a write batch', () => {
     expect(() => decode(Buffer.from(hex, 'hex'))).toThrow(text);
   });
 
-  it('never does anything but decode or refuse, whatever the bytes are', () => {
+  it('never does anything but decode or refuse, whatever the bytes are', async () => {
     const whole = encode(
       [{ lo: 'aa', hi: 'bb' }],
       [
@@ -161,8 +161,8 @@ describe('a write batch', () => {
         expect(error).toBeInstanceOf(DamagedError);
       }
     };
-    fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), outcome), { numRuns: 3_000 });
-    fc.assert(
+    await fc.assert(fc.property(fc.uint8Array({ maxLength: 60 }), outcome), { numRuns: 3_000 });
+    await fc.assert(
       fc.property(fc.array(fc.tuple(fc.nat(whole.length - 1), fc.nat(255)), { maxLength: 3 }), (changes) => {
         const data = Buffer.from(whole);
         for (const [at, byte] of changes) data[at] = byte;

@@ -166,7 +166,7 @@ test.skipIf(!hasDebian)(
     const switchOver = (...flags: string[]) => next.standby('switch', `--primary=${old.admin}`, ...flags);
 
     await expect
-      .poll(switchOver, POLL)
+      .poll(() => switchOver(), POLL)
       .toMatch(/^1 .*lacks the library pg_trgm.*unlogged tables.*Nothing was changed.*--force/s);
     expect(await switchOver('--force', '--dry-run')).toMatch(/^0 .*nothing was changed.*unlogged tables/s);
     expect(await next.standby('promote', '--dry-run')).toMatch(/^0 .*nothing was changed.*unlogged tables/s);

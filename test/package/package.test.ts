@@ -130,7 +130,7 @@ export const wrong: number = completeNodeOptions({ dataFolder: 'data' }).host;
   // The older compiler still knows how modules were looked for before there were `exports`.
   const isOld = resolution === 'node10';
   const compiler = join(root, 'node_modules', isOld ? 'typescript/bin/tsc6' : '@typescript/native/bin/tsc');
-  const flags = ['--noEmit', '--strict', '--target', 'es2023', '--types', 'node'];
+  const flags = ['--noEmit', '--strict', '--target', 'es2025', '--types', 'node'];
   if (isOld) flags.push('--ignoreDeprecations', '6.0', '--skipLibCheck');
   const told = run(process.execPath, [compiler, ...flags, '--module', module, '--moduleResolution', resolution, file], {
     cwd: folder,

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { PostgresDoor } from '../../src/doors/postgres/door.ts';
 import { startGateway } from '../../src/doors/postgres/gateway.test-support.ts';
@@ -35,7 +35,7 @@ describe.skipIf(!hasPostgres)(`bytes of anybody${needsPostgres}`, () => {
         if (ends) socket.end(bytes);
         else socket.write(bytes);
       });
-      socket.on('data', (chunk) => received.push(chunk));
+      socket.on('data', (chunk: Buffer) => received.push(chunk));
       socket.on('error', () => undefined);
       socket.on('close', () => resolve(Buffer.concat(received)));
     });
@@ -55,7 +55,7 @@ describe.skipIf(!hasPostgres)(`bytes of anybody${needsPostgres}`, () => {
       fc.uint8Array({ maxLength: 30 }).map((rest) => Buffer.concat([Buffer.from([0, 0, 0, 16, 4, 210, 22, 46]), rest])),
     );
     await fc.assert(
-      fc.asyncProperty(begin, fc.boolean(), async (bytes, ends) => {
+      fc.property(begin, fc.boolean(), async (bytes, ends) => {
         await throwAt(Buffer.from(bytes), ends);
       }),
       { numRuns: 40 },
@@ -89,7 +89,7 @@ describe.skipIf(!hasPostgres)(`bytes of anybody${needsPostgres}`, () => {
     );
     const login = startup({ user: 'postgres', database: 'postgres' });
     await fc.assert(
-      fc.asyncProperty(fc.array(oneMessage, { maxLength: 8 }), async (messages) => {
+      fc.property(fc.array(oneMessage, { maxLength: 8 }), async (messages) => {
         await throwAt(Buffer.concat([login, ...messages, message(Client.copyDone), sync]), true);
       }),
       { numRuns: 150 },

@@ -23,7 +23,7 @@ async function clientHello(): Promise<Buffer> {
   const port = await listen(server);
   const hello = new Promise<Buffer>((resolve) => {
     server.once('connection', (socket) =>
-      socket.once('data', (bytes) => {
+      socket.once('data', (bytes: Buffer) => {
         resolve(bytes);
         socket.destroy();
       }),
@@ -57,7 +57,7 @@ export async function tlsSurface(): Promise<Surface> {
     connect: (): Wire => {
       const socket = connect({ port, host: '127.0.0.1' });
       const received: Buffer[] = [];
-      socket.on('data', (bytes) => received.push(bytes));
+      socket.on('data', (bytes: Buffer) => received.push(bytes));
       socket.on('error', () => undefined);
       return {
         get received(): Buffer {

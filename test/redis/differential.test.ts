@@ -2,7 +2,7 @@
  * Random pipelines against Redis and Valkey, on three nodes whose inner thresholds are shrunk, while tablets are split, merged and
  * handed over. Environment: DIFFERENTIAL_SEEDS lists other seeds (1,2,3), and DIFFERENTIAL_SEQUENCES is the number for each family.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { Prng } from '../../src/base/prng.ts';
@@ -80,7 +80,7 @@ describe.skipIf(!hasCurrent).each(SEEDS)(
 
     test.each(FAMILIES)('pipelines are answered alike: $name', async (family) => {
       const numRuns = families.includes(family) ? SEQUENCES : 4 * SEQUENCES;
-      for (const [index, steps] of fc.sample(sequencesOf(family), { numRuns, seed, unbiased: true }).entries()) {
+      for (const [index, steps] of (await fc.sample(fc.noBias(sequencesOf(family)), { numRuns, seed })).entries()) {
         const client = clients[index % clients.length] as RawClient;
         await compareSequence(family, steps, client, references);
         if (family === spreadFamily)

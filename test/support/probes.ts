@@ -130,7 +130,8 @@ export function rubyWith(library: string): string | undefined {
 
 /** The libraries that Maven has fetched for a folder with a pom.xml. */
 export const jarsOf = (folder: string): string | undefined => installed(`${folder}/target/dependency`);
-export const nodeOfLine = (line: number): string | undefined => installed(`node_modules/node-${line}/bin/node`);
+export const NODE_20 = installed(`node_modules/.node-20/node_modules/node-linux-${process.arch}/bin/node`);
+export const GO_EXAMPLES = installed('node_modules/.go-examples');
 export const RUST_SHOP = installed('node_modules/.cargo-target/debug/shop');
 export const GO_SENTINEL = installed('node_modules/.go-sentinel/client');
 /** The folder of Keycloak 26.7, after `kc.sh build --db=postgres`; empty without it. */

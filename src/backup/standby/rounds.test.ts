@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { baseRecord, batchRecords, writeBatchesOf } from '../../cluster/backup/stream.ts';
 import { slotKey } from '../../cluster/routing/key-spaces.ts';
@@ -42,8 +42,8 @@ function applied(pieces: readonly Buffer[]): Map<string, number | undefined> {
   return state;
 }
 
-test('the chunks of the sections give the state of the stream, in whichever order the sections take them', () => {
-  fc.assert(
+test('the chunks of the sections give the state of the stream, in whichever order the sections take them', async () => {
+  await fc.assert(
     fc.property(
       fc.array(fc.oneof(batch, batch, base), { maxLength: 20 }),
       fc.array(slot),

@@ -3,7 +3,7 @@
  * by trying each loss.
  */
 
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { FolkmootError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
@@ -224,9 +224,9 @@ function run(seed: number, nodes: number, tablets: number, events: number, proce
 
 test.each([1, 2, 4])(
   'the rules hold after every step, and the planner comes to rest with all in place: %i processes',
-  (processes) => {
+  async (processes) => {
     const seeds = fc.noShrink(fc.integer({ min: 1, max: 2 ** 30 }));
-    fc.assert(
+    await fc.assert(
       fc.property(seeds, fc.integer({ min: 1, max: 9 }), (seed, nodes) => run(seed, nodes, 8, 40, processes)),
       { numRuns: 200 },
     );

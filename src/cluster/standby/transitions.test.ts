@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Point, StandbyRecord } from '../catalog/standby-record.ts';
 import { standbyHealth } from './standby-health.ts';
@@ -58,7 +58,7 @@ test('a copy that discards the tablets records the new ones, and replaces them o
   expect(() => after(FOLLOWING, ask(true), discard)).toThrow('keeps its data');
 });
 
-test('no change takes effect again when it arrives late', () => {
+test('no change takes effect again when it arrives late', async () => {
   const kinds = [
     begin(2),
     'staged',
@@ -73,7 +73,7 @@ test('no change takes effect again when it arrives late', () => {
     'take-back',
     FOLLOW,
   ];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.constantFrom<string | object>(...kinds), { minLength: 80, maxLength: 80 }), (wishes) => {
       const done: object[] = [];
       let record = FOLLOWING;

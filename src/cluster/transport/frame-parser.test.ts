@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, vi } from 'vitest';
 import { arrivalChecksumOf } from '../../base/arrival-checksums.ts';
 import { FrameBuffer } from './frame-buffer.ts';
@@ -208,9 +208,9 @@ describe('FrameParser', () => {
     expect(count).toBe(1);
   });
 
-  it('reads any frames in any pieces', () => {
+  it('reads any frames in any pieces', async () => {
     const frame = fc.record({ channel: fc.integer({ min: 0, max: 255 }), payload: fc.uint8Array({ maxLength: 300 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 20 }), fc.array(fc.integer({ min: 1, max: 50 })), (frames, sizes) => {
         const bytes = framesOf(frames);
         const { parser, seen } = collector();
@@ -227,8 +227,8 @@ describe('FrameParser', () => {
     );
   });
 
-  it('survives any bytes', () => {
-    fc.assert(
+  it('survives any bytes', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 200 }), { maxLength: 20 }), (chunks) => {
         const { parser, seen } = collector(64);
         for (const chunk of chunks) if (parser.push(Buffer.from(chunk)) !== FrameProblem.none) break;

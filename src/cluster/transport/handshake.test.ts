@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { judgeHello } from './acceptor.ts';
 import {
@@ -66,8 +66,8 @@ describe('the hello and its answer', () => {
     expect(HandshakeReader.forHello().push(answer)).toBe('garbage');
   });
 
-  it('survive any bytes, also behind a right beginning', () => {
-    fc.assert(
+  it('survive any bytes, also behind a right beginning', async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 100 }), fc.boolean(), fc.nat(59), (bytes, valid, keep) => {
         const start = valid ? encodeHello(hello).subarray(0, keep) : Buffer.alloc(0);
         const reader = HandshakeReader.forHello();

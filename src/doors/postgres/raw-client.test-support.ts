@@ -25,7 +25,7 @@ export class RawClient {
 
   private constructor(socket: Socket) {
     this.socket = socket;
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.#reader.push(chunk);
       while (this.#reader.next()) {
         const { type, chunk: bytes, start, end } = this.#reader;

@@ -16,7 +16,7 @@ export class RawClient {
       socket.on('close', () => resolve());
     });
     socket.on('error', () => undefined);
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       this.#received = Buffer.concat([this.#received, chunk]);
       this.#deliver();
     });

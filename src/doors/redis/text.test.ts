@@ -1,5 +1,5 @@
 /** The small pure parts: patterns, slots, numbers. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { globMatches } from './keys/glob.ts';
 import { addDecimal, formatDouble, parseFloatText } from './protocol/number-format.ts';
@@ -52,11 +52,11 @@ describe('patterns', () => {
     },
   );
 
-  test('say the same when the rest is left to what looks only once', () => {
+  test('say the same when the rest is left to what looks only once', async () => {
     const piece = fc.constantFrom('*', '*', 'a', 'b', 'ab', '?', '[ab]', '[^a]', '[a-b', '\\a', '\\*', '\\');
     const pattern = fc.array(piece, { maxLength: 12 }).map((pieces) => `*${pieces.join('')}`);
     const long = fc.constantFrom('', 'a'.repeat(31), 'ab'.repeat(20));
-    fc.assert(
+    await fc.assert(
       fc.property(pattern, long, fc.stringMatching(/^[ab*]{0,12}$/), fc.boolean(), (start, middle, text, isIn) => {
         const whole = start + middle;
         const there = isIn ? text + middle : text;
@@ -80,9 +80,9 @@ test.each([
 });
 
 describe('numbers', () => {
-  test('are read only when they print back as the same text', () => {
+  test('are read only when they print back as the same text', async () => {
     const read = (text: string): bigint | undefined => parseInteger(Buffer.from(text), 0, text.length);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }), (value) => {
         expect(read(String(value))).toBe(value);
       }),

@@ -28,7 +28,7 @@ export function machineResources(given_bytes: number): Resources {
   };
 }
 
-/** The least quota of this process's control groups, in cores. Node.js 20 does not count it in `availableParallelism`. */
+/** The least quota of this process's control groups, in cores. */
 export function coreQuota(read: ReadText): number {
   const quotas = controlGroups(read, 'cpu').map(({ version, folder }) => {
     const [quota, period] =

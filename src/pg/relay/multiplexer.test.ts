@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { Connection } from '../../base/network.ts';
 import { ConnectionStream } from './connection-stream.ts';
@@ -37,7 +37,7 @@ function wire(chunk_bytes = 65_536, queues = false) {
   return { near, far, accepted, settle, counts };
 }
 
-test('each channel delivers its bytes and then its end, wherever the wire cuts them', () => {
+test('each channel delivers its bytes and then its end, wherever the wire cuts them', async () => {
   const size = fc.oneof(fc.nat(40), fc.integer({ min: 131_020, max: 131_080 }));
   const writes = fc.array(fc.tuple(fc.nat(2), size, fc.boolean()), { maxLength: 6 });
   const property = fc.property(writes, fc.integer({ min: 5, max: 900 }), fc.boolean(), (plan, chunk_bytes, queues) => {
@@ -56,7 +56,7 @@ test('each channel delivers its bytes and then its end, wherever the wire cuts t
       expect(accepted[at]?.end).toBeNull();
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('what all channels write in a turn is one write', () => {

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, describe, expect, test } from 'vitest';
 import { hasGnuTar } from '../../../test/support/probes.ts';
 import { needs } from '../../../test/support/programs.ts';
@@ -47,7 +47,7 @@ describe.skipIf(!hasGnuTar())(`archives made by tar${needs(hasGnuTar(), 'GNU tar
 
   test('entries come out wherever the bytes were cut', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(bytes.length), { maxLength: 10 }), async (cuts) => {
+      fc.property(fc.array(fc.nat(bytes.length), { maxLength: 10 }), async (cuts) => {
         const places = [0, ...cuts.sort((a, b) => a - b), bytes.length];
         expect(await read(places.slice(1).map((end, index) => bytes.subarray(places[index], end)))).toEqual([
           'folder base',

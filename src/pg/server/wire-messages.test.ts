@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { MessageReader, rowOf, textFields, zeroEnded } from './wire-messages.ts';
 
@@ -9,9 +9,9 @@ function message(type: string, body: Buffer): Buffer {
   return Buffer.concat([head, body]);
 }
 
-test('messages come out whole wherever the bytes were cut', () => {
+test('messages come out whole wherever the bytes were cut', async () => {
   const kinds = fc.tuple(fc.constantFrom('T', 'D', 'Z', 'd'), fc.uint8Array({ maxLength: 40 }));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(kinds, { maxLength: 6 }), fc.array(fc.nat(300), { maxLength: 8 }), (messages, cuts) => {
       const bytes = Buffer.concat(messages.map(([type, body]) => message(type, Buffer.from(body))));
       const places = [0, ...cuts.filter((cut) => cut < bytes.length).sort((a, b) => a - b), bytes.length];

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { shrinkThresholds } from '../../base/thresholds.ts';
@@ -32,7 +32,7 @@ afterEach(() => shrinkThresholds(null));
 
 /** `STORE_RUNS=100` runs a hundred times as many. */
 function forSeeds(runs: number, run: (rig: StoreRig, prng: Prng) => Promise<void>): Promise<void> {
-  const property = fc.asyncProperty(fc.noShrink(fc.integer()), async (seed) => {
+  const property = fc.property(fc.noShrink(fc.integer()), async (seed) => {
     shrinkThresholds(seed);
     const prng = new Prng(seed);
     const sizes = {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { CellOrder } from './cell-order.ts';
 import { HashedKey } from './hashed-key.ts';
@@ -17,9 +17,9 @@ function drained(next: () => { key: string } | null) {
   return keys;
 }
 
-it('finds and orders keys as a sorted list does, while more are added', () => {
+it('finds and orders keys as a sorted list does, while more are added', async () => {
   const step = fc.tuple(fc.array(keyArbitrary, { maxLength: 300, size: 'max' }), keyArbitrary, keyArbitrary);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 5 }), (steps) => {
       const table = new KeyTable();
       const order = new CellOrder(table);

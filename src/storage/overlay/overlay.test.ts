@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { shrinkThresholds } from '../../base/thresholds.ts';
 import { MemoryStore } from '../memory-store.test-support.ts';
@@ -615,9 +615,9 @@ const commandArbitrary = fc.oneof(
 );
 
 describe('an overlay beside its model', () => {
-  it('agrees after any sequence of commands', () => {
+  it('agrees after any sequence of commands', async () => {
     onTestFinished(() => shrinkThresholds(null));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(commandArbitrary, { maxLength: 40, size: 'max' }),
         fc.boolean(),

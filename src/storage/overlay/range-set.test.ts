@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { gapsOf, RangeSet } from './range-set.ts';
 
@@ -33,9 +33,9 @@ describe('a set of ranges', () => {
     expect(set.size).toBe(2);
   });
 
-  it('finds a key by its bytes as by its string', () => {
+  it('finds a key by its bytes as by its string', async () => {
     const key = fc.string({ unit: fc.constantFrom('\0', 'a', '\xff'), maxLength: 3 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.tuple(key, key), { maxLength: 4 }), key, (ranges, sought) => {
         const set = new RangeSet();
         for (const [lo, hi] of ranges) set.add(lo, hi);
@@ -45,8 +45,8 @@ describe('a set of ranges', () => {
     );
   });
 
-  it('agrees with a flag per key', () => {
-    fc.assert(
+  it('agrees with a flag per key', async () => {
+    await fc.assert(
       fc.property(fc.array(rangeArbitrary), fc.array(rangeArbitrary), rangeArbitrary, (first, second, [lo, hi]) => {
         const set = fill(first);
         const wanted = flags(first);

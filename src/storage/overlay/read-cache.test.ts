@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MemoryStore } from '../memory-store.test-support.ts';
 import { HashedKey } from './hashed-key.ts';
@@ -51,9 +51,9 @@ describe('a read cache', () => {
     expect(get(cache, 'a')).toEqual(value);
   });
 
-  it('gives the newest value of a key or none, never changes one that it gave, and stays within its memory', () => {
+  it('gives the newest value of a key or none, never changes one that it gave, and stays within its memory', async () => {
     const step = fc.tuple(fc.nat(60), fc.option(fc.uint8Array({ maxLength: 200 })), fc.boolean());
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 500, size: 'max' }), fc.constantFrom(1_000, 1e6), (steps, bytes) => {
         const pool = new ReadCachePool(bytes);
         const cache = pool.open();
@@ -164,11 +164,11 @@ describe('runs of entries', () => {
     return seen;
   }
 
-  it('are those of the store, however far each reading goes', () => {
+  it('are those of the store, however far each reading goes', async () => {
     const store = filled();
     const key = fc.constantFrom('', ...keys, 'aa\0', 'zz');
     const reading = fc.tuple(key, key, fc.boolean(), fc.integer({ min: 1, max: 50 }));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(reading, { maxLength: 30 }), fc.constantFrom(0, 2_000, 1_000_000), (readings, bytes_max) => {
         const cache = new ReadCachePool(bytes_max).open();
         const without = new ReadCachePool(0).open();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, expect, test } from 'vitest';
 import { Prng } from '../../base/prng.ts';
 import { shrinkThresholds } from '../../base/thresholds.ts';
@@ -35,7 +35,7 @@ const KEYS: KeyRange = { lo: '', hi: RECORDS_FIRST };
 const LIMITS: SliceLimits = { bytes: 16_000, entries: 100 };
 
 function forSeeds(runs: number, run: (prng: Prng) => Promise<void>): Promise<void> {
-  const property = fc.asyncProperty(fc.noShrink(fc.integer()), (seed) => {
+  const property = fc.property(fc.noShrink(fc.integer()), (seed) => {
     shrinkThresholds(seed);
     return run(new Prng(seed));
   });

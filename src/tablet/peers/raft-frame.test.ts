@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { INSERTION_BYTES_MIN, piecesOf } from '../../base/insertions.ts';
 import { newMessage } from '../../raft/messages.ts';
@@ -33,10 +33,10 @@ function brief([group, message]: [number, Message]): unknown {
 }
 
 describe('a frame of Raft messages', () => {
-  it('holds what was written, whatever is large', () => {
+  it('holds what was written, whatever is large', async () => {
     const size = fc.oneof(fc.nat(300), fc.constantFrom(INSERTION_BYTES_MIN - 1, INSERTION_BYTES_MIN, 200_000));
     const writer = new RaftFrameWriter();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(size, { maxLength: 4 }), { minLength: 1, maxLength: 4 }), (messages) => {
         const written = messages.map((sizes, i): [number, Message] => [i + 1, append(sizes, 10 * i)]);
         for (const [group, message] of written) writer.add(group, message);

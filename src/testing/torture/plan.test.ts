@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Disruption, FAULT_KINDS, FAULTS, type FaultKind, mayOverlap, planDisruptions } from './plan.ts';
 
@@ -34,8 +34,8 @@ describe('a plan', () => {
     }
   });
 
-  test('is over before the run is, in order, and concerns nodes that exist', () => {
-    fc.assert(
+  test('is over before the run is, in order, and concerns nodes that exist', async () => {
+    await fc.assert(
       fc.property(anyPlan, ({ plan, nodes, duration_ms, kinds }) => {
         for (const [index, disruption] of plan.entries()) {
           expect(disruption.begin_ms).toBeGreaterThanOrEqual(plan[index - 1]?.begin_ms ?? 0);
@@ -48,8 +48,8 @@ describe('a plan', () => {
     );
   });
 
-  test('never damages disks of a majority: what damages one is alone', () => {
-    fc.assert(
+  test('never damages disks of a majority: what damages one is alone', async () => {
+    await fc.assert(
       fc.property(anyPlan, ({ plan }) => {
         for (const [index, one] of plan.entries()) {
           const beside = plan.filter(

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { startDoor } from '../../doors/cql/conformance/test-door.test-support.ts';
 import { CqlServer } from '../cassandra/server.ts';
@@ -28,7 +28,7 @@ afterAll(async () => {
   rmSync(folder, { recursive: true });
 });
 
-test('records are read as they were written, wherever the text is cut', () => {
+test('records are read as they were written, wherever the text is cut', async () => {
   const field = fc.option(fc.string({ unit: fc.constantFrom(...'a,"\\\r\n ') }));
   const property = fc.property(
     fc.array(fc.array(field, { minLength: 2 }).filter((fields) => fields.some((each) => each !== null))),
@@ -39,7 +39,7 @@ test('records are read as they were written, wherever the text is cut', () => {
       expect([...reader.read(text.slice(0, cut)), ...reader.read(text.slice(cut)), ...reader.end()]).toEqual(records);
     },
   );
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test.each([

@@ -1,5 +1,5 @@
 /** Bound values that are no values of their types, or just so: whatever is answered, none meets a defect (0x0000), and what was stored can be read. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
 import type { BoundValue, Prepared, WireClient } from './wire-client.test-support.ts';
@@ -82,7 +82,7 @@ const value: fc.Arbitrary<BoundValue> = fc.oneof(bytes, counted, fc.constant(nul
 it('no value meets a defect', { timeout: 60_000 + 200 * RUNS }, async () => {
   const statements = [...inserts, ...selects];
   await fc.assert(
-    fc.asyncProperty(fc.nat({ max: statements.length - 1 }), value, value, async (index, one, other) => {
+    fc.property(fc.nat({ max: statements.length - 1 }), value, value, async (index, one, other) => {
       const statement = statements[index] as Prepared;
       const [first = ''] = await client.execute(statement, [one, other].slice(0, statement.variables.length));
       expect(first).not.toMatch(/^error 0000/);

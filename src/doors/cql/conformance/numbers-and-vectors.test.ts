@@ -1,5 +1,5 @@
 /** Values count, not their spelling or the length of their keys; functions keep numbers exact; vectors can be searched. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { ElementList } from '../rows/row-view.ts';
 import { startDoor, type TestDoor } from './test-door.test-support.ts';
@@ -104,10 +104,13 @@ it.each(['cosine', 'euclidean', 'dot_product'])(
       `CREATE INDEX ON ${name} (tag) USING 'sai'`,
       `INSERT INTO ${name} (k, tag) VALUES (-1, 1)`,
     );
-    const vectors = fc.sample(fc.noBias(fc.array(fc.integer({ min: -99, max: 99 }), { minLength: 3, maxLength: 3 })), {
-      numRuns: 200,
-      seed: 1,
-    });
+    const vectors = await fc.sample(
+      fc.noBias(fc.array(fc.integer({ min: -99, max: 99 }), { minLength: 3, maxLength: 3 })),
+      {
+        numRuns: 200,
+        seed: 1,
+      },
+    );
     for (const [k, vector] of vectors.entries())
       await run(`INSERT INTO ${name} (k, tag, v) VALUES (${k}, ${k % 3}, [${vector}])`);
     for (const where of ['', 'WHERE tag = 1']) {

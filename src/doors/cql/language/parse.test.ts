@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { KEYWORD_OF_WORD, NAME_KEYWORDS } from './keywords.ts';
 import { parse, parseTerm, parseType } from './parse.ts';
@@ -249,19 +249,19 @@ describe('any text at all', () => {
     ),
   );
 
-  it('of random characters', () => {
-    fc.assert(fc.property(fc.string({ unit: 'binary', maxLength: 60 }), parsesOrRefuses), { numRuns: 300 });
+  it('of random characters', async () => {
+    await fc.assert(fc.property(fc.string({ unit: 'binary', maxLength: 60 }), parsesOrRefuses), { numRuns: 300 });
   });
 
-  it('of random tokens', () => {
-    fc.assert(
+  it('of random tokens', async () => {
+    await fc.assert(
       fc.property(fc.array(pieces, { maxLength: 30 }), (parts) => parsesOrRefuses(parts.join(' '))),
       { numRuns: 500 },
     );
   });
 
-  it('of a statement with something taken out, put in or written over', () => {
-    fc.assert(
+  it('of a statement with something taken out, put in or written over', async () => {
+    await fc.assert(
       fc.property(statement, fc.nat(), fc.nat(8), pieces, (text, at, length, piece) => {
         const begin = at % (text.length + 1);
         parsesOrRefuses(text.slice(0, begin) + text.slice(begin + length));

@@ -1,9 +1,9 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ByteQueue } from './byte-queue.ts';
 
-it('gives the bytes in their order, however they were cut and are taken', () => {
-  fc.assert(
+it('gives the bytes in their order, however they were cut and are taken', async () => {
+  await fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 60 }),
       fc.array(fc.nat({ max: 9 })),

@@ -1,5 +1,5 @@
 /** Requests as drivers write them, with every combination of what they may carry, are read as what was meant. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { UNSET, type Value } from '../types/value.ts';
 import { ByteWriter } from './byte-writer.ts';
@@ -134,8 +134,8 @@ function expectCut(body: Buffer, read: (body: Buffer) => unknown): void {
 }
 
 describe('what is read', () => {
-  it('of QUERY is what was written', () => {
-    fc.assert(
+  it('of QUERY is what was written', async () => {
+    await fc.assert(
       fc.property(version, text, said, (version, query, options) => {
         const body = written((writer) => {
           writer.longString(query);
@@ -147,8 +147,8 @@ describe('what is read', () => {
     );
   });
 
-  it('of PREPARE is what was written', () => {
-    fc.assert(
+  it('of PREPARE is what was written', async () => {
+    await fc.assert(
       fc.property(version, text, maybe(text), (version, query, keyspace) => {
         const body = written((writer) => {
           writer.longString(query);
@@ -160,8 +160,8 @@ describe('what is read', () => {
     );
   });
 
-  it('of EXECUTE is what was written', () => {
-    fc.assert(
+  it('of EXECUTE is what was written', async () => {
+    await fc.assert(
       fc.property(version, bytes, bytes, said, (version, id, metadataId, options) => {
         const body = written((writer) => {
           writer.shortBytes(id);
@@ -179,10 +179,10 @@ describe('what is read', () => {
     );
   });
 
-  it('of BATCH is what was written', () => {
+  it('of BATCH is what was written', async () => {
     const entry = fc.record({ query: fc.oneof(text, bytes), values: fc.array(value, { maxLength: 4 }) });
     const type = fc.constantFrom('logged' as const, 'unlogged' as const, 'counter' as const);
-    fc.assert(
+    await fc.assert(
       fc.property(version, type, fc.array(entry, { maxLength: 4 }), said, (version, type, entries, options) => {
         const body = written((writer) => {
           writer.byte(['logged', 'unlogged', 'counter'].indexOf(type));

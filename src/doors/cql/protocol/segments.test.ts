@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { ByteWriter } from './byte-writer.ts';
 import { FrameParser, writeFrame } from './frames.ts';
@@ -57,13 +57,13 @@ describe.each([false, true])('segments, compressed: %s', (compressed) => {
     );
   });
 
-  it('are read again by the parser, however the bytes are cut', () => {
+  it('are read again by the parser, however the bytes are cut', async () => {
     const messages = [message(1, 5), message(2, 200_000), message(3, 7)].map((bytes) => {
       bytes[0] = 5;
       return bytes;
     });
     const bytes = Buffer.concat(encodeSegments(Buffer.concat(messages), compressed));
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.nat({ max: bytes.length }), { maxLength: 5 }), (cuts) => {
         const parser = new FrameParser();
         parser.segmented = true;
@@ -92,8 +92,8 @@ describe.each([false, true])('segments, compressed: %s', (compressed) => {
   });
 });
 
-it('the checksum of a header is what its polynomial says', () => {
-  fc.assert(
+it('the checksum of a header is what its polynomial says', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ minLength: 3, maxLength: 5 }), (bytes) => {
       expect(crc24(Buffer.from(bytes), 0, bytes.length)).toBe(crc24Bitwise([...bytes]));
     }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { Outcome } from '../../../tablet/operation.ts';
 import { ErrorCode } from '../errors.ts';
@@ -337,7 +337,7 @@ describe('a logged batch', () => {
 
   it('happens once or not at all, whatever is lost, refused or stopped', async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.integer({ min: 0, max: 99 }), { minLength: 200, maxLength: 400 }), async (luck) => {
+      fc.property(fc.array(fc.integer({ min: 0, max: 99 }), { minLength: 200, maxLength: 400 }), async (luck) => {
         cluster = await startCluster(rig, 3, 8);
         let at = 0;
         const next = (): number => luck[at++ % luck.length] as number;

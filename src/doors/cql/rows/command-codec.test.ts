@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import { Native } from '../types/data-type.ts';
@@ -136,8 +136,8 @@ describe('commands', () => {
     }
   });
 
-  it('that are cut off, changed or go on are refused or mean something else, and never do harm', () => {
-    fc.assert(
+  it('that are cut off, changed or go on are refused or mean something else, and never do harm', async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(), fc.nat({ max: 255 }), fc.nat({ max: 2 }), (which, where, byte, how) => {
         const bytes = encodeCommand(commands[which % commands.length] as RowCommand);
         const at = where % bytes.length;

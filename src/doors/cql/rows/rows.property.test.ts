@@ -2,7 +2,7 @@
  * Random writes against a model of CQL's rows that knows nothing of keys and bytes; after each, every way of reading has to give what the
  * model says, and the store has to hold what the indexes and the expiry index are to hold and nothing else.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { beforeAll, expect, it } from 'vitest';
 import { SchemaRig } from '../schema/schema.test-support.ts';
 import { Native } from '../types/data-type.ts';
@@ -513,9 +513,9 @@ function play(name: string, operations: readonly Op[], pageSize: number): void {
 
 it.each(['plain', 'indexed'])(
   'rows of a table that is %s are what a model of them says',
-  (name) => {
+  async (name) => {
     const RUNS = Number(process.env['CQL_ROWS_RUNS'] ?? 60);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(operation, { minLength: 1, maxLength: 40 }),
         fc.integer({ min: 1, max: 4 }),

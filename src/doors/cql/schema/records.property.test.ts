@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type DataType, Native, type NativeName, sameType, typeText } from '../types/data-type.ts';
 import { describe as describeSchema } from './describe.ts';
@@ -42,8 +42,8 @@ const columnType = fc.oneof(
   fc.constant(parseStoredType('"Per son"', 'ks', find)),
 );
 
-test('a type is read from a record as it was written', () => {
-  fc.assert(
+test('a type is read from a record as it was written', async () => {
+  await fc.assert(
     fc.property(columnType, (type) => {
       const read = parseStoredType(typeText(type), 'ks', find);
       expect(sameType(read, type)).toBe(true);
@@ -52,8 +52,8 @@ test('a type is read from a record as it was written', () => {
   );
 });
 
-test('a type without user types can be read when they are gone', () => {
-  fc.assert(
+test('a type without user types can be read when they are gone', async () => {
+  await fc.assert(
     fc.property(columnType, (type) => {
       const plain = withoutUserTypes(type);
       expect(
@@ -100,8 +100,8 @@ const record: fc.Arbitrary<TableRecord> = fc
     };
   });
 
-test('a table is made from its record with every column in its place', () => {
-  fc.assert(
+test('a table is made from its record with every column in its place', async () => {
+  await fc.assert(
     fc.property(record, (stored) => {
       const json = JSON.parse(JSON.stringify(stored)) as TableRecord;
       const table = tableOf(json, find);
@@ -118,8 +118,8 @@ test('a table is made from its record with every column in its place', () => {
   );
 });
 
-test('a record of a format that this version does not know is refused', () => {
-  const [sample] = fc.sample(record, 1);
+test('a record of a format that this version does not know is refused', async () => {
+  const [sample] = await fc.sample(record, { numRuns: 1 });
   expect(() => tableOf({ ...(sample as TableRecord), format: 2 }, find)).toThrow(/format 2/);
 });
 
@@ -130,7 +130,7 @@ test('columns and options survive their way through a description', async () => 
     selector: ([column]) => column,
   });
   await fc.assert(
-    fc.asyncProperty(columns, fc.string(), async (definitions, comment) => {
+    fc.property(columns, fc.string(), async (definitions, comment) => {
       const rig = await SchemaRig.withKeyspace();
       await rig.run('CREATE TYPE "Per son" (name text, phones map<text, int>)');
       const quote = (text: string) => `"${text.replaceAll('"', '""')}"`;
@@ -155,13 +155,13 @@ test('columns and options survive their way through a description', async () => 
   );
 });
 
-test('slots that are done are gone, and no others', () => {
+test('slots that are done are gone, and no others', async () => {
   const range = fc
     .tuple(fc.integer({ min: 0, max: 40 }), fc.integer({ min: 0, max: 10 }))
     .map(([first, length]): [number, number] => [first, first + length]);
   const slots = (ranges: readonly (readonly [number, number])[]): Set<number> =>
     new Set(ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, i) => first + i)));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(range), (done) => {
       const left = withoutSlots([[0, 50]], done);
       const gone = slots(done);

@@ -39,7 +39,7 @@ function executeWithoutMetadata(id: Buffer): Promise<{ flags: number; columns: n
   return new Promise((resolve) => {
     const received: Buffer[] = [];
     const socket = connect({ host: '127.0.0.1', port: door.door.port });
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       received.push(chunk);
       const all = Buffer.concat(received);
       const ready = 9 + (all.length < 9 ? 0 : all.readInt32BE(5));

@@ -1,6 +1,6 @@
 /** Bytes that no driver would send: the door answers or closes, lives on, and leaves no connection stuck. */
 import { connect } from 'node:net';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { startDoor, type TestDoor } from '../conformance/test-door.test-support.ts';
 import type { WireClient } from '../conformance/wire-client.test-support.ts';
@@ -91,7 +91,7 @@ function exchange(bytes: Buffer): Promise<Buffer> {
     const received: Buffer[] = [];
     const socket = connect({ host: '127.0.0.1', port: door.door.port });
     const done = (): void => resolve(Buffer.concat(received));
-    socket.on('data', (chunk) => received.push(chunk));
+    socket.on('data', (chunk: Buffer) => received.push(chunk));
     // A door that closes before everything was read resets.
     socket.on('error', () => undefined);
     socket.on('close', done);
@@ -118,7 +118,7 @@ const versions = fc.constantFrom(3, 4, 5);
 
 it('random bytes', { timeout: 60_000 + 100 * RUNS }, async () => {
   await fc.assert(
-    fc.asyncProperty(fc.boolean(), versions, fc.uint8Array({ maxLength: 200 }), async (isStarted, version, noise) => {
+    fc.property(fc.boolean(), versions, fc.uint8Array({ maxLength: 200 }), async (isStarted, version, noise) => {
       await exchange(Buffer.concat([isStarted ? startup(version) : Buffer.alloc(0), Buffer.from(noise)]));
     }),
     { numRuns: RUNS },
@@ -133,7 +133,7 @@ it('requests of which some bytes were changed, left out or doubled', { timeout: 
     kind: fc.nat({ max: 2 }),
   });
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       versions,
       fc.constantFrom(undefined, 'lz4', 'snappy'),
       fc.array(fc.record({ index: fc.nat({ max: 6 }), changes: fc.array(change, { maxLength: 3 }) }), { maxLength: 5 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import {
   ArithmeticError,
@@ -24,8 +24,8 @@ function decimal(text: string): Decimal {
   return value ?? expect.unreachable(`${text} is a decimal`);
 }
 
-test('what is subtracted can be added again, and a product divided', () => {
-  fc.assert(
+test('what is subtracted can be added again, and a product divided', async () => {
+  await fc.assert(
     fc.property(decimals, decimals, (a, b) => {
       expect(compareDecimals(addDecimals(subtractDecimals(a, b), b), a)).toBe(0);
       if (b.unscaled !== 0n) expect(compareDecimals(divideDecimals(multiplyDecimals(a, b), b), a)).toBe(0);
@@ -33,8 +33,8 @@ test('what is subtracted can be added again, and a product divided', () => {
   );
 });
 
-test('a remainder is smaller than the divisor and has the sign of the dividend', () => {
-  fc.assert(
+test('a remainder is smaller than the divisor and has the sign of the dividend', async () => {
+  await fc.assert(
     fc.property(decimals, decimals, (a, b) => {
       fc.pre(b.unscaled !== 0n);
       const rest = remainderOfDecimals(a, b);
@@ -48,16 +48,16 @@ test('a remainder is smaller than the divisor and has the sign of the dividend',
   );
 });
 
-test('text is read back as it was written', () => {
-  fc.assert(
+test('text is read back as it was written', async () => {
+  await fc.assert(
     fc.property(decimals, (value) => {
       expect(parseDecimal(decimalText(value))).toEqual(value);
     }),
   );
 });
 
-test('the exponential function and the logarithms are near those of doubles, and undo each other', () => {
-  fc.assert(
+test('the exponential function and the logarithms are near those of doubles, and undo each other', async () => {
+  await fc.assert(
     fc.property(fc.integer({ min: -400_000, max: 400_000 }), (thousandths) => {
       const value = { unscaled: BigInt(thousandths), scale: 3 };
       const power = expOfDecimal(value) ?? expect.unreachable('there is a power');

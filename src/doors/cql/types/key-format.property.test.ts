@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { compareValues } from './compare.ts';
 import { packCollection, packFields, packVector } from './composite.ts';
@@ -103,8 +103,8 @@ const CASES: readonly (readonly [string, DataType, fc.Arbitrary<Buffer>])[] = [
 ];
 
 describe.each(CASES)('keys of %s', (_name, type, values) => {
-  test('are in the order of the values, both ways', () => {
-    fc.assert(
+  test('are in the order of the values, both ways', async () => {
+    await fc.assert(
       fc.property(values, values, (a, b) => {
         validate(type, a);
         const x = encodeKeyPart(type, a);
@@ -119,8 +119,8 @@ describe.each(CASES)('keys of %s', (_name, type, values) => {
     );
   });
 
-  test('are no beginnings of each other, and give the value back', () => {
-    fc.assert(
+  test('are no beginnings of each other, and give the value back', async () => {
+    await fc.assert(
       fc.property(values, values, fc.boolean(), (a, b, descending) => {
         const [x, y] = [a, b].map((value) =>
           descending ? invert(encodeKeyPart(type, value)) : encodeKeyPart(type, value),
@@ -162,8 +162,8 @@ describe('keys of a type that has got fields', () => {
   const values = fc.tuple(fc.option(some), fc.option(few), fc.option(some)).map(packFields);
   const next = fc.oneof(fc.tuple(fc.constant(Native.text), some), fc.tuple(fc.constant(Native.int), few));
 
-  test('a value without them has the key that it had', () => {
-    fc.assert(
+  test('a value without them has the key that it had', async () => {
+    await fc.assert(
       fc.property(fc.option(some), (x) => {
         const key = encodeKeyPart(before, packFields([x]));
         expect(encodeKeyPart(type, packFields([x]))).toBe(key);
@@ -172,9 +172,9 @@ describe('keys of a type that has got fields', () => {
     );
   });
 
-  test.each([type, outer])('are in the order of the values, whatever is behind them', (own) => {
+  test.each([type, outer])('are in the order of the values, whatever is behind them', async (own) => {
     const inOwn = (value: Buffer): Buffer => (own === type ? value : packFields([Buffer.alloc(4), value]));
-    fc.assert(
+    await fc.assert(
       fc.property(
         values,
         values,

@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Burst } from './burst.ts';
 import { CONTINUATION, FrameError, FrameReader, frameSizes } from './frame-reader.ts';
@@ -51,8 +51,8 @@ const messages = fc.array(
 );
 
 describe('the framing of messages', () => {
-  test('is the same wherever the bytes are split', () => {
-    fc.assert(
+  test('is the same wherever the bytes are split', async () => {
+    await fc.assert(
       fc.property(messages, (all) => {
         const bytes = Buffer.concat(all);
         for (let at = 0; at <= bytes.length; at += 1) {
@@ -68,9 +68,9 @@ describe('the framing of messages', () => {
     );
   });
 
-  test('is the same byte by byte, and for what is given back', () => {
-    fc.assert(
-      fc.property(messages, fc.infiniteStream(fc.boolean()), (all, again) => {
+  test('is the same byte by byte, and for what is given back', async () => {
+    await fc.assert(
+      fc.property(messages, fc.iterator(fc.boolean(), { minLength: Number.POSITIVE_INFINITY }), (all, again) => {
         const bytes = Buffer.concat(all);
         const single = Array.from(bytes, (byte) => Buffer.from([byte]));
         const seen = readAll(single, () => again.next().value === true);
@@ -92,8 +92,8 @@ describe('the framing of messages', () => {
     }
   });
 
-  test('a burst is what was added, in order, however it was cut', () => {
-    fc.assert(
+  test('a burst is what was added, in order, however it was cut', async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.integer({ min: 0, max: 3 }), fc.nat(30), fc.nat(30)), { maxLength: 20 }),
         (parts) => {

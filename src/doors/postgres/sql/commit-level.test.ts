@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { Client } from '../protocol/codes.ts';
 import { message } from '../protocol/messages.ts';
@@ -75,9 +75,9 @@ test.each([
   expect(bound(sql, 'off')).toBeNull();
 });
 
-test('a malformed Bind is left to PostgreSQL', () => {
+test('a malformed Bind is left to PostgreSQL', async () => {
   const bytes = fc.array(fc.constantFrom(0, 0, 0, 1, 2, 255), { maxLength: 24 });
-  fc.assert(
+  await fc.assert(
     fc.property(bytes, (rest) => {
       const bind = Buffer.from([0x42, 0, 0, 0, 0, 0, 0, ...rest]);
       expect(raisedBind(bind, 6, [{ name: 0, value: 1 }])).toBeNull();

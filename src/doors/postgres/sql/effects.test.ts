@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { analyse } from './analyse.ts';
 import { effectsOf } from './effects.ts';
@@ -94,7 +94,7 @@ describe('what a statement does beside its transaction', () => {
     for (const [sql, expected] of cases) expect(effects(sql), sql).toMatchObject(expected);
   });
 
-  test('the quick look never misses what the tokens say, and neither fails on anything', () => {
+  test('the quick look never misses what the tokens say, and neither fails on anything', async () => {
     const words = fc.constantFrom(
       'SET',
       'x',
@@ -119,7 +119,7 @@ describe('what a statement does beside its transaction', () => {
       'commit',
       '\u00e9',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(words, { maxLength: 25 }), (parts) => {
         const sql = parts.join(' ');
         const seen = effects(sql);

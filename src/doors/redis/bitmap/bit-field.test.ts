@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type FieldType, fittedSum, fittedValue, parseFieldType, readField, writeField } from './bit-field.ts';
 
@@ -19,8 +19,8 @@ function wrap({ signed, width }: FieldType, value: bigint): bigint {
 }
 
 describe('fields of bits', () => {
-  test('come back as they were written, and leave the bits around them alone', () => {
-    fc.assert(
+  test('come back as they were written, and leave the bits around them alone', async () => {
+    await fc.assert(
       fc.property(type, offset, int64, fc.constantFrom(0, 0xff, 0x5a), (field, at, number, fill) => {
         const value = wrap(field, number);
         const bytes = Buffer.alloc(24, fill);
@@ -40,8 +40,8 @@ describe('fields of bits', () => {
     expect(readField(Buffer.from([0xff]), 800, { signed: true, width: 64 })).toBe(0n);
   });
 
-  test('wrap, stop at their ends or refuse exactly as integers of any size do', () => {
-    fc.assert(
+  test('wrap, stop at their ends or refuse exactly as integers of any size do', async () => {
+    await fc.assert(
       fc.property(type, int64, int64, (field, number, amount) => {
         const before = wrap(field, number);
         const [min, max] = rangeOf(field);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { countOnes, countOnesOfBits, findBit } from './bit-range.ts';
 
@@ -24,8 +24,8 @@ function bitsOf(bytes: Buffer): string {
 const onesIn = (bits: string): number => bits.replaceAll('0', '').length;
 
 describe('bits of a range', () => {
-  test('are counted as one by one, at every alignment', () => {
-    fc.assert(
+  test('are counted as one by one, at every alignment', async () => {
+    await fc.assert(
       fc.property(placed, ({ range, bits }) => {
         expect(countOnes(range)).toBe(onesIn(bits));
       }),
@@ -33,8 +33,8 @@ describe('bits of a range', () => {
     );
   });
 
-  test('from one bit to another are counted as one by one', () => {
-    fc.assert(
+  test('from one bit to another are counted as one by one', async () => {
+    await fc.assert(
       fc.property(placedWithBits, ([{ range, bits }, one, other]) => {
         const [first, last] = [Math.min(one, other), Math.max(one, other)];
         expect(countOnesOfBits(range, first, last)).toBe(onesIn(bits.slice(first, last + 1)));
@@ -43,8 +43,8 @@ describe('bits of a range', () => {
     );
   });
 
-  test('are found as one by one, the first of each kind', () => {
-    fc.assert(
+  test('are found as one by one, the first of each kind', async () => {
+    await fc.assert(
       fc.property(placedWithBits, fc.constantFrom(0, 1), ([{ range, bits }, one, other], wanted) => {
         const [first, last] = [Math.min(one, other), Math.max(one, other)];
         const found = bits.slice(first, last + 1).indexOf(String(wanted));

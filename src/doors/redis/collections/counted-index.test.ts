@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { assert } from '../../../base/assert.ts';
 import { Prng } from '../../../base/prng.ts';
@@ -143,11 +143,11 @@ const key = fc.oneof(
 );
 
 describe('the counted index', () => {
-  test('agrees with an array under random insertions, removals and moves in runs', () => {
+  test('agrees with an array under random insertions, removals and moves in runs', async () => {
     let moves = 0;
     const kind = fc.constantFrom('insert', 'remove', 'move');
     const run = fc.record({ kind, keys: fc.array(key, { minLength: 1, maxLength: 400 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(key, { maxLength: 2_000 }), fc.array(run, { maxLength: 12 }), (first, runs) => {
         const pair = new Pair();
         if (first.length % 2 === 0) pair.build(first);
@@ -247,10 +247,10 @@ function hash(text: string): number {
   return Math.imul(Number(text) + 1, 0x9e3779b1) >>> 0;
 }
 
-test('knows both ends while elements come, move and go near them', () => {
+test('knows both ends while elements come, move and go near them', async () => {
   const key = fc.stringMatching(/^[a-h]{2}$/);
   const steps = fc.array(fc.tuple(fc.nat(4), key, key), { minLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { minLength: 40 }), steps, (keys, steps) => {
       const pair = new Pair();
       pair.build(keys);

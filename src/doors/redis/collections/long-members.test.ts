@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { startDoors } from '../door.test-support.ts';
 import { KEPT_BYTES } from './element-keys.ts';
@@ -17,7 +17,7 @@ test('members that share a long beginning are in byte order', async () => {
   const client = await doors.single();
   const cases = fc.tuple(fc.uniqueArray(member, { minLength: 30, maxLength: 50 }), member, fc.nat(29), fc.nat(29));
   await fc.assert(
-    fc.asyncProperty(cases, async ([members, bound, from, more]) => {
+    fc.property(cases, async ([members, bound, from, more]) => {
       await client.line('DEL z');
       await client.call('ZADD', 'z', ...members.flatMap((each) => ['0', each]));
       const sorted = members.toSorted();

@@ -1,5 +1,5 @@
 /** Each type against a plain JavaScript model, at limits that exercise both ways of storing and the change between them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { RedisHash } from './hash.ts';
 import { findHash, findList, findSet, findSortedSet, openHash, openList, openSet, openSortedSet } from './open.ts';
@@ -44,8 +44,8 @@ describe('a hash', () => {
     return list.sort();
   }
 
-  test('agrees with a Map, fields that expire included', () => {
-    fc.assert(
+  test('agrees with a Map, fields that expire included', async () => {
+    await fc.assert(
       fc.property(limits, fc.array(change, { maxLength: 80 }), (packed, changes) => {
         const rig = new CollectionRig(packed);
         const model = new Map<string, { value: string; expire_ms: number }>();
@@ -85,9 +85,9 @@ describe('a hash', () => {
 });
 
 describe('a set', () => {
-  test('agrees with a Set', () => {
+  test('agrees with a Set', async () => {
     const change = fc.record({ remove: fc.boolean(), members: fc.array(word, { minLength: 1, maxLength: 12 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(limits, fc.array(change, { maxLength: 25 }), (packed, changes) => {
         const rig = new CollectionRig(packed);
         const model = new Set<string>();
@@ -135,8 +135,8 @@ describe('a sorted set', () => {
     { weight: 1, arbitrary: fc.record({ kind: fc.constant('range'), entries: fc.tuple(fc.tuple(word, score)) }) },
   );
 
-  test('agrees with a sorted array', () => {
-    fc.assert(
+  test('agrees with a sorted array', async () => {
+    await fc.assert(
       fc.property(
         limits,
         fc.array(change, { maxLength: 25 }),
@@ -264,8 +264,8 @@ describe('a list', () => {
     } else if (kind === 'trim') list.trim(Math.min(place, model.length), Math.min(place + 10, model.length));
   }
 
-  test('agrees with an array', () => {
-    fc.assert(
+  test('agrees with an array', async () => {
+    await fc.assert(
       fc.property(limits, fc.boolean(), fc.array(change, { maxLength: 40 }), (packed, isNewest, changes) => {
         const rig = Object.assign(new CollectionRig(packed), { hasVersion: () => isNewest });
         const model: string[] = [];

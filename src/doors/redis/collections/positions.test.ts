@@ -1,10 +1,10 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { FIRST_POSITION, positionAfter, positionBefore, positionBetween, spreadPositions } from './positions.ts';
 
 describe('positions of list elements', () => {
-  test('there is always one between two, before the first and after the last', () => {
-    fc.assert(
+  test('there is always one between two, before the first and after the last', async () => {
+    await fc.assert(
       fc.property(fc.array(fc.double({ min: 0, max: 1, noNaN: true }), { maxLength: 300 }), (draws) => {
         const list = [FIRST_POSITION];
         for (const draw of draws) {

@@ -1,5 +1,5 @@
 /** Rules of a user, and what they let it do. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { command, type Family, mix, some, step } from './family.test-support.ts';
 
 const hashes = ['a', 'b'].flatMap((digit) => [`#${digit.repeat(64)}`, `!${digit.repeat(64)}`]);

@@ -1,5 +1,5 @@
 /** Blocking commands inside MULTI, where they do not wait. Waiting is compared in blocking/blocking.test.ts. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   Compare,
   command,

@@ -1,5 +1,5 @@
 /** Enough keys and elements to cross the thresholds that a test has shrunk. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Compare, command, type Family, mix, step, value } from './family.test-support.ts';
 
 const number = fc.nat(300).map(String);

@@ -1,5 +1,5 @@
 /** Commands between databases. `disturbed` adds the keys of other types. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Compare, command, type Family, key, maybe, mix, some, step, value } from './family.test-support.ts';
 
 const database = fc.oneof({ weight: 12, arbitrary: fc.constantFrom('0', '1', '15') }, fc.constantFrom('16', '-1', 'x'));

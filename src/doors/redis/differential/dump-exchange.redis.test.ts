@@ -1,6 +1,6 @@
 /** What DUMP of a real Redis gives can be restored here, and the other way round. */
 import type { ChildProcess } from 'node:child_process';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
 import { decode, encode, type RawClient } from '../raw-client.test-support.ts';
@@ -63,7 +63,7 @@ describe.skipIf(!hasRedis())('DUMP and RESTORE against redis-server 7 (skipped w
 
   test('what one dumps the other restores, for all types and packings', async () => {
     await fc.assert(
-      fc.asyncProperty(filled, async (words) => {
+      fc.property(filled, async (words) => {
         for (const [from, to] of [
           [theirs, ours],
           [ours, theirs],
@@ -84,7 +84,7 @@ describe.skipIf(!hasRedis())('DUMP and RESTORE against redis-server 7 (skipped w
     const option = fc.constantFrom('REPLACE', 'ABSTTL', 'IDLETIME', 'FREQ', '1', '300', 'x', '-1');
     const ttl = fc.constantFrom('0', '100000', '-1', 'x', '1000000000000');
     await fc.assert(
-      fc.asyncProperty(filled, fc.array(option, { maxLength: 3 }), ttl, fc.nat(), async (words, options, when, at) => {
+      fc.property(filled, fc.array(option, { maxLength: 3 }), ttl, fc.nat(), async (words, options, when, at) => {
         await Promise.all([theirs.call('FLUSHALL'), ours.call('FLUSHALL')]);
         await theirs.call(...words);
         if ((await theirs.call('EXISTS', KEY)) === 0) return;

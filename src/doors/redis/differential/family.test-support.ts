@@ -3,7 +3,7 @@
  * families.test-support.ts lists them. Everything is drawn by fast-check, so a difference shrinks to the few commands that
  * show it, and a seed repeats a run.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 export type Word = string | Buffer;
 

@@ -1,5 +1,5 @@
 /** Random positions, most of them near a few places so that searches find some, and searches around them. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { evenly } from '../geo/evenly.test-support.ts';
 import type { Words } from './comparison.test-support.ts';
 import { type Family, step } from './family.test-support.ts';

@@ -1,5 +1,5 @@
 /** Random commands on HyperLogLogs of all sizes, few elements to far past the change to dense. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Words } from './comparison.test-support.ts';
 import { type Family, type Step, step } from './family.test-support.ts';
 

@@ -3,7 +3,7 @@
  * and RESP3. Environment: DIFFERENTIAL_COMMANDS is the number of commands in all (200,000 in CI), and
  * DIFFERENTIAL_SEED draws other commands.
  */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterAll, beforeAll, describe, test } from 'vitest';
 import { ColdRig } from '../../../cluster/routing/cold-rig.test-support.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -55,7 +55,7 @@ describe.skipIf(!hasCurrent)(
         async (family) => {
           const numRuns = Math.ceil(COMMANDS / families.length / storages.length / STEPS_MEAN);
           await fc.assert(
-            fc.asyncProperty(sequencesOf(family), (steps) => compareSequence(family, steps, ours, references)),
+            fc.property(sequencesOf(family), (steps) => compareSequence(family, steps, ours, references)),
             { numRuns, seed: SEED, endOnFailure: false },
           );
         },

@@ -1,5 +1,5 @@
 /** What a subscriber hears from the door and from a real Redis, while it and a publisher send random commands. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { startDoors } from '../door.test-support.ts';
 import { encode, RawClient } from '../raw-client.test-support.ts';
@@ -42,7 +42,7 @@ test.skipIf(!hasRedis()).each([2, 3])(
     const theirs = [await RawClient.connect(redis.client.socket.remotePort ?? 0), redis.client] as const;
     for (const [listener] of [ours, theirs])
       await listener.last(`CONFIG SET notify-keyspace-events KEA|HELLO ${version}`);
-    for (const words of fc.sample(commands, { numRuns: 500, seed: version })) {
+    for (const words of await fc.sample(commands, { numRuns: 500, seed: version })) {
       expect(await heardAfter(ours, words), words.join(' ')).toEqual(await heardAfter(theirs, words));
     }
   },

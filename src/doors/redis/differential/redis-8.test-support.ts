@@ -1,5 +1,5 @@
 /** What Redis 8 has added to strings, bitmaps and sorted sets, and the fields that expire, which Valkey has too. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   Compare,
   command,

@@ -1,6 +1,6 @@
 /** The commands of other families from inside scripts and functions; and random Lua values through the libraries. */
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { command, type Family, mix, type Step, step } from './family.test-support.ts';
 
 const RELAY = 'redis.setresp(tonumber(ARGV[1])) return redis.pcall(unpack(ARGV, 2))';

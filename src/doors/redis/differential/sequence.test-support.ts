@@ -1,5 +1,5 @@
 /** Sends a sequence of a family's commands as one pipeline, to the door and to the references, and compares the replies. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect } from 'vitest';
 import { encode, type RawClient } from '../raw-client.test-support.ts';
 import { comparable, isNear } from './equality.test-support.ts';

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { LongWork } from '../../../tablet/long-work.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -117,11 +117,11 @@ describe('SCAN', () => {
 
   test('returns each key that is there throughout, whatever is written in between', async () => {
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.integer({ min: 1, max: 700 }),
         fc.boolean(),
         fc.integer({ min: 1, max: 50 }),
-        fc.infiniteStream(fc.integer({ min: 0, max: 1_000_000 })),
+        fc.iterator(fc.integer({ min: 0, max: 1_000_000 }), { minLength: Number.POSITIVE_INFINITY }),
         async (count, oneSlot, step, numbers) => {
           await client.line('FLUSHALL');
           const name = (index: number): string => (oneSlot ? `{s}${index}` : `k${index}`);
@@ -195,8 +195,8 @@ describe('SCAN', () => {
     expect(found.sort()).toEqual([...keys].sort());
   });
 
-  test('cursors are decimal numbers that read back', () => {
-    fc.assert(
+  test('cursors are decimal numbers that read back', async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 0, max: 16_383 }), fc.integer({ min: 0, max: 2 ** 39 - 1 }), (slot, position) => {
         expect(parseCursor(formatCursor({ slot, position }))).toEqual({ slot, position });
       }),

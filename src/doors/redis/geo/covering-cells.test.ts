@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { coveringCells, coveringRanges } from './covering-cells.ts';
 import { evenly } from './evenly.test-support.ts';
@@ -17,9 +17,9 @@ describe('the cells of a shape', () => {
     fc.record({ center, extent: fc.record({ kind: fc.constant('box' as const), width_m: size_m, height_m: size_m }) }),
   );
 
-  test('have every position that is inside the shape', () => {
+  test('have every position that is inside the shape', async () => {
     const offset = evenly(-1, 1);
-    fc.assert(
+    await fc.assert(
       fc.property(shape, offset, offset, (area, east, north) => {
         const reach = reach_m(area);
         const degrees = reach / 111_000;
@@ -49,9 +49,9 @@ describe('the cells of a shape', () => {
       return { center: middleOf(vertices), extent: { kind: 'polygon', vertices } };
     });
 
-  test('have every position that is inside a polygon', () => {
+  test('have every position that is inside a polygon', async () => {
     const share = evenly(0, 1);
-    fc.assert(
+    await fc.assert(
       fc.property(polygon, share, share, (area, east, north) => {
         const bounds = boundsOf(area);
         const there = {
@@ -66,8 +66,8 @@ describe('the cells of a shape', () => {
     );
   });
 
-  test('are at most nine, and each is told once', () => {
-    fc.assert(
+  test('are at most nine, and each is told once', async () => {
+    await fc.assert(
       fc.property(shape, (area) => {
         const ranges = coveringRanges(area);
         expect(ranges.length).toBeLessThanOrEqual(9);

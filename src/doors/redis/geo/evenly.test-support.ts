@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 /** Numbers from every part of a range alike: `fc.double` gives mostly numbers next to nothing. */
 export function evenly(min: number, max: number): fc.Arbitrary<number> {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { coordinateText, distance_m, distanceText } from './distance.ts';
 import { evenly } from './evenly.test-support.ts';
@@ -31,8 +31,8 @@ describe('scores of positions', () => {
     expect(coordinateText(positionOf(scoreOf(PALERMO)).latitude)).toBe('38.11555639549629859');
   });
 
-  test('come back within half a cell, and give the same score again', () => {
-    fc.assert(
+  test('come back within half a cell, and give the same score again', async () => {
+    await fc.assert(
       fc.property(position, (there) => {
         const back = positionOf(scoreOf(there));
         expect(Math.abs(back.longitude - there.longitude)).toBeLessThanOrEqual(360 / 2 ** 27 + 1e-9);
@@ -42,9 +42,9 @@ describe('scores of positions', () => {
     );
   });
 
-  test('of a cell are one range, which has the positions in it and no others', () => {
+  test('of a cell are one range, which has the positions in it and no others', async () => {
     const step = fc.integer({ min: 1, max: 26 });
-    fc.assert(
+    await fc.assert(
       fc.property(position, position, step, (one, other, halvings) => {
         const cell = cellOf(one, halvings);
         const of = cellOf(other, halvings);
@@ -90,8 +90,8 @@ describe('distances', () => {
     expect(distanceText(distance_m(one, one))).toBe('0.0000');
   });
 
-  test('do not depend on the direction, and are no longer than half the way around', () => {
-    fc.assert(
+  test('do not depend on the direction, and are no longer than half the way around', async () => {
+    await fc.assert(
       fc.property(position, position, (one, other) => {
         const there = distance_m(one, other);
         expect(Math.abs(there - distance_m(other, one))).toBeLessThan(1e-6 * (1 + there));

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   denseRegister,
@@ -37,8 +37,8 @@ function plainHash(bytes: Uint8Array, seed: bigint): bigint {
   return hash ^ (hash >> 47n);
 }
 
-test('the hash in halves of 32 bits is the 64-bit one', () => {
-  fc.assert(
+test('the hash in halves of 32 bits is the 64-bit one', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 40 }), fc.nat(7), fc.nat(0xffff_ffff), (bytes, before, seed) => {
       const placed = Buffer.concat([Buffer.alloc(before, 7), bytes, Buffer.alloc(9, 9)]);
       const { high, low } = murmurHash64(placed, before, before + bytes.length, seed);
@@ -48,8 +48,8 @@ test('the hash in halves of 32 bits is the 64-bit one', () => {
   );
 });
 
-test('a mark is the register and the length of the run of zeros that the hash asks for', () => {
-  fc.assert(
+test('a mark is the register and the length of the run of zeros that the hash asks for', async () => {
+  await fc.assert(
     fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
       const hash = plainHash(bytes, 0xadc8_3b19n);
       const run = /0*$/.exec(((hash >> 14n) | (1n << 50n)).toString(2)) as RegExpExecArray;
@@ -60,11 +60,11 @@ test('a mark is the register and the length of the run of zeros that the hash as
 });
 
 describe('dense registers', () => {
-  test('come back as they were set, without a change to their neighbours', () => {
+  test('come back as they were set, without a change to their neighbours', async () => {
     const payload = emptyDense(emptySparse());
     const expected = new Uint8Array(REGISTER_COUNT);
     const mark = fc.record({ index: fc.nat(REGISTER_COUNT - 1), value: fc.nat(63) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.oneof(mark, fc.record({ index: fc.constantFrom(0, 16_383), value: fc.nat(63) }))),
         (marks) => {
@@ -89,8 +89,8 @@ describe('a HyperLogLog', () => {
     value: fc.oneof(fc.integer({ min: 1, max: 4 }), fc.integer({ min: 1, max: SPARSE_VALUE_MAX })),
   });
 
-  test('keeps the same registers sparse and dense, in any order, and says whether one was raised', () => {
-    fc.assert(
+  test('keeps the same registers sparse and dense, in any order, and says whether one was raised', async () => {
+    await fc.assert(
       fc.property(fc.array(mark, { maxLength: 300, size: 'max' }), (marks) => {
         const sparse = new HyperLogLogEditor(emptySparse(), SPARSE_BYTES_MAX);
         const expected = new Uint8Array(REGISTER_COUNT);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { ReplyError } from '../protocol/errors.ts';
 import { JsonDocument } from './document.ts';
@@ -48,9 +48,9 @@ test.each(['$..*..*..*..*..*', `$${'[0,0]'.repeat(40)}`, '$..[?($..[?($..[?($..a
   expect(() => compilePath(path).values(deep)).toThrow(LimitText.steps);
 });
 
-test('any text is a path or gets an error reply', () => {
+test('any text is a path or gets an error reply', async () => {
   const tokens = fc.constantFrom(...'$ . .. [ ] * ? ( ) @ , : - 0 1 a " \' \\ == < && || null 1e999 é'.split(' '));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(tokens, { maxLength: 9 }), fc.constantFrom('', '$', '$[?'), (parts, start) => {
       try {
         compilePath(start + parts.join('')).values(SAMPLE);
@@ -101,8 +101,8 @@ function cleared(old: JsonValue): JsonValue {
   return Array.isArray(old) ? [] : numberOf(old) ? 0 : old;
 }
 
-test('setting, deleting and clearing agree with a model', () => {
-  fc.assert(
+test('setting, deleting and clearing agree with a model', async () => {
+  await fc.assert(
     fc.property(documents(), patterns, documents(1), (root, pattern, value) => {
       const edited = (edit: (document: JsonDocument) => unknown): [string, unknown] => {
         const document = new JsonDocument(parseJson(printJson(root)));

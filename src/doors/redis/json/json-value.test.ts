@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { ReplyError } from '../protocol/errors.ts';
 import { documents, SEEDED } from './json.test-support.ts';
@@ -28,9 +28,9 @@ test.each([
   expect(() => parseJson(text)).toThrow(reason);
 });
 
-test('what is printed, in any layout, is read as the same value', () => {
+test('what is printed, in any layout, is read as the same value', async () => {
   const spaces = fc.constantFrom('', ' ', '\n', '\t');
-  fc.assert(
+  await fc.assert(
     fc.property(documents(), fc.record({ indent: spaces, newline: spaces, space: spaces }), (value, layout) => {
       const read = parseJson(printJson(value, layout));
       expect(read).toEqual(value);
@@ -40,9 +40,9 @@ test('what is printed, in any layout, is read as the same value', () => {
   );
 });
 
-test('a damaged text is taken if JSON.parse takes it, and means the same', () => {
+test('a damaged text is taken if JSON.parse takes it, and means the same', async () => {
   const damage = fc.constantFrom('', ...'{}[]",:\\-+.e0 \n\0t');
-  fc.assert(
+  await fc.assert(
     fc.property(documents(2), fc.nat(), fc.nat(1), damage, (value, place, removed, put) => {
       const characters = [...printJson(value)];
       const text = characters.toSpliced(place % characters.length, removed, put).join('');

@@ -1,5 +1,5 @@
 /** Random documents. Few names and small values make paths match often. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { floatOf, integerOf, type JsonValue } from './json-model.ts';
 
 export const SEEDED = { seed: 60, numRuns: 500 };

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { collectionIdOf, nextExpiryOf } from '../collections/payload.ts';
 import { startDoors, type TestDoors } from '../door.test-support.ts';
@@ -88,7 +88,7 @@ describe('the keyspace', () => {
       fc.constantFrom(['FORWARD', '2000'], ['FORWARD', '10000']),
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(command, { maxLength: 40, size: 'max' }), async (lines) => {
+      fc.property(fc.array(command, { maxLength: 40, size: 'max' }), async (lines) => {
         for (const line of lines) {
           if (line[0] === 'FORWARD') doors.clock.offset_ms += Number(line[1]);
           else await client.call(...line);

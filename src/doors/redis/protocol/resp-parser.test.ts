@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { arrivalChecksumOf } from '../../../base/arrival-checksums.ts';
 import { claimRoom, ROOM_BYTES, ROOM_DATA_BYTES_MIN } from '../../../base/room-before.ts';
@@ -43,9 +43,9 @@ describe('the parser', () => {
     expect(parse(Array.from(stream, (byte) => Buffer.from([byte])))).toEqual(expected);
   });
 
-  test('gives back what was written, in chunks of any sizes', () => {
+  test('gives back what was written, in chunks of any sizes', async () => {
     const request = fc.array(fc.string({ unit: 'binary-ascii', maxLength: 40 }), { minLength: 1, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 8 }), fc.array(fc.integer({ min: 1, max: 30 })), (requests, sizes) => {
         const bytes = Buffer.concat(requests.map(encode));
         const chunks: Buffer[] = [];
@@ -60,14 +60,14 @@ describe('the parser', () => {
     );
   });
 
-  test('never fails otherwise than with ProtocolError, whatever it is fed', () => {
+  test('never fails otherwise than with ProtocolError, whatever it is fed', async () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 20 }),
       fc
         .constantFrom('*1\r\n', '*-1\r\n', '*0\r\n', '$3\r\n', '$-1\r\n', '\r\n', '*', '$', 'PING', '"', "'")
         .map((text) => Buffer.from(text)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 20 }), (pieces) => {
         try {
           parse(pieces.map((bytes) => Buffer.from(bytes)).filter((chunk) => chunk.length > 0));
