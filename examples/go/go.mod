@@ -1,15 +1,11 @@
 module example/hello
 
-go 1.19
+go 1.27
 
 require (
-	github.com/gocql/gocql v1.3.2
-	github.com/gomodule/redigo v1.8.9
-	github.com/lib/pq v1.10.7
+	github.com/apache/cassandra-gocql-driver/v2 v2.2.0
+	github.com/gomodule/redigo v1.9.3
+	github.com/lib/pq v1.12.3
 )
 
-require (
-	github.com/golang/snappy v0.0.3 // indirect
-	github.com/hailocab/go-hostpool v0.0.0-20160125115350-e80d13ce29ed // indirect
-	gopkg.in/inf.v0 v0.9.1 // indirect
-)
+require gopkg.in/inf.v0 v0.9.1 // indirect

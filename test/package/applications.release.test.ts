@@ -123,7 +123,7 @@ async function zipkin(): Promise<Application> {
   const port = (await freePorts()).admin;
   serve(
     'java',
-    ...['-XX:TieredStopAtLevel=1', '-jar', join(INSTALLED, 'zipkin-server-3.5.1-exec.jar')],
+    ...['-XX:TieredStopAtLevel=1', '-jar', join(INSTALLED, 'zipkin-server-3.6.1-exec.jar')],
     ...[
       '--zipkin.storage.type=cassandra3',
       '--zipkin.storage.cassandra3.username=cassandra',

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { PortName } from '../../src/base/ports.ts';
 import { hasPostgres } from '../../src/doors/postgres/real-servers.test-support.ts';
 import { createCalmCluster } from '../support/calm.ts';
-import { GO_PACKAGES, goWith, jarsOf, pythonWith } from '../support/probes.ts';
+import { GO_EXAMPLES, jarsOf, pythonWith } from '../support/probes.ts';
 import { needs } from '../support/programs.ts';
 
 const EXAMPLES = fileURLToPath(new URL('../../examples', import.meta.url));
@@ -86,17 +86,15 @@ test.skipIf(!hasPostgres)(
 
 describe('getting started', () => {
   const JARS = jarsOf('examples/java');
-  // Debian's Go and its packages, without modules: that needs no network, and its standard library comes compiled.
-  const env = { ...process.env, GO111MODULE: 'off', GOPATH: GO_PACKAGES, GOFLAGS: '' };
 
-  /** The command that runs a source file, or null where language or driver is missing. */
+  /** The command that runs a source file or is built from it, or null where language or driver is missing. */
   type Runner = readonly [string, ...string[]] | null;
   const node: Runner = [process.execPath];
   const java: Runner = JARS !== undefined ? ['java', '-XX:TieredStopAtLevel=1', '-cp', `${JARS}/*`] : null;
   const runnerOf = (program: string | undefined, ...args: string[]): Runner =>
     program === undefined ? null : [program, ...args];
   const python = (driver: string): Runner => runnerOf(pythonWith(driver));
-  const go = (driver: string): Runner => runnerOf(goWith(driver), 'run');
+  const go = (name: string): Runner => runnerOf(GO_EXAMPLES && `${GO_EXAMPLES}/${name}`);
 
   const programs: readonly (readonly [string, PortName, Runner])[] = [
     ['node/redis.js', 'redis', node],
@@ -108,9 +106,9 @@ describe('getting started', () => {
     ['java/HelloRedis.java', 'redis', java],
     ['java/HelloCql.java', 'cql', java],
     ['java/HelloPostgres.java', 'postgres', java],
-    ['go/redis/main.go', 'redisSingle', go('gomodule/redigo')],
-    ['go/cql/main.go', 'cql', go('gocql/gocql')],
-    ['go/postgres/main.go', 'postgres', go('lib/pq')],
+    ['go/redis/main.go', 'redisSingle', go('redis')],
+    ['go/cql/main.go', 'cql', go('cql')],
+    ['go/postgres/main.go', 'postgres', go('postgres')],
   ];
   for (const [file, port, runner] of programs) {
     const canRun = runner !== null && (port !== 'postgres' || hasPostgres);
@@ -119,8 +117,9 @@ describe('getting started', () => {
       async () => {
         const [program = '', ...args] = runner ?? [];
         const address = `${cluster.nodes[0]?.host}:${cluster.nodes[0]?.ports[port]}`;
-        const options = { cwd: EXAMPLES, env, timeout: 230_000 };
-        const { stdout } = await promisify(execFile)(program, [...args, file, address], options);
+        const source = file.endsWith('.go') ? [] : [file];
+        const options = { cwd: EXAMPLES, timeout: 230_000 };
+        const { stdout } = await promisify(execFile)(program, [...args, ...source, address], options);
         expect(stdout).toBe('Oulu\n');
       },
       240_000,

@@ -4,6 +4,9 @@
   <groupId>test</groupId>
   <artifactId>changes</artifactId>
   <version>1</version>
+  <properties>
+    <maven.compiler.release>25</maven.compiler.release>
+  </properties>
   <dependencies>
     <dependency>
       <groupId>io.debezium</groupId>
