@@ -15,7 +15,7 @@ export function boundImports() {
   return {
     name: 'bound-imports',
     configureVitest(context) {
-      context.experimental_defineCacheKeyGenerator(() => [...variables].join());
+      context.defineCacheKeyGenerator(() => [...variables].join());
     },
     transform(code, file) {
       if (!isSource(file) || !SOURCES.some((folder) => file.startsWith(folder))) return null;

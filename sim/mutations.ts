@@ -83,11 +83,11 @@ async function catchBySeed(mutation: Mutation, count: number): Promise<Catch | u
 
 async function catchByTest(mutation: Mutation): Promise<Catch | undefined> {
   const { edits, lasting = '', testFile = 'sim/lasting-faults.slow.test.ts' } = mutation;
-  const options = { config: false, root: ROOT, watch: false, testTimeout: 300_000 } as const;
+  // vitest's cache goes by the file on disk, so it would hand one mutation's sources to the next.
+  const options = { config: false, root: ROOT, watch: false, fsModuleCache: false, testTimeout: 300_000 } as const;
   // With the cases that CI tries, so that a mistake is not caught by luck.
   const setupFiles = ['test/support/seeded-properties.ts'];
   const vitest = await createVitest(
-    'test',
     { ...options, setupFiles, reporters: [{}], include: [testFile], testNamePattern: lasting, bail: 1 },
     { plugins: [pluginOf(edits)] },
   );
