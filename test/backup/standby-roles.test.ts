@@ -225,11 +225,15 @@ test.skipIf(!hasS3())(
       [busy, 503, 'SlowDown'],
       [throttled, 400, 'ThrottlingException'],
     ] as const) {
+      // The first promotion stops the second standby, and that reason must not hide the bucket's answer.
+      if (standby === throttled)
+        await expect.poll(() => standby.standby('status'), POLL).toContain('has been promoted in place of');
       bucket.trouble = () => ({ status, code });
       const command = promote(standby);
       await command.printed(new RegExp(`answers ${status} ${code}; --restore-point=applied does not wait`));
       bucket.trouble = undefined;
-      expect(await command.ended).toMatchObject({ code: 0, stderr: '' });
+      const stderr = standby === busy ? '' : expect.stringMatching(/^.*so two clusters would take writes\n$/);
+      expect(await command.ended).toMatchObject({ code: 0, stderr });
       expect(await standby.redis('GETSET', 'key', 'promoted')).toBe('saved');
     }
 

@@ -55,8 +55,7 @@ export async function promote(
     record = state.record;
     if (now_ms - Math.max(first.now_ms, note?.time_ms ?? 0) > FAILING_MS_MAX)
       record = await standby.change({ type: 'promoting', steps: record.steps, shortfall: 'no follower is running' });
-    else if (polls % POLLS_PER_REPORT === 0)
-      report(`${note?.failure?.text ?? (note?.progress || CATCHING_UP)}; --restore-point=applied does not wait`);
+    else if (polls % POLLS_PER_REPORT === 0) report(`${waitText(note)}; --restore-point=applied does not wait`);
   }
   if (record.phase === 'following' && record.withdrawn?.time_ms === first.now_ms) {
     throw new FolkmootError(
@@ -68,6 +67,13 @@ export async function promote(
   if (record.phase === 'promoting') record = await standby.completePromotion(record);
   if (record.phase !== 'primary') throw changedMeanwhile();
   return record;
+}
+
+/** The follower's last failure may be older than the promotion, so it must not hide what is waited for now. */
+function waitText(note: StandbyState['note']): string {
+  const [failure, progress] = [note?.failure?.text ?? '', note?.progress ?? ''];
+  if (progress === '') return failure || CATCHING_UP;
+  return progress.includes(failure) ? progress : `${failure}; ${progress}`;
 }
 
 /** Makes a cluster the standby of that target. It keeps its data until the copy has arrived. */
