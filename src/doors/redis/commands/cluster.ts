@@ -92,10 +92,10 @@ function cached(kind: string, write: (reply: ReplyWriter, connection: ClientConn
 /** Whether replicas are named is a setting, so it is part of what the bytes are kept under. */
 const slots: Answer = onClusterPort((connection, _request, reply) => {
   const { configuration, topology } = connection.door;
-  const kind = configuration.announceReplicas ? 'slots with replicas' : 'slots';
-  reply.constant(
-    cachedReply(connection, kind, (writer) => writeSlots(writer, topology, configuration.announceReplicas)),
-  );
+  // node-redis keeps one role for each address. From 6.4 on it fails to connect if a master is also named as a replica.
+  const namesReplicas = configuration.announceReplicas && !connection.libraryName.startsWith('node-redis');
+  const kind = namesReplicas ? 'slots with replicas' : 'slots';
+  reply.constant(cachedReply(connection, kind, (writer) => writeSlots(writer, topology, namesReplicas)));
 });
 
 function slotArgument(request: Request, text: string): number {

@@ -1,8 +1,8 @@
 /**
  * Decides whether a client of the cluster port is told MOVED when another node leads, or has its command forwarded.
  *
- * ioredis (scaleReads) and node-redis (useReplicas) send no READONLY to a node that is the master of any slot. They read from it as a
- * replica all the same, and come back after each MOVED. So an announced replica forwards such reads. It must not answer them from its
+ * ioredis (scaleReads) sends no READONLY to a node that is the master of any slot. It reads from it as a
+ * replica all the same, and comes back after each MOVED. So an announced replica forwards such reads. It must not answer them from its
  * own copy: a client with an old map of slots looks the same, and has not agreed to stale reads.
  */
 import { isDatabaseSlot } from '../keys/databases.ts';

@@ -2,8 +2,8 @@
  * CLUSTER SLOTS, SHARDS and NODES. Apart from `myself` all nodes give the same bytes for the same view.
  *
  * CLUSTER SLOTS names replicas only with the setting cluster-announce-replicas, since here a node is master of some slots
- * and replica of others, which clients do not expect: ioredis (scaleReads) and node-redis (useReplicas) send READONLY to
- * nodes that are nothing but replicas, so their reads are forwarded to the leader (execution/redirects.ts).
+ * and replica of others, which clients do not expect: ioredis (scaleReads) sends READONLY to
+ * nodes that are nothing but replicas, so its reads are forwarded to the leader (execution/redirects.ts).
  * redis-py sends READONLY to all nodes and gains from the setting. It decides by where it sees a node
  * first whether it is a master, so with replicas each master's first slot comes first, without replicas.
  */
