@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it } from 'vitest';
 import { silentLogger } from '../base/log.ts';
 import { AddressError, type Connection } from '../base/network.ts';
@@ -14,6 +16,15 @@ const stations: Station[] = [];
 afterEach(async () => {
   await Promise.all(stations.splice(0).map((station) => station.transport.stop()));
 });
+
+/** Without garbage, which is collected when it suits the engine. The second collection waits until the first has freed its buffers. */
+function heldBuffers_bytes(): number {
+  setFlagsFromString('--expose-gc');
+  const collect = runInNewContext('gc');
+  collect();
+  collect();
+  return process.memoryUsage().arrayBuffers;
+}
 
 async function until(condition: () => boolean, timeout_ms = 5000): Promise<void> {
   const end = performance.now() + timeout_ms;
@@ -210,28 +221,21 @@ describe('the transport on real sockets', () => {
     const chunk_bytes = 256 * 1024;
     const count = 200;
     let received = 0;
-    let waiting = 0;
     let largest = 0;
     b.onBulk = () => ({
       onChunk: (chunk, goOn) => {
         expect(chunk.length).toBe(chunk_bytes);
         expect(chunk[chunk_bytes - 1]).toBe(received & 255);
         received++;
-        waiting++;
-        largest = Math.max(largest, waiting, process.memoryUsage().arrayBuffers);
+        if (received % 50 === 0) largest = Math.max(largest, heldBuffers_bytes());
         // Every few chunks the receiver is slower than the sender.
-        const next = (): void => {
-          waiting--;
-          goOn();
-        };
-        if (received % 10 === 0) setTimeout(next, 3);
-        else next();
+        if (received % 10 === 0) setTimeout(goOn, 3);
+        else goOn();
       },
       onEnd: (confirm) => setTimeout(() => confirm(), 20),
       onAbort: (error) => expect.unreachable(error.message),
     });
-    global.gc?.();
-    const before = process.memoryUsage().arrayBuffers;
+    const before = heldBuffers_bytes();
     let outcome: string | null = null;
     const stream = a.transport.openBulk(2, Buffer.from('header'), (error) => {
       outcome = error === null ? 'confirmed' : error.message;
@@ -244,8 +248,7 @@ describe('the transport on real sockets', () => {
     next();
     await until(() => outcome !== null, 20_000);
     expect([outcome, received]).toEqual(['confirmed', count]);
-    // Garbage of past chunks is collected when it suits the engine; what may pile up is far below the transfer.
-    expect(largest - before).toBeLessThan(48 * 1024 * 1024);
+    expect(largest - before).toBeLessThan(16 * 1024 * 1024);
   });
 
   it('serves guests', async () => {
