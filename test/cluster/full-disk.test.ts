@@ -14,7 +14,7 @@ import type { Cluster, ClusterNode } from 'folkmoot/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { RespError } from '../../src/clients/redis/resp-connection.ts';
 import { freeAddresses } from '../../src/node/launch/addresses.ts';
-import { fill, free } from '../support/ballast.ts';
+import { fill, free, whileFilled } from '../support/ballast.ts';
 import { createCalmCluster } from '../support/calm.ts';
 import { folkmoot } from '../support/command.ts';
 import { connectRedis } from '../support/connect-redis.ts';
@@ -438,12 +438,13 @@ describe('data that is deleted', () => {
       expect(await writeUntilFull(1)).toEqual([small.id]);
       await writeUntilFull(2);
       // The last one would have room for good, now that nothing is written.
-      await Promise.all([first, second].map(fill));
-      await expect.poll(fullNodes).toHaveLength(3);
-      expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
-      const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
-      expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
-      expect(doctor.stdout).toMatch(/before production:.*node-3 has only [^,]*MB of disk/s);
+      await whileFilled([first, second], async () => {
+        await expect.poll(fullNodes).toHaveLength(3);
+        expect(await send('SET', 'x', 'y')).toMatch(/^MISCONF/);
+        const doctor = await folkmoot('doctor', `--host=${first.host}:${first.ports.admin}`);
+        expect(doctor.stdout).toMatch(/the disk of node-3 is full.*delete data: DEL, FLUSHALL/s);
+        expect(doctor.stdout).toMatch(/before production:.*node-3 has only [^,]*MB of disk/s);
+      });
 
       expect(await send('FLUSHALL')).toBe('OK');
       await expect.poll(fullNodes).toEqual([]);

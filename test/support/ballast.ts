@@ -2,6 +2,7 @@
 import { rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
 import type { ClusterNode } from 'folkmoot/testing';
 
 /** The node's disk as its process sees it. */
@@ -10,7 +11,7 @@ function ballastOf(node: ClusterNode): string {
 }
 
 export async function fill(node: ClusterNode): Promise<void> {
-  const file = await open(ballastOf(node), 'w');
+  const file = await open(ballastOf(node), 'a');
   const block = Buffer.alloc(1 << 20, 1);
   try {
     for (;;) await file.write(block);
@@ -19,6 +20,18 @@ export async function fill(node: ClusterNode): Promise<void> {
   } finally {
     await file.close();
   }
+}
+
+/** Also takes what the nodes give back, such as files of their logs after a flush, for as long as `during` runs. */
+export async function whileFilled(nodes: readonly ClusterNode[], during: () => Promise<void>): Promise<void> {
+  let isWanted = true;
+  const keepFilling = async (node: ClusterNode): Promise<void> => {
+    for (; isWanted; await setTimeout(10)) await fill(node);
+  };
+  const end = (): void => {
+    isWanted = false;
+  };
+  await Promise.all([...nodes.map(keepFilling), during().finally(end)]);
 }
 
 export function leaveFree(node: ClusterNode, bytes: number): void {
