@@ -58,7 +58,10 @@ describe('wrong command lines are cause, cure and exit code 2', () => {
     [['up', '--nodez=3'], "folkmoot: unknown option '--nodez=3'\n  Did you mean --nodes?\n"],
     [['up', '--colour'], "folkmoot: unknown option '--colour'\n  See folkmoot up --help.\n"],
     [['drain'], "folkmoot: missing required argument 'node'\n  See folkmoot drain --help.\n"],
-    [['up', 'extra'], expect.stringMatching(/^folkmoot: too many arguments.*\n {2}See folkmoot up --help\.\n$/)],
+    [
+      ['export', 'two\nlines.rdb', 'redis://:secret@node-1:6380'],
+      "folkmoot: too many arguments for 'export'. Expected 1 argument but got 2.\n  See folkmoot export --help.\n",
+    ],
     [['start'], 'folkmoot start: --data is missing\n  Name the folder for the data: --data=DIR.\n'],
     [
       ['up', '--nodes=0'],

@@ -88,7 +88,8 @@ function helpOf(word: string | undefined, commands: readonly Command[]): string 
 
 /** Commander's `error: cause\n(hint)` as cause and cure. */
 function usageLines(message: string, help: string): string {
-  const [first = '', hint = ''] = message.split('\n');
+  // Commander lists the arguments when there are too many, and one of them may hold a password.
+  const [first = '', hint = ''] = message.replace(/^(error: too many arguments.*? but got \d+):.*/s, '$1.').split('\n');
   const cause = first.replace(/^error: /, '');
   const cure = hint.replace(/^\((.*)\)$/, '$1') || `See ${help}.`;
   return `folkmoot: ${cause}\n  ${cure}\n`;

@@ -5,7 +5,7 @@ import { errnoOf } from '../base/errors.ts';
 /** `none`: this file system has no locks, or there is no build of the library for this machine. */
 export type FileLock = 'taken' | 'refused' | 'none';
 
-/** What is used of `fs-native-extensions`, which has no types of its own. */
+/** What is used of `fs-native-extensions`. */
 interface Library {
   /** False when another open file has the lock; throws when there can be none. */
   tryLock(fd: number): boolean;
