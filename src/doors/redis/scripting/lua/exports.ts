@@ -6,8 +6,8 @@ export interface LuaExports {
   readonly __indirect_function_table: WasmTable;
   __wasm_call_ctors(): void;
   emscripten_stack_init(): void;
-  stackSave(): number;
-  stackRestore(pointer: number): void;
+  emscripten_stack_get_current(): number;
+  _emscripten_stack_restore(pointer: number): void;
   setThrew(threw: number, value: number): void;
   malloc(bytes: number): number;
   free(pointer: number): void;

@@ -28,7 +28,6 @@ export const MEMORY_BYTES_MAX = 512 * 1_048_576;
 /** The same on this machine. */
 export const USABLE_BYTES = Math.min(MEMORY_BYTES_MAX, share_bytes('request'));
 const SCRATCH_BYTES = 65_536;
-const COPIES_BETWEEN_CALLS = 64;
 /** What this program does with a string is not metered, so `atWork` is called before each long one. */
 const LONG_STRING_BYTES = 1_024;
 
@@ -55,7 +54,6 @@ export class LuaMachine {
   #words: Uint32Array;
   /** Told now and then while Lua is at work. May throw. */
   atWork: () => void = () => undefined;
-  #copies = 0;
   readonly #scratch: number;
   readonly #length: number;
 
@@ -104,24 +102,18 @@ export class LuaMachine {
     const own: Record<string, (...args: number[]) => number | undefined> = {
       invoke_vii: (place = 0, first = 0, second = 0) => {
         const { lua } = this;
-        const stack = lua.stackSave();
+        const stack = lua.emscripten_stack_get_current();
         try {
           (lua.__indirect_function_table.get(place) as (a: number, b: number) => void)(first, second);
         } catch (error) {
           if (error !== longJump) throw error;
-          lua.stackRestore(stack);
+          lua._emscripten_stack_restore(stack);
           lua.setThrew(1, 0);
         }
         return undefined;
       },
       _emscripten_throw_longjmp: () => {
         throw longJump;
-      },
-      emscripten_memcpy_js: (to = 0, from = 0, bytes = 0) => {
-        this.bytes.copyWithin(to, from, from + bytes);
-        this.#copies += 1;
-        if (this.#copies % COPIES_BETWEEN_CALLS === 0 || bytes > SCRATCH_BYTES) this.atWork();
-        return undefined;
       },
       emscripten_resize_heap: (needed = 0) => this.#grow(needed >>> 0),
     };
