@@ -109,17 +109,24 @@ export function receiptsEnd(data: Uint8Array): number {
   return RECEIPTS_AT + length;
 }
 
-/** False only if the batch neither writes nor removes the key. Its bytes are searched, which is far faster than decoding them. */
+/**
+ * Whether the batch writes or removes the key. Most batches are ruled out by a search of their bytes, which is far faster than decoding
+ * them. A match proves nothing: it may be the start of a longer key, or in a value.
+ */
 export function mayChange(data: Uint8Array, key: ByteKey): boolean {
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.byteLength);
-  if (bytes.includes(key, 0, 'latin1')) return true;
-  if (bytes[receiptsEnd(bytes) + 1] === 0) return false;
-  let isCovered = false;
-  const range = (lo: ByteKey, hi: ByteKey): void => {
-    isCovered ||= lo <= key && key < hi;
-  };
-  walkWriteBatch(bytes, { range, entry: () => undefined });
-  return isCovered;
+  const hasRanges = bytes[receiptsEnd(bytes) + 1] !== 0;
+  if (!hasRanges && !bytes.includes(key, 0, 'latin1')) return false;
+  let isChanged = false;
+  walkWriteBatch(bytes, {
+    range: (lo, hi) => {
+      isChanged ||= lo <= key && key < hi;
+    },
+    entry: (_, keyFrom, keyTo) => {
+      isChanged ||= keyTo - keyFrom === key.length && bytes.latin1Slice(keyFrom, keyTo) === key;
+    },
+  });
+  return isChanged;
 }
 
 /**

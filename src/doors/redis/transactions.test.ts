@@ -79,6 +79,15 @@ describe('MULTI and WATCH', () => {
     expect(await client.last('MULTI|INCR k|EXEC')).toEqual(result);
   });
 
+  test('a new leader does not take the write of a longer key for that of a watched one', async () => {
+    const { id, leader } = doors.cluster.tabletOf(slotOfString('jobs'));
+    await client.line('WATCH {jobs}:1');
+    await other.line('SET {jobs}:10 v');
+    doors.cluster.setLeader(id, (leader % 3) + 1);
+    await doors.cluster.elected();
+    expect(await client.last('MULTI|INCR {jobs}:1|EXEC')).toEqual([1]);
+  });
+
   test('an unknown outcome closes the connection instead, if that is asked for', async () => {
     await client.line('CONFIG SET failover-errors close');
     expect(await client.line('LPUSH')).toMatch(/^-ERR/);
