@@ -3,6 +3,8 @@ import type { X509Certificate } from 'node:crypto';
 import { decodeText } from '../../base/decode-text.ts';
 
 const LENGTH_MAX = 8;
+/** For the certificates of one client. */
+const SIGNATURES_MAX = LENGTH_MAX * LENGTH_MAX;
 /**
  * The unit in the subject of certificates of nodes: a client's certificate is of the same authority and must not pass
  * for a node's.
@@ -46,17 +48,22 @@ export function chainOf(
 
 /**
  * `own` and all that have signed it, directly or not; null unless a root of `trusted` is among them. `shown` come from the other side,
- * which may have made them up.
+ * which may have made them up. Too many give null as well: those that were left out could be the revoked ones.
  */
 export function withSigners(
   own: X509Certificate,
   shown: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
 ): X509Certificate[] | null {
-  const candidates = [...trusted, ...shown.slice(0, LENGTH_MAX).filter(({ ca }) => ca)];
+  const candidates = [...trusted, ...shown.filter(({ ca }) => ca)];
   const found = new Set([own]);
-  for (const last of found)
-    for (const each of candidates) if (!found.has(each) && isIssued(last, each)) found.add(each);
+  let signatures = 0;
+  for (const last of found) {
+    const named = candidates.filter((each) => !found.has(each) && last.checkIssued(each));
+    signatures += named.length;
+    if (signatures > SIGNATURES_MAX) return null;
+    for (const each of named) if (last.verify(each.publicKey)) found.add(each);
+  }
   return trusted.some((each) => found.has(each) && isIssued(each, each)) ? [...found] : null;
 }
 

@@ -165,6 +165,41 @@ test('a revoked intermediate cannot hide behind a copy that a client has signed'
   expect((await show(await make('app', { by: middle }), copy, leaf, middle)).flaw()).not.toBeNull();
 });
 
+test.each([0, 20])(
+  'a revoked intermediate cannot hide behind its expired predecessor and %i other certificates',
+  async (count) => {
+    const former = await make('middle', { by: root, serial: '02', isExpired: true, extensions: AUTHORITY });
+    const middle = await make('middle', { by: root, serial: '03', keys: former.keys, extensions: AUTHORITY });
+    const app = await make('app', { by: middle });
+    const others = await Promise.all(Array.from({ length: count }, () => make('other', { extensions: AUTHORITY })));
+    const open = await show(app, former, ...others, middle);
+    expect(open.flaw()).toBeNull();
+    // An authority does not list what has expired.
+    reload(CLIENT_CRL_FILE, listOf('root', ['03']));
+    expect([open.flaw(), (await show(app, former, ...others, middle)).flaw()]).toEqual(['revoked', 'revoked']);
+  },
+);
+
+test('a revoked intermediate cannot hide behind more namesakes than are verified', async () => {
+  const former = await make('middle', { by: root, serial: '02', isExpired: true, extensions: AUTHORITY });
+  const middle = await make('middle', { by: root, serial: '03', keys: former.keys, extensions: AUTHORITY });
+  reload(CLIENT_CRL_FILE, listOf('root', ['03']));
+  const shown = await show(await make('app', { by: middle }), ...Array<Holder>(100).fill(former), middle);
+  expect(shown.flaw()).toBe('foreign');
+});
+
+test('a client may send its intermediates in any order', async () => {
+  const upper = await make('upper', { by: root, serial: '02', extensions: AUTHORITY });
+  const lower = await make('lower', { by: upper, extensions: AUTHORITY });
+  const app = await make('app', { by: lower });
+  for (const issuers of [
+    [lower, upper],
+    [upper, lower],
+    [root, upper, lower],
+  ])
+    expect((await show(app, ...issuers)).flaw()).toBeNull();
+});
+
 test('a chain that many connections have shown is verified once after a change of the files', async ({
   onTestFinished,
 }) => {

@@ -3,7 +3,7 @@
  * the chain in the handshake. Revocations are checked here, since they also end open connections.
  */
 import { hash, X509Certificate } from 'node:crypto';
-import type { DetailedPeerCertificate, TLSSocket } from 'node:tls';
+import type { PeerCertificate, TLSSocket } from 'node:tls';
 import type { CertificateFlaw, ClientCertificate } from '../../base/client-origin.ts';
 import { isOfNode, withSigners } from './certificate-chain.ts';
 import type { RevocationList } from './revocation-list.ts';
@@ -25,13 +25,13 @@ export function certificateOf(
   socket: TLSSocket,
   authority: () => ClientAuthority | null,
 ): ClientCertificate | undefined {
-  const own = socket.getPeerCertificate(true);
+  const own = socket.getPeerCertificate();
   if (own?.raw === undefined) return undefined;
   const names = namesOf(own);
   // A node's certificate is no user's, also where one authority issues both.
   const atHandshake = isOfNode(own) ? 'foreign' : handshakeFlaw(socket);
   if (atHandshake !== null) return { names, flaw: () => atHandshake };
-  const chain = linksOf(own);
+  const chain = sentOver(socket);
   let judgedBy: ClientAuthority | null | undefined;
   let flaw: CertificateFlaw | null = null;
   return {
@@ -66,7 +66,7 @@ function laterFlaw(chain: readonly Buffer[], authority: ClientAuthority | null):
   return known.get(key) ?? null;
 }
 
-/** Node.js links what the client has sent by names alone, so that need not be the chain that OpenSSL has verified. */
+/** OpenSSL does not tell which of them it has verified, so every true signer counts. */
 function flawOf(chain: readonly Buffer[], { trusted, revoked }: ClientAuthority): CertificateFlaw | null {
   const [own, ...shown] = chain.map((raw) => new X509Certificate(raw)) as [X509Certificate];
   const signed = withSigners(own, shown, trusted);
@@ -74,23 +74,18 @@ function flawOf(chain: readonly Buffer[], { trusted, revoked }: ClientAuthority)
   return signed.some(({ raw }) => revoked.has(raw)) ? 'revoked' : null;
 }
 
-/** As DER, from the client's own upwards. */
-function linksOf(own: DetailedPeerCertificate): Buffer[] {
-  const links: Buffer[] = [];
-  const seen = new Set<DetailedPeerCertificate>();
-  // A root is its own issuer.
-  for (
-    let each: DetailedPeerCertificate | undefined = own;
-    each?.raw && !seen.has(each);
-    each = each.issuerCertificate
-  ) {
-    seen.add(each);
-    links.push(each.raw);
-  }
-  return links;
+/**
+ * All that the client has sent, as DER, its own first. Node.js hands them out once. `getPeerCertificate(true)` would give one chain only,
+ * linked by names: it may lack the intermediate that OpenSSL has used, and it ends early where they are out of order.
+ */
+function sentOver(socket: TLSSocket): Buffer[] {
+  const sent: Buffer[] = [];
+  for (let each = socket.getPeerX509Certificate(); each !== undefined; each = each.issuerCertificate)
+    sent.push(each.raw);
+  return sent;
 }
 
-function namesOf({ subject, subjectaltname = '' }: DetailedPeerCertificate): string[] {
+function namesOf({ subject, subjectaltname = '' }: PeerCertificate): string[] {
   // Node.js quotes a name with a comma in it and escapes the comma, so such a name matches nobody.
   const alternatives = subjectaltname.split(', ').flatMap((entry) => /^(?:DNS|URI):([^"].*)$/.exec(entry)?.[1] ?? []);
   return [...[subject?.CN ?? []].flat(), ...alternatives];
