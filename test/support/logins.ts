@@ -170,7 +170,7 @@ export const SQL: Port = {
   door: 'postgres',
   key: 'postgres',
   async logIn(target, attempt) {
-    const socket = await openSocket(target, 'postgres', attempt);
+    const socket = await openSocket(target, this.key, attempt);
     const scram = new ScramClient(attempt.password ?? 'none');
     try {
       const start = { user: attempt.user, database: 'postgres' };
@@ -223,7 +223,8 @@ export const ADMIN: Port = {
 
 export function portsOf(hasSql: boolean): Port[] {
   const redis = [redisPort('Redis Cluster', 'redis'), REDIS, redisPort('Sentinel', 'sentinel')];
-  return [...redis, CQL, ...(hasSql ? [SQL] : []), ADMIN];
+  const sql: Port[] = [SQL, { ...SQL, name: 'SQL for reads', key: 'postgresRead' }];
+  return [...redis, CQL, ...(hasSql ? sql : []), ADMIN];
 }
 
 export async function sessionAt(port: Port, target: Target, attempt: Attempt): Promise<Session> {
