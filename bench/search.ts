@@ -10,6 +10,7 @@ import { record, shortInSmoke } from './all/record.ts';
 import { FOLKMOOT } from './all/result.ts';
 import { settle } from './measure/processes.ts';
 import { Flags } from './options.ts';
+import { compareCpu } from './search-cpu.ts';
 import { ask, connectRedis } from './servers/ask-redis.ts';
 
 const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and the building of the index.', {
@@ -19,7 +20,13 @@ const flags = Flags.parse('Measures FT.SEARCH at several sizes of an index, and 
   database: { default: '0', help: '0 is spread over the tablets, and others are on one' },
   seconds: { default: '3', help: 'of each query' },
   rounds: { default: '1', help: 'of each query' },
+  commit: { default: '', help: 'only compares the CPU time of searches among the texts with that of this commit' },
+  searches: { default: '20', help: 'of each kind in a round of that comparison' },
 });
+if (flags.text('commit') !== '') {
+  await compareCpu(flags);
+  process.exit();
+}
 
 const REPLY_TIMEOUT_MS = 120_000;
 const BATCH = 500;
