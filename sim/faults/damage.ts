@@ -24,7 +24,7 @@ const VOTERS_MIN = 3;
 export function mayDamage(world: SimWorld): boolean {
   const group = leaderOf(world, METADATA_TABLET);
   const metadata = group === null ? undefined : metadataOf(world, group);
-  if (group === null || metadata === undefined || !isSettled(group)) return false;
+  if (group === null || metadata === undefined || !isSettled(group) || isAskedToShrink(world)) return false;
   for (const machine of world.machines) {
     if ([...(machine.process?.cluster.host?.all() ?? [])].some(needsEveryOldVoter)) return false;
     if (!machine.damaged) continue;
@@ -39,6 +39,15 @@ export function mayDamage(world: SimWorld): boolean {
     if (!record.replicas.every((replica) => leader.confState.voters.includes(replica))) return false;
   }
   return metadata.tablets.size > 0;
+}
+
+/**
+ * An operator has asked for groups of fewer than three voters, which cannot rebuild a replica (docs/limits.md). Damage may be found
+ * only after they have shrunk, so the request counts from when it is sent.
+ */
+function isAskedToShrink({ machines, askedFactor }: SimWorld): boolean {
+  const staying = machines.filter((machine) => machine.first === machine && !machine.isLeaving);
+  return staying.length < VOTERS_MIN || (askedFactor ?? VOTERS_MIN) < VOTERS_MIN;
 }
 
 function isSettled({ confState }: Tablet): boolean {

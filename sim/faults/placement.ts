@@ -19,7 +19,7 @@ export const PLACEMENT_FAULTS: Record<PlacementKind, (injector: Injection, fault
     const { process } = world.machines[machine - 1] as Machine;
     if (process === null || world.machines.some(({ damaged }) => damaged)) return;
     const factor = FACTORS[amount % FACTORS.length] as number;
-    world.hasNewFactor = true;
+    world.askedFactor = factor;
     world.scheduler.enter(EventKind.fault, process.main, () => {
       // It may be refused.
       process.cluster.administration.request({ type: 'setReplicationFactor', factor }).catch(() => undefined);
