@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process';
 import { defineConfig } from 'vitest/config';
 import { boundImports } from './scripts/bound-imports.js';
 import { END_TO_END_FOLDERS, MODELS } from './scripts/tests/suite.js';
@@ -34,6 +35,17 @@ const endToEnd = {
   hookTimeout: 300_000,
 };
 
+/**
+ * With its usual sizes, V8 keeps marking a heap that holds all our modules. It also does so whenever buffers have grown a little, unless
+ * they count towards the heap's own limit. Its flags differ between versions, so only those that this one takes are used.
+ */
+const FEWER_COLLECTIONS = [
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32',
+  '--initial-old-space-size=1024',
+  '--external-memory-accounted-in-global-limit',
+].filter((flag) => spawnSync(process.execPath, [flag, '--eval', '0']).status === 0);
+
 const SEEDED = 'test/support/seeded-properties.ts';
 
 /** Runs before all others: it allows no failed request, and beside another cluster two cores starve its nodes. */
@@ -66,8 +78,7 @@ export default defineConfig({
           hookTimeout: 120_000,
           // Loading the same modules for every file took a third of the processor time of all unit tests.
           isolate: false,
-          // With its usual sizes, V8 keeps marking a heap that holds all our modules.
-          execArgv: ['--min-semi-space-size=32', '--max-semi-space-size=32', '--initial-old-space-size=1024'],
+          execArgv: FEWER_COLLECTIONS,
         },
       },
       { test: { name: 'unit-alone', include: ALONE, environment: 'node', expect, testTimeout: 120_000 } },
