@@ -5,7 +5,7 @@ import { secondsOf } from './durations.js';
 import { allTestFiles, areaOf, tierOf } from './suite.js';
 
 /** In the seconds of test/durations.json. Two files run at a time. */
-export const CAP_S = 300;
+export const CAP_S = 210;
 const DAY_S = 86_400;
 
 /**

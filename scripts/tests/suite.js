@@ -38,12 +38,10 @@ const DOORS = inFolders({
 /** They guard the promises, and what the simulator cannot show: PostgreSQL's supervision, TLS, real disks and real clients. */
 const ALWAYS = inFolders({
   sim: 'lasting-faults.slow',
-  'src/cluster/placement': 'planner.slow',
   'src/pg/group': 'group-model.slow',
   'test/backup': 'keys-rows restores samples standby-roles',
   'test/cluster': 'folder-lock forming graceful lsm-thread membership partition ports power-cut reshaping',
   'test/cql': 'node random retries',
-  'test/operations': 'operations-pages',
   'test/package': 'embedding-life package',
   'test/postgres-gateway': `as-plain clients consumers failover functions hand-over hostile lost-standby pipelines pooling
     session-state sharing statements subscription-guard users weak-commits`,
