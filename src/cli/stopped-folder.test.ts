@@ -1,5 +1,6 @@
 import {
   chownSync,
+  existsSync,
   linkSync,
   mkdirSync,
   mkdtempSync,
@@ -73,3 +74,15 @@ test.runIf(process.getuid?.() === 0 && process.platform === 'linux').each(['hard
     expect(statSync(at('../outside/log')).uid).toBe(0);
   },
 );
+
+test('a mistyped folder is named as missing, and is not made', async () => {
+  const root = mkdtempSync(join(tmpdir(), 'folkmoot-mistyped-'));
+  onTestFinished(() => rmSync(root, { recursive: true }));
+  const data = join(root, 'dtaa');
+  await expect(withStoppedFolder(data, async () => undefined)).rejects.toMatchObject({
+    code: 'FOLDER_UNUSABLE',
+    message: `there is no folder ${data}`,
+    cure: expect.stringContaining('--data'),
+  });
+  expect(existsSync(data)).toBe(false);
+});

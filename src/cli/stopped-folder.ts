@@ -1,7 +1,7 @@
 /** For commands that work on the data folder of a node that does not run. */
 import { access } from 'node:fs/promises';
 import { isThere } from '../base/absence.ts';
-import { FolkmootError, folderError } from '../base/errors.ts';
+import { errnoOf, FolkmootError, folderError } from '../base/errors.ts';
 import { readIdentity } from '../cluster/membership/identity.ts';
 import { type FolderLock, lockFolder } from '../node/folder-lock.ts';
 import { keepOwner } from '../node/folder-owner.ts';
@@ -22,7 +22,7 @@ export async function withStoppedFolder<T>(
   const locks: FolderLock[] = [];
   let giveBack: (() => Promise<void>) | undefined;
   try {
-    await access(data);
+    await requireFolder(data);
     giveBack = await keepOwner(data);
     locks.push(await lockFolder(data));
     if (await isThere(processesFolder(data))) locks.push(await lockFolder(processesFolder(data)));
@@ -38,5 +38,15 @@ export async function withStoppedFolder<T>(
   } finally {
     for (const lock of locks) await lock.release();
     await giveBack?.();
+  }
+}
+
+async function requireFolder(data: string): Promise<void> {
+  try {
+    await access(data);
+  } catch (cause) {
+    if (errnoOf(cause) !== 'ENOENT') throw cause;
+    const cure = 'Give --data the folder that holds node.json, and check that its disk is mounted.';
+    throw new FolkmootError('FOLDER_UNUSABLE', `there is no folder ${data}`, cure, { cause });
   }
 }
