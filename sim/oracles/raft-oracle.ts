@@ -8,7 +8,7 @@
  * Quorums are counted here, on what the simulated platters hold. From the nodes come only roles, terms, commit indexes and who
  * the members are.
  */
-import type { Metadata } from '../../src/cluster/metadata/metadata.ts';
+import { METADATA_TABLET, type Metadata } from '../../src/cluster/metadata/metadata.ts';
 import { type ConfState, EntryType, Role } from '../../src/raft/types.ts';
 import type { ByteKey, KeyRange } from '../../src/storage/ordered-store.ts';
 import { nodeOf } from '../../src/tablet/replica-id.ts';
@@ -36,6 +36,8 @@ export class TabletRecord {
   lastWriteTerm = 0;
   /** It has been split or merged. */
   isRetired = false;
+  /** A standby or a restore has made new tablets in its place. */
+  isReplaced = false;
   /** What was committed by the end of each term, as far as seen. */
   readonly #commits: { term: number; index: number }[] = [];
 
@@ -89,6 +91,7 @@ export class RaftOracle {
   observeMetadata(metadata: Metadata): void {
     if (this.#seenMetadata.has(metadata)) return;
     this.#seenMetadata.add(metadata);
+    this.#noteReplaced(metadata);
     for (const successor of metadata.tablets.values()) {
       if (successor.origin === undefined || this.tablets.has(successor.id)) continue;
       const sources = successor.origin.sources.map(({ id }) => this.record(id));
@@ -171,6 +174,14 @@ export class RaftOracle {
   checkLog(node: number, tablet: Tablet): void {
     const record = this.tablets.get(tablet.id);
     if (record !== undefined) this.#agrees(node, tablet, record, 1);
+  }
+
+  /** A replacement takes all data tablets at once, and its ids are above theirs. */
+  #noteReplaced({ tablets }: Metadata): void {
+    const replacement = [...tablets.values()].find(({ replaced }) => replaced !== undefined);
+    if (replacement === undefined) return;
+    for (const record of this.tablets.values())
+      record.isReplaced ||= record.id !== METADATA_TABLET && record.id < replacement.id && !tablets.has(record.id);
   }
 
   #changed(node: number, tablet: Tablet, seen: Seen): void {
@@ -264,7 +275,8 @@ export class RaftOracle {
       const has = (replica: number): boolean => {
         const log = this.#logOf(nodeOf(replica));
         // Its acknowledgement may arrive after it has gone with its tablet.
-        const removed = this.tablets.get(id)?.isRetired === true ? log?.removedGroup(id) : undefined;
+        const { isRetired, isReplaced } = this.record(id);
+        const removed = isRetired || isReplaced ? log?.removedGroup(id) : undefined;
         const entry = (log?.group(id) ?? removed)?.at(index);
         return entry === null || (entry !== undefined && isSame(entry, candidate));
       };
