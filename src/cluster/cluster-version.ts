@@ -19,11 +19,11 @@ import { listed } from '../base/listed.ts';
 import type { ClusterView, LackOfRoom } from './view.ts';
 
 /** Named after the release that introduced each. Also the version of the peer protocol and of `node.json`. */
-export const ClusterVersion = { v0_3: 3, v0_4: 4, v0_5: 5, v0_6: 6 } as const;
+export const ClusterVersion = { v0_3: 3, v0_4: 4, v0_5: 5, v0_6: 6, v0_7: 7 } as const;
 export type ClusterVersion = (typeof ClusterVersion)[keyof typeof ClusterVersion];
 
 /** The version of this software. */
-export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_6;
+export const NEWEST_VERSION: ClusterVersion = ClusterVersion.v0_7;
 
 /** The oldest version that a running node may speak. */
 export const FLOOR_VERSION: ClusterVersion = ClusterVersion.v0_3;

@@ -220,7 +220,7 @@ describe.skipIf(!canRun)(`the drill${needs(canRun, 'root, /dev/net/tun, Python, 
     await untilWhole(1);
     await untilWritten();
     await shell.run(listing('upgrading', 'Finish'));
-    expect(await statusOn(3)).toMatchObject({ clusterVersion: 6 });
+    expect(await statusOn(3)).toMatchObject({ clusterVersion: 7 });
     await untilSealed();
     await doctorFinds(3);
   });

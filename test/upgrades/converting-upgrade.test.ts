@@ -92,7 +92,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
       stdout: expect.stringMatching(/is finished.*no way back/s),
     });
     for (const [node, at] of members.entries()) {
-      expect(await readIdentity(new RealDisk(), nodes.dataOf(node))).toMatchObject({ clusterVersion: 6 });
+      expect(await readIdentity(new RealDisk(), nodes.dataOf(node))).toMatchObject({ clusterVersion: 7 });
       expect(await statusOf(at)).not.toHaveProperty('clusterVersionHeld');
     }
     expect(await versionFindings(member(0))).toEqual({});
@@ -107,7 +107,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     const [old, unconfirmed] = await Promise.all([
       start(0, release).ended,
       finish(member(1)),
-      nodes.start(5, spares[0], members, tlsOf(spares[0])).printed(/this cluster needs Folkmoot 0\.6/),
+      nodes.start(5, spares[0], members, tlsOf(spares[0])).printed(/this cluster needs Folkmoot 0\.7/),
     ]);
     expect(old).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
     expect(unconfirmed).toMatchObject({ code: 3, stdout: expect.stringContaining('NOT CONFIRMED by node-1') });
@@ -115,7 +115,7 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     const [disk, data] = [new RealDisk(), nodes.dataOf(0)];
     await saveIdentity(disk, data, { ...(await readIdentity(disk, data)), clusterVersion: 4, hasSortedFiles: true });
     await nodes.downgrade(0);
-    await start(0, release).printed(/this cluster needs Folkmoot 0\.6/);
+    await start(0, release).printed(/this cluster needs Folkmoot 0\.7/);
     await nodes.kill(0, 5);
     const late = start(0, THIS_BUILD, HOLD);
     await late.ready(DEADLINE_MS);
@@ -141,12 +141,12 @@ describe.skipIf(!hasRelease)(`a cluster of 0.4${needsRelease}`, () => {
     await check(at, heldSeal.steps);
   });
 
-  test('its backup at version 6 stays away from version 4', async () => {
+  test('its backup at version 7 stays away from version 4', async () => {
     const [, at] = spares;
     const restore = (script: string | undefined) => command(script, at, 'restore', folder('backups'));
     await startAlone(4, at, THIS_BUILD, HOLD);
     for (const script of [release, THIS_BUILD])
-      expect(await restore(script)).toMatchObject(refusal(/data of cluster version 6/));
+      expect(await restore(script)).toMatchObject(refusal(/data of cluster version 7/));
     expect(await finish(at)).toMatchObject({ code: 0 });
     expect(await restore(THIS_BUILD)).toMatchObject({ code: 0 });
     await check(at);

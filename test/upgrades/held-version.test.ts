@@ -39,7 +39,7 @@ let release: string;
 /** A restore point that this build has made while the version was held. */
 let heldSeal: { time_ms: number; steps: number };
 
-test('by default no version is held, and 3 to 5 can be', () => {
+test('by default no version is held, and 3 to 6 can be', () => {
   expect(OPTIONS['hold-cluster-version']).toMatchObject({ default: NEWEST_VERSION, min: 3, max: NEWEST_VERSION });
 });
 
@@ -82,11 +82,11 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
     await untilBackedUp();
   });
 
-  test('rises to version 6 by itself when the last node runs this build without a hold', async () => {
+  test('rises to version 7 by itself when the last node runs this build without a hold', async () => {
     await nodes.stop(0, 1, 2);
     await cp(folder('backups'), folder('held-backups'), { recursive: true });
     await Promise.all(members.map((_, node) => start(node, THIS_BUILD).ready()));
-    for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject({ clusterVersion: 6 });
+    for (const at of members) await expect.poll(() => statusOf(at), POLL).toMatchObject({ clusterVersion: 7 });
     // All nodes are in one zone, so the request gets no further than this.
     expect(await preferZones()).toMatchObject(refusal(/no node is in the zone "south"/));
     await write(member(0));
@@ -95,19 +95,19 @@ describe.skipIf(!hasRelease)(`a cluster of 0.5${needsRelease}`, () => {
   });
 
   test('then 0.5 stays out', async () => {
-    await expect.poll(() => readIdentity(new RealDisk(), nodes.dataOf(0)), POLL).toMatchObject({ clusterVersion: 6 });
+    await expect.poll(() => readIdentity(new RealDisk(), nodes.dataOf(0)), POLL).toMatchObject({ clusterVersion: 7 });
     await nodes.stop(0);
     expect(await start(0, release).ended).toMatchObject(refusal(/upgraded to a newer Folkmoot/));
-    await nodes.start(5, spares[0], members, tlsOf(spares[0])).printed(/this cluster needs Folkmoot 0\.6/);
+    await nodes.start(5, spares[0], members, tlsOf(spares[0])).printed(/this cluster needs Folkmoot 0\.7/);
     await nodes.kill(1, 2, 5);
   });
 
-  test('0.5 restores the backup that this build made at version 5, and refuses that of version 6', async () => {
+  test('0.5 restores the backup that this build made at version 5, and refuses that of version 7', async () => {
     const [at] = spares;
     const time = `--time=${new Date(heldSeal.time_ms).toISOString()}`;
     await startAlone(3, at, release);
     expect(await command(release, at, 'restore', folder('backups'))).toMatchObject(
-      refusal(/data of cluster version 6/),
+      refusal(/data of cluster version 7/),
     );
     expect(await command(release, at, 'restore', folder('held-backups'), time)).toMatchObject({ code: 0 });
     await check(at, heldSeal.steps);

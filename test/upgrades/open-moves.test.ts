@@ -137,7 +137,7 @@ describe('slow copies', () => {
         const shares = now.nodes.map(({ id }) => now.tablets.filter(({ replicas }) => replicas.includes(id)).length);
         return { version: now.clusterVersion, shares, moving: moving(now), underReplicated: now.underReplicated };
       };
-      await expect.poll(outcome, POLL).toEqual({ version: 6, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
+      await expect.poll(outcome, POLL).toEqual({ version: 7, shares: [3, 3, 3, 3], moving: [], underReplicated: 0 });
       expect(await missing(first, SLOW_BYTES)).toEqual([]);
     },
   );

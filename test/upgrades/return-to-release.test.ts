@@ -216,7 +216,7 @@ describe.skipIf(!hasRelease)(`one data folder${needsRelease}`, () => {
     const before = await read();
     await nodes.stop(0);
     await start(3);
-    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 6 });
+    expect(await adminOf(address).status()).toMatchObject({ clusterVersion: 7 });
     expect(await read()).toEqual(before);
     expect(await backUpBy('0.5')).toMatchObject(refusal(/command is older than the cluster/));
   });

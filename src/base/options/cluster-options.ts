@@ -121,12 +121,12 @@ export const CLUSTER_OPTIONS = {
   'hold-cluster-version': {
     group: 'Cluster',
     type: 'integer',
-    default: 6,
+    default: 7,
     min: 3,
-    max: 6,
+    max: 7,
     placeholder: 'N',
     description:
-      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; a value below the version of the cluster is ignored. While the version is 5, the nodes can return to release 0.5, and likewise for 4 and 3. Use the same value on all nodes.',
+      'During an upgrade, keep the cluster version at N until you run `folkmoot upgrade finish`; a value below the version of the cluster is ignored. While the version is 6, the nodes can return to release 0.6, and likewise for 5, 4 and 3. Use the same value on all nodes.',
     commands: LOCAL,
     reloadable: false,
   },

@@ -81,7 +81,7 @@ test('the version rises no further than 4 while a member lacks the room to migra
 
 test('from version 5 on, the version rises whatever room a member has', async () => {
   const watch = await settle(5, NEW, { ...NEW, room: { volume: 'a', needed_bytes: 10, free_bytes: 3 } });
-  expect(watch.current).toBe(6);
+  expect(watch.current).toBe(NEWEST_VERSION);
 });
 
 test('a node of 0.5 lets the version rise to 5, and so does a hold at 5', async () => {

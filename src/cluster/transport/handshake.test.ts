@@ -97,9 +97,9 @@ describe('the hello and its answer', () => {
 describe('judging a hello', () => {
   it('picks the highest common version', () => {
     expect(commonVersion(1, 3)).toBe(3);
-    expect(commonVersion(1, 9)).toBe(6);
+    expect(commonVersion(1, 9)).toBe(7);
     expect(commonVersion(1, 2)).toBe(0);
-    expect(commonVersion(7, 8)).toBe(0);
+    expect(commonVersion(8, 9)).toBe(0);
   });
 
   it.each([
@@ -111,7 +111,7 @@ describe('judging a hello', () => {
       { ...hello, versionMax: 2 },
       identity,
       Verdict.version,
-      '0.2 cannot run beside 0.6: upgrade',
+      '0.2 cannot run beside 0.7: upgrade',
     ],
     ['a later version', { ...hello, versionMin: 9, versionMax: 12 }, identity, Verdict.version, 'offered 9 to 12'],
     ['a member before the cluster', hello, null, Verdict.notReady, 'belongs to no cluster'],
