@@ -15,7 +15,7 @@ import { AdminClient } from './admin-client.ts';
 import { AdminServer, type AdminServerOptions } from './admin-server.ts';
 import type { AdminSource } from './admin-source.ts';
 import { AdminToken, findToken } from './admin-token.ts';
-import type { ClusterStatus } from './cluster-status.ts';
+import type { ClusterStatus, PostgresStatus } from './cluster-status.ts';
 
 const ports = {
   redis: 6_379,
@@ -564,4 +564,26 @@ test('the checklist, which names default passwords, is not shown to ordinary use
     return Object.keys(JSON.parse((await ask(port, 'GET', '/api/doctor', undefined, { authorization })).text));
   };
   expect([await fieldsFor('admin'), await fieldsFor('app')]).toEqual([['findings', 'checklist'], ['findings']]);
+});
+
+test('the values of `pg set`, which may be secrets, are shown only to superusers', async () => {
+  required = true;
+  const postgres = { servers: [], settings: { 'app.jwt_secret': 'sesame' } } as unknown as PostgresStatus;
+  status = { ...STATUS, postgres, postgresGroups: [{ id: 1, databases: [], ...postgres }] };
+  const live = vi.fn(async () => '{}');
+  const { port } = await serve(false, 0, {
+    trust: 'none',
+    source: { ...source, console: { ...source.console, live } },
+  });
+  const read = async (user: string, path: string): Promise<string> =>
+    (await ask(port, 'GET', path, undefined, { authorization: `Basic ${btoa(`${user}:right`)}` })).text;
+  expect(JSON.parse(await read('admin', '/api/status'))).toEqual(status);
+  const shown = await read('app', '/api/status');
+  expect(shown).not.toContain('sesame');
+  expect(JSON.parse(shown).postgres.settings).toEqual({ 'app.jwt_secret': '(hidden)' });
+  for (const user of ['admin', 'app']) await read(user, '/api/console/live');
+  expect(live.mock.calls).toEqual([
+    ['', false],
+    ['', true],
+  ]);
 });

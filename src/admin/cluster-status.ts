@@ -84,7 +84,7 @@ export interface PostgresStatus {
   readonly version?: number | undefined;
   /** The last major upgrade that was asked for; `problem` says why pg_upgrade failed, if it did. */
   readonly upgrade?: { readonly epoch: number; readonly version: number; readonly problem: string } | undefined;
-  /** What users have set, on all servers. */
+  /** What users have set, on all servers. Ordinary users get `(hidden)` for each value. */
   readonly settings: Readonly<Record<string, string>>;
   /** When operators have given up servers that did not answer, and what may have been lost with them. */
   readonly overrides: readonly {

@@ -3,7 +3,7 @@ import { FolkmootError } from '../base/errors.ts';
 import { count, flag, listOf, oneOf, optional, recordOf, type Shape, text } from '../base/shape.ts';
 import type { DoorName, LabRequest, Query, Session } from './console-api.ts';
 import { consoleFile } from './console-files.ts';
-import { isId, json, type Route } from './route.ts';
+import { isId, isOrdinaryUser, json, type Route } from './route.ts';
 
 const HISTORY_MINUTES_MAX = 7 * 24 * 60;
 
@@ -67,10 +67,10 @@ export const CONSOLE_ROUTES: readonly Route[] = [
     withoutQuorum: true,
     path: '/api/console/live',
     summary: 'Status, findings, and the rates of doors and nodes.',
-    answer: async (source, { search }) => ({
+    answer: async (source, { search, caller }) => ({
       status: 200,
       type: 'application/json',
-      body: await source.console.live(search.get('tablets') ?? ''),
+      body: await source.console.live(search.get('tablets') ?? '', isOrdinaryUser(caller)),
     }),
   },
   {

@@ -57,6 +57,11 @@ export interface Route {
   answer(source: AdminSource, request: RouteRequest): RouteReply | Promise<RouteReply>;
 }
 
+/** A user who is no superuser. Who got in without logging in is trusted, or asks a cluster without users. */
+export function isOrdinaryUser({ user, isSuperuser }: Caller): boolean {
+  return user !== '' && !isSuperuser;
+}
+
 export function json(status: number, value: unknown): RouteReply {
   return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
 }

@@ -9,13 +9,14 @@ import { CONSOLE_ROUTES } from './console-routes.ts';
 import { checklistOf } from './doctor/checklist.ts';
 import { findingsOf } from './doctor/findings.ts';
 import { FAULT_ROUTES } from './fault-routes.ts';
+import { withHiddenSettings } from './hidden-settings.ts';
 import { siblingProblems } from './machine-probes.ts';
 import { tabletsLedBy } from './machine-status.ts';
 import { checkedFactor, PLAN_ROUTES } from './plan-routes.ts';
 import { planned } from './planned-request.ts';
 import { PROBE_ROUTES } from './probe-routes.ts';
 import { RESHAPE_ROUTES } from './reshape-routes.ts';
-import { isId, json, type Route, type RouteRequest } from './route.ts';
+import { isId, isOrdinaryUser, json, type Route, type RouteRequest } from './route.ts';
 import { STORE_ROUTES } from './store-routes.ts';
 import { USER_ROUTES } from './user-routes.ts';
 import { checkedZones } from './zone-request.ts';
@@ -67,8 +68,10 @@ export const ROUTES: readonly Route[] = [
     method: 'GET',
     access: 'user',
     path: '/api/status',
-    summary: 'The cluster as this node sees it.',
-    answer: (source) => json(200, source.status()),
+    summary:
+      'The cluster as this node sees it. Users who are no superusers do not get the values of `folkmoot pg set`.',
+    answer: (source, { caller }) =>
+      json(200, isOrdinaryUser(caller) ? withHiddenSettings(source.status()) : source.status()),
   },
   {
     method: 'GET',
@@ -83,8 +86,7 @@ export const ROUTES: readonly Route[] = [
         source.standbyCheckup(),
       ]);
       // It names the ways in, such as a default password.
-      const isOrdinaryUser = caller.user !== '' && !caller.isSuperuser;
-      const checklist = isOrdinaryUser ? undefined : checklistOf(checkup, await source.loginCheckup());
+      const checklist = isOrdinaryUser(caller) ? undefined : checklistOf(checkup, await source.loginCheckup());
       return json(200, { findings: findingsOf({ ...checkup, postgres, takeover }), checklist });
     },
   },

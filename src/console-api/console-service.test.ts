@@ -88,7 +88,7 @@ test('a standby shows what would keep it from taking over, until it is promoted'
   const codes = async (standby: object | undefined, takeoverObstacles = async () => [obstacle]): Promise<string[]> => {
     const status = () => ({ ...largeStatus(3, 6), standby });
     const service = serviceWith({ status, takeoverObstacles } as unknown as ConsoleNode);
-    return JSON.parse(await service.live('')).findings.map(({ code }: { code: string }) => code);
+    return JSON.parse(await service.live('', false)).findings.map(({ code }: { code: string }) => code);
   };
   const following = { phase: 'following', state: 'following', target: '/backups', point_ms: 1, lag_ms: 0, reason: '' };
   expect(await codes(following)).toContain('standby-unready');
@@ -115,7 +115,7 @@ test.each([
 });
 
 test('the rates of the overview say whose part is missing', async () => {
-  expect(JSON.parse(await serviceWith().live('')).missing).toEqual(['node-2']);
+  expect(JSON.parse(await serviceWith().live('', false)).missing).toEqual(['node-2']);
 });
 
 test('a drain tells how many tablets the node still leads', async () => {
@@ -180,7 +180,7 @@ test.each([
 
 test('the overview has a latency also when no request was timed since its last look', async () => {
   const service = serviceThatTimed(3);
-  await expect.poll(async () => JSON.parse(await service.live('')).doors.redis).toMatchObject({ p50_ms: 3 });
+  await expect.poll(async () => JSON.parse(await service.live('', false)).doors.redis).toMatchObject({ p50_ms: 3 });
 });
 
 test('a forwarded command is not blamed on a client that has connected after it', async () => {
@@ -202,4 +202,11 @@ test('a forwarded command is not blamed on a client that has connected after it'
     { client: '127.0.0.1:1', via: 'node-1' },
     { client: '', via: 'node-1' },
   ]);
+});
+
+test('the shared overview hides the values of `pg set` from an ordinary user, and only from that user', async () => {
+  const postgres = { servers: [], voters: [], overrides: [], settings: { 'app.jwt_secret': 'sesame' } };
+  const service = serviceWith({ status: () => ({ ...largeStatus(3, 6), postgres }) } as unknown as ConsoleNode);
+  expect(await service.live('', true)).not.toContain('sesame');
+  expect(await service.live('', false)).toContain('sesame');
 });

@@ -93,8 +93,8 @@ export class ConsoleService implements ConsoleSource {
     this.#live.hasLab = true;
   }
 
-  live(tabletsVersion: string): Promise<string> {
-    return this.#live.json(tabletsVersion);
+  live(tabletsVersion: string, hidesSettings: boolean): Promise<string> {
+    return this.#live.json(tabletsVersion, hidesSettings);
   }
 
   tablets(): Promise<TabletReport> {

@@ -7,6 +7,7 @@ import type { ClusterStatus, MoveStatus } from '../admin/cluster-status.ts';
 import type { Live, NodeUsage, TabletReport } from '../admin/console-api.ts';
 import type { Checkup } from '../admin/doctor/checkup.ts';
 import { findingsOf } from '../admin/doctor/findings.ts';
+import { withHiddenSettings } from '../admin/hidden-settings.ts';
 import type { Obstacle } from '../base/obstacles.ts';
 import { count, finite, listOf, recordOf } from '../base/shape.ts';
 import { ClusterVersion } from '../cluster/cluster-version.ts';
@@ -37,6 +38,8 @@ type Rates = Pick<Live, 'usage' | 'doors' | 'missing'>;
 interface Picture {
   /** `Live` without its tablets and its closing brace. */
   readonly head: string;
+  /** The same without the values of `pg set`. It is made when the first ordinary user asks. */
+  headWithHiddenSettings(): string;
   readonly tablets: string;
   readonly tabletsVersion: string;
 }
@@ -73,9 +76,11 @@ export class LiveView {
     rpc.serve(TABLET_RATES, () => this.#ownTabletRates());
   }
 
-  async json(knownTablets: string): Promise<string> {
+  async json(knownTablets: string, hidesSettings: boolean): Promise<string> {
     // A little less, so that who comes back on time finds news.
-    const { head, tablets, tabletsVersion } = await this.#picture.get(0.9 * this.#refresh_ms);
+    const picture = await this.#picture.get(0.9 * this.#refresh_ms);
+    const { tablets, tabletsVersion } = picture;
+    const head = hidesSettings ? picture.headWithHiddenSettings() : picture.head;
     return knownTablets === tabletsVersion ? `${head}}` : `${head},"tablets":${tablets}}`;
   }
 
@@ -195,6 +200,9 @@ export function pictureOf(
   // Lag changes with every write, and would have all tablets sent again; the findings tell when it matters.
   const tablets = JSON.stringify(list.map((tablet) => ({ ...tablet, lag: null })));
   const tabletsVersion = createHash('sha256').update(tablets).digest('base64url').slice(0, 16);
-  const head = JSON.stringify({ ...rest, status, tabletsVersion } satisfies Live).slice(0, -1);
-  return { head, tablets, tabletsVersion };
+  const headOf = (shown: Live['status']): string =>
+    JSON.stringify({ ...rest, status: shown, tabletsVersion } satisfies Live).slice(0, -1);
+  let hidden: string | undefined;
+  const headWithHiddenSettings = (): string => (hidden ??= headOf(withHiddenSettings(status)));
+  return { head: headOf(status), headWithHiddenSettings, tablets, tabletsVersion };
 }
