@@ -1,18 +1,49 @@
-import { randomUUID } from 'node:crypto';
-import { chmod, rename, rm, stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
+/** The file of an export: private from its first byte, and under its name only when it is complete. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { chmod, rename, stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { FolkmootError } from '../base/errors.ts';
 
-/** Has `write` make a file or folder under another name, so that an export that fails leaves nothing that looks complete. Only its owner may read the result. */
-export async function writeWhole(path: string, write: (temporary: string) => Promise<void>): Promise<void> {
-  const temporary = `${resolve(path)}.${randomUUID().slice(0, 8)}.part`;
+const ENDING_SIGNALS = ['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT'] as const;
+
+/**
+ * Has `write` make a file or folder inside a private folder beside `path`, since pg_dump chooses the mode of its files itself.
+ * That folder is removed also when a signal ends the process; `stop` then tells `write` to end the programs that it has started.
+ */
+export async function writeWhole(
+  path: string,
+  write: (temporary: string, stop: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const target = resolve(path);
+  const stopping = new AbortController();
+  let folder: string | undefined;
+  const cleanUp = (): void => {
+    stopping.abort();
+    try {
+      if (folder !== undefined) rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+    } catch {
+      // What remains is private, and the outcome of the export matters more.
+    }
+    process.off('exit', cleanUp);
+    for (const signal of ENDING_SIGNALS) process.off(signal, endBy);
+  };
+  const endBy = (signal: NodeJS.Signals): void => {
+    cleanUp();
+    process.kill(process.pid, signal);
+  };
+  process.on('exit', cleanUp);
+  for (const signal of ENDING_SIGNALS) process.on(signal, endBy);
   try {
-    await write(temporary);
+    // Synchronous, so that no signal is handled between making the folder and knowing its name.
+    folder = mkdtempSync(`${target}.part-`);
+    const temporary = join(folder, 'export');
+    await write(temporary, stopping.signal);
     await chmod(temporary, (await stat(temporary)).isDirectory() ? 0o700 : 0o600);
-    await rename(temporary, resolve(path));
+    await rename(temporary, target);
   } catch (error) {
-    await rm(temporary, { recursive: true, force: true }).catch(() => undefined);
     throw fileError(error, path);
+  } finally {
+    cleanUp();
   }
 }
 

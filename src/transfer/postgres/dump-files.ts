@@ -26,7 +26,9 @@ export function isPostgresUrl(url: string | undefined): boolean {
 
 export async function exportDump(from: Database, path: string, print: (line: string) => void): Promise<void> {
   const format = FORMATS[path.endsWith('/') ? '' : extname(path).toLowerCase()] ?? 'custom';
-  await writeWhole(path, (file) => run('pg_dump', from, [`--format=${format}`, `--file=${file}`]));
+  await writeWhole(path, (file, stop) =>
+    run('pg_dump', from, [`--format=${format}`, `--file=${file}`], 'ignore', stop),
+  );
   print(`written to ${path}, in pg_dump's ${format} format`);
   if (isNamedCsv(path)) print(`warning: ${path} is not CSV. ${csvAdvice('TO')}`);
 }
@@ -81,11 +83,13 @@ async function run(
   database: Database,
   list: readonly string[],
   input: number | 'ignore' = 'ignore',
+  stop?: AbortSignal,
 ): Promise<void> {
   const { url, password } = withoutPassword(database);
   const env = password === undefined ? process.env : { ...process.env, PGPASSWORD: password };
   const child = spawn(program, ['--no-password', `--dbname=${url}`, ...list], {
     env,
+    signal: stop,
     stdio: [input, 'ignore', 'pipe'],
   });
   const [said, [code]] = await Promise.all([text(child.stderr as Readable), once(child, 'exit')]).catch(

@@ -1,6 +1,5 @@
 /** The way back: writes the keys, functions and search indexes of a running cluster as an RDB file. */
-import { type FileHandle, open, rename, rm, writeFile } from 'node:fs/promises';
-import { FolkmootError } from '../../base/errors.ts';
+import { type FileHandle, open, writeFile } from 'node:fs/promises';
 import { RespError } from '../../clients/redis/resp-connection.ts';
 import { DATABASE_COUNT } from '../../doors/redis/keys/databases.ts';
 import { slotOfString } from '../../doors/redis/protocol/slot.ts';
@@ -16,6 +15,7 @@ import {
   writeKey,
 } from '../../doors/redis/rdb/file.ts';
 import { type Dialect, readDump, writeDump } from '../../doors/redis/rdb/value.ts';
+import { writeWhole } from '../whole-file.ts';
 import { CopiedKeys } from './copied-keys.ts';
 import { readKeys, Tally, versionOf } from './key-copier.ts';
 import { ScratchMap } from './scratch-map.ts';
@@ -127,26 +127,14 @@ export async function exportRdbFile(
   const source = new Primary(from);
   const tally = new Tally();
   const job: Export = { source, dialect, tally, print, version: FILE_VERSION, indexes: 0 };
-  const partial = `${path}.${process.pid}.partial`;
   try {
     await requireSingleEndpoint(source.server);
-    const file = await open(partial, 'wx+', 0o600);
-    try {
+    await writeWhole(path, async (temporary) => {
+      await using file = await open(temporary, 'wx+');
       await writeFile(file, contentOf(job));
       await finish(file, job.version);
       await file.sync();
-      await rename(partial, path);
-    } finally {
-      await file.close();
-      await rm(partial, { force: true });
-    }
-  } catch (error) {
-    if (!('syscall' in (error as Error))) throw error;
-    throw new FolkmootError(
-      'FOLDER_UNUSABLE',
-      `${path} cannot be written: ${(error as Error).message}.`,
-      'Choose a writable folder with enough room.',
-    );
+    });
   } finally {
     source.close();
   }
