@@ -1,7 +1,9 @@
 /** docs/reference/configuration.md, written from the option table; a test fails when the file is stale. */
+
 import { plain } from '../../src/base/option-values.ts';
 import type { OptionGroup, OptionSpec } from '../../src/base/options/option-spec.ts';
 import { type OptionName, optionList } from '../../src/base/options.ts';
+import { PROTECTIVE_OPTIONS } from '../../src/base/protective-options.ts';
 import { code, page, table } from './markdown.ts';
 
 const GROUPS: readonly OptionGroup[] = [
@@ -26,7 +28,11 @@ refuse both.
 
 An invalid value is an error, and so is an unknown name on the command line or in the file. An unknown \`FOLKMOOT_\` variable
 is not an error. \`start\` and \`up\` log a warning about it; the other commands warn only if it looks like a misspelling of
-one of their options.
+one of their options. An empty variable counts as not set.
+
+Leaving out one of these options turns a protection off: ${PROTECTIVE_OPTIONS.map((name) => `\`${name}\``).join(', ')}.
+Unless such an option is given in another way, an empty variable for it is an error. So is an unknown variable that resembles one
+of the longer names, such as \`FOLKMOOT_PASPHRASE\` or \`FOLKMOOT_TLS_DIRECTORY\`.
 
 Only \`start\` and \`up\` read the whole file, and both can use the same one. Other commands
 [find their node](cli.md#connecting-to-a-node) by it. [Command line](cli.md) lists the options of each command.

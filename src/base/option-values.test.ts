@@ -41,6 +41,42 @@ describe('where values come from', () => {
     expect(resolveOptions('start', { flags: {}, environment: { FOLKMOOT_REDIS_PORT: '' } }).given.size).toBe(0);
   });
 
+  test.each([
+    ['backup', 'FOLKMOOT_PASSPHRASE', '', 'FOLKMOOT_PASSPHRASE is empty'],
+    ['start', 'FOLKMOOT_PASSPHRASE_FILE', '', 'FOLKMOOT_PASSPHRASE_FILE is empty'],
+    ['start', 'FOLKMOOT_TLS_DIR', '', 'FOLKMOOT_TLS_DIR is empty'],
+    ['start', 'FOLKMOOT_CONFIG', '', 'FOLKMOOT_CONFIG is empty'],
+    ['start', 'FOLKMOOT_AUDIT_LOG', '', 'FOLKMOOT_AUDIT_LOG is empty'],
+    ['up', 'FOLKMOOT_DATA', '', 'FOLKMOOT_DATA is empty'],
+    ['status', 'FOLKMOOT_CA', '', 'FOLKMOOT_CA is empty'],
+    ['backup', 'FOLKMOOT_PASPHRASE', 'sesame', 'looks like FOLKMOOT_PASSPHRASE'],
+    ['backup', 'FOLKMOOT_BACKUP_PASSPHRASE', 'sesame', 'looks like FOLKMOOT_PASSPHRASE'],
+    ['backup', 'FOLKMOT_PASSPHRASE', 'sesame', 'looks like FOLKMOOT_PASSPHRASE'],
+    ['start', 'FOLKMOOT_TSL_DIR', '/sesame', 'looks like FOLKMOOT_TLS_DIR'],
+    ['start', 'FOLKMOOT_TLS_DIRECTORY', '/sesame', 'looks like FOLKMOOT_TLS_DIR'],
+  ] as const)('%s does not go on unprotected with %s=%j', (command, variable, value, text) => {
+    const error = failure(() => resolveOptions(command, { flags: {}, environment: { [variable]: value } }));
+    expect(error.message).toContain(text);
+    expect(error.message + error.cure).not.toContain('sesame');
+  });
+
+  test('such a variable is no error where the protection is given in another way, or is not meant', () => {
+    const environment = {
+      FOLKMOOT_PASSPHRASE: '',
+      FOLKMOOT_TSL_DIR: '/a',
+      FOLKMOOT_DB: 'x',
+      FOLKMOOT_DATABASE_URL: 'x',
+    };
+    const flags = { 'passphrase-file': '/b', config: 'f' };
+    // The file is not read yet.
+    expect(resolveOptions('start', { flags, environment }).values.config).toBe('f');
+    const file = { path: 'f', values: { 'tls-dir': '/c' } };
+    expect(resolveOptions('start', { flags, environment, file }).values['tls-dir']).toBe('/c');
+    expect(resolveOptions('status', { flags: {}, environment }).given.size).toBe(0);
+    const without = { flags, environment, file: { path: 'f', values: {} } };
+    expect(failure(() => resolveOptions('start', without)).message).toContain('FOLKMOOT_TSL_DIR');
+  });
+
   test('options of other commands are left alone', () => {
     const { values } = resolveOptions('status', { flags: {}, environment: { FOLKMOOT_REDIS_PORT: 'bad' } });
     expect(values['redis-port']).toBe(6_379);

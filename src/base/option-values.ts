@@ -3,6 +3,7 @@
  * wins. Every complaint names where the bad value came from. Pure: reading the file is `node/config-file.ts`.
  */
 import { canonicalHost } from './address.ts';
+import { editDistance } from './edit-distance.ts';
 import { FolkmootError } from './errors.ts';
 import { type CommandName, type OptionSpec, runsNodes } from './options/option-spec.ts';
 import {
@@ -17,6 +18,7 @@ import {
 } from './options.ts';
 import { allPorts } from './ports.ts';
 import { ownPortsOf, PROCESSES_MAX } from './process-ports.ts';
+import { refuseLostProtection } from './protective-options.ts';
 
 /** No error shows their values. */
 const SECRET_OPTION = /(password|passphrase|secret|secret-key|token)$/;
@@ -62,8 +64,15 @@ export function resolveOptions(command: CommandName, sources: OptionSources): Re
     given.add(name);
   }
   const resolved = values as unknown as OptionValues;
+  const unknown = unknownVariables(sources.environment);
+  // A node's config file may yet give what a variable does not.
+  const isFileUnread = runsNodes(command) && given.has('config') && sources.file === undefined;
+  if (!isFileUnread) {
+    const empty = Object.keys(sources.environment).filter((variable) => sources.environment[variable] === '');
+    refuseLostProtection(command, given, { empty, unknown });
+  }
   checkTogether(command, resolved);
-  return { values: resolved, given, warnings: unknownVariables(command, sources.environment) };
+  return { values: resolved, given, warnings: warningsAbout(unknown, command) };
 }
 
 /** These options of `start`, as the file alone sets them. Its other entries are not checked: they may be those of another release. */
@@ -289,15 +298,17 @@ function isServiceLink(variable: string, environment: OptionSources['environment
   return service !== undefined && /^(?:tcp|udp|sctp):\/\//.test(environment[`${service}_PORT`] ?? '');
 }
 
-/** A command that runs no node may share its environment with an application, so it names only what looks misspelt. */
-function unknownVariables(command: CommandName, environment: OptionSources['environment']): string[] {
+function unknownVariables(environment: OptionSources['environment']): string[] {
   const known = new Set(optionList.flatMap((option) => namesOf(...option).map(environmentName)));
+  return Object.keys(environment).filter((variable) => !known.has(variable) && !isServiceLink(variable, environment));
+}
+
+/** A command that runs no node may share its environment with an application, so it names only what looks misspelt. */
+function warningsAbout(unknown: readonly string[], command: CommandName): string[] {
   const bare = (variable: string): string => variable.slice('FOLKMOOT_'.length);
   const own = optionsOf(command).flatMap(([name, spec]) => (spec.flagOnly ? [] : bare(environmentName(name))));
-  return Object.keys(environment)
-    .filter(
-      (variable) => variable.startsWith('FOLKMOOT_') && !known.has(variable) && !isServiceLink(variable, environment),
-    )
+  return unknown
+    .filter((variable) => variable.startsWith('FOLKMOOT_'))
     .flatMap((variable) => {
       const near = nearest(bare(variable), own);
       const text = `environment variable ${variable} is not an option`;
@@ -331,20 +342,6 @@ export function nearest(word: string, candidates: readonly string[]): string | u
     }
   }
   return best;
-}
-
-/** Levenshtein, one row at a time. */
-function editDistance(a: string, b: string): number {
-  let row = Array.from({ length: b.length + 1 }, (_, j) => j);
-  for (let i = 1; i <= a.length; i++) {
-    const next = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const replace = (row[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      next.push(Math.min(replace, (row[j] ?? 0) + 1, (next[j - 1] ?? 0) + 1));
-    }
-    row = next;
-  }
-  return row[b.length] ?? 0;
 }
 
 function shown(raw: unknown): string {
