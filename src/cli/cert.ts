@@ -1,6 +1,9 @@
 /** `folkmoot cert`: an authority of the cluster's own, and the certificates of its nodes and clients. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { withoutBrackets } from '../base/address.ts';
 import { FolkmootError } from '../base/errors.ts';
+import { CLIENT_CA_FILE } from '../node/tls/client-authority.ts';
 import { type Command, ExitCode } from './command.ts';
 
 export const certCommand: Command = {
@@ -31,8 +34,17 @@ Keep ca.key and client-ca.key somewhere safe: nodes do not need them.`,
         'Name the addresses of the nodes: --hosts=HOST,HOST.',
       );
     }
-    const { makeCertificates } = await import('../node/tls/make-certificates.ts');
-    const { makeClientCertificates, shareClientAuthority } = await import('../node/tls/make-client-certificates.ts');
+    const { CLIENT_FOLDER, folderOf, makeCertificates } = await import('../node/tls/make-certificates.ts');
+    const { makeClientCertificates, userFolderOf } = await import('../node/tls/make-client-certificates.ts');
+    const { nodeFoldersIn, refuseDroppedRoots, shareClientAuthority } = await import('../node/tls/shared-files.ts');
+    // Before anything is written.
+    const issuedTo = hosts.length === 0 ? [] : [...hosts.map(withoutBrackets), CLIENT_FOLDER];
+    refuseDroppedRoots(folder, 'ca.crt', [
+      ...issuedTo.map((name) => folderOf(folder, name)),
+      ...users.map((user) => userFolderOf(folder, user)),
+    ]);
+    if (isForUsers || existsSync(join(folder, CLIENT_CA_FILE)))
+      refuseDroppedRoots(folder, CLIENT_CA_FILE, nodeFoldersIn(folder));
     const written: string[] = [];
     if (hosts.length > 0) {
       const request = {

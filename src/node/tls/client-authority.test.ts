@@ -15,7 +15,8 @@ import { CLIENT_CA_FILE, CLIENT_CRL_FILE } from './client-authority.ts';
 import { doorServerFactory } from './door-server.ts';
 import { ALGORITHM } from './issuing.ts';
 import { makeCertificates } from './make-certificates.ts';
-import { makeClientCertificates, shareClientAuthority } from './make-client-certificates.ts';
+import { makeClientCertificates } from './make-client-certificates.ts';
+import { shareClientAuthority } from './shared-files.ts';
 
 interface Holder {
   readonly certificate: x509.X509Certificate;

@@ -1,12 +1,14 @@
 /** An authority that `folkmoot cert` keeps in a folder, and the certificates that it issues. */
 // The certificate library needs this loaded before it.
 import 'reflect-metadata';
-import { randomBytes, webcrypto } from 'node:crypto';
+import { createPrivateKey, randomBytes, webcrypto } from 'node:crypto';
 import { chmodSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { basename, join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { FolkmootError } from '../../base/errors.ts';
+import { withBlocks } from './pem-files.ts';
+import { readRoots } from './shared-files.ts';
 
 const CA_DAYS = 3_650;
 const DAY_MS = 86_400_000;
@@ -18,6 +20,8 @@ export const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 export interface AuthorityKind {
   readonly stem: string;
   readonly name: string;
+  /** It may be made where `STEM.crt` has only the roots of others. */
+  readonly joinsOthers?: boolean;
 }
 
 export interface Authority {
@@ -33,22 +37,43 @@ export interface Order {
   readonly days: number;
 }
 
-/** One of ours that would end too early is prolonged. It keeps name and key, so old and new certificates pass under both. */
-export async function authorityFor(folder: string, { stem, name }: AuthorityKind, days: number): Promise<Authority> {
+/**
+ * One of ours that would end too early is prolonged. It keeps name and key, so old and new certificates pass under both.
+ * Other roots in its file stay.
+ */
+export async function authorityFor(folder: string, kind: AuthorityKind, days: number): Promise<Authority> {
   x509.cryptoProvider.set(webcrypto);
+  const { stem, name, joinsOthers = false } = kind;
   const [certificateFile, keyFile] = [join(folder, `${stem}.crt`), join(folder, `${stem}.key`)];
-  const found = await readAuthority(certificateFile, keyFile);
-  if (found === null) {
+  const file = readRoots(certificateFile);
+  const write = (authority: Authority, replaced: typeof file.blocks): Authority => {
+    writeFileSync(certificateFile, withBlocks(file, [authority.certificate.toString('pem')], replaced));
+    return authority;
+  };
+  if (!existsSync(keyFile)) {
+    if (file.blocks.some(({ content }) => !joinsOthers || content.subject.startsWith(name))) {
+      const text = `${certificateFile} is there and ${basename(keyFile)} is not`;
+      throw new FolkmootError('TLS_UNUSABLE', text, 'Use the folder in which the authority was made, with its key.');
+    }
     const keys = await generateKeys();
     writeSecret(keyFile, await privateKeyText(keys.privateKey));
-    return makeAuthority(certificateFile, `${name} ${randomBytes(4).toString('hex')}`, keys);
+    return write(await makeAuthority(`${name} ${randomBytes(4).toString('hex')}`, keys), []);
   }
-  const { subject, notAfter, publicKey } = found.certificate;
-  if (notAfter.getTime() >= Date.now() + days * DAY_MS || !subject.startsWith(name)) return found;
-  return makeAuthority(certificateFile, subject, { privateKey: found.key, publicKey: await publicKey.export() });
+  const privateKey = createPrivateKey(readFileSync(keyFile));
+  const own = file.blocks.filter(({ content }) => content.checkPrivateKey(privateKey));
+  const [latest] = own.toSorted((a, b) => Date.parse(b.content.validTo) - Date.parse(a.content.validTo));
+  if (latest === undefined) {
+    const cure = `Put it back from the folder of a node. To make a new authority, delete ${keyFile}.`;
+    throw new FolkmootError('TLS_UNUSABLE', `${certificateFile} has no certificate for ${basename(keyFile)}`, cure);
+  }
+  const certificate = new x509.X509Certificate(latest.pem);
+  const key = privateKey.toCryptoKey(ALGORITHM, true, ['sign']);
+  const { subject, notAfter, publicKey } = certificate;
+  if (notAfter.getTime() >= Date.now() + days * DAY_MS || !subject.startsWith(name)) return { certificate, key };
+  return write(await makeAuthority(subject, { privateKey: key, publicKey: await publicKey.export() }), own);
 }
 
-async function makeAuthority(file: string, name: string, keys: webcrypto.CryptoKeyPair): Promise<Authority> {
+async function makeAuthority(name: string, keys: webcrypto.CryptoKeyPair): Promise<Authority> {
   const certificate = await x509.X509CertificateGenerator.createSelfSigned({
     serialNumber: serial(),
     name,
@@ -62,23 +87,7 @@ async function makeAuthority(file: string, name: string, keys: webcrypto.CryptoK
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  writeFileSync(file, `${certificate.toString('pem')}\n`);
   return { certificate, key: keys.privateKey };
-}
-
-async function readAuthority(certificateFile: string, keyFile: string): Promise<Authority | null> {
-  if (!existsSync(certificateFile)) return null;
-  if (!existsSync(keyFile)) {
-    throw new FolkmootError(
-      'TLS_UNUSABLE',
-      `${certificateFile} is there and ${basename(keyFile)} is not`,
-      'Use the folder in which the authority was made, with its key.',
-    );
-  }
-  const certificate = new x509.X509Certificate(readFileSync(certificateFile, 'utf8'));
-  const [block] = x509.PemConverter.decode(readFileSync(keyFile, 'utf8'));
-  const key = await webcrypto.subtle.importKey('pkcs8', block as ArrayBuffer, ALGORITHM, true, ['sign']);
-  return { certificate, key };
 }
 
 /** Writes `KIND.crt` and `KIND.key` into the folder. Returns the serial number. */

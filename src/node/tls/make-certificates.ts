@@ -21,6 +21,8 @@ export interface CertificateRequest {
   readonly days: number;
 }
 
+/** The folder for clients that show a certificate without logging in by it. */
+export const CLIENT_FOLDER = 'client';
 const NODES_AUTHORITY = { stem: 'ca', name: 'CN=Folkmoot cluster' };
 
 /** Returns the folders that were written, that of clients last. */
@@ -47,7 +49,7 @@ export async function makeCertificates(request: CertificateRequest): Promise<str
     writeFileSync(join(target, 'peers.key'), secret, { mode: 0o600 });
     written.push(target);
   }
-  const clients = join(folder, 'client');
+  const clients = folderOf(folder, CLIENT_FOLDER);
   mkdirSync(clients, { recursive: true, mode: 0o700 });
   const subject = 'CN=client, OU=folkmoot-client';
   await issue(authority, clients, { kind: 'client', subject, names: [], from_ms: now_ms, days });
@@ -55,7 +57,7 @@ export async function makeCertificates(request: CertificateRequest): Promise<str
   return [...written, clients];
 }
 
-function folderOf(folder: string, host: string): string {
+export function folderOf(folder: string, host: string): string {
   return join(folder, host.replaceAll(':', '_'));
 }
 

@@ -4,16 +4,18 @@
  */
 // The certificate library needs this loaded before it.
 import 'reflect-metadata';
-import { appendFileSync, copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as x509 from '@peculiar/x509';
 import { decodeText } from '../../base/decode-text.ts';
 import { FolkmootError } from '../../base/errors.ts';
-import { CLIENT_CA_FILE, CLIENT_CRL_FILE } from './client-authority.ts';
+import { CLIENT_CRL_FILE } from './client-authority.ts';
 import { ALGORITHM, type Authority, authorityFor, BACKDATED_MS, issue } from './issuing.ts';
-import { plainSerial, revocationDates } from './revocation-list.ts';
+import { pemOf, withBlocks } from './pem-files.ts';
+import { issuerOf, plainSerial } from './revocation-list.ts';
+import { readLists } from './shared-files.ts';
 
-const CLIENTS_AUTHORITY = { stem: 'client-ca', name: 'CN=Folkmoot clients' };
+const CLIENTS_AUTHORITY = { stem: 'client-ca', name: 'CN=Folkmoot clients', joinsOthers: true };
 const ISSUED_FILE = 'client-ca.issued';
 
 export interface ClientRequest {
@@ -36,7 +38,7 @@ export async function makeClientCertificates({ folder, users, revoke, days }: Cl
   if (serials.length > 0) await addToList(join(folder, CLIENT_CRL_FILE), authority, serials);
   const written: string[] = [];
   for (const user of users) {
-    const target = join(folder, 'clients', fileName(user));
+    const target = userFolderOf(folder, user);
     mkdirSync(target, { recursive: true, mode: 0o700 });
     // In a plain string the library would read commas and escapes.
     const subject = new x509.Name([{ CN: [{ utf8String: user }] }]);
@@ -49,14 +51,8 @@ export async function makeClientCertificates({ folder, users, revoke, days }: Cl
   return written;
 }
 
-/** Brings the clients' authority and its revocations, also those of a company, into the folder of each node. Returns those. */
-export function shareClientAuthority(folder: string): string[] {
-  const files = [CLIENT_CA_FILE, CLIENT_CRL_FILE].filter((name) => existsSync(join(folder, name)));
-  const nodes = readdirSync(folder)
-    .map((name) => join(folder, name))
-    .filter((path) => existsSync(join(path, 'node.crt')));
-  for (const node of nodes) for (const name of files) copyFileSync(join(folder, name), join(node, name));
-  return files.length === 0 ? [] : nodes;
+export function userFolderOf(folder: string, user: string): string {
+  return join(folder, 'clients', fileName(user));
 }
 
 function serialsOf(folder: string, wanted: string): string[] {
@@ -69,8 +65,12 @@ function serialsOf(folder: string, wanted: string): string[] {
   throw new FolkmootError('OPTION_INVALID', `no certificate was issued here for "${wanted}"`, cure);
 }
 
+/** A serial number counts only for its issuer, so the lists of others stay as they are. */
 async function addToList(path: string, { certificate, key }: Authority, serials: readonly string[]): Promise<void> {
-  const before = existsSync(path) ? revocationDates(readFileSync(path)) : [];
+  const file = readLists(path);
+  const ours = issuerOf(Buffer.from(certificate.subjectName.toArrayBuffer()));
+  const replaced = file.blocks.filter(({ content }) => content.every(({ issuer }) => issuer === ours));
+  const before = replaced.flatMap(({ content }) => content).flatMap(({ revoked }) => [...revoked]);
   const dates = new Map([...serials.map((serial) => [serial, new Date()] as const), ...before]);
   const list = await x509.X509CrlGenerator.create({
     issuer: certificate.subject,
@@ -82,7 +82,7 @@ async function addToList(path: string, { certificate, key }: Authority, serials:
       revocationDate,
     })),
   });
-  writeFileSync(path, `${x509.PemConverter.encode(list.rawData, 'X509 CRL')}\n`);
+  writeFileSync(path, withBlocks(file, [pemOf(Buffer.from(list.rawData), 'X509 CRL')], replaced));
 }
 
 /** A user's name may have slashes, spaces or only dots. */

@@ -45,15 +45,31 @@ export class RevocationList {
   }
 }
 
-/** When each serial number in the file was revoked. */
-export function revocationDates(file: Buffer): Map<string, Date> {
-  const dates = new Map<string, Date>();
-  for (const entry of listsIn(file).flatMap(({ entries }) => entries)) {
-    const [serial, time] = partsOf(entry);
-    const digits = `${time?.tag === Tag.utcTime ? '20' : ''}${time?.body.toString('latin1')}`;
-    dates.set(serialOf(serial), new Date(digits.replace(/^(.{4})(..)(..)(..)(..)/, '$1-$2-$3T$4:$5:')));
-  }
-  return dates;
+export interface IssuedList {
+  /** As `issuerOf` gives it. */
+  readonly issuer: string;
+  readonly date: Date;
+  /** When each serial number was revoked. */
+  readonly revoked: ReadonlyMap<string, Date>;
+}
+
+/** The lists in a file, for `folkmoot cert`. */
+export function issuedLists(file: Buffer): IssuedList[] {
+  return listsIn(file).map(({ issuer, time, entries }) => ({
+    issuer,
+    date: dateOf(time),
+    revoked: new Map(entries.map(partsOf).map(([serial, since]) => [serialOf(serial), dateOf(since)])),
+  }));
+}
+
+/** How lists name the issuer that has this subject, which is given as DER. */
+export function issuerOf(subject: Buffer): string {
+  return nameOf(fieldsOf(subject)[0]);
+}
+
+function dateOf(time: Field | undefined): Date {
+  const digits = `${time?.tag === Tag.utcTime ? '20' : ''}${time?.body.toString('latin1')}`;
+  return new Date(digits.replace(/^(.{4})(..)(..)(..)(..)/, '$1-$2-$3T$4:$5:'));
 }
 
 /** One spelling for the hexadecimal digits that different programs print. */
@@ -64,7 +80,9 @@ export function plainSerial(text: string): string {
     .replace(/^0+(?=.)/, '');
 }
 
-function listsIn(file: Buffer): { readonly issuer: string; readonly entries: readonly Field[] }[] {
+function listsIn(
+  file: Buffer,
+): { readonly issuer: string; readonly time: Field; readonly entries: readonly Field[] }[] {
   const lists = wholePemBlocks(file, 'X509 CRL').flatMap((block) =>
     fieldsOf(block === file ? file : Buffer.from(block.toString('latin1').replace(/-----.+?-----/g, ''), 'base64')),
   );
@@ -74,7 +92,7 @@ function listsIn(file: Buffer): { readonly issuer: string; readonly entries: rea
     const [, issuer, time, ...rest] = fields[0]?.tag === Tag.integer ? fields.slice(1) : fields;
     if (time?.tag !== Tag.utcTime && time?.tag !== Tag.generalizedTime) throw malformed();
     const entries = rest.find(({ tag }) => tag === Tag.sequence);
-    return { issuer: nameOf(issuer), entries: entries === undefined ? [] : partsOf(entries) };
+    return { issuer: nameOf(issuer), time, entries: entries === undefined ? [] : partsOf(entries) };
   });
 }
 
