@@ -165,14 +165,9 @@ it('options without an effect are accepted with a warning', async () => {
     ["ALTER TABLE unused WITH comment = 'other'"],
     ['ALTER TABLE unused WITH cdc = false'],
     ['ALTER TABLE unused WITH cdc = TRUE', 'cdc has no effect'],
-    [
-      index('a', "'case_sensitiv': 'false', 'ascii': 'true', 'index_analyzer': 'x'"),
-      ': case_sensitiv, index_analyzer.',
-    ],
     [index('b', "'case_sensitive': 'false'")],
     [index('v', "'similarity_function': 'cosine', 'source_model': 'bert'"), ': source_model.'],
-    [index('a', "'mode': 'CONTAINS', 'case_sensitive': 'false'", SASI), ': case_sensitive.'],
-    [index('a', "'ascii': 'true'", "'legacy_local_table'"), ': ascii. It takes none'],
+    [index('a', "'mode': 'CONTAINS', 'is_literal': 'true'", SASI), ': is_literal.'],
   ] as const) {
     expect(await client.query(text), text).toEqual(
       [...warnings, 'schema '].map((part) => expect.stringContaining(part)),

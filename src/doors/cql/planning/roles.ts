@@ -33,6 +33,7 @@ import { type Cell, packCollection } from '../types/composite.ts';
 import { type DataType, mapOf, Native } from '../types/data-type.ts';
 import { resourcePath, resourceText } from './authorization.ts';
 import { ResultWriter } from './result-writer.ts';
+import { refuseRoleRestrictions, refuseWiderGrant } from './unkept-restrictions.ts';
 
 type RoleStatement =
   CreateRole | AlterRole | DropRole | GrantRole | ListRoles | ListUsers | GrantPermissions | ListPermissions;
@@ -84,12 +85,14 @@ export function executeRoleStatement(
       listPermissions(statement, asking, keyspace, sink);
       return;
     case 'createRole':
+      refuseRoleRestrictions(statement.options);
       if (statement.options.isSuperuser === true)
         asking.mustBeSuperuser('Only superusers can create a role with superuser status');
       asking.mustBeAbleToChange(statement.role);
       tell(createRole(statement, asking), sink);
       return;
     case 'alterRole':
+      refuseRoleRestrictions(statement.options);
       checkAlter(statement, asking);
       tell(alterRole(statement, asking), sink);
       return;
@@ -279,6 +282,7 @@ function changePermissions(
 ): void {
   const resource = resourcePath(statement.resource, keyspace);
   checkResource(resource, schema, asking.access);
+  if (statement.kind === 'grantPermissions') refuseWiderGrant(statement, keyspace, schema);
   const permissions =
     statement.kind === 'grantPermissions' ? granted(statement, resource, asking, view, sink) : statement.permissions;
   tell(

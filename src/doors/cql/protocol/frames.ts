@@ -25,6 +25,8 @@ export interface Frame {
   readonly opcode: number;
   /** Unpacked, without a custom payload. Belongs to the receiver. */
   readonly body: Buffer;
+  /** Its custom payload asks that it be run as another user, as `executeAs` of DataStax's drivers does. */
+  readonly isForOtherUser: boolean;
 }
 
 /** A frame of a version that this server does not speak; it is answered on its stream. */
@@ -89,13 +91,19 @@ export class FrameParser {
     const whole = queue.front(end);
     const flags = source[at + 1] as number;
     const opcode = source[at + 4] as number;
-    const body = this.#body(whole.subarray(queue.start + HEADER_BYTES, queue.start + end), flags);
+    let body = this.#unpacked(whole.subarray(queue.start + HEADER_BYTES, queue.start + end), flags);
+    let isForOtherUser = false;
+    if ((flags & FrameFlag.customPayload) !== 0) {
+      const reader = new ByteReader(body);
+      isForOtherUser = reader.bytesMap().has('ProxyExecute');
+      body = body.subarray(body.length - reader.left);
+    }
     queue.drop(end);
     this.#awaited = HEADER_BYTES;
-    return { version, flags, stream, opcode, body };
+    return { version, flags, stream, opcode, body, isForOtherUser };
   }
 
-  #body(bytes: Buffer, flags: number): Buffer {
+  #unpacked(bytes: Buffer, flags: number): Buffer {
     let body = bytes;
     if ((flags & FrameFlag.compressed) !== 0 && !this.segmented) {
       if (this.compression === null)
@@ -105,10 +113,7 @@ export class FrameParser {
           ? bytes
           : unpackBody(bytes, this.compression, this.isStranger ? STRANGER_BYTES_MAX : FRAME_BYTES_MAX);
     }
-    if ((flags & FrameFlag.customPayload) === 0) return body;
-    const reader = new ByteReader(body);
-    reader.bytesMap();
-    return body.subarray(body.length - reader.left);
+    return body;
   }
 
   /** A long message is put together of several segments. */

@@ -1,12 +1,13 @@
 /** CREATE and DROP INDEX, and the building of an index over rows that were there before it. */
 import type { CatalogRecords } from '../../../cluster/catalog/catalog.ts';
 import { CqlError, ErrorCode, invalidRequest } from '../errors.ts';
-import type { CreateIndex, DropIndex, IndexTarget, Properties } from '../language/ast.ts';
+import type { CreateIndex, DropIndex, IndexTarget } from '../language/ast.ts';
 import { type DataType, isCollection, isMultiCell, quotedName } from '../types/data-type.ts';
 import { checkCompactIndex } from './compact-storage.ts';
 import { keyspaceNameOf, keyspaceOfName, sweepSpace } from './ddl-keyspaces.ts';
 import { newSpace } from './ddl-tables.ts';
 import { foldingOf, indexedType, isAttachedClass, isSasiClass, sasiFolding, similarityOf } from './index-kinds.ts';
+import { checkIndexOptions, optionsOf } from './index-options.ts';
 import type { Index, SlotRange } from './model.ts';
 import {
   type ColumnRecord,
@@ -62,6 +63,8 @@ export function createIndex(statement: CreateIndex, context: DdlContext): DdlRep
     if (statement.ifNotExists) return null;
     throw invalidRequest(`Index ${name} is a duplicate of existing index ${same.name}`);
   }
+  // Only now, so that an application whose index exists still starts.
+  checkIndexOptions(statement, type);
   const index: IndexRecord = {
     name,
     column: target.column,
@@ -106,11 +109,6 @@ function checkClass(name: string | undefined): void {
   throw invalidRequest(
     `Custom index class ${name} is not supported, because classes of Java cannot be loaded; leave CUSTOM and USING out`,
   );
-}
-
-export function optionsOf(properties: Properties): Record<string, string> {
-  const options = properties.get('options');
-  return options === undefined || typeof options === 'string' ? {} : Object.fromEntries(options);
 }
 
 function indexKind(target: IndexTarget, type: DataType): Index['kind'] {

@@ -6,17 +6,6 @@ import { SIMILARITIES, type Similarity } from '../types/similarity.ts';
 import type { TextFolding } from '../types/text-folding.ts';
 import type { Column, Index, Table } from './model.ts';
 
-const SASI_OPTIONS = ['mode', 'analyzed', 'analyzer_class'] as const;
-
-/** The options that each sort of index knows. Others are accepted with a warning. */
-const INDEX_OPTIONS = {
-  attached: ['case_sensitive', 'normalize', 'ascii'],
-  vector: ['similarity_function', 'approximate'],
-  sasi: SASI_OPTIONS,
-  sasiFolding: [...SASI_OPTIONS, 'case_sensitive', 'normalize_lowercase', 'normalize_uppercase'],
-  sasiDelimiter: [...SASI_OPTIONS, 'delimiter'],
-} as const;
-
 const BOUNDS: ReadonlySet<string> = new Set(['<', '<=', '>', '>=']);
 
 /** Storage-attached (SAI). */
@@ -78,18 +67,6 @@ export function indexFor({ indexes }: Table, column: Column, operator: string, h
 export function rangeIndexFor({ indexes }: Table, column: Column, operator: string): Index | undefined {
   if (!BOUNDS.has(operator) || !hasRanges(column.type)) return undefined;
   return indexes.find((index) => index.isReady && index.column === column.name);
-}
-
-/** The names of the options that mean something to an index of this class on a column of this type. */
-export function effectiveOptions(
-  name: string | undefined,
-  options: Index['options'],
-  type: DataType,
-): readonly string[] {
-  if (isAttachedClass(name)) return type.kind === 'vector' ? INDEX_OPTIONS.vector : INDEX_OPTIONS.attached;
-  if (!isSasiClass(name)) return [];
-  if (delimiterOf(options) !== undefined) return INDEX_OPTIONS.sasiDelimiter;
-  return options['analyzer_class']?.endsWith('.NonTokenizingAnalyzer') ? INDEX_OPTIONS.sasiFolding : INDEX_OPTIONS.sasi;
 }
 
 /** What the options of a storage-attached index on values of this type ask for. */

@@ -1,7 +1,6 @@
 /** Warnings of options that are accepted, so that schemas written for Cassandra load, although a user would miss their effect. */
 import type { Properties, Statement } from '../language/ast.ts';
-import { optionsOf } from './ddl-indexes.ts';
-import { effectiveOptions } from './index-kinds.ts';
+import { effectiveOptions, optionsOf } from './index-options.ts';
 import type { Table } from './model.ts';
 
 const NO_CDC = 'The option cdc has no effect: there is no change data capture for CQL tables';

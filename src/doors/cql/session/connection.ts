@@ -46,6 +46,7 @@ const STRANGER_OUTPUT_BYTES_MAX = 128 * 1_024;
 /** What the schema has changed under is done again for about two seconds. */
 const REPEATS_MAX = 100;
 const REPEAT_DELAY_MS = 20;
+const NO_PROXY = 'There is no acting for another user here; log in as that user';
 const PASSWORD_AUTHENTICATOR = 'org.apache.cassandra.auth.PasswordAuthenticator';
 export type EventType = 'TOPOLOGY_CHANGE' | 'STATUS_CHANGE' | 'SCHEMA_CHANGE';
 
@@ -223,6 +224,7 @@ export class Connection implements Requester, AnswerOwner {
         );
       }
       if (whyClosed !== '') throw new CqlError(ErrorCode.isBootstrapping, whyClosed);
+      if (frame.isForOtherUser) throw new CqlError(ErrorCode.unauthorized, NO_PROXY);
       this.#handle(frame, stream, opcode);
     } catch (error) {
       this.#respondError(stream, errorFor(error));
@@ -346,10 +348,11 @@ export class Connection implements Requester, AnswerOwner {
     if (this.#state !== 'authenticating') throw new ProtocolError('Unexpected message AUTH_RESPONSE');
     const token = new ByteReader(body).bytes() ?? Buffer.alloc(0);
     // SASL PLAIN: whom to act for, who it is, the password, with 00 between them.
-    const [, user, password] = token.toString('utf8').split('\0');
+    const [actsFor, user, password] = token.toString('utf8').split('\0');
     if (user === undefined || password === undefined || user === '') {
       throw new CqlError(ErrorCode.badCredentials, 'Provided username and/or password are incorrect');
     }
+    if (actsFor !== '' && actsFor !== user) throw new CqlError(ErrorCode.badCredentials, NO_PROXY);
     this.#requests += 1;
     this.#host.access.authenticate(user, password, originOf(this.#socket), 'cql').then(
       (result) => {
