@@ -1,5 +1,5 @@
 /** What would limit access or change an answer, and cannot be honoured, is refused. What is served as strictly as asked is accepted. */
-import { auth, Client, policies } from 'cassandra-driver';
+import { auth, Client, policies, type QueryOptions } from 'cassandra-driver';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { newRole } from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
@@ -87,6 +87,8 @@ test('a driver that asks to act for another user is not served with the rights o
   };
   await expect(driverFor('ann').connect()).rejects.toThrow('acting for another user');
   const [client, text] = [driverFor('root'), 'SELECT role FROM system_auth.roles'];
-  await expect(client.execute(text, [], { executeAs: 'ann' })).rejects.toThrow('acting for another user');
+  // The driver has this option, but its types lack it.
+  const asAnn = { executeAs: 'ann' } as QueryOptions;
+  await expect(client.execute(text, [], asAnn)).rejects.toThrow('acting for another user');
   expect((await client.execute(text, [], { customPayload: { trace: Buffer.of(1) } })).rowLength).toBe(2);
 });
