@@ -5,6 +5,7 @@ const DOOR = 'src/doors/redis/execution';
 const MEMORY = 'src/tablet/receipts/receipt-memory.ts';
 const TABLET_TESTS = 'src/tablet/receipts/receipts.test.ts';
 const DOOR_TESTS = `${DOOR}/lost-replies.test.ts`;
+const SLEEP_TESTS = 'sim/sleeping-sender.test.ts';
 
 function mistake(name: string, file: string, find: string, replace: string, testFile?: string): Mutation {
   return { name, ...(testFile === undefined ? { focus: 'redis' } : { testFile }), edits: [{ file, find, replace }] };
@@ -25,6 +26,14 @@ export const RECEIPT_MUTATIONS: readonly Mutation[] = [
     ';',
     TABLET_TESTS,
   ),
+  mistake(
+    'sleeping-sender-trusts-its-clock',
+    `${DOOR}/absence.ts`,
+    'before?.life === reading.life && completeSince_ms <= before.at_ms',
+    'completeFor_ms * CLOCK_RATE_MIN >= arrival.now_ms - run.sentAt_ms',
+    SLEEP_TESTS,
+  ),
+  mistake('sleep-is-not-aged', `${DOOR}/absence.ts`, 'arrival.wall_ms - run.sentAtWall_ms', '0', DOOR_TESTS),
   mistake('snapshot-leaves-no-gap', 'src/tablet/tablet.ts', 'this.#receipts.noteGap();', '', TABLET_TESTS),
   mistake(
     'restarted-replica-says-absent',

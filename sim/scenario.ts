@@ -1,7 +1,7 @@
 /** All that a seed decides before it runs: the cluster, and the faults that will strike it. */
 import { Prng } from '../src/base/prng.ts';
 import type { Fault } from './faults/fault.ts';
-import { drawReadErrors, drawSchedule } from './faults/schedule.ts';
+import { drawReadErrors, drawSchedule, drawSleeps } from './faults/schedule.ts';
 import { focusOf } from './focus.ts';
 import { drawStoreSizes, drawSwarm, READ_ERRORS_SEED_FIRST, STANDBY_SEED_FIRST, type Swarm } from './swarm.ts';
 
@@ -25,5 +25,6 @@ export function drawScenario(seed: number): Scenario {
   const schedule = drawSchedule(prng.fork(), swarm, focus);
   if (seed >= READ_ERRORS_SEED_FIRST && seed < STANDBY_SEED_FIRST)
     schedule.push(...drawReadErrors(new Prng(seed + 2), swarm));
+  if (seed < STANDBY_SEED_FIRST) schedule.push(...drawSleeps(new Prng(seed + 6), swarm));
   return { swarm, schedule, prng };
 }

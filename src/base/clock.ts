@@ -5,6 +5,8 @@
 export interface Clock {
   /** How much later than `wall_ms` it may be, for a clock that knows that it is unsure. */
   readonly doubt_ms?: number;
+  /** How far the machine's time of day is ahead of `wall_ms`, for a clock that corrects it. */
+  readonly machineAhead_ms?: number;
   /** Milliseconds, with fractions, since an arbitrary start; never goes back. */
   monotonic_ms(): number;
   /** Milliseconds since 1970-01-01 UTC. May jump both ways. */

@@ -217,6 +217,7 @@ export const Service = {
   redisScan: 17,
   redisBlocking: 21,
   redisClaims: 22,
+  redisClock: 23,
   clock: 12,
   backup: 31,
 } as const;

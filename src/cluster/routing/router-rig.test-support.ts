@@ -361,9 +361,9 @@ export class RigRouter implements Router {
       tell(null, false);
       return;
     }
-    rig.calls += 1;
-    // Pub/sub has calls of its own, at any time.
-    const isNext = rig.loseNextReply && service !== Service.redisPubSub;
+    if (service !== Service.redisClock) rig.calls += 1;
+    // Pub/sub and the readings of clocks have calls of their own, at any time.
+    const isNext = rig.loseNextReply && service !== Service.redisPubSub && service !== Service.redisClock;
     if (isNext) rig.loseNextReply = false;
     const isLost = isNext || rig.isLost();
     const answer = (reply: Buffer | null): void => {

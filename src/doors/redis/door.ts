@@ -316,6 +316,7 @@ export class RedisDoor implements Door {
     void this.#startUp.run().then(() => this.#evictor.start());
     this.#background.start();
     this.#services.pubsub.start();
+    this.#services.executor.peerClocks.start();
     this.#services.executor.blocking.start(this.#options.clock);
   }
 
@@ -374,6 +375,7 @@ export class RedisDoor implements Door {
   async stop(): Promise<void> {
     this.#startUp.stop();
     this.#services.pubsub.stop();
+    this.#services.executor.peerClocks.stop();
     this.#services.cursors.stop();
     this.#services.executor.blocking.stop();
     this.#background.stop();

@@ -15,6 +15,7 @@ import type { Message } from '../pubsub/kinds.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import { type Evaluation, Evaluator, type EvaluatorParts } from './evaluator.ts';
 import { Forwarder } from './forward.ts';
+import { PeerClocks } from './peer-clocks.ts';
 import { Redirects } from './redirects.ts';
 
 interface ExecutorParts extends EvaluatorParts {
@@ -27,6 +28,7 @@ interface ExecutorParts extends EvaluatorParts {
 export class Executor extends Evaluator implements LeaderAccess, OrderContext {
   readonly deadline_ms: number;
   readonly forwarder: Forwarder;
+  readonly peerClocks: PeerClocks;
   readonly phase: ExecutorParts['phase'];
   readonly redirects = new Redirects(this);
   readonly forwardedReplyBytes_max: number;
@@ -47,6 +49,7 @@ export class Executor extends Evaluator implements LeaderAccess, OrderContext {
     this.claims = new Claims(parts.router, parts.clock, parts.topology, parts.prng.below(2 ** 31));
     this.marks = new WriteMarks(this.#lastLaneId);
     this.phase = parts.phase;
+    this.peerClocks = new PeerClocks(parts.router, parts.clock, this.#lastLaneId);
     this.forwarder = new Forwarder(this, this.#lastLaneId);
     this.#quietScripts = new QuietScripts((sha) => parts.scripts.store.text(sha));
   }

@@ -20,6 +20,7 @@ import type { RunPlace, RunSender, Step } from '../order/step.ts';
 import type { WriteMarks } from '../order/write-marks.ts';
 import type { PendingReply } from '../protocol/pending-reply.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
+import { machineWall_ms } from './absence.ts';
 import type { InquiryContext } from './inquiry.ts';
 import { LostReplies, type NumberedRun } from './lost-replies.ts';
 import { encodeRequest } from './request-codec.ts';
@@ -77,11 +78,15 @@ export class Forwarder implements RunSender {
 
   /** Undefined for a run that needs no receipts, or can have none: the log of a standby takes nothing from clients. */
   #number(steps: readonly Forwarded[]): NumberedRun | undefined {
-    const { router, clock, phase } = this.#context;
+    const { router, clock, phase, peerClocks } = this.#context;
     if (steps.every(isRepeatable) || phase.isReadOnly || !hasVersion(router.view(), ClusterVersion.v0_6))
       return undefined;
     this.#lastNumber = (this.#lastNumber % RUN_NUMBER_MAX) + 1;
-    return { number: this.#lastNumber, sentAt_ms: clock.monotonic_ms() };
+    const number = this.#lastNumber;
+    const sentAt_ms = clock.monotonic_ms();
+    return hasVersion(router.view(), ClusterVersion.v0_7)
+      ? { number, sentAt_ms, heard: peerClocks.heard }
+      : { number, sentAt_ms, sentAtWall_ms: machineWall_ms(clock) };
   }
 
   #takeReplies(run: SentRun, bytes: Buffer | null): void {

@@ -1,8 +1,8 @@
 /**
  * Asks a tablet's leader, here or on another node, for the receipts of runs whose replies were lost (docs/internals/receipts.md).
  *
- * Question: 7 | slot u16 | term u48 | number of a run u48*
- * Answer:   ending u8 (common/leader-operation.ts) | for `done`: complete for so many ms f64 | receipts
+ * Question: 7, or from cluster version 7 on 8 | slot u16 | term u48 | number of a run u48*
+ * Answer:   ending u8 (common/leader-operation.ts) | for `done`: complete for so many ms f64 | for 8: a reading (peer-clocks.ts) | receipts
  *
  * The answer is final: no command of those runs can take effect later.
  * 1. A leader of a later term serves only when it has applied all that earlier terms will ever commit, and a run is evaluated in no
@@ -21,6 +21,8 @@ import {
   sendToLeader,
 } from '../../common/leader-operation.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
+import type { Completeness } from './absence.ts';
+import { decodeReading, type PeerClocks, READING_BYTES } from './peer-clocks.ts';
 import { RunAsk } from './run-codec.ts';
 
 const QUESTION_HEADER_BYTES = 9;
@@ -36,10 +38,17 @@ export interface Question {
   /** The highest in which one of their commands may have been evaluated. */
   readonly term: number;
   readonly runs: ReadonlySet<number>;
+  /** Of the leader's clock. */
+  readonly wantsReading: boolean;
+}
+
+export interface Answer extends Completeness {
+  readonly receipts: Buffer;
 }
 
 export interface InquiryContext extends LeaderAccess {
   readonly pubsub: Pick<PubSub, 'afterOwnMessages'>;
+  readonly peerClocks: Pick<PeerClocks, 'heard' | 'encodeOwn'>;
 }
 
 /** `answer`: with `done`, for `decodeAnswer`. */
@@ -84,7 +93,9 @@ export class Inquiry implements LeaderOperation {
     const { receipts, completeFor_ms } = this.#memory.recall(this.#question.node, this.#question.runs);
     const header = Buffer.allocUnsafe(ANSWER_HEADER_BYTES);
     header.writeDoubleLE(completeFor_ms);
-    const answer = (): void => this.#done(Ending.done, Buffer.concat([header, ...receipts]));
+    // Read second, so that the memory seems to begin later than it does, and never earlier.
+    const reading = this.#question.wantsReading ? [this.#context.peerClocks.encodeOwn()] : [];
+    const answer = (): void => this.#done(Ending.done, Buffer.concat([header, ...reading, ...receipts]));
     // A publisher is answered behind its messages. Those of an earlier leader have arrived, or their subscribers are disconnected.
     if (this.#isSameTerm && receipts.length > 0) this.#context.pubsub.afterOwnMessages(answer);
     else answer();
@@ -106,8 +117,9 @@ export class Inquiry implements LeaderOperation {
   }
 }
 
-function encodeQuestion({ slot, term, runs }: Question): Buffer {
-  const bytes = Buffer.alloc(QUESTION_HEADER_BYTES + NUMBER_BYTES * runs.size, RunAsk.inquire);
+function encodeQuestion({ slot, term, runs, wantsReading }: Question): Buffer {
+  const ask = wantsReading ? RunAsk.inquireWithReading : RunAsk.inquire;
+  const bytes = Buffer.alloc(QUESTION_HEADER_BYTES + NUMBER_BYTES * runs.size, ask);
   let at = bytes.writeUIntLE(term, bytes.writeUInt16LE(slot, 1), NUMBER_BYTES);
   for (const run of runs) at = bytes.writeUIntLE(run, at, NUMBER_BYTES);
   return bytes;
@@ -120,9 +132,15 @@ export function decodeQuestion(node: NodeId, bytes: Buffer): Question | undefine
   const runs = new Set<number>();
   for (let at = QUESTION_HEADER_BYTES; at < bytes.length; at += NUMBER_BYTES)
     runs.add(bytes.readUIntLE(at, NUMBER_BYTES));
-  return { node, slot: bytes.readUInt16LE(1), term: bytes.readUIntLE(3, NUMBER_BYTES), runs };
+  const wantsReading = bytes[0] === RunAsk.inquireWithReading;
+  return { node, slot: bytes.readUInt16LE(1), term: bytes.readUIntLE(3, NUMBER_BYTES), runs, wantsReading };
 }
 
-export function decodeAnswer(answer: Buffer): { readonly completeFor_ms: number; readonly receipts: Buffer } {
-  return { completeFor_ms: answer.readDoubleLE(0), receipts: answer.subarray(ANSWER_HEADER_BYTES) };
+export function decodeAnswer({ wantsReading }: Question, answer: Buffer): Answer {
+  const rest = answer.subarray(ANSWER_HEADER_BYTES);
+  return {
+    completeFor_ms: answer.readDoubleLE(0),
+    reading: wantsReading ? decodeReading(rest) : undefined,
+    receipts: wantsReading ? rest.subarray(READING_BYTES) : rest,
+  };
 }

@@ -24,9 +24,31 @@ beforeEach(async () => {
   await doors.cluster.elected();
   // The replicas have run for a while.
   for (const clock of [doors.clock, doors.cluster.host.clock]) clock.monotonicOffset_ms += 3_600_000;
+  await hearClocks();
   client = await doors.single(1);
 });
 afterEach(() => doors.stop());
+
+/** Until node 1 has new readings of both other nodes. */
+async function hearClocks(): Promise<void> {
+  const router = doors.cluster.router(1);
+  const call = router.call.bind(router);
+  const answered = new Set<number>();
+  const spy = vi.spyOn(router, 'call').mockImplementation((node, service, request, onReply) =>
+    call(node, service, request, (reply, sent) => {
+      onReply(reply, sent);
+      if (service === Service.redisClock) answered.add(node);
+    }),
+  );
+  await vi.waitUntil(
+    () => {
+      for (const watcher of router.watchers) watcher.viewChanged();
+      return answered.size === 2;
+    },
+    { interval: 1, timeout: 10_000 },
+  );
+  spy.mockRestore();
+}
 
 async function pipeline(lines: string): Promise<unknown[]> {
   const commands = lines.split('|');
@@ -160,6 +182,34 @@ test('a leader that has forgotten the receipt says so, and the write is not repe
   });
   expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
   expect(await client.line('GET a')).toBe('1');
+});
+
+describe('at cluster version 6', () => {
+  beforeEach(() => {
+    doors.cluster.upgrade = { from: ClusterVersion.v0_6, waitsFor: ['n3'] };
+    doors.cluster.version += 1;
+  });
+
+  test('a write that never arrived is repeated, after a question that release 0.6 understands', async () => {
+    const call = vi.spyOn(doors.cluster.router(1), 'call');
+    loseRun('request');
+    expect(await client.line('INCR a')).toBe(1);
+    const asks = call.mock.calls.filter(([, service]) => service === Service.redisCommand).map(([, , ask]) => ask[0]);
+    expect(asks).toEqual([RunAsk.inquire, RunAsk.run]);
+  });
+
+  test('the time of day tells that the sender has slept for longer than the receipt was kept', async () => {
+    loseRun('replies', () => {
+      // The leader forgets the receipt, and an hour passes without a write.
+      for (const _ of [1, 2]) {
+        doors.cluster.host.clock.monotonicOffset_ms += 3_600_000;
+        doors.cluster.host.tick();
+      }
+      Object.assign(doors.clock, { machineAhead_ms: 7_200_000 });
+    });
+    expect(await client.line('INCR a')).toMatch(/^-TIMEOUT/);
+    expect(await client.line('GET a')).toBe('1');
+  });
 });
 
 test('without a leader the outcome stays unknown', async () => {

@@ -3,20 +3,15 @@ import { Ending } from '../../common/leader-operation.ts';
 import type { Step } from '../order/step.ts';
 import type { ReplyHolder } from '../protocol/reply-writer.ts';
 import type { DoorStatistics } from '../stats/statistics.ts';
-import { decodeAnswer, Inquiry, type InquiryContext } from './inquiry.ts';
+import { type Departure, isProvenAbsent, machineWall_ms } from './absence.ts';
+import { type Answer, decodeAnswer, Inquiry, type InquiryContext } from './inquiry.ts';
 import { recordedReplies } from './run-receipts.ts';
 import type { Topology } from './topology.ts';
-
-/** The monotonic clocks of two nodes differ by at most 10 %. */
-const CLOCK_RATE_MIN = 0.9;
 
 type LostStep = Pick<Step, 'slot' | 'term'> & ReplyHolder;
 
 /** A run whose leader records receipts. */
-export interface NumberedRun {
-  readonly number: number;
-  readonly sentAt_ms: number;
-}
+export type NumberedRun = Departure & { readonly number: number };
 
 interface Lost<S> {
   readonly step: S;
@@ -27,14 +22,6 @@ interface Lost<S> {
 interface LostContext extends InquiryContext {
   readonly topology: Topology;
   readonly statistics: DoorStatistics;
-}
-
-/**
- * Whether a command without a receipt was never committed. `age_ms`: from the sending of its run to the arrival of the answer, which
- * includes the moment of any commit.
- */
-function isProvenAbsent(completeFor_ms: number, age_ms: number): boolean {
-  return completeFor_ms * CLOCK_RATE_MIN >= age_ms;
 }
 
 export class LostReplies<S extends LostStep> {
@@ -71,20 +58,21 @@ export class LostReplies<S extends LostStep> {
       slot: (lost[0] as Lost<S>).step.slot,
       term: lost.reduce((term, { step }) => Math.max(term, step.term), 0),
       runs: new Set(lost.map(({ run }) => run.number)),
+      wantsReading: lost.some(({ run }) => 'heard' in run),
     };
     new Inquiry(this.#context, question, (_ending, answer) => {
       if (answer === undefined) for (const { step } of lost) this.#end(step, Ending.unknown);
-      else this.#settle(lost, answer);
+      else this.#settle(lost, decodeAnswer(question, answer));
     }).submit();
   }
 
-  #settle(lost: readonly Lost<S>[], answer: Buffer): void {
-    const now_ms = this.#context.clock.monotonic_ms();
-    const { completeFor_ms, receipts } = decodeAnswer(answer);
-    const recorded = recordedReplies(receipts);
+  #settle(lost: readonly Lost<S>[], answer: Answer): void {
+    const { clock, router } = this.#context;
+    const arrival = { node: router.view().self, now_ms: clock.monotonic_ms(), wall_ms: machineWall_ms(clock) };
+    const recorded = recordedReplies(answer.receipts);
     for (const { step, run, index } of lost) {
       const reply = recorded.get(run.number)?.get(index);
-      const isAbsent = reply === undefined && isProvenAbsent(completeFor_ms, now_ms - run.sentAt_ms);
+      const isAbsent = reply === undefined && isProvenAbsent(run, answer, arrival);
       const ending = reply?.takeInto(step) ?? (isAbsent ? Ending.notExecuted : Ending.unknown);
       if (ending === Ending.done) this.#context.statistics.recoveredReplies += 1;
       this.#end(step, ending);

@@ -19,7 +19,7 @@ import { Constant, ReplyForm, type ReplyHolder, replyBytes } from '../protocol/r
 import { Request } from '../protocol/request.ts';
 
 /** The first byte. Lower ones are versions of request-codec.ts. */
-export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7 } as const;
+export const RunAsk = { run: 4, more: 5, abandon: 6, inquire: 7, inquireWithReading: 8 } as const;
 const Flag = { following: 1, noTouch: 2, marked: 4, numbered: 8 } as const;
 const RESP3 = 0x8000;
 const RUN_HEADER_BYTES = 30;

@@ -53,7 +53,8 @@ export class RunServer {
       if (request[0] === RunAsk.run) this.#executor.router.inBatch(() => this.#serveRun(from, request, respond));
       else if (request[0] === RunAsk.more) this.#answer(this.#takeRest(decodeMore(request)), respond);
       else if (request[0] === RunAsk.abandon) this.#serveAbandon(from, request, respond);
-      else if (request[0] === RunAsk.inquire) this.#serveInquiry(from, request, respond);
+      else if (request[0] === RunAsk.inquire || request[0] === RunAsk.inquireWithReading)
+        this.#serveInquiry(from, request, respond);
       else this.#serveCommand(from, request, respond);
     });
   }
