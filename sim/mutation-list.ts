@@ -491,6 +491,18 @@ export const MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
+    name: 'damaged-leader-stays-for-its-handover',
+    testFile: 'sim/damaged-leader.test.ts',
+    edits: [
+      { file: 'src/tablet/turn-driver.ts', find: 'if (isSilenced(tablet, message)) return;', replace: '' },
+      {
+        file: 'src/tablet/replicas/lost-replicas.ts',
+        find: 'raft.abdicate();',
+        replace: 'return markDirty(tablet);',
+      },
+    ],
+  },
+  {
     name: 'waits-for-a-silent-sender',
     focus: 'snapshots',
     edits: [{ file: 'src/tablet/snapshots/traffic.ts', find: '      installer.abort();', replace: '      return;' }],

@@ -18,6 +18,7 @@ import type { LongWork } from './long-work.ts';
 import { Outcome, type TabletOperation } from './operation.ts';
 import { CommitNews } from './peers/commit-news.ts';
 import type { PeerOutbox } from './peers/peer-outbox.ts';
+import { isSilenced } from './replicas/damage.ts';
 import { RequestBatch } from './request-batch.ts';
 import { ONLY_REMOVALS } from './room/room-rules.ts';
 import type { SnapshotSender } from './snapshots/sender.ts';
@@ -168,6 +169,7 @@ export class TurnDriver implements TabletHostLink {
   }
 
   send(tablet: Tablet, message: Message): void {
+    if (isSilenced(tablet, message)) return;
     if (message.type === MessageType.append && message.index >= tablet.lastWriteIndex) message.context = ONLY_REMOVALS;
     if (message.type === MessageType.snapshot) this.#senders.start(tablet, message);
     else this.#outbox.add(tablet.id, message);

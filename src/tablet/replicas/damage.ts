@@ -82,6 +82,12 @@ function hasLived(group: RecoveredGroup): boolean {
   return group.damaged || group.entries.length > 0 || vote !== 0 || term > baseTerm || baseIndex > 1;
 }
 
+/** A damaged replica neither votes nor acknowledges, also not what it has prepared before. It may only end its leadership. */
+export function isSilenced({ damaged, raft }: Tablet, { type, reject }: Message): boolean {
+  if (!damaged || raft.isLeader) return false;
+  return type !== MessageType.timeoutNow && !(type === MessageType.fortify && reject);
+}
+
 /** A heartbeat commits no more than the replica has acknowledged to that leader. */
 export function hasForgotten({ raft }: Tablet, { type, term, commit }: Message): boolean {
   return type === MessageType.heartbeat && term >= raft.term && commit > raft.lastIndex;

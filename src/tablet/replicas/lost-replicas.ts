@@ -3,6 +3,7 @@
  * until the group works without them, and known as lost in every later life of the node. What follows is in
  * docs/internals/damage.md.
  */
+import type { Clock } from '../../base/clock.ts';
 import type { Logger } from '../../base/log.ts';
 import type { Entry, LogIndex } from '../../raft/types.ts';
 import { type DamagedError, isNoRoom } from '../../storage/errors.ts';
@@ -16,6 +17,7 @@ import { encodeLostMeta, logWitness, metaKey, metaOf } from '../tablet-meta.ts';
 import type { LostReplica } from './damage.ts';
 
 export interface LostReplicasOptions {
+  readonly clock: Pick<Clock, 'endOfTurn'>;
   readonly store: OrderedStore;
   readonly wal: Wal;
   readonly queue: StoreQueue;
@@ -35,7 +37,7 @@ export class LostReplicas {
   readonly #options: LostReplicasOptions;
   readonly #log: Logger;
   readonly #lost = new Map<number, LostReplica>();
-  /** Damaged, and still leading. */
+  /** Damaged leaders, until their followers have been told. One that is the only voter stays. */
   readonly #ailing = new Map<Tablet, string>();
 
   constructor(options: LostReplicasOptions) {
@@ -94,27 +96,44 @@ export class LostReplicas {
     if (tablet.damaged || this.#options.tablets.get(tablet.id) !== tablet) return;
     this.#log.error({ tablet: tablet.id, error: error.message }, 'a replica is damaged and serves nothing any more');
     tablet.becomeDamaged();
-    this.#giveUp(tablet, error.message);
+    if (!tablet.raft.isLeader) {
+      this.#giveUp(tablet, error.message);
+      return;
+    }
+    this.#ailing.set(tablet, error.message);
+    this.#resign(tablet);
   }
 
-  /** Called at every tick. */
+  /** Called at every tick: an only voter may have got company. */
   tick(): void {
-    for (const [tablet, reason] of this.#ailing) this.#giveUp(tablet, reason);
+    for (const tablet of this.#ailing.keys()) this.#resign(tablet);
   }
 
-  /** A leader that fell silent would keep its followers waiting for as long as this node lives: it hands over first. */
-  #giveUp(tablet: Tablet, reason: string): void {
-    if (this.#options.tablets.get(tablet.id) !== tablet) {
+  /**
+   * A leader that only fell silent would keep its followers waiting for as long as this node lives. So it asks an heir to campaign, and
+   * steps down without waiting for that. Those messages leave with this turn, and no others do (`isSilenced`).
+   */
+  #resign(tablet: Tablet): void {
+    const { clock, tablets, events, markDirty } = this.#options;
+    const { raft, confState, replica } = tablet;
+    if (tablets.get(tablet.id) !== tablet) {
       this.#ailing.delete(tablet);
       return;
     }
-    if (tablet.raft.isLeader) {
-      this.#ailing.set(tablet, reason);
-      this.#options.events.handOver(tablet);
-      this.#options.markDirty(tablet);
-      return;
+    if (raft.isLeader) {
+      if ([...confState.voters, ...confState.votersOutgoing].every((voter) => voter === replica)) return;
+      events.handOver(tablet);
+      raft.abdicate();
     }
+    const reason = this.#ailing.get(tablet) as string;
     this.#ailing.delete(tablet);
+    markDirty(tablet);
+    clock.endOfTurn(() => {
+      if (tablets.get(tablet.id) === tablet) this.#giveUp(tablet, reason);
+    });
+  }
+
+  #giveUp(tablet: Tablet, reason: string): void {
     this.#lose(tablet, reason);
     this.#write([tablet.id]).catch((error: unknown) => {
       if (isNoRoom(error)) return;
