@@ -14,6 +14,10 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
     'return !this.isEmpty && this.#written[slot] !== 0;',
     'return false;',
   ),
+  {
+    ...mistake('split-read-takes-no-marks', 'execution/read-attempt.ts', 'this.#parts.length === 1 ||', 'true ||'),
+    testFile: 'src/doors/redis/order/split-read.test.ts',
+  },
   mistake('write-leaves-no-mark', 'order/write-marks.ts', 'this.#written[slot] = ++this.#count;', ''),
   mistake(
     'forwarded-read-ignores-its-mark',
@@ -42,7 +46,7 @@ export const ORDER_MUTATIONS: readonly Mutation[] = [
   ),
   mistake('claimed-key-is-shared', 'order/claims.ts', 'if ((written & ~own & parts) !== 0) return false;', ''),
   mistake('publishing-script-is-quiet', 'order/quiet-scripts.ts', '(?!s?publish)', ''),
-  mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane)', 'if (false)'),
+  mistake('parts-pass-the-lane', 'execution/fan-out.ts', 'if (isInLane) for', 'if (false) for'),
   mistake('window-passes-a-cold-read', 'order/window.ts', 'steps[this.#ownStarted - 1]?.isParked', 'false'),
   mistake('run-passes-a-cold-read', 'execution/served-run.ts', '!operations[this.#started - 1]?.isParked', 'true'),
   {

@@ -17,6 +17,7 @@ import { DOOR_PORTS } from './make-door.ts';
 import { checkMixedPipeline } from './mixed-pipeline.ts';
 import { checkRepeatedKeys } from './repeated-keys.ts';
 import { listKeys, readKeys, type Scan, scanMasters, scanSingleEndpoint, scanTable } from './scans.ts';
+import { checkSplitReads } from './split-reads.ts';
 import { deleteMany, writeMany } from './wide-writes.ts';
 
 /** Workloads that wait on the real clock are not among them. `fresh` writes the keys that scans look for. */
@@ -26,7 +27,7 @@ const PROTOCOLS = {
     hot: ['register', 'counter', 'append', 'transactions', 'list', 'set', 'zset', 'hash'],
     always: ['pipeline', 'pipeline'],
     scans: [scanSingleEndpoint, scanMasters, scanMasters, listKeys, readKeys],
-    checks: [deleteMany, checkMixedPipeline],
+    checks: [deleteMany, checkMixedPipeline, checkSplitReads],
     coldChecks: [checkRepeatedKeys],
   },
   cql: {

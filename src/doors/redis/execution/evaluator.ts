@@ -125,6 +125,11 @@ export class Evaluator {
     this.settingsChanged();
   }
 
+  /** Of the command that was evaluated last: see `Keyspace.metExpiry_ms`. */
+  get metExpiry_ms(): number {
+    return this.#context.keyspace.metExpiry_ms;
+  }
+
   requireUpgraded(feature: string, version: ClusterVersion): void {
     requireUpgraded(this.router, feature, version);
   }

@@ -27,6 +27,7 @@ import {
 import { Keyspace } from '../keys/keyspace.ts';
 import { typeOf, ValueType } from '../keys/value.ts';
 import { type Audience, Effects } from '../notifications/effects.ts';
+import type { WriteMarks } from '../order/write-marks.ts';
 import { spanCode } from '../pubsub/newest-terms.ts';
 import type { Publication } from '../pubsub/publications.ts';
 import type { PubSub } from '../pubsub/pubsub.ts';
@@ -47,6 +48,7 @@ export interface ExpiryContext {
   readonly executor: Audience & {
     readonly pubsub: Pick<PubSub, 'publications' | 'reserve'>;
     readonly timings: Timings;
+    readonly marks: Pick<WriteMarks, 'noteWrite'>;
   };
 }
 
@@ -125,6 +127,8 @@ export class ExpirySweep implements Sweep {
   #work(entry: ByteKey, budget: Budget): boolean {
     const slot = slotOfKey(entry);
     const key = keyspace.userKey(slot, storedKeyOfMomentKey(entry));
+    // A split read could not tell any more that the key has expired while it was on its way.
+    this.#door.executor.marks.noteWrite(slot);
     if (this.#index === KEY_MOMENTS) {
       if (keyspace.removeExpired(slot, key)) this.#removed += 1;
       budget.spend(STORED_KEYS);

@@ -1,22 +1,18 @@
 /**
  * Commands of the single-endpoint port that touch several tablets: DEL, UNLINK, EXISTS, TOUCH and MGET split by tablet,
- * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is not.
+ * and steps that visit every tablet (KEYS, DBSIZE, FLUSHALL ...). Each part is atomic; the whole is only if it is a split read.
  */
 
-import { copyBytes } from '../../../base/copy-bytes.ts';
+import { ClusterVersion } from '../../../cluster/cluster-version.ts';
 import { isDatabaseSlot, type SlotRange, slotOfDatabase } from '../keys/databases.ts';
-import { ErrorText } from '../protocol/errors.ts';
 import type { PendingReply, ReplyOwner } from '../protocol/pending-reply.ts';
-import { ReplyForm, type ReplyHolder, ReplyWriter, replyBytes } from '../protocol/reply-writer.ts';
+import { type ReplyHolder, replyBytes } from '../protocol/reply-writer.ts';
 import { Request } from '../protocol/request.ts';
-import { arrayElements, errorText, integerValue } from '../protocol/resp-reader.ts';
-import { slotOf } from '../protocol/slot.ts';
 import type { ClientConnection, DoorServices } from '../server/connection-view.ts';
 import type { Command } from '../table/command-table.ts';
 import { CommandOperation, type PartOwner, WhenElsewhere } from './operation.ts';
-
-/** For merged replies: the executor's writer is busy while parts run. */
-const merging = new ReplyWriter();
+import { errorOfParts, SplitCommand } from './split-command.ts';
+import { SplitRead } from './split-read.ts';
 
 /** Splits a command whose keys are all its arguments over tablets, and merges the replies. `isInLane`: the parts are steps. */
 export function startSplit(
@@ -26,119 +22,25 @@ export function startSplit(
   reply: PendingReply,
   isInLane: boolean,
 ): void {
-  const { resp3 } = connection;
-  const { topology, executor } = connection.door;
+  const { executor } = connection.door;
   const stale = connection.readOnly && command.isReadOnly && connection.tracked === undefined;
-  const byTablet = (indexes: readonly number[]): KeyPart[] => {
-    const parts = new Map<number, KeyPart>();
-    for (const index of indexes) {
-      const slot = slotOf(request.buffer, request.start(index), request.end(index));
-      // While the view has no tablet for a slot, slots are kept apart.
-      const tablet = topology.tabletIndexOf(slot);
-      const place = tablet < 0 ? -1 - slot : tablet;
-      const part = parts.get(place);
-      if (part === undefined) parts.set(place, { slot, indexes: [index] });
-      else part.indexes.push(index);
-    }
-    return [...parts.values()];
-  };
-  const keys: number[] = [];
-  const rest: number[] = [];
-  const keysEnd = command.splitKeysEnd(request);
-  for (let index = 1; index < request.count; index += 1) (index < keysEnd ? keys : rest).push(index);
-  const operations = gather(byTablet(keys), {
+  const split = new SplitCommand(executor, command, request, connection.resp3, reply);
+  if (!command.isWrite && !stale && executor.hasVersion(ClusterVersion.v0_4)) {
+    const read = new SplitRead(split, connection);
+    if (isInLane) for (const step of read.toSteps()) connection.order.submit(step);
+    else read.start();
+    return;
+  }
+  const operations = gather(split.parts(), {
     requester: connection,
-    regroup: ({ indexes }) => byTablet(indexes),
-    operationOf: ({ slot, indexes }, owner) =>
-      new CommandOperation(
-        owner,
-        executor,
-        command,
-        withKeys(request, indexes.concat(rest)),
-        slot,
-        resp3,
-        stale,
-        WhenElsewhere.forward,
-      ),
-    done: (replies, parts) => {
-      const error = errorOfParts(replies, command.isWrite);
-      if (error !== undefined) reply.finishError(error);
-      else if (command.spec.split === 'sum') mergeSum(replies, reply);
-      else
-        mergeArray(
-          replies,
-          parts.map(({ indexes }) => indexes),
-          keys.length,
-          resp3,
-          reply,
-        );
-    },
+    regroup: ({ indexes }) => split.parts(indexes),
+    operationOf: (part, owner) => split.operationOf(part, owner, stale),
+    done: (replies, parts) => split.finish(replies, parts),
   });
   for (const operation of operations) {
     if (isInLane) connection.order.submit(operation);
     else operation.submit();
   }
-}
-
-/** The same command with only these arguments. */
-function withKeys(request: Request, indexes: readonly number[]): Request {
-  let size = request.length(0);
-  for (const index of indexes) size += request.length(index);
-  const bytes = Buffer.allocUnsafe(size);
-  let at = copyBytes(request.buffer, request.start(0), request.end(0), bytes, 0);
-  const offsets = [0, at];
-  for (const index of indexes) {
-    offsets.push(at, at + request.length(index));
-    at = copyBytes(request.buffer, request.start(index), request.end(index), bytes, at);
-  }
-  return new Request(bytes, offsets);
-}
-
-/** The keys of one tablet, by their places in the request. */
-interface KeyPart {
-  readonly slot: number;
-  readonly indexes: number[];
-}
-
-/** The error of a command whose parts had these replies; undefined when all have succeeded. */
-function errorOfParts(replies: readonly ReplyHolder[], isWrite: boolean): string | undefined {
-  const errors: string[] = [];
-  for (const part of replies) {
-    const error = part.replyForm === ReplyForm.bytes ? errorText(part.replyBuffer) : undefined;
-    if (error !== undefined) errors.push(error);
-  }
-  if (errors.length === 0) return undefined;
-  // Most errors say that nothing was executed: that is not so when another part was, or may have been.
-  if (isWrite && errors.length < replies.length) return ErrorText.partlyDone;
-  return errors.find((error) => error.startsWith('TIMEOUT')) ?? errors[0];
-}
-
-function mergeSum(replies: readonly ReplyHolder[], reply: PendingReply): void {
-  let sum = 0;
-  for (const part of replies) {
-    sum += part.replyForm === ReplyForm.integer ? part.replyStart : (integerValue(part.replyBuffer) as number);
-  }
-  reply.replyForm = ReplyForm.integer;
-  reply.replyStart = sum;
-  reply.finish();
-}
-
-function mergeArray(
-  replies: readonly ReplyHolder[],
-  places: readonly (readonly number[])[],
-  count: number,
-  resp3: boolean,
-  reply: PendingReply,
-): void {
-  const merged = new Array<Buffer>(count);
-  for (const [part, holder] of replies.entries()) {
-    const elements = arrayElements(replyBytes(holder)) as Buffer[];
-    for (const [at, index] of (places[part] as readonly number[]).entries()) merged[index - 1] = elements[at] as Buffer;
-  }
-  reply.finishMerged(merging, resp3, () => {
-    merging.array(count);
-    for (const element of merged) merging.append(element);
-  });
 }
 
 interface Gathering<Part> {

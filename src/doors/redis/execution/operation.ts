@@ -22,8 +22,8 @@ import {
 import { EVICTION_WAIT_MS_MAX } from '../eviction/memory-meter.ts';
 import { homeSlot, isDatabaseSlot } from '../keys/databases.ts';
 import { keyPartOf } from '../order/claims.ts';
-import { HERE, type Lane } from '../order/lane.ts';
-import { OVERTAKEN, type RunPlace, type Step, StepState, UNMARKED } from '../order/step.ts';
+import { HERE, type StepKeeper } from '../order/lane.ts';
+import { OVERTAKEN, type RunPlace, type Step, StepState, UNMARKED, type Whole } from '../order/step.ts';
 import { ErrorText, unavailableText } from '../protocol/errors.ts';
 import { PendingReply, type ReplyOwner } from '../protocol/pending-reply.ts';
 import { ReplyForm } from '../protocol/reply-writer.ts';
@@ -110,13 +110,16 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   /** How it ended, or why it was handed back. */
   ending: number = Ending.done;
   /** Undefined for one that is alone. */
-  lane: Lane | undefined;
+  lane: StepKeeper | undefined;
   state: StepState = StepState.queued;
   nextStep: Step | undefined;
   term = 0;
   ticket = 0;
   endsClaim = false;
   mark = UNMARKED;
+  whole: Whole | undefined;
+  /** Of a part of a split read under a mark: a key that has expired after this time counts as written. */
+  moment_ms: number | undefined;
   /** Of a forwarded one: its run, and where it stands in its lane. */
   run: OperationRun | undefined;
   position = 0;
@@ -356,6 +359,8 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (!isPlaced && !this.staleRead) throw OUT_OF_ORDER;
     if (isPlaced && this.#isRouting && transaction.disk !== undefined) this.#prepareReads(transaction.disk);
     const messages = this.#executor.run(this, transaction);
+    if (this.mark !== UNMARKED && this.#executor.metExpiry_ms > (this.moment_ms ?? Number.POSITIVE_INFINITY))
+      throw OUT_OF_ORDER;
     this.run?.evaluated(this, transaction, messages !== undefined);
     this.#releaseClaim();
     if (messages === undefined) return;
@@ -385,11 +390,13 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
   }
 
   #releaseClaim(): void {
-    if (this.ticket !== 0 && this.endsClaim) this.#executor.claims.releaseHere(this.ticket);
+    if (this.ticket !== 0 && this.endsClaim) this.#executor.claims.useLast(this.ticket);
   }
 
   #isUnchanged(): boolean {
-    const { mark, otherSlots } = this;
+    const { mark } = this;
+    if (mark === this.#executor.marks.count && this.#executor.claims.isEmpty) return true;
+    const { otherSlots } = this;
     if (otherSlots !== undefined)
       for (const slot of otherSlots) if (this.#executor.changesSince(mark, slot)) return false;
     return !this.#executor.changesSince(mark, this.keySlot);
@@ -450,6 +457,7 @@ export class CommandOperation extends PendingReply implements LeaderOperation, S
     if (this.isForwarded) this.end(Ending.notExecuted);
     else if (this.whenElsewhere === WhenElsewhere.redirect && this.#executor.redirects.decide(this))
       this.#redirect(node);
+    else if (this.mark !== UNMARKED) this.handBack();
     else {
       this.term = this.#executor.topology.tabletOf(this.slot)?.term ?? 0;
       if (this.lane === undefined) this.#executor.forwarder.send(node, [this], ALONE);

@@ -6,7 +6,7 @@
  * own copy: a client with an old map of slots looks the same, and has not agreed to stale reads.
  */
 import { isDatabaseSlot } from '../keys/databases.ts';
-import type { Lane } from '../order/lane.ts';
+import type { StepKeeper } from '../order/lane.ts';
 import type { CommandTable } from '../table/command-table.ts';
 import { carriedCommands } from './carried-commands.ts';
 import type { Evaluation, Evaluator } from './evaluator.ts';
@@ -26,7 +26,7 @@ export class Redirects {
   }
 
   /** True for MOVED. To be called in the order of the connection's commands. */
-  decide({ request, keySlot, owner, lane }: Evaluation & { readonly lane: Lane | undefined }): boolean {
+  decide({ request, keySlot, owner, lane }: Evaluation & { readonly lane: StepKeeper | undefined }): boolean {
     // Clients meet the slot of a database after SWAPDB, and know hash slots only.
     if (isDatabaseSlot(keySlot)) return false;
     const { clock, configuration, table } = this.#context;

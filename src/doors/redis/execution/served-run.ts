@@ -99,6 +99,8 @@ export class ServedRun implements ArrivedRun, OperationRun, ReplyOwner, Requeste
       operation.term = term;
       operation.ticket = ticket;
       operation.mark = count;
+      // A mark does not tell when it was given.
+      if (operation.command.spec.split !== undefined) operation.moment_ms = 0;
       if (operation.command.isWrite) this.#lastWrite = operations.length;
       operations.push(operation);
       operation.endsClaim = endsClaim && operations.length === commands.length;

@@ -103,6 +103,8 @@ export class Keyspace {
   /** Keys looked up since `bind` that were there, and that were not. */
   hits = 0;
   misses = 0;
+  /** When the last of the keys expired that were looked up since `bind` and are still stored; 0 for none. */
+  metExpiry_ms = 0;
 
   bind(transaction: Transaction): void {
     this.#transaction = transaction;
@@ -110,6 +112,7 @@ export class Keyspace {
     this.#collections = 0;
     this.hits = 0;
     this.misses = 0;
+    this.metExpiry_ms = 0;
   }
 
   /** After keys were removed past this object. */
@@ -135,11 +138,18 @@ export class Keyspace {
     const raw = this.#raw(slot, key);
     if (raw === undefined || this.#isExpired(slot, raw)) {
       this.misses += 1;
+      if (raw !== undefined) this.#noteExpiry(raw);
       return undefined;
     }
     this.hits += 1;
     this.reader?.keyRead(slot, key);
     return raw;
+  }
+
+  #noteExpiry(raw: Buffer): void {
+    // A hash may have ended with its last field, at some time until now.
+    const expired_ms = Math.min(expireOf(raw) || this.now_ms, this.now_ms);
+    this.metExpiry_ms = Math.max(this.metExpiry_ms, expired_ms);
   }
 
   /** As `find` for strings; throws WRONGTYPE for other types. */

@@ -7,10 +7,14 @@
  * 2. A claim never waits: it is granted up to the first slot that is not free. So nobody who holds one waits for another.
  * 3. A step of a window is evaluated only under its claim, in the term in which that was granted.
  *
+ * The claim of a split read (`claimInTurn`) is the exception to 1 and 2. It waits behind the commands that wait for its slots already,
+ * then takes the slots beside their writers, and is granted when those have ended. Windows never wait, so they do end.
+ *
  * Request: 1 | (slot u16, with 0x8000 for a write)*     Reply: ticket u32 | slots granted u16
  *          2 | ticket u32                               releases it
  *          3 | (key part u8 | slot u16)*                as 1, from cluster version 4 on
  *          4 | the same                                 from version 6 on; the reply goes on with (slot u16 | term u48) for each tablet
+ * A further byte behind the slots asks to wait in turn. Release 0.6 does not read it, and grants what is free.
  */
 
 import type { Clock } from '../../../base/clock.ts';
@@ -47,6 +51,7 @@ const IDLE_SWEEPS_MAX = 4;
 /** So many more while its next step waits for the disk. */
 const SUSPENDED_SWEEPS = 16;
 const Ask = { claim: 1, release: 2, claimParts: 3, claimWithTerms: 4 } as const;
+const IN_TURN = 1;
 const GRANT_BYTES = 6;
 const TERM_BYTES = 8;
 
@@ -69,6 +74,8 @@ interface Claim {
   /** For each of `holds`, a slot of its tablet. */
   readonly heldSlots: number[];
   readonly waiters: Waiter[];
+  /** Of a split read: it lasts until all parts have been read, also those of other leaders. */
+  readonly isInTurn: boolean;
   idleSweeps: number;
   isReleased: boolean;
 }
@@ -99,7 +106,7 @@ export class Claims {
     this.#topology = topology;
     this.#holds = new TabletHolds(router);
     this.#byTicket = new IdTable(firstTicket);
-    router.serve(Service.redisClaims, (_from, request, respond) => respond(this.#answer(request)));
+    router.serve(Service.redisClaims, (_from, request, respond) => this.#answer(request, respond));
   }
 
   get isEmpty(): boolean {
@@ -108,14 +115,21 @@ export class Claims {
 
   /** `done` may be called before this returns. */
   claim(node: NodeId, slots: readonly number[], done: (grant: Grant) => void): void {
-    if (node === this.#router.view().self) {
-      done(this.#grant(slots));
-      return;
-    }
+    if (node === this.#router.view().self) done(this.#grant(slots, false));
+    else this.#ask(node, slots, false, done);
+  }
+
+  /** The same for slots that are only to be read, each named once. Only `release` ends it. */
+  claimInTurn(node: NodeId, slots: readonly number[], done: (grant: Grant) => void): void {
+    if (node === this.#router.view().self) this.#grantInTurn(slots, done);
+    else this.#ask(node, slots, true, done);
+  }
+
+  #ask(node: NodeId, slots: readonly number[], isInTurn: boolean, done: (grant: Grant) => void): void {
     const view = this.#topology.view();
     const { layout } = this.#topology;
     const hasParts = hasVersion(view, ClusterVersion.v0_4);
-    const request = Buffer.allocUnsafe(1 + (hasParts ? 3 : 2) * slots.length);
+    const request = Buffer.allocUnsafe(1 + (hasParts ? 3 : 2) * slots.length + (isInTurn ? 1 : 0));
     let at = 0;
     if (hasVersion(view, ClusterVersion.v0_6)) request[at++] = Ask.claimWithTerms;
     else request[at++] = hasParts ? Ask.claimParts : Ask.claim;
@@ -124,6 +138,7 @@ export class Claims {
       request[at++] = slot >> 8;
       request[at++] = slot;
     }
+    if (isInTurn) request[at] = IN_TURN;
     this.#router.call(node, Service.redisClaims, request, (reply) => {
       if (reply === null || reply.length % TERM_BYTES !== GRANT_BYTES) done(DENIED);
       else if (knowsTerms(reply, view, layout)) done({ ticket: reply.readUInt32BE(0), count: reply.readUInt16BE(4) });
@@ -152,6 +167,11 @@ export class Claims {
     if (claim.waiters.length === 0) this.#free(claim);
     this.#released.push(claim);
     this.#planEndOfTurn();
+  }
+
+  /** The last step under this ticket has been evaluated, or never will be. */
+  useLast(ticket: number): void {
+    if (this.#byTicket.get(ticket)?.isInTurn === false) this.releaseHere(ticket);
   }
 
   /** Whether a step may be evaluated under this ticket. */
@@ -192,24 +212,27 @@ export class Claims {
   blocksTablet(slot: number, waiter: Waiter): boolean {
     const tablet = this.#tabletOf(slot);
     const claims = this.#byTicket.values().filter((claim) => holdOf(claim, tablet) !== undefined);
-    let missing = claims.length;
-    const nextTurn = (): void => {
-      missing -= 1;
-      if (missing === 0) waiter.nextTurn();
-    };
-    for (const { waiters } of claims) waiters.push({ nextTurn });
+    if (claims.length > 0) afterAll(claims, () => waiter.nextTurn());
     return claims.length > 0;
   }
 
-  #answer(request: Buffer): Buffer {
+  #answer(request: Buffer, respond: (reply: Buffer) => void): void {
     const slots: number[] = [];
+    let isInTurn = false;
     if (request[0] === Ask.release && request.length === 5) this.releaseHere(request.readUInt32BE(1));
     else if (request[0] === Ask.claim || request[0] === Ask.claimParts || request[0] === Ask.claimWithTerms) {
       const width = request[0] === Ask.claim ? 2 : 3;
-      for (let at = 1; at + width <= request.length; at += width) slots.push(request.readUIntBE(at, width));
+      let at = 1;
+      for (; at + width <= request.length; at += width) slots.push(request.readUIntBE(at, width));
+      isInTurn = request[at] === IN_TURN;
     }
-    const { ticket, count } = this.#grant(slots);
-    const claim = request[0] === Ask.claimWithTerms && count > 0 ? this.#byTicket.get(ticket) : undefined;
+    const withTerms = request[0] === Ask.claimWithTerms;
+    if (isInTurn) this.#grantInTurn(slots, (grant) => respond(this.#encode(grant, withTerms)));
+    else respond(this.#encode(this.#grant(slots, false), withTerms));
+  }
+
+  #encode({ ticket, count }: Grant, withTerms: boolean): Buffer {
+    const claim = withTerms && count > 0 ? this.#byTicket.get(ticket) : undefined;
     const reply = Buffer.allocUnsafe(GRANT_BYTES + TERM_BYTES * (claim?.holds.length ?? 0));
     let at = reply.writeUInt16BE(count, reply.writeUInt32BE(ticket));
     claim?.holds.forEach(({ term }, index) => {
@@ -218,7 +241,27 @@ export class Claims {
     return reply;
   }
 
-  #grant(slots: readonly number[]): Grant {
+  #grantInTurn(slots: readonly number[], done: (grant: Grant) => void): void {
+    const take = (): void => {
+      const grant = this.#grant(slots, true);
+      const written = slots.filter((slot) => this.#written[slot] !== 0);
+      const writers = grant.count === slots.length ? this.#claimsOf(written, ({ writes }) => writes) : [];
+      afterAll(writers, () => done(grant));
+    };
+    const awaited = slots.filter((slot) => this.#isAwaited[slot] === 1);
+    const ahead = this.#claimsOf(awaited, ({ reads, writes }) => reads.concat(writes));
+    // Those who wait go on in the turn in which the last of these claims ends.
+    if (ahead.length > 0) afterAll(ahead, () => this.#clock.endOfTurn(take));
+    else take();
+  }
+
+  #claimsOf(slots: readonly number[], slotsOf: (claim: Claim) => readonly number[]): Claim[] {
+    if (slots.length === 0) return [];
+    const wanted = new Set(slots);
+    return this.#byTicket.values().filter((claim) => slotsOf(claim).some((slot) => wanted.has(slot)));
+  }
+
+  #grant(slots: readonly number[], isInTurn: boolean): Grant {
     const claim: Claim = {
       ticket: 0,
       reads: [],
@@ -227,6 +270,7 @@ export class Claims {
       holds: [],
       heldSlots: [],
       waiters: [],
+      isInTurn,
       idleSweeps: 0,
       isReleased: false,
     };
@@ -251,6 +295,7 @@ export class Claims {
 
   #take(claim: Claim, wanted: number): boolean {
     const slot = wanted & SLOT_BITS;
+    if (claim.isInTurn) return this.#takeToRead(claim, slot);
     if (this.#isAwaited[slot] === 1) return false;
     const { ticket } = claim;
     const written = this.#written[slot] as number;
@@ -268,12 +313,16 @@ export class Claims {
       this.#ofLastWriter[slot] = own | parts;
       claim.writes.push(slot);
       claim.parts.push(parts);
-    } else if (!isReading) {
-      if (this.#enter(claim, slot) === undefined) return false;
-      this.#readers[slot] = readers + 1;
-      this.#lastReader[slot] = ticket;
-      claim.reads.push(slot);
+      return true;
     }
+    return isReading || this.#takeToRead(claim, slot);
+  }
+
+  #takeToRead(claim: Claim, slot: number): boolean {
+    if (this.#enter(claim, slot) === undefined) return false;
+    this.#readers[slot] = (this.#readers[slot] as number) + 1;
+    this.#lastReader[slot] = claim.ticket;
+    claim.reads.push(slot);
     return true;
   }
 
@@ -353,6 +402,17 @@ function knowsTerms(grant: Buffer, { tablets }: ClusterView, layout: Readonly<In
     if (known === undefined || known.term < grant.readUIntBE(at + 2, 6)) return false;
   }
   return true;
+}
+
+/** Calls `act` when all these claims have ended; at once if there is none. */
+function afterAll(claims: readonly Claim[], act: () => void): void {
+  let missing = claims.length;
+  const nextTurn = (): void => {
+    missing -= 1;
+    if (missing === 0) act();
+  };
+  for (const { waiters } of claims) waiters.push({ nextTurn });
+  if (claims.length === 0) act();
 }
 
 function holdOf({ holds }: Claim, tablet: TabletId): Hold | undefined {

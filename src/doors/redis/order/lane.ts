@@ -11,6 +11,7 @@
  *    nobody can hear is a read, which this node evaluates.
  * 2. Nothing starts while a step waits for a leader or the disk, or after one has returned, until the whole flight is back.
  * 3. A step starts again only if no later one can have changed anything; otherwise it fails. Later reads are repeated behind it.
+ * 4. The parts of a split read start in one window, or under one mark. Otherwise it is read anew, with nothing else under way.
  *
  * The order rests on these alone. A leader that refuses what follows a refused step (arrivals.ts) only makes the failure of 3 rare.
  */
@@ -20,7 +21,16 @@ import type { NodeId } from '../../../cluster/view.ts';
 import { Ending, RETRY_DELAY_MS } from '../../common/leader-operation.ts';
 import type { Waiter } from '../protocol/turn-budget.ts';
 import type { Publication } from '../pubsub/publications.ts';
-import { lastEffectOf, MESSAGE, OVERTAKEN, type RunSender, type Step, StepState } from './step.ts';
+import {
+  continuesWhole,
+  lastEffectOf,
+  MESSAGE,
+  OVERTAKEN,
+  type RunSender,
+  type Step,
+  StepState,
+  type Whole,
+} from './step.ts';
 import { Window, type WindowContext, type WindowOwner } from './window.ts';
 import { RUN_BYTES_MAX, type Share, WINDOW_STEPS_MAX } from './window-plan.ts';
 
@@ -38,7 +48,13 @@ const HELD_REPLY_BYTES_MAX = threshold('redis.heldReplyBytes', 16_384);
  */
 const SCRIPT_SLICE_US = threshold('redis.scriptSlice', 1_000);
 
-export type LaneStep = Step & { lane: Lane | undefined };
+/** What a step needs of whoever starts it, and starts it again. */
+export type StepKeeper = Pick<
+  Lane,
+  'place' | 'unplace' | 'upcoming' | 'insert' | 'returned' | 'ended' | 'window' | 'publication' | 'isPublishing'
+>;
+
+export type LaneStep = Step & { lane: StepKeeper | undefined };
 
 export interface LaneContext extends WindowContext {
   readonly forwarder: RunSender;
@@ -258,9 +274,16 @@ export class Lane implements Waiter, WindowOwner {
       if (length > 0 && (length >= WINDOW_STEPS_MAX.value || this.#runBytes + step.requestBytes > RUN_BYTES_MAX.value))
         this.#sendRun();
       const tablet = step.slot === MESSAGE ? MESSAGE : topology.tabletIndexOf(step.slot);
-      if (!this.#mayStart(step, tablet)) break;
+      const { whole } = step;
+      const fitsFlight = whole === undefined || whole.fitsFlight(step, this.#spansTablets());
+      if (!this.#mayStart(step, tablet) || (!fitsFlight && this.#flightSize > 0)) break;
       if (turn.isSpent || this.#scripts_us >= SCRIPT_SLICE_US.value) return true;
       if (this.#beginsWindow(step)) continue;
+      if (!fitsFlight) {
+        this.#readAnew(whole);
+        continue;
+      }
+      whole?.joinFlight();
       if (tablet !== MESSAGE || this.#flightSize === 0) this.#flightTablet = tablet;
       this.#context.stepsUnderWay += 1;
       if (tablet !== MESSAGE) this.#unplaced = step;
@@ -270,6 +293,17 @@ export class Lane implements Waiter, WindowOwner {
         this.#scripts_us += Math.max(1, 1_000 * this.#context.took_ms);
     }
     return false;
+  }
+
+  #readAnew(whole: Whole): void {
+    const steps: Step[] = [];
+    for (let step = this.#next; step?.whole === whole; step = step.nextStep)
+      if (step.state === StepState.queued) steps.push(step);
+    for (const step of steps) this.#noteStart(step);
+    this.#context.stepsUnderWay += steps.length;
+    // It is never placed, so nothing starts before it has ended.
+    this.#unplaced = steps.at(-1);
+    whole.readAnew(steps);
   }
 
   #noteStart(step: Step): void {
@@ -293,7 +327,8 @@ export class Lane implements Waiter, WindowOwner {
   /** Begins the next flight as a window, where that is of use. */
   #beginsWindow(step: Step): boolean {
     const context = this.#context;
-    if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied) return false;
+    if (this.#flightSize > 0 || step.nextStep === undefined || step === this.#denied || continuesWhole(step))
+      return false;
     const steps_max = Math.min(
       WINDOW_STEPS_MAX.value,
       this.#flightSize_max,

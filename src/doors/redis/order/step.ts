@@ -41,6 +41,8 @@ export interface Step {
   endsClaim: boolean;
   /** In a window without claims: the count of its leader's mark. */
   mark: number;
+  /** Of a part of a split read. */
+  readonly whole?: Whole | undefined;
   /** It can start at once, and publishes nothing that anybody may hear: claims keep no order among messages. */
   fitsWindow(): boolean;
   submit(): void;
@@ -54,6 +56,22 @@ export interface Step {
   fail(ending: number): void;
   /** Hands the reply to its owner. */
   deliver(): void;
+}
+
+/** A split read, whose parts follow each other in a lane and have to show one moment (execution/split-read.ts). */
+export interface Whole {
+  beginsWith(step: Step): boolean;
+  /** Whether the part may start outside of a window. `spansTablets`: as the lane's flights do. */
+  fitsFlight(step: Step, spansTablets: boolean): boolean;
+  /** The part that fits is about to be submitted. */
+  joinFlight(): void;
+  /** Reads all its keys again, and then ends these parts, which count as started. Nothing else of the lane is under way. */
+  readAnew(steps: readonly Step[]): void;
+}
+
+/** It is a part of a split read, and not the first. */
+export function continuesWhole(step: Step): boolean {
+  return step.whole !== undefined && !step.whole.beginsWith(step);
 }
 
 /** The index of the last step that has, or may have, written or published; -1 for none. No step before it may start again. */

@@ -2,7 +2,7 @@
 import { threshold } from '../../../base/thresholds.ts';
 import type { NodeId, TabletView } from '../../../cluster/view.ts';
 import type { Topology } from '../execution/topology.ts';
-import { MESSAGE, type Step, StepState } from './step.ts';
+import { continuesWhole, MESSAGE, type Step, StepState } from './step.ts';
 import { isMessage } from './window-messages.ts';
 import type { Mark } from './write-marks.ts';
 
@@ -70,7 +70,8 @@ export function planWindow(
   let heardBytes = 0;
   let bytes = 0;
   let slots = 0;
-  for (let step: Step | undefined = first; step !== undefined && slots < steps_max; step = step.nextStep) {
+  for (let step: Step | undefined = first; step !== undefined; step = step.nextStep) {
+    if (slots >= steps_max && !continuesWhole(step)) break;
     bytes += step.requestBytes;
     if (step.state !== StepState.queued || bytes > RUN_BYTES_MAX.value) break;
     const isMixed = isSpread || interruptions > 0 || (hasHeard && lastTablet !== undefined);

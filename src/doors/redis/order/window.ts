@@ -24,7 +24,7 @@ import { isHeard, isWorthPreparing, type Plan, planWindow, type Share } from './
 import type { WriteMarks } from './write-marks.ts';
 
 /** The slots at the other leaders are not held any longer for one that does not answer. */
-const GRANT_TIMEOUT_MS = 500;
+export const GRANT_TIMEOUT_MS = 500;
 
 export interface WindowContext {
   readonly router: Pick<Router, 'inBatch'>;

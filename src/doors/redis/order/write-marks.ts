@@ -25,6 +25,10 @@ export class WriteMarks {
     this.#life = life;
   }
 
+  get count(): number {
+    return this.#count;
+  }
+
   get own(): Mark {
     return { life: this.#life, count: this.#count };
   }
