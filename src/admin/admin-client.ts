@@ -3,6 +3,7 @@
 import { Agent, type IncomingMessage, request } from 'node:http';
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 import { isIP } from 'node:net';
+import { isWithinMachine } from '../base/client-origin.ts';
 import { ERRORS, type ErrorCode, errnoOf, FolkmootError } from '../base/errors.ts';
 import { formatAddress } from '../base/network.ts';
 import { plainAddress } from '../base/networks.ts';
@@ -10,12 +11,12 @@ import { MESSAGE_BYTES_MAX } from '../cluster/backup/messages.ts';
 import { NEWEST_VERSION } from '../cluster/cluster-version.ts';
 import type { FinishedUpgrade } from '../cluster/membership/upgrade-finish.ts';
 import type { ReshapeProgress } from '../cluster/reshape/reshaper.ts';
+import { founderProofOf } from '../cluster/transport/cluster-secret.ts';
 import type { FirstAccess, StoreStatus } from './admin-source.ts';
 import { type Endpoint, findToken, TOKEN_FILE_HEADER } from './admin-token.ts';
 import type { ClusterStatus, HealthReport, MoveStatus } from './cluster-status.ts';
 import type { DrainReport, PlanReport, Proposal } from './plan-report.ts';
 import { BINARY_TYPE } from './route.ts';
-import { isWithinMachine } from './socket-owner.ts';
 
 export interface AdminLogin {
   readonly user: string;
@@ -88,7 +89,9 @@ export class AdminClient {
     return (this.#parse({ ...reply, status: 200 }, 'GET /readyz/cluster') as Partial<HealthReport>).reasons ?? [];
   }
 
-  async init(access: Partial<FirstAccess> = {}): Promise<{ clusterId: string; next?: string }> {
+  /** `peerSecret`: what a waiting node asks of a caller on another machine. */
+  async init(access: Partial<FirstAccess> = {}, peerSecret?: string): Promise<{ clusterId: string; next?: string }> {
+    if (peerSecret !== undefined) this.#authorization = `Secret ${founderProofOf(peerSecret)}`;
     return (await this.call('POST', '/api/init', access)) as { clusterId: string; next?: string };
   }
 

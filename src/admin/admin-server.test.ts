@@ -127,7 +127,8 @@ const source: AdminSource = {
 let required: boolean | null = false;
 const users: AdminUsers = {
   isRequired: () => required,
-  wasRequired: () => null,
+  posture: () => (required === null ? 'unknown' : required ? 'closed' : 'open'),
+  shutOut: () => null,
   ofToken: () => null,
   ofCertificate: () => null,
   login: async (name, password) => {
@@ -410,6 +411,7 @@ describe('who may ask', () => {
   // Only root can be somebody else.
   test.skipIf(process.getuid?.() !== 0 || !existsSync('/proc/net/tcp')).each([
     ['loopback', '200 200 401', 200],
+    ['auto', '401 401 401', 200],
     ['owner', '401 401 401', 200],
     ['none', '401 401 401', 401],
   ] as const)('--admin-trust=%s: another account gets %s for status, drain and users', async (trust, other, own) => {

@@ -9,6 +9,7 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo, ServerOpts, Socket, Server as SocketServer } from 'node:net';
 import type { Audit } from '../base/audit.ts';
+import { isWithinMachine } from '../base/client-origin.ts';
 import { describeError, FolkmootError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { plainAddress } from '../base/networks.ts';
@@ -19,7 +20,6 @@ import { TOKEN_FILE_HEADER } from './admin-token.ts';
 import { auditedArguments, isAudited } from './audited-request.ts';
 import { isBrowser, isOwnName } from './browsers.ts';
 import { findRoute, type Route, type RouteRequest } from './routes.ts';
-import { isWithinMachine } from './socket-owner.ts';
 
 export interface AdminServerOptions extends AdminPolicy {
   readonly host: string;

@@ -4,9 +4,7 @@
  */
 
 import { readFile } from 'node:fs/promises';
-import type { Socket } from 'node:net';
-import { isProxied } from '../base/client-origin.ts';
-import { isLoopback } from '../base/loopback.ts';
+import type { Ends } from '../base/network.ts';
 import { addressBytes, plainAddress } from '../base/networks.ts';
 
 const WORD_BYTES = 4;
@@ -18,12 +16,11 @@ const INODE = 9;
 /** Before an address of IPv4 where the socket takes both. */
 const MAPPED = '0000000000000000FFFF0000';
 
-type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
-
-/** Over loopback, or from an address of this machine to itself. */
-export function isWithinMachine(socket: Ends): boolean {
-  const other = plainAddress(socket.remoteAddress);
-  return !isProxied(socket) && (isLoopback(other) || (other !== '' && other === plainAddress(socket.localAddress)));
+/** Whether the other end belongs to root or to this process's account. Both can read the node's data folder anyway. */
+export async function isOwnAccount(socket: Ends): Promise<boolean> {
+  // The list is read in pieces, and skips a line when other sockets close in between.
+  const account = (await ownerOfPeer(socket)) ?? (await ownerOfPeer(socket));
+  return account === 0 || account === process.getuid?.();
 }
 
 /** The user's number; null when it is not to be found. */

@@ -1,6 +1,7 @@
 /** The paths of `folkmoot user`. */
 
 import { FolkmootError } from '../base/errors.ts';
+import { DOORS } from '../cluster/access/role.ts';
 import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
 import { PROOFS, type UserChange } from '../cluster/access/users.ts';
 import type { Route, RouteRequest } from './route.ts';
@@ -18,7 +19,7 @@ export const USER_ROUTES: readonly Route[] = [
     access: 'owner',
     path: '/api/users',
     summary:
-      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; or with `"certificate": true` for neither; also `passwd`, `remove`, `grant` and `revoke` (`"role"`), `networks` (`"networks"`, a list), and `needs` (`"proof"`, `"certificateName"`).',
+      '`{"do": "add", "name": ..., "verifier": "SCRAM-SHA-256$...", "superuser": false}`, or with `"password"`; or with `"certificate": true` for neither; also `passwd`, `remove`, `grant` and `revoke` (`"role"`), `networks` (`"networks"`, a list), `doors` (`"doors"`: `all`, `redis`, `cql` or `postgres`), and `needs` (`"proof"`, `"certificateName"`).',
     answer: async (source, request) => {
       await source.changeUser(await changeIn(request));
       return reply({});
@@ -52,13 +53,18 @@ async function changeIn({ body }: RouteRequest): Promise<UserChange> {
       const certificateName = body['certificateName'] === undefined ? undefined : textIn(body, 'certificateName');
       return { do: action, name, proof, certificateName };
     }
+    case 'doors': {
+      const doors = body['doors'] === 'all' ? 'all' : DOORS.find((each) => each === body['doors']);
+      if (doors === undefined) throw bad('"doors" must be all, redis, cql or postgres');
+      return { do: action, name, doors };
+    }
     case 'remove':
       return { do: action, name };
     case 'grant':
     case 'revoke':
       return { do: action, name, role: textIn(body, 'role') };
     default:
-      throw bad('"do" must be add, passwd, remove, grant, revoke, networks or needs');
+      throw bad('"do" must be add, passwd, remove, grant, revoke, networks, doors or needs');
   }
 }
 

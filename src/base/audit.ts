@@ -16,8 +16,13 @@ interface Actor {
 export type AuditEntry =
   /** `reason`: left out for a wrong name or password. */
   | (Actor & { readonly event: 'login' | 'login-failed'; readonly reason?: string | undefined })
-  /** Before its first word to the door. */
-  | { readonly event: 'connection-refused'; readonly door: AuditDoor; readonly from: string; readonly reason: string }
+  /** Before it could try a login. `door`: undefined for the peer port. */
+  | {
+      readonly event: 'connection-refused';
+      readonly door: AuditDoor | undefined;
+      readonly from: string;
+      readonly reason: string;
+    }
   /** A change of users, rights or schemas was asked for; it may have been refused. */
   | (Actor & { readonly event: 'statement'; readonly text: string })
   /** A change was asked for at the admin port, and answered with this HTTP status. */

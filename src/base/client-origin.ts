@@ -1,5 +1,9 @@
 /** What is known of a client before its first word: where it comes from, and which certificate it has shown. */
 import type { Socket } from 'node:net';
+import type { AuditDoor } from './audit.ts';
+import { isLoopback } from './loopback.ts';
+import type { Ends } from './network.ts';
+import { plainAddress } from './networks.ts';
 
 /** Why a certificate proves nothing. */
 export type CertificateFlaw = 'foreign' | 'expired' | 'revoked';
@@ -15,6 +19,10 @@ export interface Origin {
   /** Without the port. Behind a balancer, that of the real client. */
   readonly address: string;
   readonly certificate?: ClientCertificate | undefined;
+  /** Where it has connected. */
+  readonly door?: AuditDoor;
+  /** It is not on the node's machine. */
+  readonly isRemote?: boolean;
 }
 
 /** The far end of a connection. */
@@ -26,8 +34,15 @@ export interface Endpoint {
 const certificates = new WeakMap<object, ClientCertificate>();
 const proxied = new WeakSet<object>();
 
-export function originOf(socket: Socket): Origin {
-  return { address: socket.remoteAddress ?? '', certificate: certificates.get(socket) };
+export function originOf(socket: Socket, door: AuditDoor): Origin {
+  const address = socket.remoteAddress ?? '';
+  return { address, certificate: certificates.get(socket), door, isRemote: !isWithinMachine(socket) };
+}
+
+/** Over loopback, or from an address of this machine to itself. */
+export function isWithinMachine(socket: Ends): boolean {
+  const other = plainAddress(socket.remoteAddress);
+  return !isProxied(socket) && (isLoopback(other) || (other !== '' && other === plainAddress(socket.localAddress)));
 }
 
 export function noteCertificate(socket: Socket, certificate: ClientCertificate): void {

@@ -1,3 +1,8 @@
+import type { Socket } from 'node:net';
+
+/** Both ends of a connection. */
+export type Ends = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localAddress' | 'localPort'>;
+
 /**
  * Stream connections as the layers below `node/` see them. The real network is `node/real-network.ts`; the simulated one
  * delays, cuts and partitions. Handlers are plain fields that the owner sets before it returns to the event loop; nothing is
@@ -45,6 +50,8 @@ export interface Connection {
   destroy(error?: Error): void;
   /** Where a connected one has got to, when it was told a name; undefined where there are no names. */
   readonly remoteIp?: string | undefined;
+  /** Of a connected one on a real network. */
+  readonly ends?: Ends | undefined;
   /** The other side has shown that it belongs to this cluster, by a certificate or by its secret. */
   readonly isProven?: boolean;
   /** "host:port" of the other side, for logs. */

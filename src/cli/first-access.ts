@@ -9,14 +9,18 @@ import { findPassword } from './password.ts';
 type Given = Pick<CommandContext, 'options' | 'given'>;
 
 /** `mayAsk`: somebody sits in front of this terminal. */
-export async function accessRequest({ options, given }: Given, mayAsk: boolean): Promise<FirstAccess> {
-  const auth = options.auth as FirstAccess['auth'];
-  const local = options['local-users'];
+export async function accessRequest(context: Given, mayAsk: boolean): Promise<FirstAccess> {
+  const access = accessWithoutUser(context);
+  const name = context.options.superuser;
+  if (name === undefined) return access;
+  const password = await passwordOf(context.options, mayAsk);
+  return { ...access, superuser: { name, verifier: verifierText(await makeVerifier(password)) } };
+}
+
+/** Reads no password. */
+export function accessWithoutUser({ options, given }: Given): FirstAccess {
   const redisKeys = given.has('redis-keys') ? (options['redis-keys'] as FirstAccess['redisKeys']) : undefined;
-  const name = options.superuser;
-  if (name === undefined) return { auth, local, redisKeys };
-  const password = await passwordOf(options, mayAsk);
-  return { auth, local, redisKeys, superuser: { name, verifier: verifierText(await makeVerifier(password)) } };
+  return { auth: options.auth as FirstAccess['auth'], local: options['local-users'], redisKeys };
 }
 
 async function passwordOf(options: OptionValues, mayAsk: boolean): Promise<string> {

@@ -1,6 +1,7 @@
 /** `folkmoot start`: one node of a real cluster, in the foreground. Also what `up`, `demo` and tests start as child processes. */
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { FirstAccess } from '../admin/admin-source.ts';
 import { describeError, FolkmootError, folderError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
 import { isLoopback } from '../base/loopback.ts';
@@ -22,7 +23,7 @@ import { nodeOptionsFrom, portsFrom } from '../node/options.ts';
 import type { ScheduledBackup } from './backup/scheduled.ts';
 import { saveCodeCache } from './code-cache.ts';
 import { type Command, type CommandContext, ExitCode } from './command.ts';
-import { accessRequest } from './first-access.ts';
+import { accessRequest, accessWithoutUser } from './first-access.ts';
 import { refuseLocalCluster } from './local-folder.ts';
 import { readyLine } from './ready-line.ts';
 import { asErrorOfProcess, serveSupervisor } from './start/machine-process.ts';
@@ -102,10 +103,16 @@ async function runNode({ context, dataFolder, logger, told }: StartRun, place?: 
   const { TargetTrials } = await import('./standby/target-trials.ts');
   const { SelfDemotion } = await import('./standby/self-demotion.ts');
   // Only a first process forms a cluster. When it is started again, a password from a pipe or a temporary file is gone.
-  const users = place === undefined || place.machine === 0 ? await accessRequest(context, false) : NO_USERS;
+  const mayForm = place === undefined || place.machine === 0;
+  const users = mayForm ? await accessRequest(context, false) : accessWithoutUser(context);
+  let later: Promise<FirstAccess> | undefined;
+  const readAccess = async (): Promise<FirstAccess> => {
+    later ??= mayForm ? Promise.resolve(users) : accessRequest(context, false);
+    return number === 1 ? later : NO_USERS;
+  };
   const access = { ...users, standbyOf: await checkStandbyOptions(options) };
   const log = logger.child({ name: processName(nodeName(options), number) });
-  const asked = optionsOfProcess(nodeOptionsFrom(options, dataFolder, log, access), number);
+  const asked = optionsOfProcess({ ...nodeOptionsFrom(options, dataFolder, log, access), readAccess }, number);
   const backup = await scheduledBackup(options, log);
   const node = new Node(fittedToMemory(asked, memoryLimit_bytes(), context.given), machine);
   if (machine !== undefined) serveSupervisor(node, machine, log);

@@ -3,6 +3,7 @@
 import type { AdminClient } from '../admin/admin-client.ts';
 import { FolkmootError } from '../base/errors.ts';
 import { networkText, parseNetwork } from '../base/networks.ts';
+import { DOORS } from '../cluster/access/role.ts';
 import { makeVerifier, verifierText } from '../cluster/access/scram.ts';
 import { PROOFS, type UserChange, type UserRow } from '../cluster/access/users.ts';
 import { throughNode } from './admin-host.ts';
@@ -17,7 +18,7 @@ export const userCommand: CommandGroup = {
 
 Without a terminal, the new password is read from the first line of the standard input. To give a user access to data, use GRANT in SQL and CQL, and ACL SETUSER in Redis.
 
-A rule of "networks" or "needs" also ends the sessions that it forbids. Root on a node's machine can always undo it.`,
+A user that ACL SETUSER has made logs in only at the Redis door, until "doors" says otherwise. A rule of "doors", "networks" or "needs" also ends the sessions that it forbids. Root on a node's machine can always undo it.`,
   subcommands: [
     { syntax: 'list', summary: 'list users and roles', run: throughNode(list) },
     {
@@ -36,6 +37,11 @@ A rule of "networks" or "needs" also ends the sessions that it forbids. Root on 
       syntax: 'revoke <ROLE> <NAME>',
       summary: 'take NAME out of ROLE',
       run: throughNode((...given) => changeMembership('revoke', ...given)),
+    },
+    {
+      syntax: 'doors <NAME> <all|redis|cql|postgres>',
+      summary: 'let a user log in at all doors and the admin port, or only at one door',
+      run: throughNode(setDoors),
     },
     {
       syntax: 'networks <NAME> <NETWORK...>',
@@ -57,10 +63,11 @@ async function list(client: AdminClient, _words: readonly string[], { options, p
 }
 
 export function userLines(users: readonly UserRow[]): string[] {
-  const rows = users.map(({ name, superuser, login, hasPassword, memberOf, certificate, networks }) => {
+  const rows = users.map(({ name, superuser, login, hasPassword, memberOf, certificate, networks, door }) => {
     let logsIn = hasPassword ? 'yes' : 'without a password';
     if (certificate)
       logsIn = `with the certificate "${certificate.name}"${certificate.withPassword ? ' and a password' : ''}`;
+    if (door) logsIn += `, only at the door ${door}`;
     return [name, login ? logsIn : 'no', superuser ? 'yes' : '', memberOf.join(', '), networks?.join(', ') ?? ''];
   });
   const columns = [left('name'), left('logs in'), left('superuser'), left('member of'), left('only from')];
@@ -88,6 +95,20 @@ async function add(
   const verifier = certificate ? null : await newVerifier(name);
   await change(client, { do: 'add', name, verifier, superuser: kinds.includes('superuser'), certificate });
   print(`${name} may log in at every door${certificate ? ', with its certificate' : ''}`);
+}
+
+async function setDoors(
+  client: AdminClient,
+  [name = '', word]: readonly string[],
+  { print }: CommandContext,
+): Promise<void> {
+  const doors = word === 'all' ? word : DOORS.find((each) => each === word);
+  if (doors === undefined) {
+    const cure = 'Write folkmoot user doors NAME all, or redis, cql or postgres.';
+    throw new FolkmootError('OPTION_INVALID', `there is no door "${word}"`, cure);
+  }
+  await change(client, { do: 'doors', name, doors });
+  print(`${name} may log in ${doors === 'all' ? 'at every door' : `only at the door ${doors}`}`);
 }
 
 async function setNetworks(

@@ -156,7 +156,12 @@ export class Cluster implements Router, Tunnels {
     });
     this.backup = new BackupService(this, this.#catalog.catalog, options.overlayBytesMax);
     this.standby = new StandbyService(this.backup, this.#catalog.catalog, routing.slots, () => this.#viewChanged());
-    this.access = new AccessControl({ catalog: this.#catalog.catalog, clock: this.clock, logger });
+    this.access = new AccessControl({
+      catalog: this.#catalog.catalog,
+      clock: this.clock,
+      logger,
+      servesEverybody: options.servesEverybody,
+    });
     const { sizes, balancer, reshaper, sources } = makePlanning(node, rpc, metadata, routing);
     this.sizes = sizes;
     this.balancer = balancer;
@@ -279,6 +284,12 @@ export class Cluster implements Router, Tunnels {
 
   get catalog(): Catalog {
     return this.#catalog.catalog;
+  }
+
+  /** The names and addresses of the other members, and of those that this node was told to join. */
+  get memberHosts(): string[] {
+    const { addresses } = this.#membership;
+    return [...addresses.seeds(), ...addresses.others()].map(({ host }) => host);
   }
 
   get administration(): Administration {

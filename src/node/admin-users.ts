@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { AdminUsers, Admitted } from '../admin/admin-access.ts';
 import { FolkmootError } from '../base/errors.ts';
 import type { AccessControl } from '../cluster/access/access-control.ts';
+import { type Knowledge, postureOf } from '../cluster/access/posture.ts';
 import type { Role } from '../cluster/access/role.ts';
 import { issueToken, roleOfToken, type Signer } from '../cluster/access/session-tokens.ts';
 import { asksForCertificate, type UserChange } from '../cluster/access/users.ts';
@@ -12,21 +13,10 @@ import type { ClusterView } from '../cluster/view.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
 import { CLIENT_CA_FILE } from './tls/client-authority.ts';
 
-/** What a node knows at the moment. */
-export interface Knowledge {
-  /** It has read whether it belongs to a cluster. */
-  readonly hasIdentity: boolean;
-  /** Empty before the cluster is formed. */
-  readonly clusterId: string;
-  /** It has caught up with the changes that it missed. */
-  readonly isCurrent: boolean;
-  /** What the nodes know each other by; empty while they share nothing. */
-  readonly peersKey: string;
-}
-
+/** `peersKey`: what the nodes know each other by; empty while they share nothing. */
 export function adminUsers(
   access: AccessControl,
-  knowledge: () => Knowledge,
+  knowledge: () => Knowledge & { readonly peersKey: string },
   now_ms: () => number = Date.now,
 ): AdminUsers {
   const ownKey = randomBytes(32).toString('hex');
@@ -45,8 +35,8 @@ export function adminUsers(
       if (clusterId === '') return false;
       return isCurrent ? access.isRequired : null;
     },
-    // Without records, a cluster with users would read as one that asks nobody.
-    wasRequired: () => (knowledge().hasIdentity && access.version > 0 ? access.isRequired : null),
+    posture: () => postureOf(access, knowledge()),
+    shutOut: (origin) => (access.shutsOut(origin) ? access.refuseShutOut(origin) : null),
     ofToken: (token, origin) => {
       const role = roleOfToken(signer(), access, token, now_ms());
       if (role === null) return null;
@@ -60,7 +50,7 @@ export function adminUsers(
     },
     login: async (name, password, origin) => {
       const result = await access.authenticate(name, password, origin, 'admin');
-      return result === 'wrong' || result === 'throttled' ? result : admitted(result);
+      return typeof result === 'string' ? result : admitted(result);
     },
   };
 }
@@ -71,10 +61,11 @@ export function checkRuleCanHold(
   cluster: { readonly access: AccessControl; view(): ClusterView },
   certificates: CertificateFiles | null,
 ): void {
-  const obstacle = versionObstacle(cluster.view(), ClusterVersion.v0_6, 'Rules for logins');
+  const since = change.do === 'doors' ? ClusterVersion.v0_7 : ClusterVersion.v0_6;
+  const obstacle = versionObstacle(cluster.view(), since, 'Rules for logins');
   if (obstacle !== null) throw new FolkmootError('WRONG_VERSION', obstacle, 'Nothing was changed.');
   if (!cluster.access.isRequired) {
-    const cure = 'Only a cluster that was formed with a superuser has rules for logins.';
+    const cure = 'Turn logins on first: start a node with --superuser=NAME.';
     throw new FolkmootError('BAD_REQUEST', 'this cluster asks nobody to log in', cure);
   }
   if (asksForCertificate(change) && !certificates?.current.clientAuthority) {

@@ -4,24 +4,14 @@ import { FolkmootError } from '../base/errors.ts';
 import { isLoopback } from '../base/loopback.ts';
 import type { InitialAccess } from '../cluster/access/access-records.ts';
 import { localAccess, OPEN_ACCESS, superuserAccess } from '../cluster/access/first-users.ts';
-import { parseVerifier } from '../cluster/access/scram.ts';
+import { parseVerifier, type ScramVerifier } from '../cluster/access/scram.ts';
 
 export const NO_USERS: FirstAccess = { auth: 'auto', local: false };
 
 /** Rejects with OPTION_INVALID. `hosts`: all addresses that the first nodes listen on. */
 export async function decideAccess(request: FirstAccess, hosts: readonly string[]): Promise<InitialAccess> {
   const { auth, superuser, local } = request;
-  if (superuser !== undefined) {
-    const verifier = parseVerifier(superuser.verifier);
-    if (auth === 'off' || verifier === null || superuser.name === '') {
-      throw new FolkmootError(
-        'OPTION_INVALID',
-        'a first user makes no sense like this',
-        'Give a name and a password, and leave --auth=off out.',
-      );
-    }
-    return superuserAccess(superuser.name, verifier);
-  }
+  if (superuser !== undefined) return superuserAccess(superuser.name, checkedVerifier(auth, superuser));
   if (local && auth !== 'off') return await localAccess();
   if (auth === 'on') {
     throw new FolkmootError('OPTION_INVALID', '--auth=on without a user', 'Name the first one with --superuser=NAME.');
@@ -35,4 +25,18 @@ export async function decideAccess(request: FirstAccess, hosts: readonly string[
     );
   }
   return OPEN_ACCESS;
+}
+
+/** Throws OPTION_INVALID. */
+export function checkedVerifier(
+  auth: FirstAccess['auth'],
+  { name, verifier: text }: NonNullable<FirstAccess['superuser']>,
+): ScramVerifier {
+  const verifier = parseVerifier(text);
+  if (auth !== 'off' && verifier !== null && name !== '') return verifier;
+  throw new FolkmootError(
+    'OPTION_INVALID',
+    'a first user makes no sense like this',
+    'Give a name and a password, and leave --auth=off out.',
+  );
 }

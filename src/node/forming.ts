@@ -3,6 +3,7 @@
 import type { FirstAccess } from '../admin/admin-source.ts';
 import type { Clock } from '../base/clock.ts';
 import { describeError } from '../base/errors.ts';
+import { isLoopback } from '../base/loopback.ts';
 import { STANDBY_KEY, STANDBY_SECTION } from '../cluster/catalog/standby-record.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { newStandby } from '../cluster/standby/transitions.ts';
@@ -50,8 +51,10 @@ export async function formWhenAllAreThere(
 }
 
 /** What the operator has to do next; empty when nothing. */
-export function stepAfterForming(options: NodeOptions, secretFile: SecretFile): string {
-  const { join: members, ports } = options;
+export function stepAfterForming(options: NodeOptions, secretFile: SecretFile, hasLogins: boolean): string {
+  const { join: members, ports, host, access } = options;
+  if (!hasLogins && access.auth !== 'off' && !isLoopback(host))
+    return 'it has no logins, so its nodes serve other machines only when they are started with --auth=off';
   const self = addressOf(options);
   const others = members.map((member) => parseMember(member, ports.peer).host).filter((host) => host !== self);
   if (!secretFile.hasMade || others.length === 0) return '';

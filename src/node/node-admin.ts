@@ -125,7 +125,7 @@ export class NodeAdmin implements AdminSource {
     return this.survey.obstacles();
   }
 
-  loginCheckup(): Promise<LoginCheckup> {
+  async loginCheckup(): Promise<LoginCheckup> {
     return checkLogins(this.#parts.cluster.access);
   }
 
@@ -160,7 +160,9 @@ export class NodeAdmin implements AdminSource {
   }
 
   nextStep(): string {
-    return stepAfterForming(this.#parts.options, this.#parts.secretFile);
+    const { options, secretFile, cluster } = this.#parts;
+    const hasLogins = cluster.identity.firstAccess?.authentication ?? cluster.access.isRequired;
+    return stepAfterForming(options, secretFile, hasLogins);
   }
 
   transfer(tablet: TabletId, node: NodeId): Promise<void> {

@@ -44,8 +44,13 @@ export interface NodeOptions {
   readonly auditLog?: string | undefined;
   /** Form the cluster without waiting for `folkmoot init`, as soon as all of `join` can be reached. */
   readonly autoInit: boolean;
-  /** Whom the cluster begins with, when this node forms it without being told to by `init`. */
+  /**
+   * Whom the cluster begins with, when this node forms it without being told to by `init`. A cluster without a real superuser gets this one.
+   * With `auth: 'off'` the node serves other machines without a login.
+   */
   readonly access: FirstAccess;
+  /** Stands in for `access` where that lacks the superuser, whose password is read only if the cluster needs it. */
+  readonly readAccess?: (() => Promise<FirstAccess>) | undefined;
   /** Whether a PostgreSQL server runs here; `auto`: when its programs are found. */
   readonly postgres: 'auto' | 'on' | 'off';
   /** Where its programs are; looked for when left out. */
@@ -64,7 +69,7 @@ export interface NodeOptions {
   readonly proxyNetworks?: readonly string[] | undefined;
   /** Names of the admin port beside the node's own, for HTTP clients that do not log in. */
   readonly adminNames?: readonly string[] | undefined;
-  /** Who on this machine uses the admin port without logging in; `loopback` when left out. */
+  /** Who on this machine uses the admin port without logging in; `auto` when left out. */
   readonly adminTrust?: AdminTrust | undefined;
   /** Serve `POST /api/faults/*`. For tests only. */
   readonly faultInjection: boolean;

@@ -7,9 +7,11 @@ import type { HealthReport } from '../admin/cluster-status.ts';
 import type { Timer } from '../base/clock.ts';
 import { FolkmootError, folderError, listenError } from '../base/errors.ts';
 import type { Logger } from '../base/log.ts';
+import { isLoopback } from '../base/loopback.ts';
 import { AddressError } from '../base/network.ts';
 import { NO_PORTS } from '../base/ports.ts';
 import { ACCESS_SECTION } from '../cluster/access/access-records.ts';
+import type { Knowledge } from '../cluster/access/posture.ts';
 import type { NodePorts } from '../cluster/view.ts';
 import { FIRST_GROUP } from '../pg/group/group-record.ts';
 import { needsVoter } from '../pg/group/members/suspicion.ts';
@@ -17,6 +19,7 @@ import { movePrimaries } from '../pg/planned/primary-mover.ts';
 import { makeAdminPort } from './admin-port.ts';
 import { type FolderLock, lockFolder } from './folder-lock.ts';
 import { form, formWhenAllAreThere } from './forming.ts';
+import { honourAccessOptions } from './later-superuser.ts';
 import { machineFieldsOf } from './machine/process-options.ts';
 import type { MachineProcess } from './machine/supervisor-link.ts';
 import { addressOf, announcedOf, nameOf } from './node-address.ts';
@@ -33,6 +36,7 @@ const POLL_MS = 10;
 /** Between handing leadership over and closing connections. */
 const GRACE_MS = 150;
 const DISK_USAGE_INTERVAL_MS = 2_000;
+const ACCESS_RETRY_MS = 500;
 
 export class NodeLife implements Life {
   readonly admin: NodeAdmin;
@@ -66,14 +70,11 @@ export class NodeLife implements Life {
       failed: (error) => this.#fail(error),
       removed: (error) => this.#noteRemoved(error),
       closeDoors: (timeout_ms) => this.#closeDoors(timeout_ms),
-      knowsUsers: () => this.#hasCurrentUsers(),
+      knowledge: () => this.#knowledge(),
     };
     this.#parts = assembleNode(options, callbacks, machine);
     this.admin = new NodeAdmin(this.#parts, this);
-    this.#adminPort = makeAdminPort(this.#parts, this.admin, {
-      hasIdentity: () => this.#hasIdentity,
-      knowsUsers: () => this.#hasCurrentUsers(),
-    });
+    this.#adminPort = makeAdminPort(this.#parts, this.admin, callbacks.knowledge);
   }
 
   async start(): Promise<void> {
@@ -90,6 +91,7 @@ export class NodeLife implements Life {
       await this.#sleep(POLL_MS);
     }
     while (!this.#stopped && cluster.version.isAboutToRise()) await this.#sleep(POLL_MS);
+    if (!this.#stopped) await this.#honourAccessOptions();
     for (const door of doors) await door.whenServing();
     if (servers.serverOf(FIRST_GROUP) !== null) await untilServing(groups, clock, this.#log, () => this.#stopped);
     this.#ready = true;
@@ -245,8 +247,26 @@ export class NodeLife implements Life {
     }
   }
 
-  #hasCurrentUsers(): boolean {
-    return this.#knowsUsers && this.#parts.cluster.catalog.lease.state === 'held';
+  #knowledge(): Knowledge {
+    const { identity, catalog } = this.#parts.cluster;
+    const isCurrent = this.#knowsUsers && catalog.lease.state === 'held';
+    return { hasIdentity: this.#hasIdentity, clusterId: identity.clusterId, isCurrent };
+  }
+
+  /** The node serves while it waits, since a rolling upgrade needs it. It is no more open meanwhile than it was before. */
+  async #honourAccessOptions(): Promise<void> {
+    const { cluster } = this.#parts;
+    const { access, host } = this.#options;
+    if (access.auth === 'off' && cluster.access.openness !== 'closed' && !isLoopback(host))
+      this.#log.warn({}, 'with --auth=off, whoever reaches this node can join the cluster and read everything');
+    const obstacle = await honourAccessOptions(cluster, this.#options);
+    if (obstacle === null) return;
+    this.#log.warn({}, `the superuser is not added yet: ${obstacle}`);
+    const tryAgain = async (): Promise<void> => {
+      do await this.#sleep(ACCESS_RETRY_MS);
+      while (!this.#stopped && (await honourAccessOptions(cluster, this.#options)) !== null);
+    };
+    tryAgain().catch((error: Error) => this.#fail(error));
   }
 
   /** A node that was away may know users that are gone, so it checks no password before it has caught up. */

@@ -11,12 +11,14 @@ import type { Network } from '../base/network.ts';
 import { parseNetwork } from '../base/networks.ts';
 import { BUSY_FLUSH_INTERVAL_MS, FLUSH_INTERVAL_MS } from '../base/options/timing-options.ts';
 import { Prng } from '../base/prng.ts';
+import { type Knowledge, postureOf } from '../cluster/access/posture.ts';
 import { shareLogins } from '../cluster/access/sibling-logins.ts';
 import { serveUtilization } from '../cluster/backup/utilization.ts';
 import { Cluster } from '../cluster/cluster.ts';
 import { FIRST_VERSION, hasManifestEdits } from '../cluster/cluster-version.ts';
 import type { OpenedStorage } from '../cluster/membership/cluster-options.ts';
 import { ClusterSecret } from '../cluster/transport/cluster-secret.ts';
+import type { PeerGate } from '../cluster/transport/proving-network.ts';
 import { ClientMemory } from '../doors/common/client-memory.ts';
 import { ConnectionBudget } from '../doors/common/connection-budget.ts';
 import type { Door } from '../doors/common/door.ts';
@@ -52,6 +54,7 @@ import {
   registerPostgresMetrics,
 } from './node-metrics.ts';
 import { openStore, STORE_FOLDER, type StoreOpening, sparesIn } from './open-store.ts';
+import { peerGate } from './peer-gate.ts';
 import { LocalServers } from './postgres.ts';
 import type { ProxyOptions } from './proxy-gate.ts';
 import { RealClock } from './real-clock.ts';
@@ -77,7 +80,7 @@ export interface LifeCallbacks {
   readonly failed: (error: Error) => void;
   readonly removed: (error: Error) => void;
   readonly closeDoors: (timeout_ms: number) => Promise<void>;
-  readonly knowsUsers: () => boolean;
+  readonly knowledge: () => Knowledge;
 }
 
 /** Where faults are injected. `network` and `delays` exist only with fault injection. */
@@ -123,19 +126,26 @@ export interface NodeParts extends Ground {
 
 export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?: MachineProcess): NodeParts {
   const { logger } = options;
-  const ground = makeGround(options, machine);
+  const gate = peerGate({
+    posture: () => postureOf(cluster.access, life.knowledge()),
+    servesEverybody: options.access.auth === 'off',
+    isLocal: options.access.local,
+    memberHosts: () => cluster.memberHosts,
+    refused: (from, reason) => cluster.access.noteRefusedConnection(from, undefined, reason),
+  });
+  const ground = makeGround(options, machine, gate);
   const { clock, prng, certificates, liveness } = ground;
   liveness.onFailed = life.failed;
   const loopDelay = new LoopDelay(clock, worked_ms);
   const metrics = new PrometheusMetrics({ node: nameOf(options) }, () => loopDelay.take());
   const conversion = new StoreConversion(options);
   const blockingReads = new BlockingReads(options);
-  const cluster = makeCluster(ground, life, conversion, blockingReads);
+  const cluster: Cluster = makeCluster(ground, life, conversion, blockingReads);
   const diskUsage = new DiskUsage(options.dataFolder);
   const unsent = new UnsentHeartbeats(logger, () => liveness.peers);
   liveness.onSendError = (address, code) => unsent.note(address, code);
   serveVitals(cluster, diskUsage, certificates, unsent, () =>
-    setupOf(options, certificates, metrics.sinceScrape_ms, blockingReads),
+    setupOf(options, certificates, metrics.sinceScrape_ms, blockingReads, cluster.access.openness),
   );
   const audit = options.auditLog === undefined ? null : new AuditFile(options.auditLog, nameOf(options), logger);
   cluster.access.audit = audit;
@@ -164,7 +174,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
     certificates,
     proxies,
     handed: machine?.link,
-    knowsUsers: life.knowsUsers,
+    knowsUsers: () => life.knowledge().isCurrent,
     findPostgres: () => servers.find(),
   });
   serveUtilization(cluster.backup, worked_ms);
@@ -196,7 +206,7 @@ export function assembleNode(options: NodeOptions, life: LifeCallbacks, machine?
   };
 }
 
-function makeGround(options: NodeOptions, machine: MachineProcess | undefined): Ground {
+function makeGround(options: NodeOptions, machine: MachineProcess | undefined, gate: PeerGate): Ground {
   const { logger, peerTls = 'require' } = options;
   const clock = new RealClock();
   // The process may be older than this node; what an earlier life promised ran out counted from its end.
@@ -218,7 +228,7 @@ function makeGround(options: NodeOptions, machine: MachineProcess | undefined): 
     delays,
   );
   const secretFile = new SecretFile(machine?.dataFolder ?? options.dataFolder);
-  const network = peerNetwork(certificates, secret, peerTls);
+  const network = peerNetwork(certificates, secret, peerTls, gate);
   const lossy = delays === undefined ? null : new LossyNetwork(delayedNetwork(network, delays), prng.fork());
   const faults = { network: lossy, delays, diskDelay_ms: 0 };
   return { options, machine, clock, startedAt_ms, prng, certificates, secret, secretFile, liveness, network, faults };
@@ -239,6 +249,7 @@ function makeCluster(
     otherSealKeys: certificates === null ? [] : [certificates.seal.key],
     secretSource: secretFile,
     hasCertificates: certificates !== null,
+    servesEverybody: options.access.auth === 'off',
     clock,
     prng: prng.fork(),
     logger,

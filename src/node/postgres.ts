@@ -48,6 +48,8 @@ async function openPostgres(options: NodeOptions, logger: Logger): Promise<Local
   const { binaries } = search;
   logger.info({ version: binaries.version, folder: binaries.folder }, 'PostgreSQL found');
   if (postgresUser === undefined && user?.name === SHARED_ACCOUNT) {
+    // Refusing a node that has run like this would keep its cluster from an upgrade.
+    if (!isLoopback(options.host) && !(await isThere(folder))) throw sharedAccount();
     logger[isLoopback(options.host) ? 'info' : 'warn'](
       {},
       `PostgreSQL runs as ${SHARED_ACCOUNT}, so other programs that do can read its data. Stop the node, run "useradd --system ${OWN_ACCOUNT}" and "chown -R --from=${SHARED_ACCOUNT} ${OWN_ACCOUNT}: ${folder}", and start it again`,
@@ -55,6 +57,14 @@ async function openPostgres(options: NodeOptions, logger: Logger): Promise<Local
   }
   const server = await PostgresServer.open({ folder, binaries, user, ...serverOptions(options, logger) });
   return { server, place: server.place, folder, socketFolder: socketFolderIn(folder), user };
+}
+
+function sharedAccount(): FolkmootError {
+  return new FolkmootError(
+    'OPTION_INVALID',
+    `PostgreSQL would run as ${SHARED_ACCOUNT}, and every other program that does would be its superuser`,
+    `Run "useradd --system ${OWN_ACCOUNT}", or run the node under an account of its own. To accept that risk, add --postgres-user=${SHARED_ACCOUNT}.`,
+  );
 }
 
 /** What the node's options mean for the server of any group. */

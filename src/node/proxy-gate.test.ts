@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectSecurely } from 'node:tls';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { isWithinMachine } from '../admin/socket-owner.ts';
+import { isWithinMachine } from '../base/client-origin.ts';
 import { readDirectly } from '../base/direct-socket.ts';
 import { silentLogger } from '../base/log.ts';
 import { parseNetwork } from '../base/networks.ts';

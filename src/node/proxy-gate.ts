@@ -3,9 +3,8 @@
  * no other may: guessing would let a client name any address through a balancer that sends no header.
  */
 import type { Socket } from 'node:net';
-import { isWithinMachine } from '../admin/socket-owner.ts';
 import type { AuditDoor } from '../base/audit.ts';
-import { noteProxied } from '../base/client-origin.ts';
+import { isWithinMachine, noteProxied } from '../base/client-origin.ts';
 import { Lobby } from '../base/lobby.ts';
 import { isInNetworks, type Network, plainAddress } from '../base/networks.ts';
 import { type HeaderReading, readProxyHeader } from './proxy-header.ts';

@@ -2,7 +2,14 @@
 
 import { createServer, connect as netConnect, type Server, type Socket } from 'node:net';
 import { readDirectly, writeTo } from '../base/direct-socket.ts';
-import { AddressError, type Connection, formatAddress, type Listener, type Network } from '../base/network.ts';
+import {
+  AddressError,
+  type Connection,
+  type Ends,
+  formatAddress,
+  type Listener,
+  type Network,
+} from '../base/network.ts';
 import { sharedLookup } from './shared-lookup.ts';
 
 const nothing = (): void => undefined;
@@ -100,6 +107,10 @@ export class SocketConnection implements Connection {
 
   get remoteIp(): string | undefined {
     return this.#socket.remoteAddress;
+  }
+
+  get ends(): Ends {
+    return this.#socket;
   }
 
   get bytesQueued(): number {

@@ -2,11 +2,11 @@
 
 import { readFileSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
+import { trustOf } from '../admin/admin-access.ts';
 import type { LoginCheckup, NodeSetup } from '../admin/doctor/checkup.ts';
 import { memoryBudget_bytes } from '../base/process-memory.ts';
 import type { AccessControl } from '../cluster/access/access-control.ts';
-import { LOCAL_SUPERUSERS } from '../cluster/access/first-users.ts';
-import { isPasswordOf } from '../cluster/access/scram.ts';
+import { hasWellKnownPassword, type Openness } from '../cluster/access/well-known-logins.ts';
 import type { BlockingReads } from './blocking-reads.ts';
 import type { NodeOptions } from './node-api.ts';
 import type { CertificateFiles } from './tls/certificate-files.ts';
@@ -16,15 +16,16 @@ export function setupOf(
   certificates: CertificateFiles | null,
   sinceScrape_ms: number | null,
   blockingReads: BlockingReads,
+  openness: Openness,
 ): NodeSetup {
-  const { tlsFolder, plainClients, peerTls = 'require', adminTrust = 'loopback' } = options;
+  const { tlsFolder, plainClients, peerTls = 'require', adminTrust } = options;
   return {
     machine: machineId(),
     cores: availableParallelism(),
     memory_bytes: memoryBudget_bytes(),
     requiresClientTls: tlsFolder !== undefined && !plainClients,
     requiresPeerTls: tlsFolder !== undefined && peerTls === 'require',
-    trustsAllAccounts: adminTrust === 'loopback',
+    trustsAllAccounts: trustOf(adminTrust, openness) === 'loopback',
     asksForCertificates: Boolean(certificates?.current.clientAuthority),
     sinceScrape_ms,
     blocksOnReads: blockingReads.areUnavoidable,
@@ -42,21 +43,13 @@ function machineId(): string {
 }
 
 /** Compares with the verifiers: a trial login would be audited and throttled. */
-export async function checkLogins(
-  access: Pick<AccessControl, 'isRequired' | 'roles' | 'isSuperuser'>,
-): Promise<LoginCheckup> {
+export function checkLogins(access: Pick<AccessControl, 'isRequired' | 'roles' | 'isSuperuser'>): LoginCheckup {
   const users = [...access.roles.values()].filter(({ login }) => login);
   const isPowerful = (name: string): boolean => name === 'postgres' || access.isSuperuser(name);
-  const withDefaultPassword: string[] = [];
-  for (const name of LOCAL_SUPERUSERS) {
-    const verifiers = users.find((user) => user.name === name)?.passwords ?? [];
-    const matches = await Promise.all(verifiers.map((verifier) => isPasswordOf(verifier, name)));
-    if (matches.includes(true)) withDefaultPassword.push(name);
-  }
   return {
     isRequired: access.isRequired,
     hasPasswordlessUser: users.some(({ redis, certificate }) => redis?.noPassword && certificate === undefined),
-    withDefaultPassword,
+    withDefaultPassword: users.filter(hasWellKnownPassword).map(({ name }) => name),
     hasOrdinaryUser: users.some(
       ({ name, passwords, certificate }) =>
         (passwords.length > 0 || certificate !== undefined) && !access.isSuperuser(name),

@@ -17,6 +17,7 @@ const ENVIRONMENT = {
   FOLKMOOT_PEER_SECRET: 's'.repeat(32),
   FOLKMOOT_AUTO_INIT: 'true',
   FOLKMOOT_TABLETS: '3',
+  FOLKMOOT_POSTGRES_USER: 'nobody',
 };
 const python = pythonWith('cassandra');
 const hasClients = hasPostgres && hasRedisSource() && python !== undefined;

@@ -4,6 +4,7 @@ import { connect } from 'node:net';
 import cassandra from 'cassandra-driver';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { newRole } from '../../src/cluster/access/role.ts';
+import { changeUser } from '../../src/cluster/access/users.ts';
 import { CatalogUnknown } from '../../src/cluster/catalog/catalog.ts';
 import type { CqlDoor } from '../../src/doors/cql/door.ts';
 import type { RedisDoor } from '../../src/doors/redis/door.ts';
@@ -93,6 +94,64 @@ test('a member of postgres is changed by superusers only', async () => {
   for (const text of ['CREATE ROLE postgres', 'CREATE ROLE dba', 'GRANT postgres TO dba']) await cql.execute(text);
   await say(redis, 'ACL SETUSER anna +@all');
   expect(await say(await redisAs('anna'), 'ACL SETUSER dba on >mine')).toMatch(/^-NOPERM/);
+});
+
+test('a user that Redis has made logs in only there, until a superuser says otherwise', async () => {
+  await say(redis, 'ACL SETUSER cache on >pw +@all');
+  await expect(cqlAs('cache')).rejects.toThrow('incorrect');
+  await changeUser(users.access, { do: 'doors', name: 'cache', doors: 'all' });
+  await cqlAs('cache');
+  const inRedis = await redisAs('cache');
+  await changeUser(users.access, { do: 'doors', name: 'cache', doors: 'cql' });
+  await inRedis.closed;
+  expect(await say(redis, 'AUTH cache pw')).toMatch(/^-WRONGPASS/);
+});
+
+test('a Redis user changes only the users of that door', async () => {
+  await cql.execute('CREATE ROLE auditors');
+  await say(redis, 'ACL SETUSER cache on >pw ~cache:* +@all');
+  const cache = await redisAs('cache');
+  const before = [...users.access.roles.values()];
+  for (const line of ['SETUSER anna >mine', 'SETUSER anna off', 'SETUSER auditors on >mine', 'DELUSER anna'])
+    expect(await say(cache, `ACL ${line}`), line).toMatch(/^-NOPERM .*folkmoot user doors/);
+  const [verifier] = /5a17ed\w{58}/.exec(await say(cache, 'ACL GETUSER anna')) ?? [];
+  expect(await say(cache, `ACL SETUSER copy on #${verifier}`)).toContain('cannot be copied by you');
+  expect([...users.access.roles.values()]).toEqual(before);
+  for (const line of ['SETUSER worker on >pw', 'SETUSER cache >second'])
+    expect(await say(cache, `ACL ${line}`), line).toBe('+OK');
+  expect(await say(cache, 'ACL DELUSER worker')).toBe(':1');
+});
+
+test('a permission on all roles reaches no user of another door', async () => {
+  for (const text of ['CREATE ROLE billing', 'GRANT ALL ON ALL ROLES TO anna']) await cql.execute(text);
+  const anna = await cqlAs('anna');
+  for (const text of [
+    "ALTER ROLE billing WITH LOGIN = true AND PASSWORD = 'mine'",
+    'GRANT billing TO anna',
+    'GRANT ALTER ON ROLE billing TO anna',
+    'DROP ROLE billing',
+  ])
+    await expect(anna.execute(text), text).rejects.toThrow('also a role at other doors');
+  await cql.execute('GRANT AUTHORIZE ON ROLE billing TO anna');
+  await anna.execute('GRANT billing TO anna');
+  await expect(anna.execute('GRANT ALTER ON ROLE billing TO anna')).rejects.toThrow('also a role at other doors');
+  await changeUser(users.access, { do: 'doors', name: 'billing', doors: 'cql' });
+  await anna.execute('DROP ROLE billing');
+});
+
+test('a user of the CQL door alone makes only such users', async () => {
+  await cql.execute('GRANT CREATE ON ALL ROLES TO anna');
+  await changeUser(users.access, { do: 'doors', name: 'anna', doors: 'cql' });
+  await (await cqlAs('anna')).execute("CREATE ROLE friend WITH LOGIN = true AND PASSWORD = 'pw'");
+  expect(await say(redis, 'AUTH friend pw')).toMatch(/^-WRONGPASS/);
+});
+
+test('protected-mode says whether other machines need a password, and is refused where they do not', async () => {
+  expect(await redis.call('CONFIG', 'GET', 'protected-mode')).toEqual(['protected-mode', 'yes']);
+  expect(await say(redis, 'CONFIG SET protected-mode yes')).toBe('+OK');
+  await say(redis, 'ACL SETUSER default on nopass');
+  expect(await redis.call('CONFIG', 'GET', 'protected-mode')).toEqual(['protected-mode', 'no']);
+  expect(await say(redis, 'CONFIG SET protected-mode yes')).toContain('Give that user a password');
 });
 
 test('a password that is set at another door ends nopass', async () => {

@@ -45,7 +45,11 @@ beforeAll(async () => {
     const role = newRole(name, { login: true, redis: { noPassword: false, rules } });
     return withPasswords(role, [], [hashOfPassword(PASSWORD)]);
   };
-  users = await withUsers(PASSWORD, [user('weak', '-@all'), user('some', '~app:*', '+@all'), newRole('other', {})]);
+  users = await withUsers(PASSWORD, [
+    user('weak', '-@all'),
+    user('some', '~app:*', '+@all'),
+    newRole('other', { door: 'redis' }),
+  ]);
 });
 
 function refusalIn(reply: string): string {

@@ -104,6 +104,7 @@ describe.skipIf(!hasPostgres)(`several groups${needsPostgres}`, () => {
     await redis.send('AUTH', 'postgres', 'postgres');
     for (const password of ['made', 'changed']) {
       await redis.send('ACL', 'SETUSER', 'frida', 'on', 'resetpass', `>${password}`);
+      if (password === 'made') await commandAt(one, 'user', 'doors', 'frida', 'all');
       expect(await valueIn(two, 'blog', 'SELECT current_user', { user: 'frida', password })).toBe('frida');
     }
     await valueIn(one, 'blog', "DO $$BEGIN EXECUTE 'ALTER ' || 'ROLE frida PASSWORD ''carried'''; END$$");

@@ -117,8 +117,9 @@ function* loginPoints(logins: LoginCheckup, nodes: readonly CheckedNode[]): Iter
     yield {
       code: 'no-login',
       problem: 'the cluster asks nobody to log in',
-      effect: 'Whoever reaches a port can read and change everything.',
-      cure: 'That is decided when a cluster is formed. Form one with "folkmoot init --superuser=NAME", and move the data there.',
+      effect:
+        "Every account on a node's machine can read and change everything, and with --auth=off whoever reaches a port.",
+      cure: 'Start one node with --superuser=NAME and its password, and all nodes without --auth=off.',
     };
     return;
   }

@@ -9,7 +9,7 @@ export const SECURITY_OPTIONS = {
     choices: ['auto', 'on', 'off'],
     placeholder: 'MODE',
     description:
-      'Whether clients must log in. This is decided once, when the cluster is formed. With `off`, every client has full access. `auto` means on for `up` and with --superuser; otherwise it means off, and is accepted only on loopback addresses.',
+      'Whether clients must log in. `auto` means on for `up` and with --superuser; otherwise it forms a cluster without logins, and only on loopback addresses. `off` forms one on any address. Only a node with `off` serves other machines without a login, or with a well-known one. It never turns logins off.',
     commands: ['up', 'start', 'init'],
     reloadable: false,
   },
@@ -18,7 +18,8 @@ export const SECURITY_OPTIONS = {
     type: 'string',
     default: undefined,
     placeholder: 'NAME',
-    description: 'Name of the initial superuser.',
+    description:
+      'Name of the initial superuser. A cluster without logins, or with only the well-known ones of `up`, gets this user when a node starts with it, and asks for logins from then on. Any other cluster keeps its users.',
     commands: ['start', 'init'],
     reloadable: false,
   },
@@ -57,8 +58,8 @@ export const SECURITY_OPTIONS = {
     default: undefined,
     placeholder: 'SECRET',
     description:
-      'The shared secret by which nodes without certificates authenticate each other. It also replaces a `peers.key` that is missing from --tls-dir. By default it is read from the file `peer-secret` in the data directory. Other users of the machine can see flags, so prefer FOLKMOOT_PEER_SECRET.',
-    commands: START,
+      'The shared secret by which nodes without certificates authenticate each other. It also replaces a `peers.key` that is missing from --tls-dir. By default it is read from the file `peer-secret` in the data directory. With it, `init` may form the cluster from another machine. Other users of the machine can see flags, so prefer FOLKMOOT_PEER_SECRET.',
+    commands: ['start', 'init'],
     reloadable: false,
   },
   tls: {
@@ -172,11 +173,11 @@ export const SECURITY_OPTIONS = {
   'admin-trust': {
     group: 'Security',
     type: 'choice',
-    default: 'loopback',
-    choices: ['loopback', 'owner', 'none'],
+    default: 'auto',
+    choices: ['auto', 'loopback', 'owner', 'none'],
     placeholder: 'WHO',
     description:
-      "Which accounts on the node's machine may use the admin port without a password or the admin token. `none` trusts nobody; choose it behind a proxy. `owner` trusts root and the account that runs the node. `loopback` also lets other accounts read, and lets them change everything except users if they connect over a loopback address.",
+      "Which accounts on the node's machine may use the admin port without a password or the admin token. `none` trusts nobody; choose it behind a proxy. `owner` trusts root and the account that runs the node. `loopback` also lets other accounts read, and lets them change everything except users if they connect over a loopback address. `auto` means `loopback` in a cluster without logins or with a well-known superuser, and `owner` in any other.",
     commands: LOCAL,
     reloadable: false,
   },

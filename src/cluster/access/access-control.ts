@@ -16,6 +16,7 @@ import {
   type AccessExchange,
   exchangeRoles,
   type Grant,
+  REQUIRE_LOGINS,
   readRoles,
   readSettings,
 } from './access-records.ts';
@@ -30,13 +31,24 @@ import {
 } from './login-rules.ts';
 import { LoginThrottle } from './login-throttle.ts';
 import { isHashed } from './password-hashes.ts';
-import { type Permission, type Resource, type Role, resourceChain } from './role.ts';
+import { type Permission, type Resource, type Role, resourceChain, roleResource } from './role.ts';
 import { withConsequences } from './role-invariants.ts';
 import { isPasswordOf, makeVerifier, type ScramVerifier } from './scram.ts';
 import { SqlRevocations } from './sql-revocations.ts';
+import {
+  isWellKnownPassword,
+  NO_LOGINS_TEXT,
+  type Openness,
+  opennessOf,
+  WELL_KNOWN_TEXT,
+} from './well-known-logins.ts';
 
-/** `throttled`: too many wrong passwords came from there; this one was not looked at. */
-export type LoginResult = Role | 'wrong' | 'throttled';
+/**
+ * `throttled`: too many wrong passwords came from there. `well-known`: it would count only on this machine. In both cases the password
+ * was not compared with the user's.
+ */
+export type LoginRefusal = 'wrong' | 'throttled' | 'well-known';
+export type LoginResult = Role | LoginRefusal;
 
 /** Takes the roles as they are and says what they are to be; called again when somebody else was faster. Throws to refuse. */
 export type RoleEdit = (roles: ReadonlyMap<string, Role>) => readonly AccessExchange[];
@@ -45,6 +57,8 @@ export interface AccessOptions {
   readonly catalog: Catalog;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** The node has `--auth=off`: other machines need no login, and may use a well-known one. */
+  readonly servesEverybody?: boolean | undefined;
 }
 
 export class AccessControl {
@@ -60,6 +74,7 @@ export class AccessControl {
   #byCertificateName: ReadonlyMap<string, Role> | undefined;
   readonly #listeners = new Set<() => void>();
   #isRequired = false;
+  #openness: Openness | undefined;
   #version = -1;
   #decoy: ScramVerifier | null = null;
   /** Passwords that are being looked at: many connections of one program at once are one guess. */
@@ -78,6 +93,34 @@ export class AccessControl {
   get isRequired(): boolean {
     this.#refresh();
     return this.#isRequired;
+  }
+
+  get openness(): Openness {
+    this.#refresh();
+    this.#openness ??= opennessOf(this.#isRequired, this.#roles);
+    return this.#openness;
+  }
+
+  /** Whether a client has to have a login that is not well known. */
+  needsRealLogin({ isRemote }: Origin): boolean {
+    return isRemote === true && this.#options.servesEverybody !== true;
+  }
+
+  /** Whether a client is refused whatever it sends, because the cluster has no logins. */
+  shutsOut(origin: Origin): boolean {
+    return this.needsRealLogin(origin) && !this.isRequired;
+  }
+
+  /** Logs that a client is shut out, and returns what it is told. */
+  refuseShutOut({ address, door }: Origin): string {
+    this.noteRefusedConnection(address, door, NO_LOGINS_TEXT);
+    return NO_LOGINS_TEXT;
+  }
+
+  /** Likewise for a well-known login from another machine. */
+  refuseWellKnown(name: string, { address, door }: Origin): string {
+    this.#warn(name, address, door, `a log-in was refused: ${WELL_KNOWN_TEXT}`);
+    return WELL_KNOWN_TEXT;
   }
 
   /** Goes up with every change. */
@@ -109,6 +152,11 @@ export class AccessControl {
   async authenticate(name: string, password: string, origin: Origin, door?: AuditDoor): Promise<LoginResult> {
     const known = this.recognize(name, password, origin, door);
     if (known !== undefined) return known;
+    if (this.shutsOut(origin)) return 'wrong';
+    if (this.needsRealLogin(origin) && isWellKnownPassword(name, password)) {
+      this.refuseWellKnown(name, origin);
+      return 'well-known';
+    }
     const result = await this.#authenticate(name, password, origin, door);
     if (typeof result !== 'object') return result;
     // A rule or a revocation may have come while the password was looked at.
@@ -126,9 +174,13 @@ export class AccessControl {
     const { address: from } = origin;
     const role = this.roles.get(name);
     if (role === undefined || !this.mayLogIn(role) || objectionTo(role, origin) !== null) return undefined;
+    if (this.shutsOut(origin)) return undefined;
     const isRight =
       needsOnlyCertificate(role) ||
-      (throttle.isOpen(name, from) && throttle.isKnownRight(this.#guessOf(name, password, from, null)));
+      // Through a balancer, a remote client can have the address of one on this machine.
+      (!(this.needsRealLogin(origin) && isWellKnownPassword(name, password)) &&
+        throttle.isOpen(name, from) &&
+        throttle.isKnownRight(this.#guessOf(name, password, from, null)));
     if (!isRight) return undefined;
     this.#loggedIn(name, from, door);
     return role;
@@ -218,7 +270,7 @@ export class AccessControl {
   }
 
   /** Logs a connection that was closed before it reached its door. */
-  noteRefusedConnection(from: string, door: AuditDoor, reason: string): void {
+  noteRefusedConnection(from: string, door: AuditDoor | undefined, reason: string): void {
     if (!this.throttle.takeLogLine(from)) return;
     this.#options.logger.warn({ door, from, reason }, 'a connection was refused');
     this.audit?.record({ event: 'connection-refused', door, from, reason });
@@ -282,6 +334,27 @@ export class AccessControl {
     return other !== POSTGRES_SUPERUSER && !this.rolesOf(other).has(POSTGRES_SUPERUSER) && !this.isSuperuser(other);
   }
 
+  /**
+   * Whether `name` may make, change or remove the role `other` at the Redis door. A password opens all doors of its user, so whoever is
+   * no superuser reaches only the users that have no other door.
+   */
+  mayChangeInRedis(name: string, other: string): boolean {
+    if (!this.isRequired || this.isSuperuser(name)) return true;
+    const role = this.roles.get(other);
+    return this.mayChange(name, other) && (role === undefined || role.door === 'redis');
+  }
+
+  /** For the same reason, a permission on all roles reaches only those of the CQL door. Any other needs one on that very role. */
+  reachesInCql(name: string, permission: Permission, other: string): boolean {
+    if (!this.isRequired || this.isSuperuser(name)) return true;
+    const role = this.roles.get(other);
+    if (role === undefined || role.door === 'cql') return true;
+    const resource = roleResource(other);
+    return this.rolesOf(name)
+      .values()
+      .some((member) => this.roles.get(member)?.permissions[resource]?.includes(permission));
+  }
+
   /** Whether the role, or one that it is a member of, has the permission on the resource or on what it lies in. */
   isAllowed(name: string, permission: Permission, resource: Resource): boolean {
     const chain = resourceChain(resource);
@@ -299,6 +372,11 @@ export class AccessControl {
       throw new FolkmootError('BAD_REQUEST', READ_ONLY_TEXT, 'a standby takes its users from its primary');
     const exchanges = await this.record(edit);
     if (exchanges.some(({ before }) => before?.postgres !== undefined)) await this.untilEnforced?.();
+  }
+
+  /** Needs cluster version 7. Sessions without a login end. */
+  async requireLogins(): Promise<void> {
+    await this.#options.catalog.change(ACCESS_SECTION, REQUIRE_LOGINS);
   }
 
   /** Needs cluster version 5. Does nothing if the role is gone. */
@@ -331,6 +409,7 @@ export class AccessControl {
     this.#version = version;
     this.#roles = readRoles(records);
     this.#byCertificateName = undefined;
+    this.#openness = undefined;
     this.#isRequired = readSettings(records).authentication;
   }
 

@@ -29,6 +29,9 @@ export interface Grant {
   readonly permissions: readonly Permission[];
 }
 
+/** Turns logins on, for good. From cluster version 7 on. */
+export const REQUIRE_LOGINS = 'require logins';
+
 /** What a cluster begins with. */
 export interface InitialAccess extends AccessSettings {
   readonly roles: readonly Role[];
@@ -44,6 +47,10 @@ export function putInitialAccess(records: CatalogRecords, access: InitialAccess)
 
 /** The handler of the section. Answers whether all of it was exchanged; otherwise none was. */
 export function exchangeRoles(request: unknown, records: CatalogRecords): boolean {
+  if (request === REQUIRE_LOGINS) {
+    records.put(SETTINGS_KEY, { authentication: true } satisfies AccessSettings);
+    return true;
+  }
   if (!Array.isArray(request)) return putGrant(request as Grant, records);
   const exchanges = request as readonly AccessExchange[];
   const grants = grantsByRole(records.entries(GRANT_PREFIX));

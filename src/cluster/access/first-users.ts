@@ -24,6 +24,7 @@ export async function localAccess(): Promise<InitialAccess> {
   );
   const everybody = newRole(DEFAULT_REDIS_USER, {
     login: true,
+    door: 'redis',
     redis: { noPassword: true, rules: ['~*', '&*', '+@all'] },
   });
   return { authentication: true, roles: [...superusers, everybody] };

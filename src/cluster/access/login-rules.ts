@@ -5,6 +5,7 @@ import type { Role } from './role.ts';
 
 /** Only the logs hear it. A client is told what it would be told for a wrong password. */
 export type Objection =
+  | 'a forbidden door'
   | 'a forbidden network'
   | 'no certificate'
   | 'a certificate of another name'
@@ -21,7 +22,8 @@ export interface Login {
 const parsed = new WeakMap<readonly string[], readonly Network[]>();
 
 /** Null if a password is all that is left to check, or nothing where `needsNoPassword`. */
-export function objectionTo(role: Role | undefined, { address, certificate }: Origin): Objection | null {
+export function objectionTo(role: Role | undefined, { address, certificate, door }: Origin): Objection | null {
+  if (role?.door !== undefined && role.door !== door) return 'a forbidden door';
   if (role?.networks !== undefined && !isInNetworks(address, networksOf(role.networks))) return 'a forbidden network';
   if (role?.certificate === undefined) return null;
   if (certificate === undefined) return 'no certificate';

@@ -37,6 +37,10 @@ export interface PasswordHashes {
   readonly sha256: readonly string[];
 }
 
+/** The doors that a user can be held to. */
+export const DOORS = ['redis', 'cql', 'postgres'] as const;
+export type DoorName = (typeof DOORS)[number];
+
 export interface Role {
   readonly name: string;
   /** Tells it from earlier roles of its name. The first users of a cluster and roles made by version 0.1 have none. */
@@ -53,6 +57,8 @@ export interface Role {
   readonly networks?: readonly string[];
   /** It logs in only with a certificate of that name. Left out: with a password. From cluster version 6 on. */
   readonly certificate?: { readonly name: string; readonly withPassword: boolean };
+  /** The only door at which it logs in. Left out: all of them, and the admin port. Nodes of release 0.6 keep it, but let it in everywhere. */
+  readonly door?: DoorName;
   /** Sessions that the PostgreSQL door takes of it at once, on all nodes together. Left out: any number. */
   readonly sessions_max?: number;
   /** The role of PostgreSQL that it is, once it is there: in which system, and its number in it. */

@@ -3,7 +3,7 @@
  * that was sent in clear over TLS (Redis, CQL) and serves the exchange in which none is sent (PostgreSQL). It cannot be turned
  * back into the password.
  */
-import { createHash, createHmac, pbkdf2, randomBytes, timingSafeEqual } from 'node:crypto';
+import { createHash, createHmac, pbkdf2, pbkdf2Sync, randomBytes, timingSafeEqual } from 'node:crypto';
 import { isMd5Of, type Md5Password } from './md5-password.ts';
 import { saslprep } from './saslprep.ts';
 
@@ -39,6 +39,16 @@ export async function isPasswordOf(verifier: ScramVerifier, password: string): P
   // Earlier versions have made verifiers so.
   const older = password.normalize('NFKC');
   return older !== prepared && (await isPreparedOf(verifier, older));
+}
+
+/** For a password of ASCII letters that is no secret. It holds the event loop, for a millisecond at `SCRAM_ITERATIONS`. */
+export function isPasswordOfSync(verifier: ScramVerifier, password: string): boolean {
+  if (verifier.md5 !== undefined) return isMd5Of(verifier.md5, password);
+  const { iterations, storedKey } = verifier;
+  const salt = Buffer.from(verifier.salt, 'base64');
+  return (
+    verifierOf(pbkdf2Sync(password, salt, iterations, KEY_BYTES, 'sha256'), salt, iterations).storedKey === storedKey
+  );
 }
 
 async function isPreparedOf(verifier: ScramVerifier, password: string): Promise<boolean> {

@@ -5,7 +5,7 @@ import { networkText, parseNetwork } from '../../base/networks.ts';
 import type { AccessControl, RoleEdit } from './access-control.ts';
 import { byCertificateName } from './login-rules.ts';
 import { withPasswords } from './password-hashes.ts';
-import { newRole, type Role } from './role.ts';
+import { type DoorName, newRole, type Role } from './role.ts';
 import { parseVerifier } from './scram.ts';
 
 export const PROOFS = ['password', 'certificate', 'both'] as const;
@@ -26,6 +26,7 @@ export type UserChange =
       readonly proof: Proof;
       readonly certificateName?: string | undefined;
     }
+  | { readonly do: 'doors'; readonly name: string; readonly doors: DoorName | 'all' }
   | { readonly do: 'passwd'; readonly name: string; readonly verifier: string }
   | { readonly do: 'remove'; readonly name: string }
   | { readonly do: 'grant' | 'revoke'; readonly name: string; readonly role: string };
@@ -39,12 +40,13 @@ export interface UserRow {
   /** Each is left out where there is no such rule. */
   readonly networks?: Role['networks'];
   readonly certificate?: Role['certificate'];
+  readonly door?: Role['door'];
 }
 
 export function listUsers(access: AccessControl): UserRow[] {
   return [...access.roles.values()]
-    .map(({ name, superuser, login, passwords, memberOf, networks, certificate }) => {
-      const rules = { ...(networks && { networks }), ...(certificate && { certificate }) };
+    .map(({ name, superuser, login, passwords, memberOf, networks, certificate, door }) => {
+      const rules = { ...(networks && { networks }), ...(certificate && { certificate }), ...(door && { door }) };
       return { name, superuser, login, hasPassword: passwords.length > 0, memberOf, ...rules };
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
@@ -60,8 +62,9 @@ export function asksForCertificate(change: UserChange): boolean {
   return (change.do === 'add' && change.verifier === null) || (change.do === 'needs' && change.proof !== 'password');
 }
 
-/** Whether it sets a rule that a node below cluster version 6 would not enforce. */
+/** Whether it sets a rule, which nodes of older releases would not enforce. */
 export function setsRule(change: UserChange): boolean {
+  if (change.do === 'doors') return change.doors !== 'all';
   return asksForCertificate(change) || (change.do === 'networks' && change.networks.length > 0);
 }
 
@@ -92,6 +95,13 @@ function editOf(change: UserChange, access: AccessControl): RoleEdit {
         const before = find(roles, name);
         const after = withProof(before, proof, certificateName ?? before.certificate?.name ?? name, roles);
         return [{ name, before, after }];
+      };
+    case 'doors':
+      return (roles) => {
+        const { name, doors } = change;
+        const before = find(roles, name);
+        const { door: _before, ...role } = before;
+        return [{ name, before, after: doors === 'all' ? role : { ...role, door: doors } }];
       };
     case 'passwd':
       return (roles) => {

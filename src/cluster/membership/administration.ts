@@ -180,6 +180,7 @@ export class Administration {
     } catch (error) {
       const verdict = error instanceof GuestCallError && request.type === 'join' ? error.verdict : undefined;
       if (verdict === Verdict.unproven) return reply({ error: strangerTo(seed.host) });
+      if (verdict === Verdict.declined) return reply({ error: (error as GuestCallError).message });
       if (verdict === Verdict.version) return reply({ error: cannotRunBeside(`the release on ${seed.host}`) });
       // Seeds that are not up yet are an ordinary sight while a cluster starts.
       this.#options.logger.debug({ seed, error: String(error) }, 'a member could not be asked');

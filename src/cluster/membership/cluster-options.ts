@@ -28,6 +28,8 @@ export interface ClusterOptions {
   /** Beside the secret's, while the cluster changes over to certificates. */
   readonly otherSealKeys?: readonly string[];
   readonly hasCertificates?: boolean;
+  /** The node has `--auth=off`. */
+  readonly servesEverybody?: boolean;
   readonly secretSource?: SecretSource | undefined;
   /**
    * `canRebuild`: a store that is unusable may be put aside for an empty one, since other nodes are known. `isChecked`: all its damage

@@ -8,7 +8,7 @@
  *   has certificates, and takes plain peers too ──> strict from the start: its cluster may never have been open
  *
  * Strict is kept with the node's identity, so that a restart does not open a door. Until then nobody is refused by the secret, so that
- * nodes that know it, nodes that do not and nodes of older versions go on together.
+ * nodes that know it and nodes that do not go on together. Those that do not are judged by their address or account (node/peer-gate.ts).
  */
 import type { Clock, Timer } from '../../base/clock.ts';
 import { FolkmootError } from '../../base/errors.ts';
@@ -141,18 +141,14 @@ export class SecretWatch {
   async #makeForOthers(): Promise<void> {
     const { members, identity, hasUsers, hosts, secretSource } = this.#options;
     const all = members();
-    if (all.length === 0 || hosts().every(isLoopback)) return;
-    if (!hasUsers()) {
-      this.#warnOnce({}, 'whoever reaches this node can join the cluster and read everything, since it has no users');
-      return;
-    }
+    if (all.length === 0 || hosts().every(isLoopback) || !hasUsers()) return;
     const first = all.reduce((a, b) => (a.node < b.node ? a : b));
     const isFirst = first.node === identity.current.node;
     if (isFirst) await this.#make();
     if (isFirst) return;
     this.#warnOnce(
       { from: first.host, to: secretSource?.path },
-      `whoever reaches the peer port of a node can pass for a node of this cluster: copy the file peer-secret from the data folder of node ${first.node} (${first.host}) into that of every other node, or use certificates (folkmoot cert)`,
+      `any program on the machine of a node can pass for a node of this cluster: copy the file peer-secret from the data folder of node ${first.node} (${first.host}) into that of every other node, or use certificates (folkmoot cert)`,
     );
   }
 
@@ -187,7 +183,7 @@ export class SecretWatch {
     if (unaware.length > 0) {
       this.#warnOnce(
         { hosts: unaware, file: secretSource?.path },
-        'whoever reaches the peer port of a node can pass for a node of this cluster until every node knows the same secret: copy the file peer-secret from the data folder of this node into that of those that do not',
+        'any program on the machine of a node can pass for a node of this cluster until every node knows the same secret: copy the file peer-secret from the data folder of this node into that of those that do not',
       );
     }
     if (!known.every(Boolean) || !isSame(all, members())) return;

@@ -99,6 +99,11 @@ export class ClusterSecret {
   }
 }
 
+/** What `folkmoot init` sends in place of the secret. It opens nothing once the cluster is formed. */
+export function founderProofOf(secret: string): string {
+  return derive(secret.trim(), 'forming the cluster').toString('hex');
+}
+
 /** Keys of different uses tell nothing of each other. */
 function derive(secret: string, use: string): Buffer {
   return createHmac('sha256', secret).update(`folkmoot: ${use}`).digest();

@@ -11,13 +11,13 @@
  * Challenge and proof are: magic u32 "FMCH" or "FMPR" | length u32 of what follows | nonce and HMAC-SHA256, 32 bytes each.
  * Nonces are new on every connection, so nothing can be replayed; the HMAC covers the hello, which says who calls whom and for
  * what. Who knows no secret, or another one, answers the hello at once, or marks none: such a connection goes on unproven unless this node is
- * strict. So does one with a version that knows nothing of proofs, which takes no notice of the mark.
+ * strict, or its `PeerGate` refuses the other side. So does one with a version that knows nothing of proofs, which takes no notice of the mark.
  *
  * What is sent afterwards is neither secret nor sealed: whoever is on the path can read and change it.
  */
 import { randomBytes } from 'node:crypto';
-import type { Connection, Listener, Network } from '../../base/network.ts';
-import { type ClusterSecret, NONCE_BYTES, type Nonces, PROOF_BYTES } from './cluster-secret.ts';
+import type { Connection, Ends, Listener, Network } from '../../base/network.ts';
+import { type ClusterSecret, NONCE_BYTES, type Nonces, PROOF_BYTES, type ProvingSide } from './cluster-secret.ts';
 import { encodeAnswer, HandshakeReader, HELLO_MARK_AT, PROTOCOL_VERSION_MAX, Verdict } from './handshake.ts';
 
 const CHALLENGE_MAGIC = 0x48434d46;
@@ -29,23 +29,31 @@ const nothing = (): void => undefined;
 const UNPROVEN = 'the nodes of this cluster know a secret, and the caller has not shown that it does';
 const WRONG_SECRET = 'the caller has another secret than the nodes of this cluster';
 
+/**
+ * Judges the other side of a connection that has proven nothing. Undefined admits it at once; the promise resolves with null to admit it,
+ * or with the reason of a refusal. `side` is this node's.
+ */
+export type PeerGate = (ends: Ends, side: ProvingSide) => Promise<string | null> | undefined;
+
 export class ProvingNetwork implements Network {
   readonly #network: Network;
   readonly #secret: ClusterSecret;
+  readonly #gate: PeerGate | undefined;
 
-  constructor(network: Network, secret: ClusterSecret) {
+  constructor(network: Network, secret: ClusterSecret, gate?: PeerGate) {
     this.#network = network;
     this.#secret = secret;
+    this.#gate = gate;
   }
 
   listen(host: string, port: number, onConnection: (connection: Connection) => void): Promise<Listener> {
     return this.#network.listen(host, port, (connection) =>
-      onConnection(connection.isProven ? connection : new AcceptedConnection(connection, this.#secret)),
+      onConnection(connection.isProven ? connection : new AcceptedConnection(connection, this.#secret, this.#gate)),
     );
   }
 
   connect(host: string, port: number): Connection {
-    return new DialledConnection(this.#network.connect(host, port), this.#secret, host, port);
+    return new DialledConnection(this.#network.connect(host, port), this.#secret, this.#gate, host, port);
   }
 }
 
@@ -55,16 +63,25 @@ abstract class ProvingConnection implements Connection {
   protected readonly secret: ClusterSecret;
   /** What has come in and is not understood yet. */
   protected bytes: Buffer = NO_BYTES;
+  readonly #gate: PeerGate | undefined;
   #onData: (chunk: Buffer) => void = nothing;
   #isOpen = false;
   #isProven = false;
+  #isAtGate = false;
+  #hasEnded = false;
+  onClose: (error: Error | null) => void = nothing;
 
-  constructor(inner: Connection, secret: ClusterSecret) {
+  constructor(inner: Connection, secret: ClusterSecret, gate: PeerGate | undefined) {
     this.inner = inner;
     this.secret = secret;
+    this.#gate = gate;
     inner.onData = (chunk) => {
       this.bytes = this.bytes.length === 0 ? chunk : Buffer.concat([this.bytes, chunk]);
-      this.received();
+      if (!this.#isAtGate) this.received();
+    };
+    inner.onClose = (error) => {
+      this.#hasEnded = true;
+      this.onClose(error);
     };
   }
 
@@ -100,14 +117,6 @@ abstract class ProvingConnection implements Connection {
     this.inner.onDrain = handler;
   }
 
-  get onClose(): (error: Error | null) => void {
-    return this.inner.onClose;
-  }
-
-  set onClose(handler: (error: Error | null) => void) {
-    this.inner.onClose = handler;
-  }
-
   get bytesQueued(): number {
     return this.inner.bytesQueued;
   }
@@ -137,7 +146,27 @@ abstract class ProvingConnection implements Connection {
   }
 
   destroy(error?: Error): void {
+    this.#hasEnded = true;
     this.inner.destroy(error);
+  }
+
+  /** As `open`, if the gate admits the other side. The owner hears nothing before that, and nothing more is read meanwhile. */
+  protected openUnproven(side: ProvingSide, refuse: (reason: string) => void): void {
+    const { ends } = this.inner;
+    const verdict = ends === undefined ? undefined : this.#gate?.(ends, side);
+    if (verdict === undefined) {
+      this.open(false);
+      return;
+    }
+    this.#isAtGate = true;
+    this.inner.pause();
+    void verdict.then((refusal) => {
+      if (this.#hasEnded) return;
+      this.inner.resume();
+      // The node may have become strict meanwhile.
+      if (refusal !== null || this.secret.isStrict) refuse(refusal ?? UNPROVEN);
+      else this.open(false);
+    });
   }
 
   /** From now on what comes in is the owner's, beginning with what is there. */
@@ -170,8 +199,8 @@ class DialledConnection extends ProvingConnection {
   #hello: Uint8Array | null = null;
   #nonces: Nonces | null = null;
 
-  constructor(inner: Connection, secret: ClusterSecret, host: string, port: number) {
-    super(inner, secret);
+  constructor(inner: Connection, secret: ClusterSecret, gate: PeerGate | undefined, host: string, port: number) {
+    super(inner, secret, gate);
     this.#host = host;
     this.#port = port;
   }
@@ -220,11 +249,14 @@ class DialledConnection extends ProvingConnection {
     const reader = HandshakeReader.forAnswer();
     if (reader.push(this.bytes) === 'partial') return;
     this.secret.answered(this.#host, this.#port, false);
+    const answer = reader.answer();
     if (!this.secret.isStrict) {
-      this.open(false);
+      // A refusal lets nobody in, and its sender has closed the socket by which the gate would know it.
+      if (answer?.verdict !== Verdict.accepted) this.open(false);
+      else this.openUnproven('dialled', (refusal) => this.destroy(new Error(refusal)));
       return;
     }
-    const reason = reader.answer()?.reason ?? '';
+    const reason = answer?.reason ?? '';
     const text = reason === '' ? 'it does not know the secret of this cluster' : `refused: ${reason}`;
     this.destroy(new Error(text));
   }
@@ -244,16 +276,19 @@ class AcceptedConnection extends ProvingConnection {
     const state = reader.push(this.bytes);
     if (state === 'partial') return;
     const isWhole = state === 'whole' && reader.rest.length === 0;
-    // What is no hello is for the owner to say; and so is everything while there is no secret.
-    if (!isWhole || !this.secret.isUsed) {
-      this.open(false);
-    } else if (this.bytes[HELLO_MARK_AT] === 1) {
+    // The owner refuses what is no hello.
+    if (!isWhole) this.open(false);
+    else if (this.secret.isUsed && this.bytes[HELLO_MARK_AT] === 1) {
       this.#hello = this.bytes;
       this.bytes = NO_BYTES;
       this.#nonce = randomBytes(NONCE_BYTES);
       this.write(message(CHALLENGE_MAGIC, [this.#nonce]));
     } else if (this.secret.isStrict) this.#refuse(UNPROVEN);
-    else this.open(false);
+    else this.#goOnUnproven();
+  }
+
+  #goOnUnproven(): void {
+    this.openUnproven('accepted', (refusal) => this.#refuse(refusal, Verdict.declined));
   }
 
   #answered(hello: Buffer): void {
@@ -268,13 +303,14 @@ class AcceptedConnection extends ProvingConnection {
     }
     if (isProven) this.write(message(PROOF_MAGIC, [this.secret.proof('accepted', nonces, hello)]));
     this.bytes = Buffer.concat([hello, this.bytes]);
-    this.open(isProven);
+    if (isProven) this.open(true);
+    else this.#goOnUnproven();
   }
 
   /** In words that all versions understand. The owner closes what does not go on (it waits for a hello). */
-  #refuse(reason: string): void {
+  #refuse(reason: string, verdict: Verdict = Verdict.unproven): void {
     this.inner.onData = nothing;
-    this.write(encodeAnswer({ verdict: Verdict.unproven, version: PROTOCOL_VERSION_MAX, node: 0, epoch: 0, reason }));
+    this.write(encodeAnswer({ verdict, version: PROTOCOL_VERSION_MAX, node: 0, epoch: 0, reason }));
     this.end();
   }
 }

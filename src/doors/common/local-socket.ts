@@ -7,7 +7,7 @@ import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
 import { originOf } from '../../base/client-origin.ts';
 import type { Login } from '../../cluster/access/login-rules.ts';
-import type { Role } from '../../cluster/access/role.ts';
+import type { DoorName, Role } from '../../cluster/access/role.ts';
 
 /** What the client's end is destroyed with when the door writes more than it takes. */
 export class ReplyTooLarge extends Error {}
@@ -74,6 +74,6 @@ export function localUserOf(socket: Socket): string | undefined {
 }
 
 /** The login of a session on any socket. */
-export function loginAt(socket: Socket, role: Role): Login {
-  return { role, origin: users.has(socket) ? null : originOf(socket) };
+export function loginAt(socket: Socket, role: Role, door: DoorName): Login {
+  return { role, origin: users.has(socket) ? null : originOf(socket, door) };
 }

@@ -19,7 +19,7 @@ import type { DoorActivity, DoorTraffic } from '../common/door-activity.ts';
 import { DoorPorts, type ListenOptions, turnAway } from '../common/door-ports.ts';
 import { SlowStatements } from '../common/slow-statements.ts';
 import { ClientPause } from './client-pause.ts';
-import { loginEnded, restoring, roleRemoved, tooManyClients } from './errors.ts';
+import { loginEnded, loginsTurnedOn, restoring, roleRemoved, tooManyClients } from './errors.ts';
 import { Ask, askOthers, type PeerReply } from './gateway-peers.ts';
 import type { DatabaseGateway } from './groups/database-gateway.ts';
 import type { SharedGateway } from './groups/gateway-context.ts';
@@ -571,7 +571,8 @@ export class PostgresDoor implements Door, LoginContext, SharedGateway, GatewayC
     for (const login of [...this.#logins]) login.accessChanged();
     for (const session of [...this.#sessions.values(), ...this.#consumers]) {
       const { login } = session;
-      if (login !== null && this.access.hasEnded(login)) session.terminate(loginEnded(login.role.name));
+      if (login === null && this.access.isRequired) session.terminate(loginsTurnedOn());
+      else if (login !== null && this.access.hasEnded(login)) session.terminate(loginEnded(login.role.name));
     }
     for (const { roles } of this.#all) roles.sweep();
   }

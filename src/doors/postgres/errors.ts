@@ -56,6 +56,15 @@ export function tlsRequired(): Failure {
   return failure('FATAL', '28000', 'connections without TLS are not taken here', '', 'Connect with sslmode=require.');
 }
 
+/** `why` has the remedy too, since some drivers show no hint. */
+export function otherMachineRefused(why: string): Failure {
+  return failure('FATAL', '28000', why);
+}
+
+export function loginsTurnedOn(): Failure {
+  return connectionEnded('The cluster asks its clients to log in now.');
+}
+
 export function replicationRefused(): Failure {
   const hint =
     'The cluster makes its own standbys; pg_dump makes a copy. Use replication=database on the port to the primary.';

@@ -45,6 +45,7 @@ export class CertificateFiles {
   #current: NodeCertificates;
   #stamp: string;
   #server: SecureContext;
+  #forming: SecureContext | undefined;
   #timer: Timer | null = null;
   #warnedOf_days = Number.POSITIVE_INFINITY;
   /** Replaced keys of datagrams, hexadecimal, with the monotonic time until which they count. */
@@ -68,6 +69,12 @@ export class CertificateFiles {
   /** For connections of clients: they see this node's certificate. */
   get doorContext(): SecureContext {
     return this.#server;
+  }
+
+  /** For the admin port of a node that waits for its cluster: it verifies clients by the nodes' own authority. */
+  get formingContext(): SecureContext {
+    this.#forming ??= doorContext(this.#current, [this.#current.ca.toString()]);
+    return this.#forming;
   }
 
   get seal(): Seal {
@@ -130,6 +137,7 @@ export class CertificateFiles {
       this.#stamp = stamp;
       const read = readCertificates(this.#folder, this.#defaultPeersKey);
       this.#server = doorContext(read);
+      this.#forming = undefined;
       if (!read.peersKey.equals(this.#current.peersKey)) this.#earlierKeys.set(this.seal.key, now_ms + KEY_OVERLAP_MS);
       this.#current = read;
     } catch (error) {
@@ -141,10 +149,12 @@ export class CertificateFiles {
   }
 }
 
-function doorContext({ certificate, key, clientAuthority }: NodeCertificates): SecureContext {
+function doorContext(
+  { certificate, key, clientAuthority }: NodeCertificates,
+  ca = clientAuthority?.trusted.map(String),
+): SecureContext {
   const own = { cert: certificate, key, minVersion: 'TLSv1.2' } as const;
-  if (clientAuthority === null) return createSecureContext(own);
-  const ca = clientAuthority.trusted.map(String);
+  if (ca === undefined) return createSecureContext(own);
   // A resumed session has lost the intermediates of its client, which may be revoked later.
   return createSecureContext({ ...own, ca, secureOptions: constants.SSL_OP_NO_TICKET, sessionIdContext: 'folkmoot' });
 }

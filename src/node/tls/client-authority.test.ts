@@ -113,7 +113,7 @@ function connectWith(options: ConnectionOptions): Promise<ClientCertificate | un
     client.on('error', reject).write('x');
     onSocket = (socket) =>
       socket.on('error', reject).once('data', () => {
-        resolve(originOf(socket).certificate);
+        resolve(originOf(socket, 'redis').certificate);
         client.destroy();
         socket.destroy();
       });

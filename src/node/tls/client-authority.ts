@@ -45,7 +45,7 @@ export function certificateOf(
   };
 }
 
-function handshakeFlaw(socket: TLSSocket): CertificateFlaw | null {
+export function handshakeFlaw(socket: TLSSocket): CertificateFlaw | null {
   // Only a `tls.Server` sets `authorized`, from this same method. Without it, no certificate counts.
   const { ssl } = socket as { ssl?: { verifyError?: () => { code?: string } | null | undefined } };
   const error = ssl?.verifyError === undefined ? {} : ssl.verifyError();

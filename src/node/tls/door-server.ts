@@ -9,7 +9,8 @@ import { isProxied, noteCertificate, noteProxied } from '../../base/client-origi
 import { Lobby } from '../../base/lobby.ts';
 import type { ProxyGate } from '../proxy-gate.ts';
 import type { CertificateFiles } from './certificate-files.ts';
-import { certificateOf } from './client-authority.ts';
+import { certificateOf, handshakeFlaw } from './client-authority.ts';
+import { isRevoked, type Revocations } from './revocations.ts';
 
 export const TLS_HANDSHAKE = 0x16;
 /** From the first packet to the end of the handshake. */
@@ -17,17 +18,20 @@ export const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** A door's own limit counts connections only from when it gets them. */
 const HANDSHAKES_MAX = 4_096;
 
+const withClusterCertificate = new WeakSet<Socket>();
+
 export type SocketServerFactory = (options: ServerOpts, onSocket: (socket: Socket) => void) => Server;
 
 /**
  * `isRequired`: connections without TLS are closed; `refusal` is what the door's protocol says to them then, if it has words before
- * a greeting.
+ * a greeting. `asksForClusterCertificate`: while it is true, clients are asked for a certificate of the nodes' authority, and not of the users'.
  */
 export function doorServerFactory(
   certificates: CertificateFiles | null,
   isRequired: boolean,
   refusal: Buffer | null = null,
   gate?: ProxyGate,
+  asksForClusterCertificate = (): boolean => false,
 ): SocketServerFactory {
   const listen: SocketServerFactory = (options, onSocket) =>
     createServer(options, gate === undefined ? onSocket : (socket) => gate(socket, onSocket));
@@ -50,7 +54,8 @@ export function doorServerFactory(
         const first: Buffer | null = socket.read(1);
         if (first === null) return;
         socket.unshift(first);
-        if (first[0] === TLS_HANDSHAKE) secure(socket, certificates, deadline, onSocket);
+        if (first[0] === TLS_HANDSHAKE)
+          secure(socket, certificates, deadline, onSocket, { ofCluster: asksForClusterCertificate() });
         else if (isRequired) {
           clearTimeout(deadline);
           if (refusal === null) socket.destroy();
@@ -76,7 +81,7 @@ export function socketUpgrade(
     socket.on('error', ignore);
     const deadline = setTimeout(() => socket.destroy(), HANDSHAKE_TIMEOUT_MS);
     socket.once('close', () => clearTimeout(deadline));
-    secure(socket, certificates, deadline, onSocket, [protocol]);
+    secure(socket, certificates, deadline, onSocket, { protocols: [protocol] });
   };
 }
 
@@ -86,15 +91,15 @@ export function secure(
   certificates: CertificateFiles,
   deadline: NodeJS.Timeout,
   onSocket: (socket: Socket) => void,
-  protocols?: string[],
+  { protocols, ofCluster = false }: { readonly protocols?: string[]; readonly ofCluster?: boolean } = {},
 ): void {
-  const { clientAuthority } = certificates.current;
+  const { clientAuthority, revocations } = certificates.current;
   const tls = new TLSSocket(socket, {
     isServer: true,
     // A certificate that fails is no reason to end the handshake: its client may have a password.
-    requestCert: clientAuthority !== null,
+    requestCert: ofCluster || clientAuthority !== null,
     rejectUnauthorized: false,
-    secureContext: certificates.doorContext,
+    secureContext: ofCluster ? certificates.formingContext : certificates.doorContext,
     ...(protocols === undefined ? {} : { ALPNProtocols: protocols }),
   });
   if (isProxied(socket)) noteProxied(tls, { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 });
@@ -102,10 +107,21 @@ export function secure(
   tls.once('secure', () => {
     clearTimeout(deadline);
     tls.off('error', ignore);
-    const shown = clientAuthority && certificateOf(tls, () => certificates.current.clientAuthority);
+    if (ofCluster && isOfCluster(tls, revocations)) withClusterCertificate.add(tls);
+    const shown = !ofCluster && clientAuthority && certificateOf(tls, () => certificates.current.clientAuthority);
     if (shown) noteCertificate(tls, shown);
     onSocket(tls);
   });
+}
+
+/** Whether the client has shown a valid certificate of the nodes' authority. */
+export function hasClusterCertificate(socket: Socket): boolean {
+  return withClusterCertificate.has(socket);
+}
+
+function isOfCluster(socket: TLSSocket, revocations: Revocations): boolean {
+  const issued = socket.getPeerCertificate();
+  return issued?.raw !== undefined && handshakeFlaw(socket) === null && !isRevoked(issued, revocations);
 }
 
 /** A connection that breaks during its handshake is nobody's yet. */

@@ -10,7 +10,7 @@
 import { createServer, type Socket } from 'node:net';
 import type { Network } from '../../base/network.ts';
 import { ClusterSecret, type SecretCopy } from '../../cluster/transport/cluster-secret.ts';
-import { ProvingNetwork } from '../../cluster/transport/proving-network.ts';
+import { type PeerGate, ProvingNetwork } from '../../cluster/transport/proving-network.ts';
 import { listenOn, RealNetwork, remoteOf, SocketConnection } from '../real-network.ts';
 import type { NodeCertificates } from './certificate-files.ts';
 import { HANDSHAKE_TIMEOUT_MS, TLS_HANDSHAKE } from './door-server.ts';
@@ -18,14 +18,15 @@ import { type CertificateSource, TlsNetwork } from './peer-network.ts';
 
 export type PeerTls = 'accept' | 'use' | 'require';
 
-/** `secret`: undefined where only certificates count. */
+/** `secret`: undefined where only certificates count. `gate` is for a node without certificates, since any other is strict. */
 export function peerNetwork(
   certificates: CertificateSource | null,
   secret: ClusterSecret | undefined,
   step: PeerTls,
+  gate?: PeerGate,
 ): Network {
   const plain = new RealNetwork();
-  if (certificates === null) return secret === undefined ? plain : new ProvingNetwork(plain, secret);
+  if (certificates === null) return secret === undefined ? plain : new ProvingNetwork(plain, secret, gate);
   const tls = new TlsNetwork(certificates);
   if (secret === undefined) return tls;
   const both: Network = {

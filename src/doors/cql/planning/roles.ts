@@ -9,6 +9,7 @@ import {
   type Permission,
   type Role,
   roleIn,
+  roleResource,
 } from '../../../cluster/access/role.ts';
 import { makeVerifier } from '../../../cluster/access/scram.ts';
 import { CatalogUnavailable, CatalogUnknown } from '../../../cluster/catalog/catalog.ts';
@@ -101,13 +102,13 @@ export function executeRoleStatement(
       if (access.isSuperuser(statement.role))
         asking.mustBeSuperuser('Only superusers can drop a role with superuser status');
       asking.mustBeAbleToChange(statement.role);
-      tell(access.change(dropRole(statement)), sink);
+      tell(asking.change('DROP', statement.role, dropRole(statement)), sink);
       return;
     case 'grantRole':
     case 'revokeRole':
       // Who is a member of a superuser is one.
       asking.mustBeAbleToChange(statement.role);
-      tell(access.change(changeMembership(statement, access)), sink);
+      tell(asking.change('AUTHORIZE', statement.role, changeMembership(statement, access)), sink);
       return;
     case 'grantPermissions':
     case 'revokePermissions':
@@ -172,6 +173,21 @@ class Asking {
     throw unauthorized(`${role} is a superuser of the cluster, whom only superusers may change`);
   }
 
+  mustReach(permission: Permission, role: string): void {
+    if (this.access.reachesInCql(this.user, permission, role)) return;
+    throw unauthorized(
+      `${role} is also a role at other doors, which a permission on ALL ROLES does not reach. User ${this.user} needs ${permission} on ${resourceText(roleResource(role))} itself`,
+    );
+  }
+
+  /** Checks with the roles that the change replaces: a role of that name may have been made since the statement began. */
+  change(permission: Permission, role: string | undefined, edit: RoleEdit): Promise<void> {
+    return this.access.change((roles) => {
+      if (role !== undefined) this.mustReach(permission, role);
+      return edit(roles);
+    });
+  }
+
   mustBeSuperuser(text: string): void {
     if (!this.isSuperuser) throw unauthorized(text);
   }
@@ -189,13 +205,15 @@ async function createRole({ role, ifNotExists, options }: CreateRole, asking: As
       if (ifNotExists) return [];
       throw invalidRequest(`${role} already exists`);
     }
+    const creator = roles.get(user);
     const after = newRole(role, {
+      // Otherwise a user of this door alone could make itself one for the others.
+      ...(creator?.door && !asking.isSuperuser && { door: creator.door }),
       superuser: options.isSuperuser ?? false,
       login: options.canLogin ?? false,
       passwords: passwords ?? [],
     });
     const made = { name: role, before: null, after };
-    const creator = roles.get(user);
     if (creator === undefined || asking.isSuperuser) return [made];
     const permissions = { ...creator.permissions, [`roles/${role}`]: ['ALTER', 'DROP', 'AUTHORIZE'] as const };
     return [made, { name: user, before: creator, after: { ...creator, permissions } }];
@@ -212,6 +230,7 @@ function checkAlter({ role, options }: AlterRole, asking: Asking): void {
   if (asking.isSuperuser || (isSelf && options.canLogin === undefined)) return;
   asking.mustBeAllowed('ALTER', `roles/${role}`);
   asking.mustBeAbleToChange(role);
+  if (!isSelf) asking.mustReach('ALTER', role);
 }
 
 async function alterRole(statement: AlterRole, asking: Asking): Promise<void> {
@@ -286,7 +305,7 @@ function changePermissions(
   const permissions =
     statement.kind === 'grantPermissions' ? granted(statement, resource, asking, view, sink) : statement.permissions;
   tell(
-    asking.access.change((roles) => {
+    asking.change('AUTHORIZE', roleIn(resource), (roles) => {
       const before = roles.get(statement.grantee);
       if (before === undefined) throw invalidRequest(`Role ${statement.grantee} doesn't exist`);
       const held = before.permissions[resource] ?? [];
@@ -324,7 +343,11 @@ function granted(
     if (obstacle !== null && !isAll) sink.warn(obstacle);
     return obstacle === null && (!isAll || asking.isAllowed(permission, resource));
   });
-  for (const permission of given) asking.mustBeAllowed(permission, resource);
+  const role = roleIn(resource);
+  for (const permission of given) {
+    asking.mustBeAllowed(permission, resource);
+    if (role !== undefined) asking.mustReach(permission, role);
+  }
   return given;
 }
 

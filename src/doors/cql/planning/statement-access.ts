@@ -48,6 +48,7 @@ const WRITING: StatementAccess = {
 const REFUSED: StatementAccess = { needs: [], isRefused: true };
 const OF_BASE = 'a view has the permissions of its base table';
 const SUPERUSERS = 'superusers are changed by superusers alone';
+const OTHER_DOORS = `${SUPERUSERS}; a permission on all roles reaches only those that are held to the CQL door`;
 
 export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAccess>> = {
   select: needs(
@@ -92,10 +93,10 @@ export const STATEMENT_ACCESS: Readonly<Record<Statement['kind'], StatementAcces
   ),
   dropAggregate: needs('DROP', 'the function'),
   createRole: needs('CREATE', 'all roles', SUPERUSERS),
-  alterRole: { ...needs('ALTER', 'the role', `every user changes its own password; ${SUPERUSERS}`), isOwnFree: true },
-  dropRole: needs('DROP', 'the role', SUPERUSERS),
-  grantRole: needs('AUTHORIZE', 'the role', SUPERUSERS),
-  revokeRole: needs('AUTHORIZE', 'the role', SUPERUSERS),
+  alterRole: { ...needs('ALTER', 'the role', `every user changes its own password; ${OTHER_DOORS}`), isOwnFree: true },
+  dropRole: needs('DROP', 'the role', OTHER_DOORS),
+  grantRole: needs('AUTHORIZE', 'the role', OTHER_DOORS),
+  revokeRole: needs('AUTHORIZE', 'the role', OTHER_DOORS),
   grantPermissions: needs('AUTHORIZE', 'what it is for', 'and what is granted'),
   revokePermissions: needs('AUTHORIZE', 'what it is for'),
   listRoles: { needs: [], remark: 'shows those of the user; with DESCRIBE on all roles every one' },

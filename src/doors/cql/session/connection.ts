@@ -17,8 +17,10 @@ import { TLSSocket } from 'node:tls';
 import { originOf } from '../../../base/client-origin.ts';
 import { readDirectly, writeTo } from '../../../base/direct-socket.ts';
 import { share_bytes } from '../../../base/memory-shares.ts';
+import type { LoginRefusal } from '../../../cluster/access/access-control.ts';
 import type { Login } from '../../../cluster/access/login-rules.ts';
 import type { Role } from '../../../cluster/access/role.ts';
+import { WELL_KNOWN_TEXT } from '../../../cluster/access/well-known-logins.ts';
 import { localUserOf, loginAt } from '../../common/local-socket.ts';
 import { WindowShare } from '../../common/request-window.ts';
 import { CqlError, ErrorCode } from '../errors.ts';
@@ -135,7 +137,10 @@ export class Connection implements Requester, AnswerOwner {
 
   /** Roles have changed. Rights go by name, so a session of a removed user would have those of the next one. */
   accessChanged(): void {
-    if (this.#login !== undefined && this.#host.access.hasEnded(this.#login)) this.closeAfterReplies();
+    const { access } = this.#host;
+    const login = this.#login;
+    if (login === undefined ? this.#state === 'ready' && access.isRequired : access.hasEnded(login))
+      this.closeAfterReplies();
   }
 
   isRegistered(event: EventType): boolean {
@@ -323,9 +328,14 @@ export class Connection implements Requester, AnswerOwner {
     this.driverVersion = options.get('DRIVER_VERSION') ?? '';
     const localUser = localUserOf(this.#socket);
     const { access } = this.#host;
+    const origin = originOf(this.#socket, 'cql');
+    if (access.shutsOut(origin)) {
+      this.#respondError(stream, new CqlError(ErrorCode.badCredentials, access.refuseShutOut(origin)));
+      this.closeAfterReplies();
+      return;
+    }
     // A driver without credentials gives up when it is asked for them, so a certificate has to count before that.
-    const role =
-      localUser === undefined ? access.logInByCertificate(originOf(this.#socket), 'cql') : access.roles.get(localUser);
+    const role = localUser === undefined ? access.logInByCertificate(origin, 'cql') : access.roles.get(localUser);
     if (role !== undefined) this.#become(role);
     const isRequired = access.isRequired && role === undefined;
     if (isRequired) this.#respond(stream, Opcode.authenticate, (writer) => writer.string(PASSWORD_AUTHENTICATOR));
@@ -340,7 +350,7 @@ export class Connection implements Requester, AnswerOwner {
 
   #become(role: Role): void {
     this.user = role.name;
-    this.#login = loginAt(this.#socket, role);
+    this.#login = loginAt(this.#socket, role, 'cql');
     this.#host.lobby.leave(this);
   }
 
@@ -354,7 +364,7 @@ export class Connection implements Requester, AnswerOwner {
     }
     if (actsFor !== '' && actsFor !== user) throw new CqlError(ErrorCode.badCredentials, NO_PROXY);
     this.#requests += 1;
-    this.#host.access.authenticate(user, password, originOf(this.#socket), 'cql').then(
+    this.#host.access.authenticate(user, password, originOf(this.#socket, 'cql'), 'cql').then(
       (result) => {
         this.#requests -= 1;
         if (typeof result === 'object') {
@@ -605,7 +615,8 @@ function unprepared(text: string): CqlError {
   );
 }
 
-function credentialsText(user: string, result: 'wrong' | 'throttled'): string {
+function credentialsText(user: string, result: LoginRefusal): string {
+  if (result === 'well-known') return WELL_KNOWN_TEXT;
   if (result === 'throttled') return 'Too many failed log-ins from this address; try again in some seconds';
   return `Provided username ${user} and/or password are incorrect`;
 }

@@ -10,21 +10,24 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
-import { originOf } from '../../../base/client-origin.ts';
+import { type Origin, originOf } from '../../../base/client-origin.ts';
 import type { Timer } from '../../../base/clock.ts';
 import { needsOnlyCertificate, objectionTo, type Login as UserLogin } from '../../../cluster/access/login-rules.ts';
 import { isMd5Answer } from '../../../cluster/access/md5-password.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { SCRAM_ITERATIONS, type ScramVerifier } from '../../../cluster/access/scram.ts';
+import { isWellKnownVerifier } from '../../../cluster/access/well-known-logins.ts';
 import { localUserOf, loginAt } from '../../common/local-socket.ts';
 import {
   connectDenied,
   databaseIsFull,
   type Failure,
   loginEnded,
+  loginsTurnedOn,
   noReplicationOnStandby,
   noServer,
   noUserName,
+  otherMachineRefused,
   passwordFailed,
   protocolViolation,
   queueTimeout,
@@ -133,14 +136,20 @@ export class Login {
   /** Roles or certificates have changed, maybe while it waits for a server. */
   accessChanged(): void {
     const login = this.#login;
-    if (this.#state === 'starting' && login !== null && this.#host.access.hasEnded(login))
-      this.#refuse(loginEnded(login.role.name));
+    const { access } = this.#host;
+    if (this.#state !== 'starting') return;
+    if (login === null && access.isRequired) this.#refuse(loginsTurnedOn());
+    else if (login !== null && access.hasEnded(login)) this.#refuse(loginEnded(login.role.name));
   }
 
   destroy(): void {
     this.#welcome?.end();
     this.#socket.destroy();
     this.#done();
+  }
+
+  get #origin(): Origin {
+    return originOf(this.#socket, 'postgres');
   }
 
   /** Only once it has logged in. */
@@ -280,7 +289,7 @@ export class Login {
       return;
     }
     const role = access.roles.get(options.user);
-    const origin = originOf(this.#socket);
+    const origin = this.#origin;
     this.#isObjected = objectionTo(role, origin) !== null;
     // A client without a password hangs up when it is asked for one, so the refusal is logged now.
     if (this.#isObjected) access.noteRefusal(options.user, origin, 'postgres');
@@ -307,13 +316,15 @@ export class Login {
   #verifierOf(user: string): ScramVerifier | undefined {
     const { access } = this.#host;
     const role = access.roles.get(user);
-    const mayLogIn = role !== undefined && access.mayLogIn(role) && objectionTo(role, originOf(this.#socket)) === null;
+    const mayLogIn = role !== undefined && access.mayLogIn(role) && objectionTo(role, this.#origin) === null;
     return mayLogIn ? role.passwords.at(-1) : undefined;
   }
 
   #objection(options: StartupOptions | null): Failure | null {
     if (options === null) return null;
     if (!this.#host.knowsUsers) return startingUp();
+    const { access } = this.#host;
+    if (access.shutsOut(this.#origin)) return otherMachineRefused(access.refuseShutOut(this.#origin));
     if (this.#host.isRestoring) return restoring(this.#host.isStandby);
     if (this.#host.tlsRequired && !this.#isSecure) return tlsRequired();
     if (options.user === '') return noUserName();
@@ -321,7 +332,7 @@ export class Login {
     const mayReplicate = options.replication === 'logical' && this.#kind === 'primary';
     if (options.replication !== 'none' && !mayReplicate) return replicationRefused();
     if (mayReplicate && this.#host.isStandby) return noReplicationOnStandby();
-    if (!this.#host.access.mayTry(this.#from, options.user)) return throttled();
+    if (!access.mayTry(this.#from, options.user)) return throttled();
     return null;
   }
 
@@ -360,7 +371,13 @@ export class Login {
       return;
     }
     const answer = this.#answerTo(proof);
-    if (answer !== null && this.#verifierOf(user)?.storedKey === this.#verifier?.storedKey) {
+    const verifier = this.#verifier;
+    if (answer !== null && verifier !== undefined && this.#verifierOf(user)?.storedKey === verifier.storedKey) {
+      if (access.needsRealLogin(this.#origin) && isWellKnownVerifier(user, verifier)) {
+        statistics.loginsFailed += 1;
+        this.#refuse(otherMachineRefused(access.refuseWellKnown(user, this.#origin)));
+        return;
+      }
       access.noteSuccess(user, this.#from);
       this.#begin(answer);
       return;
@@ -390,7 +407,7 @@ export class Login {
       database: options.database,
     });
     const role = this.#host.access.roles.get(user);
-    if (role !== undefined && this.#host.access.isRequired) this.#login = loginAt(this.#socket, role);
+    if (role !== undefined && this.#host.access.isRequired) this.#login = loginAt(this.#socket, role, 'postgres');
     const goOn = (): void => this.#checkLimit(role, words, options);
     const { roles } = this.#database.group;
     if (role === undefined || role.postgres !== undefined) roles.whenCurrent(goOn);

@@ -9,7 +9,8 @@ import { objectionTo } from '../../../cluster/access/login-rules.ts';
 import { hashesOf, hashOfPassword } from '../../../cluster/access/password-hashes.ts';
 import { newRole } from '../../../cluster/access/role.ts';
 import { isPasswordOf, makeVerifier } from '../../../cluster/access/scram.ts';
-import { replyError } from '../protocol/errors.ts';
+import { isFirstDefaultUser, WELL_KNOWN_TEXT } from '../../../cluster/access/well-known-logins.ts';
+import { ErrorText, replyError } from '../protocol/errors.ts';
 import { ACL_CATEGORIES, aclCategories } from '../table/command-reply.ts';
 import type { Command, CommandTable } from '../table/command-table.ts';
 import type { AclLog } from './acl-log.ts';
@@ -18,6 +19,9 @@ import { Permissions } from './permissions.ts';
 import { AclRuleError, type AclUser, FULL_USER, NEW_USER, parseRule, rulesOf, userOfRole } from './rules.ts';
 
 export { DEFAULT_REDIS_USER } from '../../../cluster/access/first-users.ts';
+
+const PROTECTED_TEXT =
+  "the user default has no password, so it is for the node's own machine: log in as another user, or start the node with --auth=off";
 
 export class Acl<Connection> {
   readonly access: AccessControl;
@@ -81,26 +85,57 @@ export class Acl<Connection> {
     return permissions;
   }
 
-  /** Resolves with whether the user may come in. */
-  async authenticate(name: string, password: string, origin: Origin): Promise<boolean> {
+  /** Resolves with the error for the client, or with null when the user may come in. */
+  async authenticate(name: string, password: string, origin: Origin): Promise<string | null> {
+    if (this.access.shutsOut(origin)) return `DENIED ${this.access.refuseShutOut(origin)}`;
     if (this.takesAnyPassword(name, origin)) {
       this.access.audit?.record({ event: 'login', door: 'redis', user: name, from: origin.address });
-      return true;
+      return null;
     }
     const result = await this.access.authenticate(name, password, origin, 'redis');
-    return typeof result === 'object';
+    if (typeof result === 'object') return null;
+    return result === 'well-known' ? `DENIED ${WELL_KNOWN_TEXT}` : ErrorText.wrongPassword;
   }
 
   /** The error for a command without a login. Where only a rule keeps the client from being the default user, that is a refused login. */
-  refuseStranger(origin: Origin): string {
-    if (this.isOpen && !this.takesAnyPassword(DEFAULT_REDIS_USER, origin))
-      this.access.noteRefusal(DEFAULT_REDIS_USER, origin, 'redis');
-    return 'NOAUTH Authentication required.';
+  refuseStranger(origin: Origin, usualText = 'NOAUTH Authentication required.'): string {
+    const { access } = this;
+    if (access.shutsOut(origin)) return `DENIED ${access.refuseShutOut(origin)}`;
+    if (!this.isOpen || this.mayBeDefault(origin)) return usualText;
+    if (this.#isProtected(DEFAULT_REDIS_USER, origin)) {
+      access.noteRefusedConnection(origin.address, 'redis', PROTECTED_TEXT);
+      // Clients that have a login wait for this word before they send it.
+      return `NOAUTH ${PROTECTED_TEXT}`;
+    }
+    access.noteRefusal(DEFAULT_REDIS_USER, origin, 'redis');
+    return usualText;
+  }
+
+  /** Whether the rules let a client from there be the default user. */
+  mayBeDefault(origin: Origin): boolean {
+    return this.#rulesAllow(DEFAULT_REDIS_USER, origin);
+  }
+
+  /** What Redis's `protected-mode` promises: another machine does not get in without a password. */
+  get isInProtectedMode(): boolean {
+    return !this.takesAnyPassword(DEFAULT_REDIS_USER, { address: '', door: 'redis', isRemote: true });
   }
 
   /** `nopass` stands in for the password, and for no other rule. */
   takesAnyPassword(name: string, origin: Origin): boolean {
-    return this.#needsNoPassword(name) && objectionTo(this.access.roles.get(name), origin) === null;
+    return this.#needsNoPassword(name) && this.#rulesAllow(name, origin);
+  }
+
+  #rulesAllow(name: string, origin: Origin): boolean {
+    return objectionTo(this.access.roles.get(name), origin) === null && !this.#isProtected(name, origin);
+  }
+
+  /** Nobody has chosen that this user needs no password, so that holds only on this machine. */
+  #isProtected(name: string, origin: Origin): boolean {
+    const { access } = this;
+    if (!access.needsRealLogin(origin)) return false;
+    const role = access.roles.get(name);
+    return !access.isRequired || (role !== undefined && isFirstDefaultUser(role));
   }
 
   #needsNoPassword(name: string): boolean {
@@ -129,9 +164,9 @@ export class Acl<Connection> {
       const before = roles.get(name) ?? null;
       // An MD5 password is salted with the name of its role.
       const copyable = [...roles.values()]
-        .filter((other) => this.access.mayChange(by, other.name))
+        .filter((other) => this.access.mayChangeInRedis(by, other.name))
         .flatMap((other) => other.passwords.filter(({ md5 }) => md5 === undefined || other === before));
-      let role = before ?? newRole(name);
+      let role = before ?? newRole(name, { door: 'redis' });
       let user = this.user(name) ?? NEW_USER;
       const implied = before?.redis === null ? rulesOf(user).join(' ') : null;
       for (const { rule, step } of steps) {
@@ -161,7 +196,12 @@ export class Acl<Connection> {
   }
 
   #checkMayChange(by: string, name: string): void {
-    if (this.access.mayChange(by, name)) return;
+    if (this.access.mayChangeInRedis(by, name)) return;
+    if (this.access.mayChange(by, name)) {
+      throw replyError(
+        `NOPERM '${name}' is not a user of the Redis door alone, so only superusers may change it. A superuser can hold it to this door with: folkmoot user doors NAME redis`,
+      );
+    }
     throw replyError(`NOPERM '${name}' is a superuser of the cluster, whom only superusers may change`);
   }
 

@@ -92,11 +92,11 @@ function authenticate(
   }
   acl
     .authenticate(user, password, connection.origin)
-    .then((isRight) => {
-      if (isRight) comeIn();
+    .then((refusal) => {
+      if (refusal === null) comeIn();
       else {
         connection.noteDenial('auth', 'AUTH', user);
-        pending.finishError(ErrorText.wrongPassword);
+        pending.finishError(refusal);
       }
     })
     .catch((error: unknown) => pending.finishError(`ERR ${error instanceof Error ? error.message : String(error)}`));
@@ -146,7 +146,7 @@ function helloOptions(connection: ClientConnection, request: Request): HelloOpti
     } else throw replyError(`ERR Syntax error in HELLO option '${request.string(index)}'`);
   }
   if (credentials === undefined && !connection.authenticated) {
-    throw replyError(ErrorText.helloWithoutLogin);
+    throw replyError(connection.door.acl.refuseStranger(connection.origin, ErrorText.helloWithoutLogin));
   }
   return { name, credentials };
 }

@@ -20,12 +20,16 @@ const shared = {
   flags: ['admin', 'noscript', 'loading', 'stale'],
 } as const;
 
-/** Settings whose value is a fact of the connection's port. */
+const NOT_PROTECTED =
+  "ERR CONFIG SET failed (possibly related to argument 'protected-mode') - other machines get in as the user default. Give that user a password, or start the node without --auth=off";
+
+/** Settings whose value is a fact of the node, or of the connection's port. */
 function effectiveValue(connection: ClientConnection, name: string, value: string): string {
   if (name === 'port') {
     const ports = connection.door.ports();
     return String(connection.kind === 'cluster' ? ports.cluster : ports.single);
   }
+  if (name === 'protected-mode') return connection.door.acl.isInProtectedMode ? 'yes' : 'no';
   if (name === 'cluster-enabled') return connection.kind === 'cluster' ? 'yes' : 'no';
   if (name === 'databases' && connection.kind === 'single') return String(DATABASE_COUNT);
   return value;
@@ -37,6 +41,8 @@ function setAll({ door }: ClientConnection, request: Request): Promise<void> | u
   const pairs: [string, string][] = [];
   for (let index = 2; index < request.count; index += 2) pairs.push([request.string(index), request.string(index + 1)]);
   const values = door.configuration.check(pairs);
+  if (values.some(([name, value]) => name === 'protected-mode' && value === 'yes') && !door.acl.isInProtectedMode)
+    throw replyError(NOT_PROTECTED);
   // An older node would ignore it, and its subscribers would miss events in silence.
   if (values.some(([name, value]) => name === 'keyspace-events-scope' && value === 'cluster'))
     requireUpgraded(door.router, 'keyspace-events-scope cluster', ClusterVersion.v0_6);

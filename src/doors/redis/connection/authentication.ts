@@ -1,7 +1,6 @@
 /** Who a connection is, and what that user may do. */
 import type { Socket } from 'node:net';
 import { type Origin, originOf } from '../../../base/client-origin.ts';
-import { objectionTo } from '../../../cluster/access/login-rules.ts';
 import type { Role } from '../../../cluster/access/role.ts';
 import { localUserOf } from '../../common/local-socket.ts';
 import { DEFAULT_REDIS_USER } from '../acl/acl.ts';
@@ -22,10 +21,12 @@ export class Authentication {
   readonly #isLocal: boolean;
   /** As it was at the log-in; the default user may have none. */
   #role: Role | undefined;
+  /** It has come in without a password while the cluster had no logins. */
+  #predatesLogins = false;
 
   constructor(door: DoorServices, socket: Socket) {
     this.#door = door;
-    this.origin = originOf(socket);
+    this.origin = originOf(socket, 'redis');
     this.#isLocal = localUserOf(socket) !== undefined;
   }
 
@@ -38,7 +39,8 @@ export class Authentication {
       return;
     }
     this.user = DEFAULT_REDIS_USER;
-    this.isAuthenticated = acl.isOpen && this.#mayBeDefault();
+    this.isAuthenticated = acl.isOpen && acl.mayBeDefault(this.origin);
+    this.#predatesLogins = this.isAuthenticated && !acl.access.isRequired;
     this.#role = undefined;
     if (this.isAuthenticated || isLoading) this.expectedSince_ms = Number.POSITIVE_INFINITY;
     else this.expectedSince_ms = Math.min(this.expectedSince_ms, clock.monotonic_ms());
@@ -50,21 +52,20 @@ export class Authentication {
     this.user = name;
     this.isAuthenticated = true;
     this.expectedSince_ms = Number.POSITIVE_INFINITY;
-    this.#role = this.#door.acl.access.roles.get(name);
+    const { acl } = this.#door;
+    this.#role = acl.access.roles.get(name);
+    this.#predatesLogins = name === DEFAULT_REDIS_USER && acl.isOpen && !acl.access.isRequired;
     return this.refresh();
-  }
-
-  #mayBeDefault(): boolean {
-    return objectionTo(this.#door.acl.access.roles.get(DEFAULT_REDIS_USER), this.origin) === null;
   }
 
   /** Takes the user's present rights. False when the user is gone, or the rules end this session. */
   refresh(): boolean {
     const { acl } = this.#door;
+    if (this.#predatesLogins && acl.access.isRequired) return false;
     const role = this.#role;
     const hasEnded =
       role === undefined
-        ? this.isAuthenticated && !this.#mayBeDefault()
+        ? this.isAuthenticated && !acl.mayBeDefault(this.origin)
         : acl.access.hasEnded({ role, origin: this.#isLocal ? null : this.origin });
     const permissions = hasEnded ? undefined : acl.permissionsOf(this.user);
     if (permissions !== undefined) this.permissions = permissions;

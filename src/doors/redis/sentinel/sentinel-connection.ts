@@ -181,7 +181,8 @@ export class SentinelConnection implements BufferingClient {
     }
     const [user, password = ''] = credentials;
     if (user !== undefined) await this.#logIn(user, password);
-    if (!this.login.isAuthenticated) throw replyError(ErrorText.helloWithoutLogin);
+    if (!this.login.isAuthenticated)
+      throw replyError(this.#sentinel.door.acl.refuseStranger(this.login.origin, ErrorText.helloWithoutLogin));
     if (version !== undefined) this.#resp3 = version === '3';
     const greeting = { server: 'redis', version: REDIS_VERSION, proto: this.#resp3 ? 3 : 2, id: this.#id };
     this.#send((reply) => {
@@ -204,10 +205,10 @@ export class SentinelConnection implements BufferingClient {
       this.destroy();
       throw replyError(`CLUSTERDOWN ${NO_LEASE_TEXT}`);
     }
-    const isRight = await acl.authenticate(user, password, this.login.origin);
-    if (!isRight) {
+    const refusal = await acl.authenticate(user, password, this.login.origin);
+    if (refusal !== null) {
       acl.log.add({ reason: 'auth', context: 'toplevel', object: 'AUTH', username: user, client: this.#clientLine() });
-      throw replyError(ErrorText.wrongPassword);
+      throw replyError(refusal);
     }
     if (this.login.logIn(user)) this.#onLogin();
     else this.destroy();

@@ -1,0 +1,59 @@
+import { beforeEach, expect, test } from 'vitest';
+import { silentLogger } from '../../base/log.ts';
+import { MemoryCatalog } from '../catalog/memory-catalog.test-support.ts';
+import { ManualClock } from '../transport/world.test-support.ts';
+import { AccessControl } from './access-control.ts';
+import { ACCESS_SECTION, putInitialAccess } from './access-records.ts';
+import { LOCAL_SUPERUSERS, localAccess } from './first-users.ts';
+import { addFirstSuperuser, lacksSuperuser } from './later-logins.ts';
+import type { Role } from './role.ts';
+import { makeVerifier, verifierText } from './scram.ts';
+import { changeUser } from './users.ts';
+
+const HERE = { address: '127.0.0.1' };
+const ELSEWHERE = { address: '10.0.0.2', isRemote: true };
+let access: AccessControl;
+
+beforeEach(async () => {
+  const catalog = new MemoryCatalog();
+  const first = await localAccess();
+  catalog.serve(ACCESS_SECTION, (_request, records) => putInitialAccess(records, first));
+  await catalog.change(ACCESS_SECTION, null);
+  access = new AccessControl({ catalog, clock: new ManualClock(), logger: silentLogger });
+});
+
+test.each(['postgres', 'ｐostgres', 'post\u00adgres'])(
+  'the password %j counts only on this machine',
+  async (password) => {
+    expect(await access.authenticate('postgres', password, HERE)).toMatchObject({ name: 'postgres' });
+    expect(await access.authenticate('postgres', password, ELSEWHERE)).toBe('well-known');
+    // As a balancer can name it.
+    expect(await access.authenticate('postgres', password, { ...HERE, isRemote: true })).toBe('well-known');
+  },
+);
+
+test('a second password of the same user counts everywhere', async () => {
+  const second = await makeVerifier('a real one');
+  await access.change((roles) => {
+    const before = roles.get('postgres') as Role;
+    return [{ name: 'postgres', before, after: { ...before, passwords: [...before.passwords, second] } }];
+  });
+  expect(await access.authenticate('postgres', 'a real one', ELSEWHERE)).toMatchObject({ name: 'postgres' });
+  expect(await access.authenticate('postgres', 'postgres', ELSEWHERE)).toBe('well-known');
+});
+
+test('a cluster is closed when the last well-known password has changed', async () => {
+  for (const name of LOCAL_SUPERUSERS) {
+    expect(access.openness).toBe('trial');
+    await changeUser(access, { do: 'passwd', name, verifier: verifierText(await makeVerifier('new')) });
+  }
+  expect(access.openness).toBe('closed');
+});
+
+test('the first real superuser is added once', async () => {
+  await addFirstSuperuser(access, 'postgres', await makeVerifier('first'));
+  expect(lacksSuperuser(access)).toBe(false);
+  await addFirstSuperuser(access, 'postgres', await makeVerifier('second'));
+  expect(await access.authenticate('postgres', 'first', ELSEWHERE)).toMatchObject({ name: 'postgres' });
+  expect(await access.authenticate('postgres', 'postgres', HERE)).toBe('wrong');
+});
