@@ -219,10 +219,11 @@ test('a promotion stops a backup and is told to the cluster, until its mark is d
   const { repository } = options;
   const told: unknown[] = [];
   answers['superseded'] = ({ mark }) => told.push(mark);
-  answers['seal'] = () => repository.markPromoted({ generation: 1, clusterId: 'two' }).then(() => MOMENT);
+  const promotion = { generation: 1, clusterId: 'two', demotes: true };
+  answers['seal'] = () => repository.markPromoted(promotion).then(() => MOMENT);
   for (let run = 0; run < 2; run++) await expect(backUp(options)).rejects.toThrow('(cluster two) was promoted');
   expect(await repository.seals()).toEqual([]);
-  const mark = { generation: 1, clusterId: 'two', file: join(repository.location, 'writers/promoted.1.two') };
+  const mark = { ...promotion, file: join(repository.location, 'writers/promoted.1.two') };
   rmSync(mark.file);
   answers['seal'] = () => MOMENT;
   await backUp(options);

@@ -11,7 +11,7 @@ export const standbyCommand: CommandGroup = {
   subcommands: [
     {
       syntax: 'status',
-      summary: 'show the role and the lag; exit with 1 if it is behind or has stopped following',
+      summary: 'show the role and the lag; exit with 1 if it is behind, has stopped following, or was replaced',
       run: async (context) =>
         context.options.supervised
           ? (await import('./standby/trial-process.ts')).serveTrial()

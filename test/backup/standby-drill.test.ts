@@ -213,7 +213,8 @@ describe.skipIf(!canRun)(`a standby${needs(canRun, 'root, /dev/net/tun, Python, 
     writer.killGroup();
     await writer.ended;
     const before = await countsAt(WEST);
-    const output = await on(WEST, `exec 2>&1\n${command}`);
+    await expect(on(WEST, command)).rejects.toThrow(/stays a standby.*--without-target/s);
+    const output = await on(WEST, `exec 2>&1\n${command.trim()} --without-target`);
     expect(output).toContain('the target may have later restore points');
     const counts = await countsAt(WEST);
     const time_ms = Date.parse(/promoted at the restore point of (\S+Z)/.exec(output)?.[1] ?? '');

@@ -71,7 +71,7 @@ test('a standby is promoted and stops although its own folder hangs', async () =
   await expect.poll(() => lower.node.running, { ...POLL, timeout: 20_000 }).toBe(false);
 });
 
-test('all or nothing leaves a standby as it is while its folder is gone', async () => {
+test('a promotion leaves a standby as it is while its folder is gone, or until it is told what to do with its delay', async () => {
   const north = await start('north');
   await north.untilSealed();
   const south = await start('south', { 'standby-of': north.target, 'standby-delay-ms': 3_600_000 });
@@ -81,6 +81,10 @@ test('all or nothing leaves a standby as it is while its folder is gone', async 
 
   renameSync(north.target, `${north.target}-away`);
   expect(await south.standby('promote', '--all-or-nothing')).toMatch(/^1 .*stays a standby.*no complete backup/s);
+  expect(await south.standby('promote', '--restore-point=newest', '--force')).toMatch(
+    /^1 .*stays a standby.*no complete backup.*written after 20.*--without-target/s,
+  );
+  expect(await south.standby('promote')).toMatch(/^2 .*kept 3600 s behind.*--restore-point=newest/s);
   expect(await south.redis('SET', 'key', 'refused')).toMatch(/^READONLY/);
   renameSync(`${north.target}-away`, north.target);
   expect(await south.standby('promote', '--all-or-nothing')).toMatch(/^0 (?!.*later restore points)/s);
@@ -100,8 +104,16 @@ test.skipIf(!hasS3())(
     await primary.untilSealed();
     await primary.cluster.close();
     // All four follow one primary, and only the first could be promoted without --force.
-    const promote = ({ admin }: { admin: string }) =>
-      new RunningCommand(['standby', 'promote', '--restore-point=newest', '--yes', '--force', `--host=${admin}`]);
+    const promote = ({ admin }: { admin: string }, ...flags: string[]) =>
+      new RunningCommand([
+        'standby',
+        'promote',
+        '--restore-point=newest',
+        '--yes',
+        '--force',
+        `--host=${admin}`,
+        ...flags,
+      ]);
 
     for (const [standby, status, code] of [
       [busy, 503, 'SlowDown'],
@@ -111,7 +123,7 @@ test.skipIf(!hasS3())(
       if (standby === throttled)
         await expect.poll(() => standby.standby('status'), POLL).toContain('has been promoted in place of');
       bucket.trouble = () => ({ status, code });
-      const command = promote(standby);
+      const command = promote(standby, standby === busy ? '--all-or-nothing' : '--without-target');
       await command.printed(new RegExp(`answers ${status} ${code}; --restore-point=applied does not wait`));
       bucket.trouble = undefined;
       const stderr = standby === busy ? '' : expect.stringMatching(/^.*so two clusters would take writes\n$/);
@@ -120,7 +132,9 @@ test.skipIf(!hasS3())(
     }
 
     bucket.trouble = () => 'silence';
-    expect(await promote(silent).ended).toMatchObject({
+    expect(await promote(silent).ended).toMatchObject({ code: 1, stderr: expect.stringContaining('--without-target') });
+    expect(await silent.redis('SET', 'key', 'refused')).toMatch(/^READONLY/);
+    expect(await promote(silent, '--without-target').ended).toMatchObject({
       code: 0,
       stderr: expect.stringContaining('later restore points'),
     });

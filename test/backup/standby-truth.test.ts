@@ -15,13 +15,11 @@ import { needs } from '../support/programs.ts';
 
 const POLL = { timeout: DEADLINE_MS, interval: 500 };
 const folder = mkdtempSync(join(tmpdir(), 'folkmoot-truth-'));
-const config = join(folder, 'node.json');
-writeFileSync(config, JSON.stringify({ 'demote-when-replaced': true }));
 afterAll(() => rmSync(folder, { recursive: true }));
 
 async function start(name: string, more: object = {}) {
   const target = join(folder, name);
-  const options = { config, postgres: 'on', 'backup-to': target, 'seal-every-ms': 500, ...more };
+  const options = { postgres: 'on', 'backup-to': target, 'seal-every-ms': 500, ...more };
   const cluster = await createCalmCluster({ nodes: 1, tablets: 2, options });
   onTestFinished(() => cluster.close());
   const node = cluster.nodes[0] as ClusterNode;
@@ -52,6 +50,14 @@ test.skipIf(!hasPostgres)(
     await expect.poll(() => east.run('pg', 'set', 'work_mem', '8MB'), POLL).toMatch(/^0 /);
     await east.run('pg', 'set', 'statement_timeout', '50s');
     await east.sql('CREATE TABLE rows (n int)');
+
+    // Release 0.6 has left such a mark after a drill.
+    const oldMark = join(east.target, 'writers/promoted.1.drill');
+    await expect.poll(async () => writeFileSync(oldMark, ''), POLL).toBeUndefined();
+    await expect.poll(() => east.run('standby', 'status'), POLL).toMatch(/^1 primary, REPLACED, still takes writes/);
+    rmSync(oldMark);
+    await expect.poll(() => east.run('standby', 'status'), POLL).toBe('0 primary\n');
+
     const west = await start('west', { 'standby-of': east.target });
     await expect.poll(() => west.sql('SELECT count(*) FROM rows'), POLL).toEqual(['0']);
 

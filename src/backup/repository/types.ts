@@ -99,6 +99,8 @@ export interface BridgeLinks {
 export interface Promotion {
   readonly generation: number;
   readonly clusterId: string;
+  /** The replaced cluster is to refuse writes. */
+  readonly demotes?: boolean | undefined;
 }
 
 export interface Writers {

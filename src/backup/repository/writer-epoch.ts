@@ -8,6 +8,8 @@
  *                               arrives late may need them, so nothing rests on the chain while the mark is there.
  *   writers/promoted.GEN.ID     The standby with that cluster id has been promoted to that generation. A seal of an earlier one counts
  *                               as saved only if there is no such mark once it is stored. So the standby finds all that count.
+ *   writers/demotes.GEN.ID      With that mark, the replaced cluster refuses writes. Release 0.6 wrote none, since its mark alone was
+ *                               harmless enough for a drill.
  */
 import { randomBytes } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
@@ -142,10 +144,16 @@ function checkGeneration(target: Target, names: readonly string[], generation: n
   if (promotion !== null && promotion.generation > generation) throw new Superseded(target, promotion);
 }
 
-export function markPromoted(target: Target, promotion: Promotion): Promise<void> {
+export async function markPromoted(target: Target, promotion: Promotion): Promise<void> {
   const name = promotionName(promotion);
   assert(PROMOTION_NAME.test(name), 'writers can read the mark of a promotion');
-  return target.write(name, EMPTY);
+  // First, so that whoever finds the mark knows its kind.
+  if (promotion.demotes) await target.write(demotionName(promotion), EMPTY);
+  await target.write(name, EMPTY);
+}
+
+function demotionName({ generation, clusterId }: Promotion): string {
+  return `${FOLDER}/demotes.${generation}.${clusterId}`;
 }
 
 function promotionName({ generation, clusterId }: Promotion): string {
@@ -157,7 +165,9 @@ function promotionIn(names: readonly string[]): Promotion | null {
     const [, generation, clusterId] = PROMOTION_NAME.exec(name) ?? [];
     return clusterId === undefined ? [] : [{ generation: Number(generation), clusterId }];
   });
-  return promotions.sort((a, b) => a.generation - b.generation).at(-1) ?? null;
+  const last = promotions.sort((a, b) => a.generation - b.generation).at(-1);
+  if (last === undefined) return null;
+  return names.includes(demotionName(last)) ? { ...last, demotes: true } : last;
 }
 
 export function takenOver({ location }: Target): FolkmootError {

@@ -8,8 +8,8 @@ const REFUSED = new FolkmootError('BACKUP_TARGET_UNREACHABLE', 'connection refus
 const PROMOTION = { catchesUp: true, marks: true, time_ms: 0, replaces: true, since: 0, shortfall: '' };
 
 /** The second in which the target is given up, and why. Null if it is still waited for after ten minutes. */
-function givenUp(eachSecond: (catchUp: CatchUp, second: number) => void, isAllOrNothing = false) {
-  const catchUp = new CatchUp({ ...PROMOTION, isAllOrNothing }, 's3://east');
+function givenUp(eachSecond: (catchUp: CatchUp, second: number) => void, request = {}) {
+  const catchUp = new CatchUp({ ...PROMOTION, ...request }, 's3://east');
   for (let second = 0; second < 600; second += 1) {
     eachSecond(catchUp, second);
     if (catchUp.shortfall !== '') return [second, catchUp.shortfall];
@@ -21,7 +21,13 @@ function givenUp(eachSecond: (catchUp: CatchUp, second: number) => void, isAllOr
 test('a target that is silent or gone gets three seconds, and a minute for all or nothing', () => {
   expect(givenUp(() => {})).toEqual([3, 's3://east has not answered for 3 s']);
   expect(givenUp((catchUp) => catchUp.failed('probe', REFUSED))).toEqual([3, 'connection refused']);
-  expect(givenUp(() => {}, true)).toEqual([60, 's3://east has not answered for 60 s']);
+  expect(givenUp(() => {}, { isAllOrNothing: true })).toEqual([60, 's3://east has not answered for 60 s']);
+});
+
+test('a promotion without a flag fails within seconds, whether the target is silent or answers with errors', () => {
+  const request = { isAllOrNothing: true, failsFast: true };
+  expect(givenUp(() => {}, request)).toEqual([3, 's3://east has not answered for 3 s']);
+  expect(givenUp((catchUp) => catchUp.failed('probe', BUSY), request)).toEqual([8, 'answers 503']);
 });
 
 test('a target that answers with errors gets a minute, also if it falls silent in it', () => {

@@ -1,10 +1,11 @@
 /**
  * How long a promotion waits for the restore points that are left in its target (docs/internals/standby.md).
  *
- * 1. A target that is silent or gone was probably lost with its region, and is done without after seconds.
+ * 1. A target that is silent or gone was probably lost with its region, and is given up after seconds.
  * 2. A target that answers with errors is still there, as a bucket is in the rush of a disaster. It gets a minute for each read.
- * 3. A promotion that wants all or nothing gives that minute to a silent target too.
- * 4. A verdict, such as that a file is missing, counts only when it is repeated, since it may rest on one wrong answer.
+ * 3. With `--all-or-nothing`, a silent target gets that minute too.
+ * 4. A promotion without a flag loses nothing by giving up, and the operator has to decide. So even errors get only seconds.
+ * 5. A verdict, such as that a file is missing, counts only when it is repeated, since it may rest on one wrong answer.
  *
  * Time is what the follower has slept, so a follower that was paused does not blame the target for it.
  */
@@ -14,6 +15,7 @@ import { ErrorAnswer } from '../repository/target.ts';
 
 export const SILENCE_MS_MAX = 3_000;
 export const FAILING_MS_MAX = 60_000;
+const FAILING_FAST_MS_MAX = 8_000;
 const VERDICTS_MAX = 4;
 
 interface FailingRead {
@@ -45,9 +47,11 @@ export class CatchUp {
   /** Why the target is given up; empty while it is waited for. */
   get shortfall(): string {
     const oldest = this.#oldest;
-    if (oldest !== undefined && this.#now_ms - oldest.since_ms >= FAILING_MS_MAX) return oldest.text;
+    const { isAllOrNothing, failsFast } = this.promotion;
+    const failing_ms = failsFast ? FAILING_FAST_MS_MAX : FAILING_MS_MAX;
+    if (oldest !== undefined && this.#now_ms - oldest.since_ms >= failing_ms) return oldest.text;
     const isThere = [...this.#failing.values()].some(({ wasAnswered }) => wasAnswered);
-    const silence_ms = isThere || this.promotion.isAllOrNothing ? FAILING_MS_MAX : SILENCE_MS_MAX;
+    const silence_ms = isThere || (isAllOrNothing && !failsFast) ? failing_ms : SILENCE_MS_MAX;
     if (this.#now_ms - this.#succeeded_ms < silence_ms) return '';
     return oldest?.text ?? `${this.#target} has not answered for ${silence_ms / 1_000} s`;
   }

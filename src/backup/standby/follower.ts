@@ -194,7 +194,7 @@ export class Follower {
     if (follows?.(record) === false) return false;
     this.#activity.awaits('target');
     if (record.owesMark) {
-      await this.#mark(record.generation);
+      await this.#mark(record.generation, record);
       await standby.change({ type: 'marked', steps });
     }
     if (!isFollowing(record)) return false;
@@ -209,17 +209,19 @@ export class Follower {
     return true;
   }
 
-  async #mark(generation: number): Promise<void> {
+  async #mark(generation: number, { promotion }: StandbyRecord): Promise<void> {
     if (this.#marked === generation) return;
-    await (await this.#open()).feed.markPromoted({ generation, clusterId: this.#options.standby.clusterId });
+    const { feed } = await this.#open();
+    await feed.markPromoted({ generation, clusterId: this.#options.standby.clusterId, demotes: promotion?.demotes });
     this.#marked = generation;
   }
 
   /** Keys that may only read, or a bucket that takes no writes, leave the mark owed. */
-  async #tryToMark(generation: number): Promise<void> {
+  async #tryToMark(record: StandbyRecord): Promise<void> {
+    const generation = nextGeneration(record);
     if (this.#marked === generation || this.#isMarking) return;
     this.#isMarking = true;
-    const marking = this.#mark(generation)
+    const marking = this.#mark(generation, record)
       .catch(() => undefined)
       .finally(() => {
         this.#isMarking = false;
@@ -240,7 +242,7 @@ export class Follower {
       if (isFinal || !promotion?.marks) await this.#stopCatchingUp(record, '');
     };
     // First, so that the last look finds all that the primary has saved.
-    if (isFinal) await this.#tryToMark(nextGeneration(record));
+    if (isFinal) await this.#tryToMark(record);
     const found = await findStep(feed, state, standby.clusterId, delay_ms, isFinal);
     // Only now: a standby that cannot go on must not keep the primary's backups from being deleted.
     const needed = found?.stretch.isCopy ? found.begin.step.to : point;

@@ -27,8 +27,11 @@ export async function checkPromotion(
 ): Promise<StandbyState> {
   const first = await standby.state();
   if (request.isAllOrNothing && (first.clusterVersion ?? 0) < ClusterVersion.v0_6) {
-    const cure = 'Upgrade all nodes of the standby, and run "folkmoot upgrade finish" if the version is held.';
-    throw new FolkmootError('WRONG_VERSION', '--all-or-nothing needs cluster version 6; nothing was changed', cure);
+    throw new FolkmootError(
+      'WRONG_VERSION',
+      'a promotion that stops where it cannot read the target needs cluster version 6; nothing was changed',
+      'Give --without-target, or upgrade all nodes of the standby and run "folkmoot upgrade finish" if the version is held.',
+    );
   }
   if (first.record.phase === 'copying') throw stillCopying();
   if (first.record.phase === 'following') await standby.checkWhole();
@@ -47,7 +50,7 @@ export async function promote(
   let record = await standby.change({
     type: 'request-promotion',
     steps: first.record.steps,
-    request: { ...request, time_ms: first.now_ms },
+    request: { ...request, demotes: request.marks, time_ms: first.now_ms },
   });
   for (let polls = 1; record.phase === 'following' && record.promotion !== undefined; polls += 1) {
     await sleep(POLL_MS);
@@ -57,16 +60,23 @@ export async function promote(
       record = await standby.change({ type: 'promoting', steps: record.steps, shortfall: 'no follower is running' });
     else if (polls % POLLS_PER_REPORT === 0) report(`${waitText(note)}; --restore-point=applied does not wait`);
   }
-  if (record.phase === 'following' && record.withdrawn?.time_ms === first.now_ms) {
-    throw new FolkmootError(
-      'BACKUP_TARGET_UNREACHABLE',
-      `the cluster stays a standby, since the target may have later restore points: ${record.withdrawn.shortfall}`,
-      'Run the command again when that is mended, or without --all-or-nothing to open the cluster with what it has.',
-    );
-  }
+  if (record.phase === 'following' && record.withdrawn?.time_ms === first.now_ms)
+    throw withdrawal(record.withdrawn.shortfall, record, first.now_ms);
   if (record.phase === 'promoting') record = await standby.completePromotion(record);
   if (record.phase !== 'primary') throw changedMeanwhile();
   return record;
+}
+
+function withdrawal(shortfall: string, { point }: StandbyRecord, now_ms: number): FolkmootError {
+  const loss =
+    point === null
+      ? 'all that was written to the other cluster'
+      : `all that was written after ${new Date(point.time_ms).toISOString()}, which is ${Math.max(0, Math.round((now_ms - point.time_ms) / 1_000))} s ago`;
+  return new FolkmootError(
+    'BACKUP_TARGET_UNREACHABLE',
+    `the cluster stays a standby, since the target may have later restore points: ${shortfall}`,
+    `Run the command again when that is mended; with --all-or-nothing it waits for a minute. To open the cluster now, and lose ${loss}, give --without-target.`,
+  );
 }
 
 /** The follower's last failure may be older than the promotion, so it must not hide what is waited for now. */

@@ -26,10 +26,10 @@ export const STANDBY_OPTIONS = {
   'demote-when-replaced': {
     ...NODE,
     type: 'boolean',
-    default: false,
+    default: true,
     placeholder: '',
     description:
-      'Refuse writes at all doors once the backup of this cluster finds that a standby was promoted in its place. Give it to all nodes of both clusters.',
+      'Refuse writes at all doors once the backup of this cluster finds that a standby was promoted in its place. With `--demote-when-replaced=false` on all its nodes, the cluster goes on taking writes that the new primary never gets.',
   },
   'restore-point': {
     ...COMMAND,
@@ -38,7 +38,7 @@ export const STANDBY_OPTIONS = {
     default: 'auto',
     placeholder: 'WHICH',
     description:
-      'With `standby promote`: `newest` first applies what is left in the target, and `applied` does not. `auto` is `applied` for a standby with a delay, and otherwise `newest`.',
+      'With `standby promote`: `newest` first applies what is left in the target, and `applied` does not. `auto` is `newest`. A standby with a delay needs one of the two, except with `--keep-primary`, where `auto` is `applied`.',
   },
   'all-or-nothing': {
     ...COMMAND,
@@ -46,7 +46,15 @@ export const STANDBY_OPTIONS = {
     default: false,
     placeholder: '',
     description:
-      'With `standby promote`: open the cluster only with every restore point of the target. If those cannot be had within a minute, it stays a standby and the command exits with 1. Needs cluster version 6.',
+      'With `standby promote`: wait for a minute, and not only for seconds, for a target that cannot be read. After that the cluster stays a standby, and the command exits with 1.',
+  },
+  'without-target': {
+    ...COMMAND,
+    type: 'boolean',
+    default: false,
+    placeholder: '',
+    description:
+      'With `standby promote`: open the cluster even if the target cannot be read. The restore points that the standby has not applied are then lost to it.',
   },
   'keep-primary': {
     ...COMMAND,

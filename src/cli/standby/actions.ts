@@ -23,6 +23,7 @@ import { openLink } from '../backup/link.ts';
 import { type CommandContext, ExitCode } from '../command.ts';
 import { isConfirmed } from '../confirmation.ts';
 import { cutOffLines } from '../status.ts';
+import { promotionRequest } from './promotion-request.ts';
 import { standbyLines } from './standby-lines.ts';
 import { standbyTargetOf } from './standby-target.ts';
 
@@ -32,27 +33,19 @@ export async function showStandby({ options, print }: CommandContext): Promise<E
   print(
     options.json ? JSON.stringify(health, undefined, 2) : [...cutOffLines(status), ...standbyLines(health)].join('\n'),
   );
-  return health.state === 'ok' ? ExitCode.ok : ExitCode.failed;
+  return health.state === 'ok' && health.replacedBy === undefined ? ExitCode.ok : ExitCode.failed;
 }
 
 export async function promoteStandby(context: CommandContext): Promise<ExitCode> {
   const { options, print, warn } = context;
-  const [which, isAllOrNothing] = [options['restore-point'], options['all-or-nothing']];
-  if (isAllOrNothing && which === 'applied')
-    throw new FolkmootError(
-      'OPTION_INVALID',
-      '--all-or-nothing contradicts --restore-point=applied',
-      'Give only one of them.',
-    );
   const standby = await connect(context, options);
   const { record, note, now_ms } = await standby.state();
   if (record.phase === 'primary' && record.promotion === undefined)
     throw new FolkmootError('BAD_REQUEST', 'this cluster is not a standby', 'Name a node of the standby with --host.');
   const health = standbyHealth(record, note, now_ms);
-  const marks = !options['keep-primary'];
   for (const line of standbyLines(health)) print(line);
-  const catchesUp = isAllOrNothing || which === 'newest' || (which === 'auto' && health.delay_ms === 0);
-  const request = { catchesUp, marks, ...(isAllOrNothing && { isAllOrNothing }) };
+  const request = promotionRequest(options, health);
+  const { marks } = request;
   if (options['dry-run']) await checkPromotion(standby, request);
   if (!mayGoOn(context, await beforePromotion(standby, record.phase, !marks))) return ExitCode.ok;
   if (record.phase !== 'primary' && record.phase !== 'copying') {

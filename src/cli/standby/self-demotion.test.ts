@@ -6,7 +6,7 @@ import type { StandbyRecord } from '../../cluster/catalog/standby-record.ts';
 import { type Change, changed, FIRST_PRIMARY } from '../../cluster/standby/transitions.ts';
 import { SelfDemotion } from './self-demotion.ts';
 
-const MARK = { clusterId: 'west', generation: 1, file: '/east/writers/promoted.1.west' };
+const MARK = { clusterId: 'west', generation: 1, file: '/east/writers/promoted.1.west', demotes: true };
 
 function replacedCluster(record: StandbyRecord = FIRST_PRIMARY) {
   const state = { record };
@@ -29,12 +29,22 @@ function replacedCluster(record: StandbyRecord = FIRST_PRIMARY) {
   return { state, answers, change, look };
 }
 
-test('only the option demotes a replaced primary, and a subscription does not stop it', async () => {
+test('a replaced primary is demoted unless the option is off, and a subscription does not stop that', async () => {
   const { state, look } = replacedCluster();
   await look(false);
   expect(state.record.phase).toBe('primary');
   await look(true);
   expect(state.record.phase).toBe('demoted');
+});
+
+test.each([
+  ['the mark of a drill under release 0.6', { supersededBy: { ...MARK, demotes: undefined } }],
+  ['a target that cannot be reached', { state: 'failing' }],
+])('%s demotes nobody', async (_, health) => {
+  const { state, answers, look } = replacedCluster();
+  answers.health = () => ({ health });
+  await look(true);
+  expect(state.record.phase).toBe('primary');
 });
 
 test.each([

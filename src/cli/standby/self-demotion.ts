@@ -1,5 +1,5 @@
 /**
- * `--demote-when-replaced`: the node that leads the metadata demotes a primary whose backup has found the mark of a promotion. The record
+ * The node that leads the metadata demotes a primary whose backup has found the mark of a promotion. The record
  * says who has begun a demotion, so the next leader finishes this one, and leaves that of a command alone.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -67,7 +67,7 @@ export class SelfDemotion {
   async #beginIfReplaced(record: StandbyRecord, signal: AbortSignal): Promise<StandbyRecord> {
     const answer = await this.#cluster.ask<{ health: BackupHealth }>('health', null).catch(() => undefined);
     const mark = answer?.result.health.supersededBy;
-    if (mark === undefined) return record;
+    if (!mark?.demotes) return record;
     this.#log.warn(
       { newPrimary: mark.clusterId, mark: mark.file },
       'this cluster was replaced, and stops taking writes',

@@ -1,5 +1,5 @@
 /** What a backup tells its cluster when it finds that a standby has been promoted in that cluster's place. From cluster version 5. */
-import { count, optional, recordOf, type Shape, text } from '../../base/shape.ts';
+import { count, flag, optional, recordOf, type Shape, text } from '../../base/shape.ts';
 import type { CatalogRecords } from '../catalog/catalog.ts';
 import type { StandbyRecord } from '../catalog/standby-record.ts';
 import { scheduleKey, type TargetName } from './schedules.ts';
@@ -12,6 +12,8 @@ export interface PromotionMark {
   readonly generation: number;
   /** The path or URL of the mark. */
   readonly file: string;
+  /** This cluster is to refuse writes. Left out for a promotion by release 0.6 or older, which may have been a drill. */
+  readonly demotes?: boolean | undefined;
 }
 
 export type Supersession = TargetName & PromotionMark;
@@ -26,7 +28,7 @@ export interface SupersessionNote extends TargetName {
 export const isSupersessionNote: Shape<SupersessionNote> = recordOf({
   target: text,
   endpoint: text,
-  mark: optional(recordOf({ clusterId: text, generation: count, file: text })),
+  mark: optional(recordOf({ clusterId: text, generation: count, file: text, demotes: optional(flag) })),
   steps: optional(count),
 });
 
@@ -38,7 +40,8 @@ export function noteSupersession(
 ): void {
   if (steps !== undefined && steps < (role?.steps ?? 0)) return;
   const key = SUPERSEDED_PREFIX + scheduleKey({ target, endpoint });
-  if ((records.get(key) as Supersession | undefined)?.file === mark?.file) return;
+  const known = records.get(key) as Supersession | undefined;
+  if (known?.file === mark?.file && known?.demotes === mark?.demotes) return;
   if (mark === undefined) records.delete(key);
   else records.put(key, { ...mark, target, endpoint } satisfies Supersession);
 }
@@ -54,7 +57,8 @@ export function supersessionsIn(records: ReadonlyMap<string, unknown>): Superses
 }
 
 export function supersessionOf(all: readonly Supersession[], generation: number): Supersession | undefined {
-  return all.find((mark) => mark.generation > generation);
+  const later = all.filter((mark) => mark.generation > generation);
+  return later.find(({ demotes }) => demotes) ?? later[0];
 }
 
 export function describeSupersession({ clusterId, file }: PromotionMark): { problem: string; cure: string } {

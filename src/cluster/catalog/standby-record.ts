@@ -66,6 +66,10 @@ export interface PromotionRequest {
   readonly marks: boolean;
   /** It is withdrawn unless it can catch up. From cluster version 6. */
   readonly isAllOrNothing?: boolean;
+  /** With `isAllOrNothing`: it is withdrawn after seconds. A follower of release 0.6 ignores this, and waits for a minute. */
+  readonly failsFast?: boolean;
+  /** Its mark makes the old primary refuse writes. Release 0.6 left this out, and its marks may be those of drills. */
+  readonly demotes?: boolean;
   readonly time_ms: number;
 }
 
@@ -109,7 +113,7 @@ export interface StandbyRecord {
   readonly withdrawn?: Pick<PromotionRecord, 'time_ms' | 'shortfall'> | undefined;
   /** It has been promoted, and the target has yet to be marked. */
   readonly owesMark?: boolean | undefined;
-  /** Of `demoting` and `demoted`: no command has begun this, but `--demote-when-replaced`. Release 0.5 ignores it. */
+  /** Of `demoting` and `demoted`: no command has begun this, but the mark of a promotion. Release 0.5 ignores it. */
   readonly isSelfDemoted?: boolean | undefined;
 }
 

@@ -105,12 +105,12 @@ function replaced(
 ): Verdict & Pick<StandbyHealth, 'replacedBy'> {
   const replacedBy = { clusterId, generation, file };
   const { problem, cure } = describeSupersession(replacedBy);
-  // The state is about following, and decides the exit code of `standby status`.
+  // The state is about following, and the findings about backups already report the mark.
   if (phase === 'primary') return { state: 'ok', reason: problem, cure, replacedBy };
   return {
     state: 'stopped',
     reason: `writes are refused, since a standby (cluster ${clusterId}) was promoted in place of this cluster`,
-    cure: `Run "folkmoot standby follow TARGET" with the new primary's backup target. To keep this cluster instead, delete ${file} and run "folkmoot standby promote".`,
+    cure: `Run "folkmoot standby follow TARGET" with the new primary's backup target. To keep this cluster instead, delete ${file} and run "folkmoot standby promote". Nodes with --demote-when-replaced=false go on taking writes.`,
     replacedBy,
   };
 }
